@@ -12,7 +12,7 @@ import { statusOf } from "./status";
 import { strings } from "../strings";
 
 /** Minimum number of nodes in a stack. */
-const STACK_MIN = 3;
+const STACK_MIN = 2;
 
 /**
  * If a box has more nodes of one image without edges than this, they become a stack even if their names differ. Otherwise they
