@@ -3,7 +3,7 @@
  * server's shape. The first two numbers of a curve are `x, y` of its start. Then each segment has six numbers: `x, y` of its two
  * control points and of its end. The last segment ends a little before the shape, to leave room for the arrow.
  */
-import { FOOT, NODE_RADIUS, type Bounds, type Point } from "./geometry";
+import { FOOT, LAYER_PITCH, NODE_RADIUS, type Bounds, type Point } from "./geometry";
 
 /** Distance between the curve and the shapes at its start and end, in map units. */
 const START_GAP = 2;
@@ -28,7 +28,7 @@ export interface Port {
 export type Side = "top" | "bottom" | "left" | "right";
 
 /** The sides at which a direct edge leaves the client and enters the server. */
-export function sidesOf(from: Point, to: Point): [Side, Side] {
+function sidesOf(from: Point, to: Point): [Side, Side] {
   if (to.y - from.y > LEVEL) return ["bottom", "top"];
   if (from.y - to.y > LEVEL) return ["top", "bottom"];
   return to.x >= from.x ? ["right", "left"] : ["left", "right"];
@@ -60,8 +60,15 @@ export function directCurve(from: Point, to: Point): Float64Array {
   return smoothCurve(portOf(from, leave, true), portOf(to, enter, false));
 }
 
+/** The curve of an edge that skips layers. It passes them on a vertical line at `x`. */
+export function laneCurve(from: Point, x: number, to: Point): Float64Array {
+  const first = directCurve(from, { x, y: from.y + LAYER_PITCH });
+  const last = directCurve({ x, y: to.y - LAYER_PITCH }, to);
+  return Float64Array.of(...first, x, num(first, 7), x, num(last, 1), ...last);
+}
+
 /** A curve that leaves and enters the nodes at right angles to their sides. */
-export function smoothCurve(start: Port, end: Port): Float64Array {
+function smoothCurve(start: Port, end: Port): Float64Array {
   const [a, b] = [start.point, end.point];
   const reach = handle(a, b, start.out);
   const back = handle(a, b, end.out);
@@ -137,10 +144,10 @@ export function endDirection(curve: Float64Array): Point {
 }
 
 /** Points along a curve, including its start and end. */
-export function sample(curve: Float64Array): Point[] {
+export function sample(curve: Float64Array, perSegment = SAMPLES): Point[] {
   const points: Point[] = [{ x: num(curve, 0), y: num(curve, 1) }];
   for (let i = 2; i + 5 < curve.length; i += 6) {
-    for (let step = 1; step <= SAMPLES; step++) points.push(pointOn(curve, i, step / SAMPLES));
+    for (let step = 1; step <= perSegment; step++) points.push(pointOn(curve, i, step / perSegment));
   }
   return points;
 }
@@ -213,10 +220,10 @@ function pointOn(curve: Float64Array, i: number, t: number): Point {
 function along(curve: Float64Array, k: number, t: number): number {
   const u = 1 - t;
   return (
-    u ** 3 * num(curve, k - 2) +
+    u * u * u * num(curve, k - 2) +
     3 * u * u * t * num(curve, k) +
     3 * u * t * t * num(curve, k + 2) +
-    t ** 3 * num(curve, k + 4)
+    t * t * t * num(curve, k + 4)
   );
 }
 

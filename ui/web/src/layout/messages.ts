@@ -1,9 +1,9 @@
 /** The messages between the page and the layout worker, and the worker's logic. */
 import type { Area } from "./boxes";
-import { at, edgeKey, indexGraph, StepCounter, type LayoutNode, type Point } from "./geometry";
+import { indexGraph, StepCounter, type LayoutNode, type Point } from "./geometry";
 import { EMPTY_LAYOUT, moved, place, tidy, type Layout } from "./place";
-import { cost } from "./quality";
-import { routeEdges } from "./routes";
+import { rate, rateAgain, type Rating } from "./quality";
+import { routeEdges, routeKey, type Routes } from "./routes";
 
 export interface LayoutRequest {
   /** Id of the layout that the request updates. Each topology has its own layout. */
@@ -42,50 +42,47 @@ export interface LayoutReply {
 /** Maximum number of layouts kept. The least recently used one is dropped first. */
 const LAYOUTS_MAX = 12;
 
-/**
- * Maximum number of nodes for which `gain` is computed. On larger maps it is always 1, because a second layout would
- * take too long.
- */
-const GAIN_NODES_MAX = 1500;
+/** The result of the last request for a layout. */
+interface Kept {
+  placed: Layout;
+  routes: Routes;
+  rating: Rating;
+}
 
 /** The logic of the layout worker, without the thread. */
 export class LayoutService {
-  private readonly layouts = new Map<string, Layout>();
+  private readonly layouts = new Map<string, Kept>();
 
-  handle(request: LayoutRequest): LayoutReply {
+  handle(request: LayoutRequest, counter = new StepCounter()): LayoutReply {
     const { nodes, aspect } = request;
     const pairs = edgePairs(nodes, request.edges);
     const graph = indexGraph(nodes, pairs);
-    const known = this.layouts.get(request.layout) ?? EMPTY_LAYOUT;
+    const last = this.layouts.get(request.layout);
+    const known = last?.placed ?? EMPTY_LAYOUT;
     const before = request.dragged ? moved(known, graph, request.dragged.id, request.dragged) : known;
     const fresh = request.tidy || !nodes.some(({ id }) => before.shown.has(id));
-    const placed = fresh ? tidy(graph, aspect) : place(before, graph, aspect);
-    this.keep(request.layout, placed);
-    const compare = !fresh && nodes.length <= GAIN_NODES_MAX;
-    const gain = compare ? cost(placed, graph) / Math.max(1, cost(tidy(graph, aspect), graph)) : 1;
-    const points = graph.nodes.map(({ id }) => placed.at.get(id) ?? { x: 0, y: 0 });
-    const routes = routeEdges(graph, points, placed.areas, new StepCounter());
-    const curveOf = new Map(
-      graph.edges.map(([from, to], i) => [
-        edgeKey(at(graph.nodes, from).id, at(graph.nodes, to).id),
-        routes[i],
-      ]),
-    );
+    const kept = fresh ? undefined : last;
+    const placed = kept ? place(before, graph, aspect, counter) : tidy(graph, aspect, counter);
+    const rating = kept ? rateAgain(kept.rating, placed, graph, aspect, counter) : rate(placed, graph);
+    const pointOf = (id: string): Point => placed.at.get(id) ?? { x: 0, y: 0 };
+    const points = graph.nodes.map(({ id }) => pointOf(id));
+    const routes = routeEdges(graph, points, placed.areas, kept?.routes, counter);
+    this.keep(request.layout, { placed, routes, rating });
     return {
       layout: request.layout,
-      xy: Float64Array.from(
-        nodes.flatMap(({ id }) => [placed.at.get(id)?.x ?? 0, placed.at.get(id)?.y ?? 0]),
-      ),
+      xy: Float64Array.from(nodes.flatMap(({ id }) => [pointOf(id).x, pointOf(id).y])),
       areas: placed.areas,
-      curves: pairs.map(([from, to]) => curveOf.get(edgeKey(from, to))),
+      curves: pairs.map(([from, to]) =>
+        routes.size > 0 ? routes.get(routeKey(pointOf(from), pointOf(to)))?.curve : undefined,
+      ),
       fresh,
-      gain,
+      gain: rating.gain,
     };
   }
 
-  private keep(layout: string, placed: Layout): void {
+  private keep(layout: string, kept: Kept): void {
     this.layouts.delete(layout);
-    this.layouts.set(layout, placed);
+    this.layouts.set(layout, kept);
     const [oldest] = this.layouts.keys();
     if (this.layouts.size > LAYOUTS_MAX && oldest !== undefined) this.layouts.delete(oldest);
   }

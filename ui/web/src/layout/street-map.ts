@@ -2,7 +2,7 @@
  * The places where edges can go: a grid of points over the whole map. It stores what is at each point, and which edges already
  * pass it.
  */
-import { titleOf, titleBar, type Area } from "./boxes";
+import { LEFT, RIGHT, titleOf, titleBar, type Area } from "./boxes";
 import {
   at,
   cellAt,
@@ -25,17 +25,25 @@ const CLEARANCE = 4;
 const MARGIN = 60;
 
 /** Maximum number of points. Larger maps have direct edges. */
-const POINTS_MAX = 150_000;
+const POINTS_MAX = 125_000;
 
-/** A title is at a point. No edge may cross it. */
-const TITLE = -1;
+/** No edge may pass a point, because it is on a title or in the first column, where the grid ends. */
+const CLOSED = -1;
 
 /** No edge passes a point yet, or several with different ends do. */
 const NONE = -1;
 const SEVERAL = -2;
 
-/** Which edges pass a point: none, only edges with the same client or server as another edge, or others. */
-export const Use = { None: 0, Related: 1, Foreign: 2 } as const;
+/** The usual cost of a step to the next point. */
+export const STEP_COST = 10;
+
+const COST = {
+  /** A step along an edge with the same client or server. */
+  shared: 8,
+  /** Additional costs of a step over the edge's own label, and along a border. */
+  label: 40,
+  border: 8,
+};
 
 export class StreetMap {
   readonly columns: number;
@@ -51,6 +59,11 @@ export class StreetMap {
   /** The client and the server of the edges that pass each point. */
   private readonly clients: Int32Array;
   private readonly servers: Int32Array;
+  /** The client and the server of the selected edge. */
+  private from = 0;
+  private to = 0;
+  /** The additional cost of a step onto an unrelated edge. */
+  crossingCost = 0;
 
   private constructor(
     private readonly bounds: Bounds,
@@ -72,7 +85,7 @@ export class StreetMap {
       this.fill(this.edgesOfBorders, grown(area, -STEP), 0);
       this.fill(this.borders, grown(area, CLEARANCE), i + 1);
     });
-    titled.forEach((area) => this.fill(this.nodes, titleBar(area), TITLE));
+    titled.forEach((area) => this.fill(this.nodes, titleBar(area), CLOSED));
     nodes.forEach(({ width }, i) => {
       const { x, y } = at(points, i);
       const half = NODE_RADIUS;
@@ -86,6 +99,7 @@ export class StreetMap {
       this.fill(this.nodes, grown(shape, CLEARANCE), i + 1);
       this.fill(this.nodes, grown(label, CLEARANCE), i + 1);
     });
+    this.fill(this.nodes, { ...bounds, right: bounds.left }, CLOSED);
     this.homes = nodes.map(({ width }, i) => {
       const cell = cellAt(at(points, i), width);
       return 1 + titled.findIndex(({ bounds: area }) => contains(area, cell));
@@ -94,8 +108,14 @@ export class StreetMap {
 
   /** `null` if the map is too large. */
   static of(graph: IndexGraph, points: readonly Point[], areas: readonly Area[]): StreetMap | null {
-    const cells = graph.nodes.map(({ width }, i) => cellAt(at(points, i), width));
+    // The grid ends within the labels of the things at the sides. So no edge makes a detour behind them.
+    const cells = graph.nodes.map(({ box, width }, i) =>
+      cellAt(at(points, i), box === LEFT || box === RIGHT ? 0 : width),
+    );
     const bounds = grown(union([...cells, ...areas.map(({ bounds }) => bounds)]), MARGIN);
+    // The points stay at the same positions when the map grows.
+    bounds.left -= bounds.left % STEP;
+    bounds.top -= bounds.top % STEP;
     return columnsOf(bounds) * rowsOf(bounds) > POINTS_MAX
       ? null
       : new StreetMap(bounds, graph, points, areas);
@@ -119,32 +139,32 @@ export class StreetMap {
     };
   }
 
-  /** Whether an edge between two nodes may pass a point. */
-  isOpen(point: number, from: number, to: number): boolean {
-    const node = this.nodes[point] ?? 0;
-    if (node !== 0 && node !== from + 1 && node !== to + 1) return false;
-    const border = this.borders[point] ?? 0;
-    return border === 0 || border === this.homes[from] || border === this.homes[to];
+  /** Selects the edge between two nodes for the following calls. */
+  select(from: number, to: number): void {
+    this.from = from;
+    this.to = to;
   }
 
-  isOnNode(point: number): boolean {
-    return this.nodes[point] !== 0;
+  /** Whether the selected edge may pass a point. */
+  isOpen(point: number): boolean {
+    const node = this.nodes[point];
+    if (node !== 0 && node !== this.from + 1 && node !== this.to + 1) return false;
+    const border = this.borders[point];
+    return border === 0 || border === this.homes[this.from] || border === this.homes[this.to];
   }
 
-  isOnBorder(point: number): boolean {
-    return this.edgesOfBorders[point] !== 0;
-  }
-
-  /** One of {@link Use}, for an edge between two nodes. */
-  useOf(point: number, from: number, to: number): number {
+  /** The cost of a step of the selected edge onto a point. */
+  costOf(point: number): number {
+    const label = this.nodes[point] ? COST.label : 0;
     const client = this.clients[point];
-    const server = this.servers[point];
-    if (client === NONE && server === NONE) return Use.None;
-    return client === from || server === to ? Use.Related : Use.Foreign;
+    if (client === NONE) return label + STEP_COST + (this.edgesOfBorders[point] ? COST.border : 0);
+    const isRelated = client === this.from || this.servers[point] === this.to;
+    return label + (isRelated ? COST.shared : STEP_COST + this.crossingCost);
   }
 
-  /** Stores that an edge passes a point. */
-  use(point: number, from: number, to: number): void {
+  /** Stores that the selected edge passes a point. */
+  use(point: number): void {
+    const { from, to } = this;
     const client = this.clients[point];
     const server = this.servers[point];
     this.clients[point] = client === NONE || client === from ? from : SEVERAL;
