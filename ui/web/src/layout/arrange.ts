@@ -1,6 +1,7 @@
 /**
  * Computes the layout of a whole graph. The content of each box is laid out by itself, with clients above servers. Then the
- * boxes are packed. Things outside the cluster are in columns at the left and at the right.
+ * boxes are packed, and mirrored where this helps.
+ * Things outside the cluster are in columns at the left and at the right.
  */
 import { blockOf, bordered, gridOf, insideCorner, joined, stacked, stretched, type Block } from "./blocks";
 import { AREA_GAP, LEFT, RIGHT, titleOf, type Area } from "./boxes";
@@ -21,6 +22,7 @@ import {
   type Point,
 } from "./geometry";
 import { assignLayers } from "./layers";
+import { mirrorBoxes } from "./mirror";
 import { reduceCrossings } from "./order";
 import { LEFT_SIDE, pack, RIGHT_SIDE, type Link } from "./pack";
 
@@ -57,6 +59,7 @@ export function arrangeNodes(
   counter: StepCounter,
 ): Block {
   const out = successors(graph.nodes.length, graph.edges);
+  const pulls = pullsOf(graph);
   const byBox = new Map<string, number[]>();
   for (const vertex of members) {
     const { box } = at(graph.nodes, vertex);
@@ -69,8 +72,8 @@ export function arrangeNodes(
   byBox.delete(RIGHT);
   const blocks = [...byBox].map(([box, inside]) =>
     titleOf(box) === ""
-      ? contentOf(graph, inside, out, byBox.size > 1 ? BOX_ASPECT : aspect, counter)
-      : bordered(graph, contentOf(graph, inside, out, BOX_ASPECT, counter), box),
+      ? contentOf(graph, inside, out, pulls, byBox.size > 1 ? BOX_ASPECT : aspect, counter)
+      : bordered(graph, contentOf(graph, inside, out, pulls, BOX_ASPECT, counter), box),
   );
   // On a high screen, the things outside the cluster are above and below the map.
   const isHigh = aspect < 1;
@@ -78,9 +81,24 @@ export function arrangeNodes(
   const places = pack(blocks, linksBetween(graph, blocks, left, right), AREA_GAP, aspect, counter, aside);
   const full = blocks.map((block, i) => stretched(block, at(places, i).width, at(places, i).height));
   const middle = joined(graph, full, places);
-  return isHigh
+  const map = isHigh
     ? beside(graph, beside(graph, middle, left, "top"), right, "bottom")
     : beside(graph, beside(graph, middle, left, "left"), right, "right");
+  mirrorBoxes(graph, map, full);
+  return map;
+}
+
+/** An edge to a side of the map is expected to cross this many edges for each node that it passes in its box. */
+const PULL = 0.5;
+
+/** How much each node should be at the right of its box, because of its edges to the sides of the map. */
+function pullsOf({ nodes, edges }: IndexGraph): number[] {
+  const pulls = nodes.map(() => 0);
+  for (const [from, to] of edges) {
+    if (at(nodes, to).box === RIGHT) pulls[from] = at(pulls, from) + PULL;
+    if (at(nodes, from).box === LEFT) pulls[to] = at(pulls, to) - PULL;
+  }
+  return pulls;
 }
 
 /** Width of a column of nodes at the side of the map. */
@@ -121,14 +139,22 @@ function contentOf(
   graph: IndexGraph,
   members: readonly number[],
   out: readonly number[][],
+  pulls: readonly number[],
   aspect: number,
   counter: StepCounter,
 ): Block {
   const parts = splitGraph(members.length, subgraph(members, out), counter);
   const named = (local: readonly number[]): number[] => local.map((i) => at(members, i));
-  const groups = parts.groups.map((group) => layered(graph, named(group), out, aspect, counter));
+  const groups = parts.groups.map((group) => layered(graph, named(group), out, pulls, aspect, counter));
   const connected = joined(graph, groups, pack(groups, [], 1.5 * GAP_X, aspect, counter));
-  const singles = parts.singles.map((group) => gridOf(graph, named(group), connected.width, aspect));
+  const singles = parts.singles.map((group) =>
+    gridOf(
+      graph,
+      named(group).sort((a, b) => at(pulls, a) - at(pulls, b)),
+      connected.width,
+      aspect,
+    ),
+  );
   const [first, ...others] = singles;
   const full = groups.length > 0 && first ? insideCorner(graph, connected, first) : null;
   const body = stacked(
@@ -144,11 +170,16 @@ function layered(
   graph: IndexGraph,
   members: number[],
   out: readonly number[][],
+  pulls: readonly number[],
   aspect: number,
   counter: StepCounter,
 ): Block {
   const layers = assignLayers(members.length, subgraph(members, out), counter);
-  reduceCrossings(layers, counter);
+  reduceCrossings(
+    layers,
+    members.map((vertex) => at(pulls, vertex)),
+    counter,
+  );
   const widths = members.map((vertex) => at(graph.nodes, vertex).width);
   return blockOf(graph, members, coordinates(layers, widths, aspect, counter));
 }

@@ -6,7 +6,7 @@
 import { at, CELL_HEIGHT, GAP_X, LAYER_GAP, ROW_GAP, type Point, type StepCounter } from "./geometry";
 import type { Layers } from "./layers";
 
-const SWEEPS = 16;
+const SWEEPS = 8;
 
 /** Weight of virtual vertices, the corners of long edges. It is higher than that of nodes, so long edges are straight. */
 const VIRTUAL_WEIGHT = 3;
@@ -57,7 +57,7 @@ function layerWidthMax(widths: readonly number[], aspect: number): number {
 }
 
 /** A layer with at most this many nodes of mean width has one row. */
-const ROW_MIN = 6;
+const ROW_MIN = 10;
 
 function rowCount(layer: readonly number[], widths: readonly number[], limit: number): number {
   const width = layer.reduce(
@@ -120,7 +120,9 @@ export function isotonic(wanted: readonly number[], weights: readonly number[]):
     }
     pools.push(pool);
   });
-  return pools.flatMap((pool) => Array<number>(pool.size).fill(pool.mean));
+  const values: number[] = [];
+  for (const { mean, size } of pools) for (let i = 0; i < size; i++) values.push(mean);
+  return values;
 }
 
 /** The layers from top to bottom. Neighbours in a layer are in different rows, so there is a gap above each node. */

@@ -11,8 +11,6 @@ export interface Layers {
   /** For each vertex, its neighbours in the layer above (`up`) and in the layer below (`down`). */
   up: number[][];
   down: number[][];
-  /** The virtual vertices of each long edge, from the edge's source to its target. `edge` is the index of the edge. */
-  chains: { edge: number; via: number[] }[];
 }
 
 type Edge = readonly [number, number];
@@ -21,7 +19,7 @@ export function assignLayers(count: number, edges: readonly Edge[], counter: Ste
   const reversed = feedbackEdges(count, edges, counter);
   const acyclic = edges.map(([from, to], i): Edge => (reversed.has(i) ? [to, from] : [from, to]));
   const ranks = tighten(count, acyclic, longestPaths(count, acyclic, counter));
-  return split(count, acyclic, reversed, ranks, counter);
+  return split(count, acyclic, ranks, counter);
 }
 
 /** Indexes of the edges that close a cycle, found by a depth-first search. It begins at vertices without incoming edges. */
@@ -115,13 +113,7 @@ function tighten(count: number, edges: readonly Edge[], ranks: Int32Array): Int3
  */
 const virtualMax = (count: number): number => 4 * count + 64;
 
-function split(
-  count: number,
-  edges: readonly Edge[],
-  reversed: ReadonlySet<number>,
-  ranks: Int32Array,
-  counter: StepCounter,
-): Layers {
+function split(count: number, edges: readonly Edge[], ranks: Int32Array, counter: StepCounter): Layers {
   const layers: number[][] = [];
   const place = (vertex: number, rank: number): void => {
     while (layers.length <= rank) layers.push([]);
@@ -129,7 +121,6 @@ function split(
   };
   for (let v = 0; v < count; v++) place(v, at(ranks, v));
   const links: Edge[] = [];
-  const chains: Layers["chains"] = [];
   const span = (i: number): number => at(ranks, at(edges, i)[1]) - at(ranks, at(edges, i)[0]);
   const shortestFirst = edges.map((_, i) => i).sort((a, b) => span(a) - span(b) || a - b);
   let total = count;
@@ -144,8 +135,7 @@ function split(
     }
     const path = [from, ...via, to];
     for (let k = 1; k < path.length; k++) links.push([at(path, k - 1), at(path, k)]);
-    if (via.length > 0) chains.push({ edge: i, via: reversed.has(i) ? [...via].reverse() : via });
     counter.steps += path.length;
   }
-  return { layers, real: count, up: predecessors(total, links), down: successors(total, links), chains };
+  return { layers, real: count, up: predecessors(total, links), down: successors(total, links) };
 }

@@ -1,58 +1,61 @@
 /**
  * Second step of the layered layout: the order within each layer. It should have few crossings of edges. Each sweep goes
- * through the layers and sorts each of them by the median position of the neighbours in the previous layer. Then it swaps
- * adjacent vertices if this removes crossings. The best order found is used.
+ * through the layers and sorts each of them by the median position of the neighbours in the previous layer. Then it moves
+ * each vertex to the best place in its layer (sifting). The sweeps begin with several orders, and the best result is used.
  */
 import { at, type StepCounter } from "./geometry";
 import type { Layers } from "./layers";
 
-/** Number of sweeps, alternately down and up. In tests, more sweeps improved the result by less than 1 %. */
-const SWEEPS = 12;
+/** Number of first orders, and of sweeps for each. The sweeps go alternately down and up. */
+const STARTS = 8;
+const SWEEPS = 2;
 
-/** Maximum number of links in a graph whose adjacent vertices are swapped. In larger graphs, this would take too long. */
-const SWAP_LINKS_MAX = 1200;
+/** Maximum number of places by which sifting moves a vertex. It limits the time for wide layers. */
+const SIFT_MAX = 8;
 
-/** Reorders the layers in place, so that few edges cross. */
-export function reduceCrossings(graph: Layers, counter: StepCounter): void {
+/**
+ * Reorders the layers in place, so that few edges cross. `pulls` has the number of crossings that each real vertex saves if
+ * it moves one place to the right, because of its edges to things outside the graph.
+ */
+export function reduceCrossings(graph: Layers, pulls: readonly number[], counter: StepCounter): void {
   const position = new Int32Array(graph.up.length);
-  const links = graph.down.reduce((sum, targets) => sum + targets.length, 0);
-  seed(graph, position);
-  let best = graph.layers.map((layer) => [...layer]);
-  let fewest = crossings(graph, position, counter);
-  for (let sweep = 0; sweep < SWEEPS && fewest > 0; sweep++) {
-    const downward = sweep % 2 === 0;
-    sweepOnce(graph, position, downward, counter);
-    if (links <= SWAP_LINKS_MAX) swapNeighbours(graph, position, counter);
-    const now = crossings(graph, position, counter);
-    if (now < fewest) {
-      fewest = now;
+  let best = graph.layers;
+  let least = Infinity;
+  for (let start = 0; start < STARTS && least > 0; start++) {
+    seed(graph, position, Math.floor((start * graph.real) / STARTS));
+    for (let sweep = 0; sweep < SWEEPS && least > 0; sweep++) {
+      sweepOnce(graph, position, (start + sweep) % 2 === 0, counter);
+      for (const layer of graph.layers) sift(graph, layer, pulls, position, counter);
+      const cost = crossings(graph, position, counter) + pullCost(graph, pulls);
+      if (cost >= least) continue;
+      least = cost;
       best = graph.layers.map((layer) => [...layer]);
     }
   }
   graph.layers = best;
 }
 
-/** Sets a first order that keeps connected vertices together: the order of a breadth-first search from the top layer. */
-function seed(graph: Layers, position: Int32Array): void {
-  const seen = new Uint8Array(position.length);
-  const visited: number[] = [];
-  for (const start of graph.layers.flat()) {
-    if (seen[start]) continue;
-    seen[start] = 1;
-    const queue = [start];
-    for (let i = 0; i < queue.length; i++) {
-      const vertex = at(queue, i);
-      visited.push(vertex);
-      for (const next of [...at(graph.down, vertex), ...at(graph.up, vertex)]) {
-        if (seen[next]) continue;
-        seen[next] = 1;
-        queue.push(next);
-      }
-    }
+/** The crossings that are expected because vertices are not at the side that pulls them. */
+function pullCost({ layers }: Layers, pulls: readonly number[]): number {
+  let cost = 0;
+  for (const layer of layers) {
+    layer.forEach((vertex, i) => {
+      const pull = pulls[vertex] ?? 0;
+      cost += pull * (pull > 0 ? layer.length - 1 - i : -i);
+    });
   }
-  const order = new Int32Array(position.length);
-  visited.forEach((vertex, i) => (order[vertex] = i));
-  for (const layer of graph.layers) layer.sort((a, b) => at(order, a) - at(order, b));
+  return cost;
+}
+
+/** Sets a first order that keeps connected vertices together: the order of a breadth-first search from `start`. */
+function seed(graph: Layers, position: Int32Array, start: number): void {
+  const reached = new Set([start]);
+  let count = 0;
+  for (const vertex of reached) {
+    position[vertex] = count++;
+    for (const next of at(graph.down, vertex).concat(at(graph.up, vertex))) reached.add(next);
+  }
+  for (const layer of graph.layers) layer.sort((a, b) => at(position, a) - at(position, b));
   number(graph.layers, position);
 }
 
@@ -83,39 +86,58 @@ function median(values: number[]): number {
   return values.length % 2 === 1 ? at(values, middle) : (at(values, middle - 1) + at(values, middle)) / 2;
 }
 
-function swapNeighbours(graph: Layers, position: Int32Array, counter: StepCounter): void {
-  for (const layer of graph.layers) {
-    for (let i = 1; i < layer.length; i++) {
-      const left = at(layer, i - 1);
-      const right = at(layer, i);
-      const gain =
-        pairCrossings(at(graph.up, left), at(graph.up, right), position, counter) +
-        pairCrossings(at(graph.down, left), at(graph.down, right), position, counter) -
-        pairCrossings(at(graph.up, right), at(graph.up, left), position, counter) -
-        pairCrossings(at(graph.down, right), at(graph.down, left), position, counter);
-      if (gain <= 0) continue;
-      layer[i - 1] = right;
-      layer[i] = left;
-      position[right] = i - 1;
-      position[left] = i;
+/** Moves each vertex of a layer to the place with the fewest crossings. */
+function sift(
+  { up, down }: Layers,
+  layer: number[],
+  pulls: readonly number[],
+  position: Int32Array,
+  counter: StepCounter,
+): void {
+  for (const vertex of [...layer]) {
+    const gainOfPassing = (other: number): number =>
+      swapGain(at(up, vertex), at(up, other), position, counter) +
+      swapGain(at(down, vertex), at(down, other), position, counter) +
+      (pulls[vertex] ?? 0) -
+      (pulls[other] ?? 0);
+    const from = layer.indexOf(vertex);
+    const to = bestPlace(layer, from, gainOfPassing);
+    layer.splice(from, 1);
+    layer.splice(to, 0, vertex);
+  }
+  number([layer], position);
+}
+
+/** The best place for the vertex at `from`. `gainOfPassing` is its gain if it passes another vertex from left to right. */
+function bestPlace(layer: readonly number[], from: number, gainOfPassing: (other: number) => number): number {
+  let best = from;
+  let most = 0;
+  for (let way = -1; way <= 1; way += 2) {
+    let gain = 0;
+    for (let i = from + way; i >= 0 && i < layer.length && Math.abs(i - from) <= SIFT_MAX; i += way) {
+      gain += way * gainOfPassing(at(layer, i));
+      if (gain < most) continue;
+      most = gain;
+      best = i;
     }
   }
+  return best;
 }
 
 /**
- * Number of crossings between the links of two vertices in the same layer. `left` has the neighbours of the left vertex in
+ * Number of crossings that disappear if two vertices side by side are swapped. `left` has the neighbours of the left vertex in
  * the next layer, `right` those of the right vertex.
  */
-function pairCrossings(
+function swapGain(
   left: readonly number[],
   right: readonly number[],
   position: Int32Array,
   counter: StepCounter,
 ): number {
-  let found = 0;
+  let gain = 0;
   counter.steps += left.length * right.length;
-  for (const a of left) for (const b of right) if (at(position, a) > at(position, b)) found += 1;
-  return found;
+  for (const a of left) for (const b of right) gain += Math.sign((position[a] ?? 0) - (position[b] ?? 0));
+  return gain;
 }
 
 /**
