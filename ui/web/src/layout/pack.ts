@@ -26,11 +26,14 @@ export interface Link {
 /** The top left corner of a rectangle, and its size after it was enlarged. */
 export type Place = Point & Size;
 
-/** Shelf widths to try for each number of shelves. 1 is the width if the rectangles filled the shelves without empty space. */
-const SHELF_WIDTHS = [1.01, 1.07, 1.15, 1.25, 1.4];
+/**
+ * Shelf widths to try. 1 is the width if the rectangles filled the wanted shape without empty space. Of equally good widths
+ * the first wins. It is the largest, so it leaves room for swaps.
+ */
+const SHELF_WIDTHS = Array.from({ length: 24 }, (_, i) => 1.7 / 1.04 ** i);
 
-/** Maximum number of rectangles whose order is improved. With more, this would take too long. */
-const SWAPS_MAX = 40;
+/** Limits for the improvement of the order. In one step, one rectangle or link is measured. */
+const STEPS_MAX = 60_000;
 const SWAP_ROUNDS = 3;
 
 /** Weight of the mean length of the links, relative to the size of the map. */
@@ -51,36 +54,32 @@ export function pack(
   counter: StepCounter,
   aside = 0,
 ): Place[] {
+  if (sizes.length < 2) return sizes.map(({ width, height }) => ({ x: 0, y: 0, width, height }));
   const spaced = sizes.map(({ width, height }) => ({ width: width + gap, height: height + gap }));
   const limits = shelfWidths(spaced, aspect);
   const order = sizes.map((_, i) => i).sort((a, b) => at(sizes, b).height - at(sizes, a).height || a - b);
-  const attempt = (): Packing => {
-    let best: Packing = { shelves: [], score: Infinity };
-    for (const limit of limits) {
-      counter.steps += sizes.length + links.length;
-      const filled = fillShelves(order, spaced, limit);
-      // The highest rectangles are first. But if they have the servers, the lower ones must be above them.
-      for (const shelves of [filled, [...filled].reverse()]) {
-        const score = scoreOf(shelves, spaced, links, aspect, aside);
-        if (score < best.score) best = { shelves, score };
-      }
-    }
-    return best;
+  let best: Packing = { shelves: [], score: Infinity, limit: 0, isReversed: false };
+  const attempt = (limit: number, isReversed: boolean): boolean => {
+    counter.steps += sizes.length + links.length;
+    const shelves = fillShelves(order, spaced, limit);
+    if (isReversed) shelves.reverse();
+    const score = scoreOf(shelves, spaced, links, aspect, aside);
+    const isBetter = score < best.score - 0.5;
+    if (isBetter) best = { shelves, score, limit, isReversed };
+    return isBetter;
   };
-  let best = attempt();
-  let improved = sizes.length <= SWAPS_MAX;
-  for (let round = 0; improved && round < SWAP_ROUNDS; round++) {
-    improved = false;
-    for (let i = 0; i < order.length; i++) {
-      for (let j = i + 1; j < order.length; j++) {
-        swap(order, i, j);
-        const next = attempt();
-        if (next.score < best.score - 0.5) {
-          best = next;
-          improved = true;
-        } else swap(order, i, j);
+  const end = counter.steps + STEPS_MAX;
+  for (let round = 0; round < SWAP_ROUNDS && counter.steps < end; round++) {
+    const before = best;
+    // The highest rectangles are first. But if they have the servers, the lower ones must be above them.
+    for (const limit of limits) for (const isReversed of [false, true]) attempt(limit, isReversed);
+    for (let distance = 1; distance < order.length; distance++) {
+      for (let i = distance; i < order.length && counter.steps < end; i++) {
+        swap(order, i - distance, i);
+        if (!attempt(best.limit, best.isReversed)) swap(order, i - distance, i);
       }
     }
+    if (best === before) break;
   }
   return enlarged(best.shelves, spaced).map(({ x, y, width, height }) => ({
     x,
@@ -91,19 +90,17 @@ export function pack(
 }
 
 function shelfWidths(sizes: readonly Size[], aspect: number): number[] {
-  const total = sizes.reduce((sum, { width }) => sum + width, 0);
   const area = sizes.reduce((sum, { width, height }) => sum + width * height, 0);
   const widest = sizes.reduce((most, { width }) => Math.max(most, width), 0);
-  const shelves = Math.floor(total / Math.sqrt(Math.max(1, area * aspect)));
-  const counts = [shelves, shelves + 1, shelves + 2].filter((count) => count > 0);
-  return counts.flatMap((count) =>
-    SHELF_WIDTHS.map((stretch) => Math.max(widest, (total / count) * stretch)),
-  );
+  return SHELF_WIDTHS.map((share) => Math.max(widest, share * Math.sqrt(area * aspect)));
 }
 
 interface Packing {
   shelves: Shelf[];
   score: number;
+  /** The maximum width of a shelf, and whether the first shelf is at the bottom. */
+  limit: number;
+  isReversed: boolean;
 }
 
 /** Rectangles below each other. */
@@ -181,7 +178,7 @@ function scoreOf(
   for (const { from, to, count } of links) {
     const a = from < 0 ? sideOf(from, width, middle(at(places, to))) : middle(at(places, from));
     const b = to < 0 ? sideOf(to, width, a) : middle(at(places, to));
-    const distance = Math.hypot((a.x - b.x) / aspect, a.y - b.y);
+    const distance = Math.abs(a.x - b.x) / aspect + Math.abs(a.y - b.y);
     length += count * distance * (b.y < a.y ? UPWARD : 1);
     total += count;
   }
