@@ -372,3 +372,44 @@ test("a new layout is suggested when a row of single nodes becomes a chain", () 
   expect(ask(edges, false)).toBeGreaterThan(1.35);
   expect(ask(edges, true)).toBe(1);
 });
+
+/** Sends a graph to the service. */
+function send(service: LayoutService, { nodes, edges }: IndexGraph, counter?: StepCounter) {
+  const request = { layout: "", nodes, edges: Uint32Array.from(edges.flat()), tidy: false, aspect: ASPECT };
+  return service.handle(request, counter);
+}
+
+const SHOP = "shop/web>shop/api shop/api>shop/db shop/api>shop/cache shop/api>shop/queue shop/web>shop/db";
+const PROJECTS = `${SHOP} blog/web>blog/db shop/web>blog/web blog/web>shop/cache`;
+
+test("a new node that arrives with its edges is in its box, above its servers", () => {
+  const before = tidy(graph(PROJECTS));
+  for (const servers of [["shop/api"], ["shop/db"], ["shop/cache", "shop/queue"], ["shop/api", "shop/db"]]) {
+    const edges = servers.map((server) => `shop/new>${server}`).join(" ");
+    const placed = place(before, graph(`${PROJECTS} ${edges}`));
+    for (const server of servers)
+      expect(at(placed, server).y - at(placed, "shop/new").y, edges).toBeGreaterThanOrEqual(LAYER_PITCH);
+    expect(placed.areas, edges).toHaveLength(before.areas.length);
+    expect(problems(placed), edges).toEqual([]);
+  }
+});
+
+test("a new node stays in its box if there is no room above its server", () => {
+  const boxes = Array.from({ length: 24 }, (_, i) => `box${i}`);
+  const text = boxes.map((box) => SHOP.replaceAll("shop", box)).join(" ");
+  const before = tidy(graph(text));
+  for (const box of boxes) {
+    const placed = place(before, graph(`${text} ${box}/new>${box}/web`));
+    expect(placed.areas, box).toHaveLength(boxes.length);
+    expect(problems(placed), box).toEqual([]);
+  }
+});
+
+test("an update keeps the routes and needs no second layout", () => {
+  const service = new LayoutService();
+  const [first, second] = [new StepCounter(), new StepCounter()];
+  const before = send(service, graph(PROJECTS), first);
+  const after = send(service, graph(PROJECTS.replace("blog/web>blog/db", "blog/db")), second);
+  for (const curve of after.curves) expect(before.curves).toContain(curve);
+  expect(second.steps).toBeLessThan(first.steps / 20);
+});

@@ -116,9 +116,9 @@ class Placement {
     }
   }
 
-  /** Places a node at the free place nearest to `wanted`. Returns whether this was possible. */
-  putNear(node: LayoutNode, wanted: Point): boolean {
-    const point = this.ground.nearest(node, wanted, 0);
+  /** Places a node at the free place nearest to `wanted`: see {@link Ground.nearest}. Returns whether this was possible. */
+  putNear(node: LayoutNode, wanted: Point, way = 0): boolean {
+    const point = this.ground.nearest(node, wanted, way);
     if (point) this.put(node, point);
     return point !== null;
   }
@@ -212,9 +212,11 @@ class Placement {
     const node = at(this.graph.nodes, vertex);
     if (this.places.has(node.id)) return false;
     const wanted = this.nearNeighbours(vertex) ?? this.nearBox(vertex);
-    const point = wanted && this.ground.nearest(node, wanted.point, wanted.way);
-    if (point) this.put(node, point);
-    return point !== null;
+    if (!wanted) return false;
+    // A place at the wrong side of the neighbours is better than a second border for the box.
+    return (
+      this.putNear(node, wanted.point, wanted.way) || (wanted.way !== 0 && this.putNear(node, wanted.point))
+    );
   }
 
   /** The place below the clients of a node, above its servers, or halfway between them if it has both. */
