@@ -37,6 +37,8 @@ export interface Quality {
   filledPercent: number;
   /** Nodes without a readable name, neither their own nor that of their box. */
   nameless: number;
+  /** The zoom at which the whole map fits the screen, in percent. */
+  zoomPercent: number;
 }
 
 export interface MapLayout {
@@ -50,8 +52,12 @@ export interface MapLayout {
 /** The average width of a character in labels. */
 const CHAR_WIDTH = 7.2;
 
-/** Computes the map of a whole topology in the same way as the page. */
-export function mapOf(summaries: ReadonlyMap<string, NodeSummary>, grouping = DEFAULT_GROUPING): MapLayout {
+/** Computes the map of a whole topology in the same way as the page. A `service` that was used before updates its map. */
+export function mapOf(
+  summaries: ReadonlyMap<string, NodeSummary>,
+  grouping = DEFAULT_GROUPING,
+  service = new LayoutService(),
+): MapLayout {
   const folding = fold(summaries, new Graph(summaries), grouping);
   const shown = new MapNodes(folding).of(summaries);
   const graph = new Graph(shown);
@@ -60,7 +66,7 @@ export function mapOf(summaries: ReadonlyMap<string, NodeSummary>, grouping = DE
   const edges = nodes.flatMap(({ id }, i) =>
     graph.of(id).servers.map((server): [number, number] => [i, indexOf.get(server) ?? i]),
   );
-  const reply = new LayoutService().handle({
+  const reply = service.handle({
     layout: "",
     nodes,
     edges: Uint32Array.from(edges.flat()),
@@ -91,6 +97,7 @@ export function qualityOf(map: MapLayout): Quality {
     nameless: isClosed
       ? map.nodes.filter(({ box, width }) => titleOf(box) === "" && width * zoom < LABEL_WIDTH_MIN).length
       : 0,
+    zoomPercent: Math.round(100 * zoom),
   };
 }
 
@@ -98,12 +105,14 @@ export function crossings(edges: readonly (readonly [number, number])[], paths: 
   const boxes = paths.map((path) =>
     union(path.map(({ x, y }) => ({ left: x, right: x, top: y, bottom: y }))),
   );
+  // Lines on a grid often cross exactly at one of their points. A tiny shift makes these crossings count too.
+  const shifted = paths.map((path) => path.map(({ x, y }) => ({ x: x + 0.0013, y: y + 0.0007 })));
   let count = 0;
   for (let i = 0; i < paths.length; i++) {
     for (let j = i + 1; j < paths.length; j++) {
       const [a, b] = [get(edges, i), get(edges, j)];
       if (a.some((end) => b.includes(end)) || !overlap(get(boxes, i), get(boxes, j))) continue;
-      count += pathCrossings(get(paths, i), get(paths, j));
+      count += pathCrossings(get(paths, i), get(shifted, j));
     }
   }
   return count;

@@ -1,25 +1,68 @@
 import { expect, test } from "vitest";
 import { cluster } from "../e2e/synthetic.mjs";
-import baseline from "./map-quality.json";
-import { mapOf, qualityOf, type Quality } from "./map-quality";
+import { LayoutService } from "../src/layout/messages";
+import { DEFAULT_GROUPING } from "../src/model/grouping";
 import { parseNode } from "../src/model/protocol";
+import { dagreCrossings } from "./dagre";
 import { byId } from "./fixtures";
+import { mapOf, qualityOf, type Quality } from "./map-quality";
+import baseline from "./map-quality.json";
+import demo from "./maps/demo-50.json";
 
-/** The measurements for which less is better. */
-const COSTS = ["crossings", "foreign", "overlaps", "nameless"] as const;
+/** The nodes of each map, in the format of the API. */
+const MAPS: Record<string, unknown[]> = {
+  "10": cluster(10),
+  "20": cluster(20),
+  "50": cluster(50),
+  "150": cluster(150),
+  "300": cluster(300),
+  // Recorded from `scope launch --demo 50`, without the fields that the layout does not need.
+  "demo 50": demo,
+};
 
-/**
- * `map-quality.json` has the measurements of each map, by its number of containers. If a map gets better, write the new
- * measurements into it.
- */
-test.each(Object.entries(baseline.maps))(
-  "a map of %s containers is as readable as before",
-  (count, known) => {
-    const nodes = byId(cluster(Number(count)).flatMap((raw) => parseNode(raw) ?? []));
-    const now = qualityOf(mapOf(nodes));
-    const report = `now ${JSON.stringify(now)}, before ${JSON.stringify(known)}`;
-    const worse = COSTS.filter((name) => now[name] > (known as Quality)[name]);
-    expect(worse, report).toEqual([]);
-    expect(now.filledPercent, report).toBeGreaterThanOrEqual(known.filledPercent);
+const parsed = (nodes: readonly unknown[]) => byId(nodes.flatMap((raw) => parseNode(raw) ?? []));
+
+/** Dagre needs seconds for the largest map on a busy machine. */
+const SLOW = { timeout: 30_000 };
+
+test.each(Object.entries(MAPS))(
+  "the map %s is readable and has no more crossings than dagre",
+  SLOW,
+  (_, nodes) => {
+    const map = mapOf(parsed(nodes));
+    const now = qualityOf(map);
+    expect(now).toMatchObject({ foreign: 0, overlaps: 0, nameless: 0 });
+    expect(now.filledPercent).toBeGreaterThanOrEqual(55);
+    expect(now.crossings).toBeLessThanOrEqual(dagreCrossings(map));
   },
 );
+
+/** `map-quality.json` has the measurements of the maps. If a map gets better, write the new measurements into it. */
+test.each(Object.entries<Quality>(baseline.maps))("the map %s is as readable as before", (name, known) => {
+  const now = qualityOf(mapOf(parsed(MAPS[name] ?? [])));
+  const report = `now ${JSON.stringify(now)}, before ${JSON.stringify(known)}`;
+  expect(now.crossings, report).toBeLessThanOrEqual(known.crossings);
+  expect(now.filledPercent, report).toBeGreaterThanOrEqual(known.filledPercent);
+  expect(now.zoomPercent, report).toBeGreaterThanOrEqual(known.zoomPercent);
+});
+
+test.each([10, 20, 50])(
+  "other clusters of %i containers have at most one crossing more than dagre",
+  SLOW,
+  (count) => {
+    for (let seed = 1; seed <= 12; seed++) {
+      const map = mapOf(parsed(cluster(count, seed)));
+      const now = qualityOf(map);
+      expect(now, `seed ${seed}`).toMatchObject({ foreign: 0, overlaps: 0, nameless: 0 });
+      expect(now.crossings, `seed ${seed}`).toBeLessThanOrEqual(dagreCrossings(map) + 1);
+    }
+  },
+);
+
+test("no edge passes a foreign node or box while a cluster grows", SLOW, () => {
+  const service = new LayoutService();
+  for (let count = 20; count <= 60; count++) {
+    const map = mapOf(parsed(cluster(count)), DEFAULT_GROUPING, service);
+    expect(qualityOf(map).foreign, `${count} containers`).toBe(0);
+  }
+});
