@@ -128,6 +128,7 @@ fn commands_of_a_killed_peer_end_when_it_starts_again() {
                 let command = ["sh", "-c", STUBBORN];
                 let mut terminal = exec(&controls_with(&state_dir), &id, &command, true).await.unwrap();
                 read_until(&mut terminal.output, "started").await;
+                wait_until("both processes", PATIENCE, async || running() == 2).await;
             });
         };
         std::thread::scope(|threads| threads.spawn(killed_peer).join().unwrap());
