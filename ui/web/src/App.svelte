@@ -1,7 +1,6 @@
 <script lang="ts">
   import { onMount, untrack } from "svelte";
   import { Account } from "./account.svelte";
-  import { Jobs } from "./control/jobs.svelte";
   import { Panes } from "./control/panes.svelte";
   import { strings } from "./strings";
   import type { MapView } from "./scene/map";
@@ -10,7 +9,6 @@
   import Footer from "./views/Footer.svelte";
   import MapPane from "./views/MapPane.svelte";
   import Prose from "./views/Prose.svelte";
-  import ShutOut from "./views/ShutOut.svelte";
   import Toolbar from "./views/Toolbar.svelte";
   import TopBar from "./views/TopBar.svelte";
   import { panelWidth } from "./panels/width";
@@ -18,7 +16,6 @@
   // The account is first, because it must remove a login from the URL before the session reads the URL.
   const account = new Account();
   const session = new Session();
-  const jobs = new Jobs();
   const panes = new Panes();
   const theme = new Theme();
 
@@ -148,7 +145,11 @@
 <div class="page">
   <TopBar {session} {account} {theme} onhelp={() => (helpOpen = true)} />
   {#if account.isShutOut}
-    <ShutOut {account} />
+    {#await import("./views/ShutOut.svelte") then { default: ShutOut }}
+      <ShutOut {account} />
+    {:catch}
+      {@render outdated()}
+    {/await}
   {:else}
     <Toolbar {session} />
     <!-- The map stays in the page while the table is shown, so that it is the same when the user returns. -->
@@ -170,7 +171,7 @@
       {/if}
       {#if session.card}
         {#await import("./panels/DetailsPanel.svelte") then { default: DetailsPanel }}
-          <DetailsPanel {session} {account} {jobs} {panes} nowMs={peerNowMs} {theme} {map} />
+          <DetailsPanel {session} {account} {panes} nowMs={peerNowMs} {theme} {map} />
         {:catch}
           {@render outdated()}
         {/await}

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { tick, untrack } from "svelte";
-  import { strings } from "../strings";
+  import { actionStrings } from "./action-strings";
   import {
     isPaneAction,
     parseActions,
@@ -134,14 +134,14 @@
 </script>
 
 {#if actions.length > 0 || problem !== ""}
-  <section aria-label={strings.actions} bind:this={section}>
+  <section aria-label={actionStrings.actions} bind:this={section}>
     {#if question}
       <!-- svelte-ignore a11y_no_noninteractive_element_interactions (Escape cancels, wherever the focus is in the form) -->
       <form onsubmit={answer} {onkeydown}>
         {#if question.type === "command"}
-          <div class="shells" role="group" aria-label={strings.actionShells}>
+          <div class="shells" role="group" aria-label={actionStrings.actionShells}>
             <button type="button" class="button" onclick={() => openTerminal([])}
-              >{strings.actionOwnShell}</button
+              >{actionStrings.actionOwnShell}</button
             >
             {#each SHELLS as shell (shell)}
               <button type="button" class="button" onclick={() => openTerminal([shell])}>{shell}</button>
@@ -150,22 +150,22 @@
           <input
             class="field"
             type="text"
-            aria-label={strings.actionCommand}
-            placeholder={strings.actionCommandHint}
+            aria-label={actionStrings.actionCommand}
+            placeholder={actionStrings.actionCommandHint}
             spellcheck="false"
             autocomplete="off"
             autocapitalize="off"
             bind:value={command}
             {@attach focus}
           />
-          <button type="submit" class="button strong">{strings.actionRun}</button>
+          <button type="submit" class="button strong">{actionStrings.actionRun}</button>
         {:else}
           {@const { id, label } = question.action}
-          <p id="question">{strings.confirm[id](target.name)}</p>
+          <p id="question">{actionStrings.confirm[id](target.name)}</p>
           {#if sendsSignal(id)}
             <select
               class="field"
-              aria-label={strings.actionSignal}
+              aria-label={actionStrings.actionSignal}
               aria-describedby="question"
               bind:value={signal}
               {@attach focus}
@@ -173,7 +173,9 @@
               {#each SIGNALS as name (name)}<option>{name}</option>{/each}
             </select>
           {/if}
-          <button type="submit" class="button danger">{sendsSignal(id) ? strings.actionSend : label}</button>
+          <button type="submit" class="button danger"
+            >{sendsSignal(id) ? actionStrings.actionSend : label}</button
+          >
         {/if}
         <!-- The cancel button gets the focus. So a container is not removed if somebody holds the enter key down. -->
         <button
@@ -182,7 +184,7 @@
           aria-describedby={question.type === "confirm" ? "question" : undefined}
           onclick={close}
           {@attach question.type === "confirm" && !sendsSignal(question.action.id) && focus}
-          >{strings.actionCancel}</button
+          >{actionStrings.actionCancel}</button
         >
       </form>
     {:else}
@@ -201,8 +203,8 @@
               >{#if action.id === "exec" && !isOff}<button
                   type="button"
                   class="button"
-                  aria-label={strings.actionPlus}
-                  title={strings.actionPlus}
+                  aria-label={actionStrings.actionPlus}
+                  title={actionStrings.actionPlus}
                   onclick={() => ask({ type: "command" })}>…</button
                 >{/if}
             </span>
@@ -214,11 +216,13 @@
       {#if job && !question}<Prose text={job.message} />{/if}
     </p>
     {#if problem !== ""}<p class="failed"><Prose text={sentence(problem)} /></p>{/if}
-    {#if isFull}<p class="reason">{strings.actionsFull}</p>{/if}
+    {#if isFull}<p class="reason">{actionStrings.actionsFull}</p>{/if}
     {#each refused as { reason, labels } (reason)}
       <p class="reason">
         <Prose
-          text={labels.length === actions.length ? sentence(reason) : strings.actionForbidden(labels, reason)}
+          text={labels.length === actions.length
+            ? sentence(reason)
+            : actionStrings.actionForbidden(labels, reason)}
         />
       </p>
     {/each}

@@ -4,7 +4,7 @@ import { sentence } from "../model/format";
 import { fields, text } from "../model/parse";
 import { request } from "../net/api";
 import { changeUrl } from "../net/control";
-import { strings } from "../strings";
+import { actionStrings } from "./action-strings";
 
 export interface Job {
   change: Change;
@@ -43,12 +43,17 @@ export class Jobs {
   /** Asks the host to make a change, and waits for the result. `signal` is only for changes that send a signal. */
   async run(target: Target, action: Action & { id: Change }, signal = ""): Promise<void> {
     const change = action.id;
-    const job: Job = { change, status: "running", message: strings.running[change], before: target.run };
+    const job: Job = {
+      change,
+      status: "running",
+      message: actionStrings.running[change],
+      before: target.run,
+    };
     this.set(target, job);
     const url = changeUrl(document.baseURI, target, change, { signal, started: action.started });
     const outcome = await request("POST", url);
     if (!outcome.ok) {
-      const message = strings.actionFailed(action.label, outcome.message);
+      const message = actionStrings.actionFailed(action.label, outcome.message);
       this.set(target, { ...job, status: "failed", message });
     } else if (outcome.status === ACCEPTED) {
       const message = sentence(text(fields(outcome.body)?.["message"])) || job.message;
@@ -65,7 +70,7 @@ export class Jobs {
   }
 
   private complete(target: Target, job: Job): void {
-    const done: Job = { ...job, status: "done", message: strings.done[job.change] };
+    const done: Job = { ...job, status: "done", message: actionStrings.done[job.change] };
     this.set(target, done);
     this.forget(done, DONE_MS);
   }

@@ -4,23 +4,19 @@ const LOCALE = "en";
 const KIB = 1024;
 const BYTE_UNITS = ["B", "KB", "MB", "GB", "TB", "PB"] as const;
 
-const DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: "medium", timeStyle: "medium" });
-const INTEGER = new Intl.NumberFormat(LOCALE, { maximumFractionDigits: 0 });
+/** These are created at their first use. The first format of a page takes tens of milliseconds, which would delay the map. */
+let date: Intl.DateTimeFormat | undefined;
+let logTime: Intl.DateTimeFormat | undefined;
 
-const LOG_TIME = new Intl.DateTimeFormat(LOCALE, {
-  month: "short",
-  day: "numeric",
-  hour: "2-digit",
-  minute: "2-digit",
-  second: "2-digit",
-  fractionalSecondDigits: 3,
-  hourCycle: "h23",
-});
+/** Formats a number without decimals: 1,234. */
+function formatInteger(value: number): string {
+  return String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ",");
+}
 
 /** Formats a number. It has at most two decimals below 10, at most one below 100, and none above: 0.12, 1.23, 12.3, 123. */
 export function formatNumber(value: number): string {
   const magnitude = Math.abs(value);
-  if (magnitude >= 100 || Number.isInteger(value)) return INTEGER.format(value);
+  if (magnitude >= 100 || Number.isInteger(value)) return formatInteger(value);
   return trimZeros(value.toFixed(magnitude >= 10 ? 1 : 2));
 }
 
@@ -77,13 +73,23 @@ export function formatAge(ms: number): string {
 
 /** Formats a time with its date, in the time zone of the browser. */
 export function formatDate(atMs: number): string {
-  return DATE.format(atMs);
+  date ??= new Intl.DateTimeFormat(LOCALE, { dateStyle: "medium", timeStyle: "medium" });
+  return date.format(atMs);
 }
 
 /** Formats the time of a log line, in the time zone of the browser: `Dec 21, 10:00:00.123`. Empty if it is no time. */
 export function formatLogTime(time: string): string {
   const atMs = Date.parse(time);
-  return Number.isFinite(atMs) ? LOG_TIME.format(atMs) : "";
+  logTime ??= new Intl.DateTimeFormat(LOCALE, {
+    month: "short",
+    day: "numeric",
+    hour: "2-digit",
+    minute: "2-digit",
+    second: "2-digit",
+    fractionalSecondDigits: 3,
+    hourCycle: "h23",
+  });
+  return Number.isFinite(atMs) ? logTime.format(atMs) : "";
 }
 
 /** Writes a message of a peer as a sentence: with a capital letter and a full stop. An empty message stays empty. */
@@ -106,7 +112,7 @@ export function formatMetric(format: string, value: number): string {
     case "filesize":
       return formatBytes(value);
     case "integer":
-      return INTEGER.format(value);
+      return formatInteger(value);
     case "duration":
       return formatDuration(value);
     default:
@@ -175,7 +181,7 @@ export function truncate(text: string, max: number): string {
 
 /** A number with its noun: `1 node`, `2 nodes`. */
 export function plural(value: number, one: string, many: string): string {
-  return `${INTEGER.format(value)} ${value === 1 ? one : many}`;
+  return `${formatInteger(value)} ${value === 1 ? one : many}`;
 }
 
 function isNumber(value: string): boolean {

@@ -1,7 +1,13 @@
+<script lang="ts" module>
+  import { Jobs } from "../control/jobs.svelte";
+
+  /** Jobs continue while the panel is closed. */
+  const jobs = new Jobs();
+</script>
+
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import ActionBar from "../control/ActionBar.svelte";
-  import type { Jobs } from "../control/jobs.svelte";
   import type { Panes } from "../control/panes.svelte";
   import { strings } from "../strings";
   import { targetOf } from "../model/control";
@@ -24,14 +30,13 @@
   interface Props {
     session: Session;
     account: Account;
-    jobs: Jobs;
     panes: Panes;
     nowMs: number;
     theme: Theme;
     /** The map, for the colours of its nodes. */
     map: MapView | undefined;
   }
-  let { session, account, jobs, panes, nowMs, theme, map }: Props = $props();
+  let { session, account, panes, nowMs, theme, map }: Props = $props();
 
   const MARGIN_PX = 12;
 

@@ -1,9 +1,7 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
-  import { formatDate } from "../model/format";
   import { strings } from "../strings";
   import Icon from "./Icon.svelte";
-  import LoginForm from "./LoginForm.svelte";
 
   interface Props {
     account: Account;
@@ -11,6 +9,7 @@
   let { account }: Props = $props();
 
   let menu = $state<HTMLElement>();
+  let wasOpened = $state(false);
   const status = $derived(account.status);
   const level = $derived(status?.level ?? null);
   const title = $derived(account.isLoggedIn && level ? strings.loginAs(level) : strings.loginNobody);
@@ -26,28 +25,20 @@
     <Icon name="person" />
     <span class="level">{account.isLoggedIn && level ? level : strings.loginButton}</span>
   </button>
-  <div id="account" popover="auto" role="dialog" aria-label={strings.login} bind:this={menu}>
+  <div
+    id="account"
+    popover="auto"
+    role="dialog"
+    aria-label={strings.login}
+    bind:this={menu}
+    ontoggle={() => (wasOpened = true)}
+  >
     <h2>{title}</h2>
-    {#if account.isLoggedIn}
-      <dl>
-        <dt>{strings.loginMay}</dt>
-        <dd>{level ? strings.loginLevels[level] : strings.loginMayNothing}</dd>
-        {#if status.expiresMs !== null}
-          <dt>{strings.loginExpires}</dt>
-          <dd>{formatDate(status.expiresMs)}</dd>
-        {/if}
-        {#if status.id !== ""}
-          <dt>{strings.loginId}</dt>
-          <dd><code>{status.id}</code></dd>
-        {/if}
-      </dl>
-      {#if status.id !== ""}
-        <button type="button" class="button" onclick={() => account.logOut()}>{strings.logout}</button>
-      {:else}
-        <p>{strings.loginByProxy}</p>
-      {/if}
-    {:else}
-      <LoginForm {account} />
+    {#if wasOpened}
+      {#await import("./AccountDetails.svelte") then { default: AccountDetails }}<AccountDetails
+          {account}
+          {status}
+        />{/await}
     {/if}
   </div>
 {/if}
@@ -94,26 +85,5 @@
     margin: 0 0 8px;
     font-size: 13px;
     font-weight: 600;
-  }
-
-  dl {
-    display: grid;
-    grid-template-columns: max-content minmax(0, 1fr);
-    gap: 4px 14px;
-    margin: 0 0 12px;
-    font-size: 12px;
-  }
-
-  dt {
-    color: var(--muted);
-  }
-
-  dd,
-  p {
-    margin: 0;
-  }
-
-  code {
-    font-family: var(--mono);
   }
 </style>

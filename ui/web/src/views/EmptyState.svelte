@@ -1,5 +1,6 @@
 <script lang="ts">
   import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import { disabledSources, sourceProblems } from "../model/sources";
   import type { Session } from "../session.svelte";
   import Icon from "./Icon.svelte";
@@ -21,15 +22,15 @@
 <div class="free" style:padding-inline-end="{covered}px">
   <div class="empty" role="status">
     <span class="mark"><Icon name="map" size={26} /></span>
-    <h2>{strings.emptyTitle(name)}</h2>
+    <h2>{viewStrings.emptyTitle(name)}</h2>
     {#if session.hiddenCount > 0}
-      <p>{strings.emptySearch(session.hiddenCount)}</p>
+      <p>{viewStrings.emptySearch(session.hiddenCount)}</p>
       <button type="button" class="button" onclick={() => session.setOnlyFound(false)}
-        >{strings.showAll}</button
+        >{viewStrings.showAll}</button
       >
     {/if}
-    {#if probes.length === 0}<p>{strings.emptyNoProbes}</p>{/if}
-    {#if hidden > 0}<p>{strings.emptyHidden(hidden)}</p>{/if}
+    {#if probes.length === 0}<p>{viewStrings.emptyNoProbes}</p>{/if}
+    {#if hidden > 0}<p>{viewStrings.emptyHidden(hidden)}</p>{/if}
     {#if problems.length > 0}
       <ul>
         {#each problems as { probe, source } (`${probe.id} ${source.name}`)}
@@ -37,7 +38,7 @@
             <Icon name="warn" size={14} />
             <span
               >{strings.sourceProblem(source.name, strings.sourceStates[source.state], source.reason)}
-              <span class="host">{strings.emptyOn(probe.hostname)}</span></span
+              <span class="host">{viewStrings.emptyOn(probe.hostname)}</span></span
             >
           </li>
         {/each}
@@ -47,8 +48,8 @@
         <p>{strings.sourceProblem(source.name, strings.sourceStates[source.state], source.reason)}</p>
       {/each}
     {:else if probes.length > 0 && hidden + session.hiddenCount === 0}
-      <p>{strings.emptyQuiet(name)}</p>
-      <p>{strings.emptyEdges}</p>
+      <p>{viewStrings.emptyQuiet(name)}</p>
+      <p>{viewStrings.emptyEdges}</p>
     {/if}
   </div>
 </div>

@@ -1,9 +1,8 @@
 <script lang="ts">
   import { strings } from "../strings";
-  import { formatPercent } from "../model/format";
   import { GROUPINGS, labelOfGrouping, type Grouping } from "../model/grouping";
   import { NO_PEERS } from "../model/peer-counts";
-  import { groupProblems, isDisabled, sourceProblems } from "../model/sources";
+  import { groupProblems, sourceProblems } from "../model/sources";
   import type { Session } from "../session.svelte";
   import Icon from "./Icon.svelte";
 
@@ -16,6 +15,7 @@
   /** Maximum number of problems shown in the footer. The list of sources shows all. */
   const SHOWN_MAX = 2;
 
+  let areSourcesOpen = $state(false);
   const link = $derived(session.state.link);
   const probes = $derived(session.state.probes ?? []);
   const problems = $derived(sourceProblems(probes));
@@ -40,7 +40,9 @@
 </script>
 
 <footer>
-  <span class="link {link.status}" role="status"><span class="dot" aria-hidden="true"></span>{status}</span>
+  <span class="link {link.status}" role="status"
+    ><span class="state-dot" aria-hidden="true"></span>{status}</span
+  >
   {#if link.status === "lost"}
     <button type="button" class="retry" onclick={() => session.retryNow()}>{strings.retryNow}</button>
   {/if}
@@ -94,29 +96,15 @@
   {/if}
 </footer>
 
-<div id="sources" popover="auto" aria-label={strings.sourcesTitle}>
-  <h2>{strings.sourcesTitle}</h2>
-  {#each probes as probe (probe.id)}
-    <h3>{probe.hostname} <span>{probe.version}</span></h3>
-    <ul>
-      {#each probe.sources as source (source.name)}
-        <li>
-          <span class="dot {source.state}" aria-hidden="true"></span>
-          <b>{source.name}</b>
-          <span class="state"
-            >{strings.sourceStates[source.state]}{source.mode === "" ? "" : `, ${source.mode}`}</span
-          >
-          <span class="cost">
-            {#if source.lost > 0}<span class="lost">{strings.sourceLost(source.lost)}</span>{/if}
-            {source.cpuPercent > 0 ? strings.sourceCost(formatPercent(source.cpuPercent)) : ""}
-          </span>
-          {#if source.reason !== ""}<span class="reason" class:quiet={isDisabled(source)}
-              >{source.reason}</span
-            >{/if}
-        </li>
-      {/each}
-    </ul>
-  {/each}
+<div
+  id="sources"
+  popover="auto"
+  aria-label={strings.sourcesTitle}
+  ontoggle={({ newState }) => (areSourcesOpen = newState === "open")}
+>
+  {#if areSourcesOpen}
+    {#await import("./SourceList.svelte") then { default: SourceList }}<SourceList {probes} />{/await}
+  {/if}
 </div>
 
 <style>
@@ -145,16 +133,7 @@
     text-decoration: none;
   }
 
-  .dot {
-    flex: none;
-    inline-size: 8px;
-    block-size: 8px;
-    border-radius: 50%;
-    background: var(--off);
-  }
-
-  .link.live .dot,
-  .dot.ok {
+  .link.live .state-dot {
     background: var(--ok);
   }
 
@@ -171,8 +150,7 @@
     font-weight: 550;
   }
 
-  .link.lost .dot,
-  .dot.degraded {
+  .link.lost .state-dot {
     background: var(--warn);
   }
 
@@ -304,66 +282,5 @@
       0 0 0 1px var(--line);
     color: var(--text);
     overflow: auto;
-  }
-
-  h2 {
-    margin: 0;
-    font-size: 13px;
-    font-weight: 600;
-  }
-
-  h3 {
-    margin: 12px 0 4px;
-    font-size: 12px;
-    font-weight: 550;
-  }
-
-  h3 span,
-  .state,
-  .cost {
-    color: var(--muted);
-    font-weight: 400;
-    font-size: 12px;
-  }
-
-  ul {
-    display: grid;
-    gap: 2px;
-    margin: 0;
-    padding: 0;
-    list-style: none;
-  }
-
-  li {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: 8px;
-    padding: 3px 0;
-  }
-
-  li b {
-    font-weight: 500;
-  }
-
-  .cost {
-    margin-inline-start: auto;
-  }
-
-  .lost {
-    margin-inline-end: 4px;
-    color: var(--warn);
-  }
-
-  .reason {
-    flex-basis: 100%;
-    padding-inline-start: 16px;
-    color: var(--warn);
-    font-size: 12px;
-    overflow-wrap: anywhere;
-  }
-
-  .quiet {
-    color: var(--muted);
   }
 </style>

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { strings } from "../strings";
+  import { helpStrings } from "./help-strings";
   import { widthOf } from "../scene/edge-style";
   import { outlineOf } from "../scene/shapes";
   import Icon from "./Icon.svelte";
@@ -28,48 +29,48 @@
 >
   <div class="body">
     <header>
-      <h2 id="help-title">{strings.helpTitle}</h2>
+      <h2 id="help-title">{helpStrings.helpTitle}</h2>
       <button type="button" class="icon-button" aria-label={strings.close} onclick={() => dialog?.close()}>
         <Icon name="close" />
       </button>
     </header>
     <div class="columns">
       <section>
-        <h3>{strings.helpKeys}</h3>
+        <h3>{helpStrings.helpKeys}</h3>
         <dl>
-          {#each strings.keys as [key, what] (key)}<dt><kbd>{key}</kbd></dt>
+          {#each helpStrings.keys as [key, what] (key)}<dt><kbd>{key}</kbd></dt>
             <dd>{what}</dd>{/each}
         </dl>
       </section>
       <section>
-        <h3>{strings.helpSearch}</h3>
+        <h3>{helpStrings.helpSearch}</h3>
         <dl>
-          {#each strings.searches as [query, what] (query)}<dt><code>{query}</code></dt>
+          {#each helpStrings.searches as [query, what] (query)}<dt><code>{query}</code></dt>
             <dd>{what}</dd>{/each}
         </dl>
       </section>
     </div>
-    <h3>{strings.helpMap}</h3>
+    <h3>{helpStrings.helpMap}</h3>
     <ul>
-      {#each strings.shapes as [shape, what] (shape)}
+      {#each helpStrings.shapes as [shape, what] (shape)}
         <li><NodeIcon outline={outlineOf(shape)} size={22} />{what}</li>
       {/each}
     </ul>
-    <p>{strings.shapeNote}</p>
-    <h3>{strings.helpLines}</h3>
+    <p>{helpStrings.shapeNote}</p>
+    <h3>{helpStrings.helpLines}</h3>
     <ul>
       {#each LEGENDS as kind (kind)}
         <li class="legend">
-          {#each strings.lineSteps[kind] as step, i (step)}
+          {#each helpStrings.lineSteps[kind] as step, i (step)}
             <svg width="26" height="10" viewBox="0 0 26 10" aria-hidden="true" focusable="false">
               <line x1="1" y1="5" x2="25" y2="5" stroke-width={widthOf(i + 1, 1)} />
             </svg>{step}
           {/each}
-          <span>{strings.lineLegend[kind]}</span>
+          <span>{helpStrings.lineLegend[kind]}</span>
         </li>
       {/each}
     </ul>
-    <p>{strings.helpLinesNote}</p>
+    <p>{helpStrings.helpLinesNote}</p>
   </div>
 </dialog>
 

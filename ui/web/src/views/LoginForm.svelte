@@ -2,6 +2,7 @@
   import type { Account } from "../account.svelte";
   import { sentence } from "../model/format";
   import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import Icon from "./Icon.svelte";
   import Prose from "./Prose.svelte";
 
@@ -25,18 +26,18 @@
   </p>
 {/if}
 {#if account.httpsAddress !== ""}
-  <p>{strings.loginHttps}</p>
+  <p>{viewStrings.loginHttps}</p>
   <p><a href={account.httpsAddress}>{account.httpsAddress.replace(/#.*/, "")}</a></p>
-  <p class="note"><Prose text={strings.loginHttpsNote} /></p>
+  <p class="note"><Prose text={viewStrings.loginHttpsNote} /></p>
 {:else}
-  <p><Prose text={account.isShutOut ? strings.loginHowView : strings.loginHow} /></p>
+  <p><Prose text={account.isShutOut ? viewStrings.loginHowView : viewStrings.loginHow} /></p>
   <form onsubmit={submit}>
     <!-- A password field, so that the login is not visible on a shared screen and the browser does not suggest it again. -->
     <input
       class="field"
       type="password"
-      aria-label={strings.loginPaste}
-      placeholder={strings.loginPaste}
+      aria-label={viewStrings.loginPaste}
+      placeholder={viewStrings.loginPaste}
       autocomplete="off"
       bind:value={pasted}
     />

@@ -5,7 +5,6 @@
   import { MapView, type MapElement } from "../scene/map";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
-  import EmptyState from "./EmptyState.svelte";
   import MapTools from "./MapTools.svelte";
   import NodeList from "./NodeList.svelte";
 
@@ -162,7 +161,9 @@
   {/if}
   <p class="hidden-visually" role="status">{tip}</p>
   {#if session.state.loaded && empty}
-    <EmptyState {session} {covered} />
+    {#await import("./EmptyState.svelte") then { default: EmptyState }}
+      <EmptyState {session} {covered} />
+    {/await}
   {:else if !session.state.loaded && !stale}
     <p class="loading" role="status">{strings.loading}</p>
   {/if}

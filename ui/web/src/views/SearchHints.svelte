@@ -2,7 +2,7 @@
   import { sentence } from "../model/format";
   import { suggest, type SearchField } from "../model/search";
   import type { Session } from "../session.svelte";
-  import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import Prose from "./Prose.svelte";
 
   interface Props {
@@ -94,9 +94,9 @@
 <!-- svelte-ignore a11y_no_static_element_interactions -->
 <div class="hints" onmousedown={(event) => event.preventDefault()}>
   {#if problem !== ""}<p role="alert"><Prose text={sentence(problem)} /></p>{/if}
-  <div id="search-hints" role="listbox" aria-label={strings.searchHints}>
-    {@render group(strings.searchContinue, suggestions)}
-    {@render group(strings.searchNodes, found)}
+  <div id="search-hints" role="listbox" aria-label={viewStrings.searchHints}>
+    {@render group(viewStrings.searchContinue, suggestions)}
+    {@render group(viewStrings.searchNodes, found)}
   </div>
 </div>
 

@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
-  import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import LoginForm from "./LoginForm.svelte";
 
   interface Props {
@@ -10,7 +10,7 @@
 </script>
 
 <main aria-labelledby="shut-out">
-  <h2 id="shut-out">{strings.loginShutOut}</h2>
+  <h2 id="shut-out">{viewStrings.loginShutOut}</h2>
   <LoginForm {account} />
 </main>
 

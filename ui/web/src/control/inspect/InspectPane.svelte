@@ -3,7 +3,7 @@
   import { sentence, visible } from "../../model/format";
   import { request } from "../../net/api";
   import { inspectUrl } from "../../net/control";
-  import { strings } from "../../strings";
+  import { actionStrings } from "../action-strings";
   import { paneStrings } from "../strings";
   import Icon from "../../views/Icon.svelte";
   import Prose from "../../views/Prose.svelte";
@@ -39,7 +39,7 @@
     if (!view) return;
     problem = outcome.ok
       ? ""
-      : sentence(outcome.message) || strings.actionFailed(paneStrings.paneNames.inspect, "");
+      : sentence(outcome.message) || actionStrings.actionFailed(paneStrings.paneNames.inspect, "");
     if (!outcome.ok) return;
     json = JSON.stringify(outcome.body, null, 2);
     view.clear();

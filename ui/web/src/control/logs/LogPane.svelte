@@ -5,7 +5,7 @@
   import { errorOf } from "../../net/api";
   import { logsUrl, type LogRange } from "../../net/control";
   import { authorization } from "../../net/token";
-  import { strings } from "../../strings";
+  import { actionStrings } from "../action-strings";
   import { paneStrings } from "../strings";
   import Icon from "../../views/Icon.svelte";
   import Prose from "../../views/Prose.svelte";
@@ -134,9 +134,9 @@
       const url = logsUrl(document.baseURI, target, whole, false);
       const response = await fetch(url, { headers: authorization(), signal: off.signal });
       if (response.ok) saveFile(`${target.name}.log`, await response.blob());
-      else downloadProblem = strings.actionFailed(paneStrings.download, await errorOf(response));
+      else downloadProblem = actionStrings.actionFailed(paneStrings.download, await errorOf(response));
     } catch {
-      if (!off.signal.aborted) downloadProblem = strings.actionFailed(paneStrings.download, "");
+      if (!off.signal.aborted) downloadProblem = actionStrings.actionFailed(paneStrings.download, "");
     }
     download = null;
   }

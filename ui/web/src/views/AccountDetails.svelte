@@ -1,0 +1,55 @@
+<script lang="ts">
+  import type { Account } from "../account.svelte";
+  import { formatDate } from "../model/format";
+  import type { LoginStatus } from "../model/login";
+  import { viewStrings } from "./strings";
+  import LoginForm from "./LoginForm.svelte";
+
+  let { account, status }: { account: Account; status: LoginStatus } = $props();
+  const { level } = $derived(status);
+</script>
+
+{#if account.isLoggedIn}
+  <dl>
+    <dt>{viewStrings.loginMay}</dt>
+    <dd>{level ? viewStrings.loginLevels[level] : viewStrings.loginMayNothing}</dd>
+    {#if status.expiresMs !== null}
+      <dt>{viewStrings.loginExpires}</dt>
+      <dd>{formatDate(status.expiresMs)}</dd>
+    {/if}
+    {#if status.id !== ""}
+      <dt>{viewStrings.loginId}</dt>
+      <dd><code>{status.id}</code></dd>
+    {/if}
+  </dl>
+  {#if status.id !== ""}
+    <button type="button" class="button" onclick={() => account.logOut()}>{viewStrings.logout}</button>
+  {:else}
+    <p>{viewStrings.loginByProxy}</p>
+  {/if}
+{:else}
+  <LoginForm {account} />
+{/if}
+
+<style>
+  dl {
+    display: grid;
+    grid-template-columns: max-content minmax(0, 1fr);
+    gap: 4px 14px;
+    margin: 0 0 12px;
+    font-size: 12px;
+  }
+
+  dt {
+    color: var(--muted);
+  }
+
+  dd,
+  p {
+    margin: 0;
+  }
+
+  code {
+    font-family: var(--mono);
+  }
+</style>

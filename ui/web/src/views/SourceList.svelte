@@ -1,0 +1,102 @@
+<script lang="ts">
+  import { formatPercent } from "../model/format";
+  import type { Probe } from "../model/protocol";
+  import { isDisabled } from "../model/sources";
+  import { strings } from "../strings";
+  import { viewStrings } from "./strings";
+
+  let { probes }: { probes: readonly Probe[] } = $props();
+</script>
+
+<h2>{strings.sourcesTitle}</h2>
+{#each probes as probe (probe.id)}
+  <h3>{probe.hostname} <span>{probe.version}</span></h3>
+  <ul>
+    {#each probe.sources as source (source.name)}
+      <li>
+        <span class="state-dot {source.state}" aria-hidden="true"></span>
+        <b>{source.name}</b>
+        <span class="state"
+          >{strings.sourceStates[source.state]}{source.mode === "" ? "" : `, ${source.mode}`}</span
+        >
+        <span class="cost">
+          {#if source.lost > 0}<span class="lost">{viewStrings.sourceLost(source.lost)}</span>{/if}
+          {source.cpuPercent > 0 ? viewStrings.sourceCost(formatPercent(source.cpuPercent)) : ""}
+        </span>
+        {#if source.reason !== ""}<span class="reason" class:quiet={isDisabled(source)}>{source.reason}</span
+          >{/if}
+      </li>
+    {/each}
+  </ul>
+{/each}
+
+<style>
+  .state-dot.ok {
+    background: var(--ok);
+  }
+
+  .state-dot.degraded {
+    background: var(--warn);
+  }
+
+  h2 {
+    margin: 0;
+    font-size: 13px;
+    font-weight: 600;
+  }
+
+  h3 {
+    margin: 12px 0 4px;
+    font-size: 12px;
+    font-weight: 550;
+  }
+
+  h3 span,
+  .state,
+  .cost {
+    color: var(--muted);
+    font-weight: 400;
+    font-size: 12px;
+  }
+
+  ul {
+    display: grid;
+    gap: 2px;
+    margin: 0;
+    padding: 0;
+    list-style: none;
+  }
+
+  li {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 8px;
+    padding: 3px 0;
+  }
+
+  li b {
+    font-weight: 500;
+  }
+
+  .cost {
+    margin-inline-start: auto;
+  }
+
+  .lost {
+    margin-inline-end: 4px;
+    color: var(--warn);
+  }
+
+  .reason {
+    flex-basis: 100%;
+    padding-inline-start: 16px;
+    color: var(--warn);
+    font-size: 12px;
+    overflow-wrap: anywhere;
+  }
+
+  .quiet {
+    color: var(--muted);
+  }
+</style>

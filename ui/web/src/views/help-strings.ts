@@ -1,0 +1,57 @@
+/** The texts of the help. The page loads them when it opens the help. */
+import { formatBytes, formatNumber } from "../model/format";
+import { WEIGHT_STEPS } from "../scene/edge-style";
+
+const BYTE_STEPS = WEIGHT_STEPS.traffic.map((bytes) => formatBytes(bytes));
+
+export const helpStrings = {
+  helpTitle: "Help",
+  helpKeys: "Keyboard shortcuts",
+  helpSearch: "Search",
+  helpMap: "Symbols on the map",
+  helpLines: "Lines",
+  helpLinesNote:
+    "Point at a line to see its traffic, or click it for details. In a node's details, the button before a name opens the same details. " +
+    "An open arrow means that only one end reports the connection. " +
+    "A pale line has had no connection for at least 12 seconds. It disappears after 45 seconds.",
+  lineSteps: { connections: WEIGHT_STEPS.connections.map(formatNumber), traffic: BYTE_STEPS },
+  lineLegend: {
+    connections: "open connections, if Lines is set to Connections",
+    traffic: "per second in both directions, if Lines is set to Traffic",
+  },
+  keys: [
+    ["/", "search"],
+    ["esc", "close details or panel, clear the search"],
+    ["f", "show the whole map"],
+    ["+  −", "zoom in and out"],
+    ["t", "tidy up the layout"],
+    ["l", "change what the thickness of the lines shows"],
+    ["p", "show or hide the peers of this mesh"],
+    ["v", "switch between the map and the table"],
+    ["tab", "go to the next node; enter opens it"],
+    ["ctrl+f6", "leave a terminal"],
+    ["?", "show this help"],
+  ],
+  searches: [
+    ["redis", "text in names, images, hosts, commands and labels"],
+    ['"web"', "the same as a whole word, so not web-2"],
+    ["image:nginx", "text in one field; others are host, project, label, …"],
+    ["talks-to:redis", "nodes with a connection to redis"],
+    ["port:443", "nodes that listen on this port"],
+    ["cpu > 50%", "compare a number: >, >=, < or <="],
+    ["new:10m", "created in the last 10 minutes"],
+    ["is:trouble", "restarting, unhealthy or out of memory"],
+    ["web or api", "at least one of them; without “or”: both"],
+    ["-proxy", "nodes without this text"],
+  ],
+  shapes: [
+    ["hexagon", "container"],
+    ["square", "process"],
+    ["circle", "host"],
+    ["cloud", "outside the cluster"],
+  ],
+  shapeNote:
+    "A stack represents several nodes. Pale and dashed: stopped. Two bars: paused. Hatched with a clock: no current data; the label shows the age. " +
+    "A dot: appeared in the last minute. You can drag nodes; tidying up places them again. " +
+    "Arrows point from client to server. Nodes of the same image or program have the same colour.",
+} as const;

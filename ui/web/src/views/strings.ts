@@ -1,0 +1,43 @@
+/** The texts of the views that the page loads only when it needs them. */
+import { plural } from "../model/format";
+
+export const viewStrings = {
+  loginLevels: {
+    view: "may see the map",
+    logs: "may read logs",
+    lifecycle: "may start, stop and remove containers",
+    exec: "may open terminals in containers",
+    host: "may do everything, also on the hosts",
+  },
+  loginId: "Login ID",
+  loginExpires: "Valid until",
+  loginMay: "This browser",
+  loginMayNothing: "may not see the map",
+  loginByProxy: "The proxy in front of this peer has logged you in.",
+  loginHow:
+    "To control containers, run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
+  loginHowView: "Run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
+  loginShutOut: "This mesh shows its map only after a login",
+  loginPaste: "Login link",
+  logout: "Log out",
+  loginHttps:
+    "This connection is not encrypted. Everybody in the network could read your login. Use the encrypted page:",
+  loginHttpsNote:
+    "The browser warns about the certificate, because the peer has created it itself. Compare its fingerprint with the one that `sudo scope login` prints.",
+  emptyTitle: (topology: string): string => `Nothing to show in ${topology}`,
+  emptyNoProbes: "No host has sent data yet. After a start this takes a few seconds.",
+  emptyHidden: (nodes: number): string =>
+    `${plural(nodes, "node is", "nodes are")} hidden by the options above.`,
+  emptySearch: (nodes: number): string => `The search hides ${plural(nodes, "node", "nodes")}.`,
+  showAll: "Show all nodes",
+  emptyQuiet: (topology: string): string =>
+    `All sources work. There is nothing in ${topology} at the moment.`,
+  emptyEdges:
+    "Connections appear as lines between nodes. Point at a line to see its traffic, or click it for details.",
+  emptyOn: (host: string): string => `on ${host}`,
+  sourceCost: (percent: string): string => `${percent} of a CPU core`,
+  sourceLost: (lost: number): string => plural(lost, "event lost", "events lost"),
+  searchHints: "Hints for the search",
+  searchContinue: "Ways to continue the search",
+  searchNodes: "Found nodes",
+} as const;
