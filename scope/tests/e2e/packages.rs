@@ -136,9 +136,11 @@ fn package(directory: &Path) -> PathBuf {
 /// Starts an SSH server on a host, which accepts the key `key` in the directory `keys`. The host gets its own copy of the directories
 /// to which the server and the script write.
 fn ssh_server(host: &Host, keys: &Path) -> (Process, Log) {
-    for (number, directory) in ["/etc", "/root", "/usr/local", "/var/lib"].into_iter().enumerate() {
+    for (number, directory) in ["/etc", "/root", "/usr/local"].into_iter().enumerate() {
         overlay(host, directory, directory, &format!("/run/changes{number}"));
     }
+    // If scope has run on this machine, a copy of `/var/lib` would give all hosts the same key.
+    host.run("mount", &["-t", "tmpfs", "-o", "mode=755", "tmpfs", "/var/lib"]);
     // The copy of `/etc` hides the host's own `resolv.conf`, so that file is mounted again.
     host.run("mount", &["--bind", "/run/resolv.conf", "/etc/resolv.conf"]);
     host.run("mkdir", &["--parents", "--mode=700", "/root/.ssh"]);
