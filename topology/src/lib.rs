@@ -68,7 +68,7 @@ pub use cluster::Cluster;
 pub use id::{ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, ProcessId, Timestamp};
 pub use key::{FactKey, InvalidFactKey};
 pub use liveness::{HostLiveness, StaleSince};
-pub use metadata::{MetadataRow, MetadataTable, MetadataTableRow};
+pub use metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
 pub use metric::{MetricRow, MetricSample};
 pub use node::{Node, NodeId, NodeSubject};
 pub use view::{View, ViewKind, ViewOptions};

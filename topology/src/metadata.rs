@@ -1,7 +1,7 @@
 //! Metadata rows and tables: a node's facts as text for people, with Weave Scope's ids, order and data types. Ages are
 //! computed here, from the times in the facts, the offset of the host's clock and the time of the request.
 
-use std::collections::BTreeMap;
+use std::fmt::{Display, Write as _};
 use std::net::SocketAddr;
 
 use serde::Serialize;
@@ -62,8 +62,17 @@ pub struct MetadataTable {
 pub struct MetadataTableRow {
     /// Unique within the table.
     pub id: String,
-    /// Two entries: `label` with the name, and `value` with the value.
-    pub entries: BTreeMap<&'static str, String>,
+    /// The two cells of the row.
+    pub entries: MetadataTableCells,
+}
+
+/// The cells of a [`MetadataTableRow`].
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct MetadataTableCells {
+    /// The name.
+    pub label: String,
+    /// Its value.
+    pub value: String,
 }
 
 const TEXT: &str = "";
@@ -74,11 +83,11 @@ const DURATION: &str = "duration";
 fn row(
     id: &'static str,
     label: &'static str,
-    value: &dyn ToString,
+    value: impl Into<String>,
     priority: f64,
     data_type: &'static str,
 ) -> MetadataRow {
-    MetadataRow { id, label, value: value.to_string(), priority, data_type, truncate: 0 }
+    MetadataRow { id, label, value: value.into(), priority, data_type, truncate: 0 }
 }
 
 /// The rows of a node at `now`. Rows without a value are left out. If the host is silent, uptimes end at the last contact.
@@ -90,12 +99,12 @@ pub(crate) fn rows(node: &Node, cluster: &Cluster, now: Timestamp) -> Vec<Metada
         NodeSubject::Host { host, .. } => of_host(host, clock, until),
         NodeSubject::Process { process, .. } => of_process(process),
         NodeSubject::Container { container, .. } => {
-            let mut rows = of_container(container, clock, until);
             let neighbour = container.network_of().map(|id| {
                 let neighbour = entry.and_then(|entry| entry.graph.containers.get(id));
                 neighbour.map_or(id, |neighbour| container_label(neighbour)).to_owned()
             });
-            rows.push(row("docker_container_network_of", "Network of", &neighbour.unwrap_or_default(), 7.5, TEXT));
+            let neighbour = neighbour.map(|name| row("docker_container_network_of", "Network of", name, 7.5, TEXT));
+            let mut rows: Vec<_> = of_container(container, clock, until).chain(neighbour).collect();
             rows.extend(of_orchestrator(container));
             rows.sort_by(|a, b| a.priority.total_cmp(&b.priority));
             rows
@@ -112,25 +121,25 @@ fn of_host(host: &Host, clock: ClockOffset, until: Timestamp) -> Vec<MetadataRow
     let networks = host.networks.iter().map(|net| format!("{}/{}", net.address, net.prefix));
     vec![
         row("kernel_version", "Kernel version", &host.kernel, 1.0, TEXT),
-        row("uptime", "Uptime", &uptime, 2.0, DURATION),
+        row("uptime", "Uptime", uptime, 2.0, DURATION),
         row("host_name", "Hostname", &host.name, 11.0, TEXT),
         row("os", "OS", &host.os, 12.0, TEXT),
-        row("local_networks", "Local networks", &join(networks), 13.0, TEXT),
+        row("local_networks", "Local networks", join(networks), 13.0, TEXT),
         row("host_scope_version", "Scope version", &host.scope_version, 14.0, TEXT),
     ]
 }
 
 fn of_process(process: &Process) -> Vec<MetadataRow> {
     vec![
-        row("pid", "PID", &process.id.pid, 1.0, NUMBER),
+        row("pid", "PID", process.id.pid.to_string(), 1.0, NUMBER),
         row("cmdline", "Command", &process.command_line, 2.0, TEXT),
-        row("ppid", "Parent PID", &process.parent, 3.0, NUMBER),
-        row("threads", "# Threads", &process.threads, 4.0, NUMBER),
+        row("ppid", "Parent PID", process.parent.to_string(), 3.0, NUMBER),
+        row("threads", "# Threads", process.threads.to_string(), 4.0, NUMBER),
         row("user", "User", &process.user, 5.0, TEXT),
     ]
 }
 
-fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> Vec<MetadataRow> {
+fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> impl Iterator<Item = MetadataRow> {
     let name = image_name(&container.image);
     let tag = container.image[name.len()..].split('@').next().unwrap_or_default().trim_start_matches(':');
     let addresses = container.networks.values().flatten();
@@ -145,22 +154,23 @@ fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> 
         (runtime, Some(user)) => format!("{runtime} of user {user}"),
         (runtime, None) => runtime.to_owned(),
     };
-    vec![
-        row("docker_image_tag", "Image tag", &tag, 1.0, TEXT),
-        row("docker_image_name", "Image name", &name, 2.0, TEXT),
+    [
+        row("docker_image_tag", "Image tag", tag, 1.0, TEXT),
+        row("docker_image_name", "Image name", name, 2.0, TEXT),
         row("docker_container_command", "Command", &container.command, 3.0, TEXT),
-        row("docker_container_state_human", "State", &state, 4.0, TEXT),
-        row("docker_container_health", "Health", &health, 4.2, TEXT),
-        row("docker_container_oom_killed", "Out of memory", &oom_killed, 4.4, TEXT),
-        row("docker_container_uptime", "Uptime", &uptime, 5.0, DURATION),
-        row("docker_container_restart_count", "Restart #", &container.restart_count, 6.0, NUMBER),
-        row("docker_container_networks", "Networks", &join(container.networks.keys()), 7.0, TEXT),
-        row("docker_container_ips", "IPs", &join(addresses), 8.0, "ip"),
-        row("docker_container_ports", "Ports", &join(container.ports.iter().map(port)), 9.0, TEXT),
-        row("docker_container_created", "Created", &created, 10.0, DATETIME),
-        MetadataRow { truncate: 12, ..row("docker_container_id", "ID", &container.id, 11.0, TEXT) },
-        row("docker_container_runtime", "Runtime", &runtime, 12.0, TEXT),
+        row("docker_container_state_human", "State", state, 4.0, TEXT),
+        row("docker_container_health", "Health", health, 4.2, TEXT),
+        row("docker_container_oom_killed", "Out of memory", oom_killed, 4.4, TEXT),
+        row("docker_container_uptime", "Uptime", uptime, 5.0, DURATION),
+        row("docker_container_restart_count", "Restart #", container.restart_count.to_string(), 6.0, NUMBER),
+        row("docker_container_networks", "Networks", join(container.networks.keys()), 7.0, TEXT),
+        row("docker_container_ips", "IPs", join(addresses), 8.0, "ip"),
+        row("docker_container_ports", "Ports", join(container.ports.iter().map(port)), 9.0, TEXT),
+        row("docker_container_created", "Created", created, 10.0, DATETIME),
+        MetadataRow { truncate: 12, ..row("docker_container_id", "ID", container.id.to_string(), 11.0, TEXT) },
+        row("docker_container_runtime", "Runtime", runtime, 12.0, TEXT),
     ]
+    .into_iter()
 }
 
 /// The names that Kubernetes, Swarm and Compose gave to a container. They are in its labels.
@@ -220,15 +230,22 @@ pub(crate) fn port(port: &Port) -> String {
     }
 }
 
-pub(crate) fn join<T: ToString>(values: impl IntoIterator<Item = T>) -> String {
-    let values: Vec<String> = values.into_iter().map(|value| value.to_string()).collect();
-    values.join(", ")
+/// The values, separated by commas.
+pub(crate) fn join<T: Display>(values: impl IntoIterator<Item = T>) -> String {
+    let mut text = String::new();
+    for (index, value) in values.into_iter().enumerate() {
+        if index > 0 {
+            text.push_str(", ");
+        }
+        write!(text, "{value}").expect("writing to a string cannot fail");
+    }
+    text
 }
 
 fn table(id: &'static str, label: &'static str, rows: impl Iterator<Item = (String, String)>) -> Option<MetadataTable> {
     let entry = |(name, value): (String, String)| MetadataTableRow {
-        id: format!("{id}{name}"),
-        entries: BTreeMap::from([("label", name), ("value", value)]),
+        id: [id, &name].concat(),
+        entries: MetadataTableCells { label: name, value },
     };
     let rows: Vec<MetadataTableRow> = rows.map(entry).collect();
     (!rows.is_empty()).then_some(MetadataTable { id, label, kind: "property-list", rows })

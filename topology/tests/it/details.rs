@@ -210,8 +210,7 @@ fn a_container_shows_its_health_its_orchestrator_its_network_and_its_mounts() {
     ];
     assert_eq!(rows[..want.len()], want);
     assert_eq!(rows.last().map(String::as_str), Some("Runtime: podman of user 1000"));
-    let mounts =
-        summary.tables[0].rows.iter().map(|row| (row.entries["label"].as_str(), row.entries["value"].as_str()));
+    let mounts = summary.tables[0].rows.iter().map(|row| (row.entries.label.as_str(), row.entries.value.as_str()));
     assert_eq!(mounts.collect::<Vec<_>>(), [("/data", "volume data"), ("/etc/web", "/srv/web, read-only")]);
 }
 

@@ -34,7 +34,7 @@ fn a_host_shows_the_state_of_its_sources() {
     let table = |writer: &mut ClusterWriter| {
         let detail = Detail::of(&writer.cluster(), ViewKind::Hosts, &NodeId::Host(peer("a")), NOW).expect("a host");
         let table = detail.summary.tables.iter().find(|table| table.label == "Sources").expect("a table").clone();
-        let line = |row: &topology::MetadataTableRow| format!("{}: {}", row.entries["label"], row.entries["value"]);
+        let line = |row: &topology::MetadataTableRow| format!("{}: {}", row.entries.label, row.entries.value);
         table.rows.iter().map(line).collect::<Vec<_>>().join("\n")
     };
     assert_snapshot!(table(&mut writer), @r#"
