@@ -43,6 +43,7 @@ mod claims;
 mod clock_offset;
 pub mod cluster;
 pub mod codec;
+pub mod condition;
 pub mod demo;
 pub mod detail;
 pub mod fact;

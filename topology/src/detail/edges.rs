@@ -1,5 +1,7 @@
 //! The edges of a view, with the metrics that the page needs to draw them.
 
+use std::collections::BTreeSet;
+
 use foldhash::HashMap;
 use serde::Serialize;
 
@@ -10,6 +12,9 @@ use crate::node::NodeId;
 use crate::summary;
 use crate::view::View;
 use crate::view::part;
+
+/// Maximum number of ports that an edge lists. Its details have all of them.
+const PORTS_MAX: usize = 8;
 
 /// The edges of a view.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -27,6 +32,8 @@ pub struct EdgeMetrics {
     /// The server's node.
     #[serde(serialize_with = "summary::text")]
     pub target: NodeId,
+    /// The ports of the server in ascending order, at most eight.
+    pub ports: Vec<u16>,
     /// Number of open connections, if a live host reports it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open: Option<u32>,
@@ -52,25 +59,29 @@ impl ViewEdges {
         let relations = cluster.relations();
         let tellers = FlowIndex::new(cluster, &relations);
         let kind = drawn.kind();
-        let mut tallies: HashMap<(NodeId, NodeId), TrafficAggregate> = HashMap::default();
+        let mut tallies: HashMap<(NodeId, NodeId), (TrafficAggregate, BTreeSet<u16>)> = HashMap::default();
         for relation in relations.iter() {
             let ends = (part::client_id(kind, &relation.client), part::server_id(kind, &relation.server));
             let (Some(source), Some(target)) = ends else { continue };
-            tallies.entry((source, target)).or_default().take(relation, &tellers);
+            let (tally, ports) = tallies.entry((source, target)).or_default();
+            tally.take(relation, &tellers);
+            ports.insert(relation.port);
         }
         let drawn = tallies.into_iter().filter(|((source, target), _)| drawn.has_edge(source, target));
-        let mut edges: Vec<EdgeMetrics> = drawn.map(|(ends, tally)| EdgeMetrics::of(ends, &tally)).collect();
+        let mut edges: Vec<EdgeMetrics> =
+            drawn.map(|(ends, (tally, ports))| EdgeMetrics::of(ends, &tally, ports)).collect();
         edges.sort_unstable_by(|a, b| (&a.source, &a.target).cmp(&(&b.source, &b.target)));
         Self { edges }
     }
 }
 
 impl EdgeMetrics {
-    fn of((source, target): (NodeId, NodeId), tally: &TrafficAggregate) -> Self {
+    fn of((source, target): (NodeId, NodeId), tally: &TrafficAggregate, ports: BTreeSet<u16>) -> Self {
         let figures = tally.figures();
         Self {
             source,
             target,
+            ports: ports.into_iter().take(PORTS_MAX).collect(),
             open: figures.open,
             sent: figures.sent,
             received: figures.received,

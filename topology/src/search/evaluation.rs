@@ -11,6 +11,7 @@ use super::fields::{Neighbour, NumberField, TextField};
 use super::parser::Term;
 use super::values;
 use crate::cluster::Cluster;
+use crate::condition;
 use crate::id::Timestamp;
 use crate::metric::{self, SampleSelection};
 use crate::node::{Node, NodeId, NodeSubject};
@@ -149,8 +150,7 @@ impl<'a> SearchedView<'a> {
 
     /// Age in seconds.
     fn age(&self, subject: &NodeSubject) -> Option<u64> {
-        let clock = self.cluster.host(subject.peer()?)?.clock;
-        Some(clock.ours(values::created_at(subject)?).seconds_until(self.now))
+        Some(condition::created_at(subject, self.cluster)?.seconds_until(self.now))
     }
 }
 

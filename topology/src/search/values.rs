@@ -3,14 +3,11 @@
 use std::borrow::Cow;
 
 use super::fields::TextField;
-use crate::fact::{Container, ContainerHealth, ContainerState, Host, Process};
-use crate::id::Timestamp;
+use crate::condition;
+use crate::fact::{Container, Host, Process};
 use crate::metadata;
 use crate::node::{Node, NodeSubject};
 use crate::summary::{container_label, label};
-
-/// Length of a clock tick in milliseconds. The kernel reports start times in hundredths of a second (`USER_HZ`, time(7)).
-const TICK_MS: u64 = 10;
 
 /// The facts behind a subject. A process also has those of its container and its host.
 #[derive(Clone, Copy, Default)]
@@ -61,7 +58,7 @@ pub(super) fn texts<'a>(field: TextField, node: &Node, subject: &'a NodeSubject)
         TextField::Address => addresses(subject),
         TextField::Condition => {
             let stale = node.life.stale().map(|stale| format!("stale ({})", stale.state));
-            owned(stale.into_iter().chain(containers.flat_map(troubles).map(|trouble| format!("trouble ({trouble})"))))
+            owned(stale.into_iter().chain(condition::troubles(subject).map(|trouble| format!("trouble ({trouble})"))))
         }
         TextField::State => borrowed(containers.map(|it| metadata::state(it.state))),
         TextField::Health => borrowed(containers.map(|it| metadata::health(it.health))),
@@ -119,16 +116,6 @@ fn addresses<'a>(subject: &NodeSubject) -> Vec<Cow<'a, str>> {
     }
 }
 
-/// The reasons why a container needs attention.
-fn troubles(container: &Container) -> impl Iterator<Item = &'static str> {
-    let troubles = [
-        (container.state == ContainerState::Restarting, "restarting"),
-        (container.health == Some(ContainerHealth::Unhealthy), "unhealthy"),
-        (container.oom_killed, "out of memory"),
-    ];
-    troubles.into_iter().filter(|(is_there, _)| *is_there).map(|(_, trouble)| trouble)
-}
-
 /// Number of restarts of a container.
 pub(super) fn restarts(subject: &NodeSubject) -> Option<u64> {
     Facts::of(subject).container.map(|container| container.restart_count)
@@ -138,18 +125,4 @@ pub(super) fn restarts(subject: &NodeSubject) -> Option<u64> {
 pub(super) fn container_ports(subject: &NodeSubject) -> impl Iterator<Item = u16> {
     let ports = if let NodeSubject::Container { container, .. } = subject { &*container.ports } else { &[] };
     ports.iter().flat_map(|port| [port.container_port].into_iter().chain(port.published.map(|at| at.port())))
-}
-
-/// When a container was created, or a host or process was started, by the clock of its host. `None` if this is unknown.
-pub(super) fn created_at(subject: &NodeSubject) -> Option<Timestamp> {
-    let known = |at: Timestamp| (at.0 > 0).then_some(at);
-    match subject {
-        NodeSubject::Host { host, .. } => known(host.booted_at),
-        NodeSubject::Process { host, process, .. } => {
-            let since_boot = process.id.start.saturating_mul(TICK_MS);
-            known(host.booted_at).map(|booted| Timestamp(booted.0.saturating_add(since_boot)))
-        }
-        NodeSubject::Container { container, .. } => known(container.created_at),
-        NodeSubject::Group { .. } | NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => None,
-    }
 }

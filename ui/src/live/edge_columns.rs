@@ -61,6 +61,7 @@ fn rounded_bytes(bytes: u64) -> u64 {
 pub(super) struct EdgeColumns {
     sources: Vec<u32>,
     targets: Vec<u32>,
+    ports: Vec<Vec<u16>>,
     open: Vec<Option<u32>>,
     sent: Vec<Option<u64>>,
     received: Vec<Option<u64>>,
@@ -73,6 +74,7 @@ impl EdgeColumns {
     fn push(&mut self, source: u32, target: u32, edge: &EdgeMetrics) {
         self.sources.push(source);
         self.targets.push(target);
+        self.ports.push(edge.ports.clone());
         self.open.push(edge.open);
         self.sent.push(edge.sent);
         self.received.push(edge.received);

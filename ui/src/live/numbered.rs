@@ -12,7 +12,7 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 use topology::summary::Summary;
-use topology::{Cluster, HostId, MetricRow, Node, NodeId, View, ViewKind, ViewOptions};
+use topology::{Cluster, HostId, MetricRow, Node, NodeId, View, ViewKind, ViewOptions, condition};
 
 use super::deflated_json::DeflatedJson;
 use super::edge_columns::{EdgeColumns, StreamedEdges};
@@ -283,6 +283,10 @@ struct Summaries<'a> {
 #[derive(Serialize)]
 struct KeyedSummary {
     key: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    created: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    troubles: Vec<&'static str>,
     #[serde(flatten)]
     summary: Summary,
 }
@@ -303,7 +307,8 @@ impl Serialize for Summaries<'_> {
         serializer.collect_seq(self.changed().map(|(streamed, node)| {
             // The metrics are in columns.
             let summary = Summary { metrics: Vec::new(), ..Summary::of(node, &self.messages.shown, time) };
-            KeyedSummary { key: streamed.key, summary }
+            let created = condition::created_at(&node.subject, &self.messages.shown).map(|at| at.to_string());
+            KeyedSummary { key: streamed.key, created, troubles: condition::troubles(&node.subject).collect(), summary }
         }))
     }
 }

@@ -93,7 +93,8 @@ async fn the_list_of_edges_respects_the_options() {
     served.put(figures(1200));
     let [client, web] = [id('a'), id('b')].map(|id| format!("{id};<container>"));
     let edge = json!({
-        "source": client, "target": web, "open": 3, "sent": 1200, "received": 53000, "confirmed": false, "fading": false,
+        "source": client, "target": web, "ports": [80], "open": 3, "sent": 1200, "received": 53000,
+        "confirmed": false, "fading": false,
     });
     let cases =
         [("", json!([edge])), ("?t=1s", json!([edge])), ("?system=system", json!([])), ("?stopped=stopped", json!([]))];

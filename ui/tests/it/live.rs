@@ -88,6 +88,7 @@ async fn a_socket_gets_the_view_then_the_changes_and_can_continue_after_a_break(
         (&whole["edges"]["sources"], &whole["edges"]["targets"], &whole["edges"]["fading"]),
         (&json!([key("client")]), &json!([key("web")]), &json!([false]))
     );
+    assert_eq!(whole["edges"]["ports"], json!([[80]]));
     served.put(extra("redis"));
     let added = next(&mut socket).await;
     assert_eq!((labels(&added), added.get("reset")), (vec!["redis"], None));
