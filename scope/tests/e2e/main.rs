@@ -30,3 +30,4 @@ mod reverse_proxy;
 mod runtimes;
 mod scale;
 mod secret;
+mod shop;

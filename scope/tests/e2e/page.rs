@@ -72,14 +72,14 @@ fn browser(peer: &Peer) -> Command {
 }
 
 #[track_caller]
-fn look(browser: &mut Command) {
+pub(crate) fn look(browser: &mut Command) {
     let output = output(browser);
     let said = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "the page: {said}");
 }
 
 /// Path for a screenshot. Removes the screenshot of an earlier run.
-fn picture(name: &str) -> PathBuf {
+pub(crate) fn picture(name: &str) -> PathBuf {
     let path = logs::directory().join(name);
     // Fails at the first run, when there is no screenshot yet.
     let _ = fs::remove_file(&path);

@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { after, afterEach, before, beforeEach } from "node:test";
 import { openBrowser } from "./browser.mjs";
+import { recordTexts } from "./map-texts.mjs";
 import { MockPeer } from "./mock.mjs";
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
@@ -22,6 +23,7 @@ let errors;
 
 before(async () => {
   browser = await openBrowser();
+  await recordTexts(browser.context);
 });
 
 after(async () => {

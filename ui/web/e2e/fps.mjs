@@ -3,7 +3,8 @@
  *
  *   node e2e/fps.mjs 1000 5000 10000
  *
- * The arguments are the sizes of the maps, in nodes. With `--lines=traffic`, the thickness of edges shows their traffic.
+ * The arguments are the sizes of the maps, in nodes. An argument can also be the address of a real peer, such as one of
+ * `scope launch --demo 1000`. With `--lines=traffic`, the thickness of edges shows their traffic.
  * With `--hover`, the pointer moves over the map.
  *
  * For each size, the script measures the whole map and a close view. It makes three runs of two seconds and prints their
@@ -14,6 +15,8 @@ import { MockPeer } from "./mock.mjs";
 
 const RUNS = 3;
 const RUN_MS = 2000;
+/** A new browser is busy with itself for some time. This is not part of the time until the first map. */
+const BROWSER_START_MS = 3000;
 
 /**
  * This function runs in the page. It first zooms in `inwards` times. Then it changes the zoom in each frame for `runMs`
@@ -22,9 +25,16 @@ const RUN_MS = 2000;
 async function measure({ runMs, inwards, hover }) {
   const canvas = document.querySelector("canvas");
   const { width, height } = canvas.getBoundingClientRect();
+  // These events are those of a pinch on a touchpad.
   const zoom = (deltaY) =>
     canvas.dispatchEvent(
-      new WheelEvent("wheel", { deltaY, clientX: width / 2, clientY: height / 2 + 96, cancelable: true }),
+      new WheelEvent("wheel", {
+        deltaY: deltaY / 7,
+        ctrlKey: true,
+        clientX: width / 2,
+        clientY: height / 2 + 96,
+        cancelable: true,
+      }),
     );
   const frame = () => new Promise((done) => requestAnimationFrame(done));
   for (let i = 0; i < inwards; i++) zoom(-200);
@@ -54,20 +64,25 @@ const flags = process.argv.slice(2).filter((arg) => arg.startsWith("--"));
 const lines = flags.find((flag) => flag.startsWith("--lines="))?.slice("--lines=".length) ?? "plain";
 const hover = flags.includes("--hover");
 
-for (const count of process.argv
-  .slice(2)
-  .filter((arg) => !flags.includes(arg))
-  .map(Number)) {
-  const mock = new MockPeer({ nodes: count });
-  const url = await mock.listen();
+/** This function runs in the page. It stores the time from the start of the navigation to the first frame with a map. */
+function timeFirstMap() {
+  window.firstMap = new Promise((done) => {
+    new MutationObserver((_, observer) => {
+      observer.disconnect();
+      requestAnimationFrame(() => setTimeout(() => done(performance.now())));
+    }).observe(document, { subtree: true, attributeFilter: ["data-x"] });
+  });
+}
+
+for (const map of process.argv.slice(2).filter((arg) => !flags.includes(arg))) {
+  const mock = URL.canParse(map) ? null : new MockPeer({ nodes: Number(map) });
+  const url = mock ? await mock.listen() : map;
   const { page, close } = await openBrowser();
-  const started = performance.now();
+  await page.addInitScript(timeFirstMap);
+  await page.waitForTimeout(BROWSER_START_MS);
   await page.goto(`${url}#/containers?lines=${lines}`);
-  await page.getByRole("group", { name: "Lines" }).waitFor();
-  await page.waitForFunction(
-    () => document.querySelector('[aria-label="Nodes"] li')?.dataset.x !== undefined,
-  );
-  const shown = performance.now() - started;
+  const shown = await page.evaluate(() => window.firstMap);
+  const count = Number(await page.locator("nav [aria-current] .count").textContent());
   const results = [];
   for (const inwards of [0, Math.ceil(Math.log(count / 60) / 0.64)]) {
     const runs = [];
@@ -80,5 +95,5 @@ for (const count of process.argv
   }
   console.log(`${count} nodes: shown after ${shown.toFixed(0)} ms; whole ${results[0]}, close ${results[1]}`);
   await close();
-  await mock.stop();
+  await mock?.stop();
 }

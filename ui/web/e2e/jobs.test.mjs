@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { browser, mock, node, open, page, panel, url, waitForNodes, watch } from "./fixture.mjs";
+import * as map from "./map-texts.mjs";
+import { container } from "./synthetic.mjs";
 
 let clicks = 0;
 
@@ -10,45 +12,9 @@ async function click(locator) {
   await locator.click();
 }
 
-/**
- * Clicks a node on the map. Only the map knows where it has drawn the node, so another page with the same map tries all
- * places first. Two pages of equal size draw the same map.
- */
-async function clickNode(label, hash = "") {
-  const { x, y } = await placeOf(label, hash);
+async function clickNode(label) {
   clicks += 1;
-  await page.mouse.click(x, y);
-}
-
-async function placeOf(label, hash) {
-  const other = await browser.context.newPage();
-  watch(other);
-  await other.goto(url + hash);
-  await other.waitForFunction(
-    () => document.querySelector('[aria-label="Nodes"] li')?.dataset.x !== undefined,
-  );
-  const canvas = other.locator("canvas");
-  const box = await canvas.boundingBox();
-  const details = other.getByRole("complementary", { name: `Details of ${label}`, exact: true });
-  try {
-    for (let y = box.y + 30; y < box.y + box.height - 30; y += 22) {
-      for (let x = box.x + box.width / 2; x > box.x + 30; x -= 22) {
-        await other.mouse.move(x, y);
-        const isNode =
-          (await canvas.evaluate((element) => element.style.cursor)) === "pointer" &&
-          (await other.locator(".tip").count()) === 0;
-        if (!isNode) continue;
-        await other.mouse.click(x, y);
-        await other.getByRole("complementary").waitFor();
-        if ((await details.count()) > 0) return { x, y };
-        await other.keyboard.press("Escape");
-        break;
-      }
-    }
-  } finally {
-    await other.close();
-  }
-  throw new Error(`${label} is not on the map`);
+  await map.clickNode(page, label);
 }
 
 /** Waits for an element and checks that a person sees it without scrolling. */
@@ -104,12 +70,28 @@ test("what uses the CPU: 1 click", async () => {
   assert.equal(clicks, 1);
 });
 
+test("what is in trouble: no click", async () => {
+  mock.update({ ...mock.byName("api"), troubles: ["unhealthy"] });
+  await open();
+  await assertSeen(page.getByRole("button", { name: "1 in trouble: api unhealthy" }));
+  await map.waitForTexts(page, ["!", "unhealthy"]);
+});
+
+test("only one compose project: 1 click", async () => {
+  await open();
+  mock.add(container("blog-db", { project: "blog" }), container("wiki-db", { project: "wiki" }));
+  await page.reload();
+  await map.clickText(page, "blog");
+  await waitForNodes(["blog-db"]);
+  await map.waitForTexts(page, ["blog", "db"], ["wiki"]);
+});
+
 test("which ports of a host are open, and who uses them: 2 clicks", async () => {
   await open();
   clicks = 0;
   await click(page.getByRole("navigation").getByRole("button", { name: /^Hosts/ }));
   await waitForNodes(["tokyo"]);
-  await clickNode("tokyo", "#/hosts");
+  await clickNode("tokyo");
   await assertSeen(row("tokyo", "Used by", ":22 sshd · no clients"));
   await assertSeen(row("tokyo", "Used by", ":80 nginx · published at 0.0.0.0:8088"));
   await assertSeen(row("tokyo", "Used by", "198.51.100.7"));

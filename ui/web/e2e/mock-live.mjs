@@ -63,7 +63,7 @@ export class LiveClient {
 
   /** The statistics of all edges that begin at `nodes`, in columns. */
   edgesOf(nodes) {
-    const names = ["open", "sent", "received", "confirmed", "fading"];
+    const names = ["ports", "open", "sent", "received", "confirmed", "fading"];
     const columns = Object.fromEntries(["sources", "targets", ...names].map((name) => [name, []]));
     for (const { id, adjacency } of nodes) {
       for (const target of adjacency ?? []) {

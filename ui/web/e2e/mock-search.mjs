@@ -49,7 +49,13 @@ function reasonOf(node, term) {
       ? `cpu: ${cpu.toFixed(1)}%`
       : null;
   }
-  const texts = { name: node.label, image: node.metadata?.[0]?.value ?? "", is: node.stale ? "stale" : "" };
+  const texts = {
+    name: node.label,
+    image: node.metadata?.[0]?.value ?? "",
+    is: `${node.stale ? "stale" : ""}${node.troubles ? " trouble" : ""}`,
+    new: node.created ? "10m" : "",
+    project: `"${node.metadata?.find(({ id }) => id === "compose_project")?.value ?? ""}"`,
+  };
   const [name, text] = term.includes(":") ? term.split(":") : ["", term];
   const reason = Object.entries(texts).find(
     ([own, value]) => ["", own].includes(name) && value.includes(text),

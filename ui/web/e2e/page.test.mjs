@@ -215,6 +215,7 @@ test("the search suggests fields and values, says why a node matches, and what i
 
 test("options change the map, and the back button restores it", async () => {
   await open();
+  await page.getByRole("button", { name: "Options" }).click();
   await page.getByRole("group", { name: "stopped" }).getByRole("button", { name: "Stopped" }).click();
   await waitForNodes(["old-job"]);
   assert.match(page.url(), /stopped=stopped/);
@@ -244,6 +245,7 @@ test("new options show the whole map, unless the user has zoomed", async () => {
   const hint = page.getByRole("button", { name: /out of view$/ });
   const arrived = () => node("lone-59").waitFor({ state: "attached" });
   await open();
+  await page.getByRole("button", { name: "Options" }).click();
   await both();
   await arrived();
   await places();
@@ -258,11 +260,9 @@ test("new options show the whole map, unless the user has zoomed", async () => {
 
 test("all tabs and options are visible at any width", async () => {
   await open();
+  await page.getByRole("button", { name: "Options" }).click();
   for (const width of [820, 1280, 400]) {
     await page.setViewportSize({ width, height: 800 });
-    const more = page.getByRole("button", { name: "Options" });
-    assert.equal(await more.isVisible(), width < 760, `at ${width} px`);
-    if (width < 760) await more.click();
     const outside = await page.$$eval(".page > header button, .toolbar button, footer button", (buttons) =>
       buttons
         .filter((button) => !button.closest("[popover]") && getComputedStyle(button).display !== "none")

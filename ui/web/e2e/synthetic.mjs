@@ -223,6 +223,7 @@ function services() {
 export function edgeStatsFor(source, target) {
   const share = (salt) => parseInt(hex(`${source}>${target}${salt}`), 16) / 2 ** 32;
   return {
+    ports: [8080],
     open: Math.floor(10 ** (3.6 * share("open"))),
     sent: Math.floor(2 ** (26 * share("sent"))),
     received: Math.floor(2 ** (26 * share("received"))),

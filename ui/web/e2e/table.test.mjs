@@ -26,6 +26,7 @@ test("map and table share selection, search and options, and the map does not mo
   assert.deepEqual(await places(), before);
   await page.goBack();
   await grid().locator('[aria-selected="true"]', { hasText: "web" }).waitFor();
+  await page.getByRole("button", { name: "Options" }).click();
   await page.getByRole("group", { name: "stopped" }).getByRole("button", { name: "Stopped" }).click();
   await page.getByText("0 nodes, 1 hidden by the search").waitFor();
   await page.getByText("No node matches the search.").waitFor();

@@ -28,6 +28,7 @@ import {
   parseSearchFields,
   type SearchField,
 } from "./model/search";
+import { SeriesTracker, withSeries, type Series } from "./model/series";
 import { defaultTopology, filterOf, flatten, INITIAL, reduce, type Action, type State } from "./model/state";
 import { DEFAULT_TABLE, type TableView } from "./model/table-view";
 import {
@@ -40,6 +41,7 @@ import {
   type Card,
   type EdgeCard,
   type LineMode,
+  type NodeCard,
   type View,
 } from "./model/url";
 
@@ -72,10 +74,8 @@ export class Session {
   readonly nodes = $derived(this.filter ? matching(this.state.nodes, this.filter) : this.state.nodes);
   /** Number of nodes that the search hides. */
   readonly hiddenCount = $derived(this.state.nodes.size - this.nodes.size);
-  /** What selects the nodes on the map. */
-  readonly options = $derived(
-    this.filter ? { ...this.state.options, q: this.filter.query } : this.state.options,
-  );
+  /** The search that hides all other nodes. Empty if there is none. */
+  readonly filterQuery = $derived(this.filter?.query ?? "");
   private readonly structure = $derived(this.state.structure);
   /** Recomputed only when nodes or edges change, not for new labels or metrics. */
   readonly graph = $derived.by(() => {
@@ -91,6 +91,10 @@ export class Session {
   readonly reasons = $derived(this.result?.matches);
   /** Stacks whose nodes are shown one by one. */
   private opened = $state.raw<readonly string[]>([]);
+  private allSeries = $state.raw<readonly Series[]>([]);
+  /** A filtered map shows exactly the nodes that the search finds, so it has no series. */
+  private readonly series = $derived(this.filter ? [] : this.allSeries);
+  private readonly unfolded = $derived(withSeries(this.nodes, this.series));
   readonly grouping = $derived(this.state.view.grouping);
   readonly groupings = $derived.by(() => {
     void this.structure;
@@ -98,18 +102,11 @@ export class Session {
   });
   /** Which nodes the map shows, and in which boxes. */
   private readonly mapNodesNow = $derived.by(() => {
-    const { graph, grouping, opened } = this;
-    return new MapNodes(
-      fold(
-        untrack(() => this.nodes),
-        graph,
-        grouping,
-        opened,
-      ),
-    );
+    const nodes = untrack(() => this.unfolded);
+    return new MapNodes(fold(nodes, this.graph, this.grouping, this.opened, this.series));
   });
   readonly folding = $derived(this.mapNodesNow.folding);
-  readonly mapNodes = $derived(this.mapNodesNow.of(this.nodes));
+  readonly mapNodes = $derived(this.mapNodesNow.of(this.unfolded));
   readonly mapGraph = $derived.by(() => {
     void this.folding;
     return new Graph(untrack(() => this.mapNodes));
@@ -123,6 +120,14 @@ export class Session {
   );
   /** Id of the selected node on this map. */
   readonly selected = $derived(this.ownCard && "id" in this.ownCard ? this.ownCard.id : null);
+  readonly hops = $derived(this.state.view.hops);
+  readonly pathTo = $derived(this.state.view.pathTo);
+  /** The nodes on the map between the selected node and `pathTo`. Empty if there is no such path. */
+  readonly path = $derived(
+    this.selected && this.pathTo
+      ? this.mapGraph.path(this.standInOf(this.selected), this.standInOf(this.pathTo))
+      : [],
+  );
   /** The selected edge on this map. */
   readonly selectedEdge = $derived(this.ownCard && "source" in this.ownCard ? this.ownCard : null);
   readonly lines = $derived(this.state.view.lines);
@@ -258,7 +263,19 @@ export class Session {
   }
 
   setQuery(query: string): void {
-    this.navigate({ ...this.state.view, query }, "replace");
+    const { view } = this.state;
+    this.navigate({ ...view, query, onlyFound: view.onlyFound && query !== "" }, "replace");
+  }
+
+  /** Shows only the nodes that a search finds. If it is the current search, shows all nodes again. */
+  toggleFilter(search: string): void {
+    const query = search === this.filterQuery ? "" : search;
+    this.navigate({ ...this.state.view, query, onlyFound: query !== "", cards: [] });
+  }
+
+  /** Chooses what is highlighted around the selected node. */
+  setFocus(focus: Pick<View, "hops" | "pathTo">): void {
+    this.navigate({ ...this.state.view, ...focus }, "replace");
   }
 
   setOnlyFound(onlyFound: boolean): void {
@@ -293,7 +310,19 @@ export class Session {
 
   /** Whether `id` is a stack on the map. */
   isStack(id: string): boolean {
-    return this.folding.shown.has(id) && !this.nodes.has(id);
+    return this.folding.shown.has(id) && !this.unfolded.has(id);
+  }
+
+  /**
+   * The details for a node on the map. For a stack, they are those of one member, a member in trouble if possible. Between two runs
+   * of a series, they are those of its container or image.
+   */
+  cardOf(id: string): NodeCard | undefined {
+    const members = (this.folding.shown.get(id)?.members ?? [id]).flatMap((one) => this.nodes.get(one) ?? []);
+    const member = members.find(({ troubles }) => troubles.length > 0) ?? members[0];
+    return member
+      ? { topologyId: this.state.view.topologyId, id: member.id }
+      : this.unfolded.get(id)?.parents[0];
   }
 
   /** Shows the nodes of a stack one by one. */
@@ -313,7 +342,9 @@ export class Session {
     this.state = reduce(this.state, action);
   }
 
-  private navigate(view: View, how: "push" | "replace" = "push"): void {
+  private navigate(wanted: View, how: "push" | "replace" = "push"): void {
+    // A path belongs to the node at which it begins.
+    const view = sameCard(topCard(wanted), this.card) ? wanted : { ...wanted, pathTo: "" };
     const hash = formatHash(view);
     if (hash === formatHash(this.state.view)) return;
     if (how === "push") history.pushState(null, "", hash);
@@ -366,6 +397,8 @@ export class Session {
     if (url === "") return undefined;
     const { topologyId } = this.state.view;
     const nodes = new LiveNodes();
+    const series = new SeriesTracker();
+    this.allSeries = series.shown;
     const stream = new LiveStream(url, {
       onUp: (blocked) => {
         this.hasOpened = true;
@@ -375,7 +408,10 @@ export class Session {
       onLost: (retryAtMs) => this.dispatch({ type: "linkLost", retryAtMs }),
       onMessage: (message) => {
         const diff = nodes.apply(message);
-        if (diff) this.dispatch({ type: "diff", topologyId, diff });
+        if (!diff) return;
+        series.apply(this.state.nodes, diff, performance.now());
+        this.allSeries = series.shown;
+        this.dispatch({ type: "diff", topologyId, diff });
       },
     });
     this.stream = stream;

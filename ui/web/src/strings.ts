@@ -19,7 +19,7 @@ export const strings = {
   searchFound: (found: number, total: number): string => `${found} of ${total}`,
 
   toolbar: "View",
-  options: "Options",
+  options: (changed: number): string => (changed === 0 ? "Options" : `Options (${changed})`),
   showAs: "Show the nodes as",
   asMap: "Map",
   asTable: "Table",
@@ -48,6 +48,16 @@ export const strings = {
   /** Title of the box with all nodes that have no group. */
   ungrouped: "others",
   groupingByLabel: (name: string): string => `by label ${name}`,
+  boxTip: (title: string, isAlone: boolean): string => (isAlone ? "Show all nodes" : `Show only ${title}`),
+  shortLived: "short-lived",
+
+  findings: "Findings",
+  silentHosts: (hosts: readonly string[]): string =>
+    hosts.length === 1 ? `${hosts.join()} is silent` : `${hosts.length} hosts are silent`,
+  inTrouble: (nodes: readonly string[]): string =>
+    `${nodes.length} in trouble: ${nodes.slice(0, 3).join(" · ")}${nodes.length > 3 ? " · …" : ""}`,
+  newNodes: (nodes: number, minutes: number): string => `${nodes} new in the last ${minutes} min`,
+  busiest: (name: string, cpu: string): string => `Busiest: ${name}, ${cpu} CPU`,
 
   themeToDark: "Switch to the dark theme",
   themeToLight: "Switch to the light theme",

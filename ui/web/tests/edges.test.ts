@@ -156,8 +156,8 @@ test("weights grow on a logarithmic scale up to a maximum", () => {
     expect(weightOf({ ...UNKNOWN, open: value }, "connections"), `${value}`).toBe(want);
   const bytes: [number | null, number][] = [
     [null, 0],
-    [1023, 0],
-    [1024, 1],
+    [63, 0],
+    [64, 1],
     [40_000, 2],
     [2e6, 3],
     [1e8, 4],

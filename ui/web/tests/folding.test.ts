@@ -40,18 +40,18 @@ const labels = ({ shown }: Folding): string[] =>
 test("similar containers with the same neighbours are one node", () => {
   const cases: [string, string, string[]][] = [
     ["workers", "a-w-1:py>a-db a-w-2:py>a-db a-w-3:py>a-db a-db:pg", ["a/db", "a/w ×3"]],
-    ["two are not many", "a-w-1:py>a-db a-w-2:py>a-db a-db:pg", ["a/db", "a/w-1", "a/w-2"]],
+    ["two workers", "a-w-1:py>a-db a-w-2:py>a-db a-db:pg", ["a/db", "a/w ×2"]],
     [
       "another neighbour",
       "a-w-1:py>a-db a-w-2:py>a-db a-w-3:py>a-q a-db:pg a-q:mq",
-      ["a/db", "a/q", "a/w-1", "a/w-2", "a/w-3"],
+      ["a/db", "a/q", "a/w ×2", "a/w-3"],
     ],
     ["other names", "a-x-1:py>a-db a-y-1:py>a-db a-z-1:py>a-db a-db:pg", ["a/db", "a/x", "a/y", "a/z"]],
     ["other projects", "a-w-1:py b-w-1:py c-w-1:py", ["a/w", "b/w", "c/w"]],
     [
       "servers with several containers",
       "a-w-1:py>a-api-1 a-w-2:py>a-api-2 a-w-3:py>a-api-1,a-api-2 a-api-1:js a-api-2:js",
-      ["a/api-1", "a/api-2", "a/w ×3"],
+      ["a/api ×2", "a/w ×3"],
     ],
     ["few idle ones", "a-x:sh a-y:sh a-z:sh", ["a/x", "a/y", "a/z"]],
     [
@@ -90,13 +90,14 @@ test("a stack shows the highest metric and what is wrong with its nodes", () => 
   if (!one || !two) throw new Error("no workers");
   const cpu = (value: number) => node("x", { metrics: [{ id: "cpu", value }] }).metrics;
   nodes.set("a-w-1", { ...one, metrics: cpu(3), stale: { state: "gone", sinceMs: 0 } });
-  nodes.set("a-w-2", { ...two, metrics: cpu(7) });
+  nodes.set("a-w-2", { ...two, metrics: cpu(7), troubles: ["unhealthy"] });
   const folding = folded(nodes);
   const shown = new MapNodes(folding).of(nodes);
   const stack = shown.get(folding.standIns.get("a-w-1") ?? "");
   expect(stack).toMatchObject({
     label: "w ×3",
     labelMinor: "1 silent",
+    troubles: ["1 unhealthy"],
     stack: true,
     stale: null,
     adjacency: ["a-db"],
@@ -121,6 +122,7 @@ test("unchanged nodes stay the same objects, so that the map need not update the
 test("the statistics of a stack's edges are summed", () => {
   const folding = folded(containers("a-w-1:py>a-db a-w-2:py>a-db a-w-3:py>a-db a-db:pg"));
   const stats = (open: number, sent: number | null) => ({
+    ports: [open, 80],
     open,
     sent,
     received: null,
@@ -138,7 +140,7 @@ test("the statistics of a stack's edges are summed", () => {
   expect([...sums]).toEqual([
     [
       edgeKey(folding.standIns.get("a-w-1") ?? "", "a-db"),
-      { open: 3, sent: 10, received: null, confirmed: true, fading: true, stale: null },
+      { ports: [1, 2, 80], open: 3, sent: 10, received: null, confirmed: true, fading: true, stale: null },
     ],
   ]);
 });
@@ -184,4 +186,13 @@ test("nodes are grouped by what the peer knows of them", () => {
     "label:team",
   ]);
   expect(groupingChoices(byId([node("a")]))).toEqual(["none"]);
+});
+
+test("the tag of a node is its host, or its project if the boxes are hosts", () => {
+  const nodes = containers("a-w-1:py a-w-2:py a-db:pg b-db:pg");
+  nodes.get("a-w-2")?.parents.splice(0, 1, { id: "o", label: "osaka.example.org", topologyId: "hosts" });
+  const tags = (grouping: string) =>
+    [...fold(nodes, new Graph(nodes), grouping).shown.values()].map(({ tag }) => tag);
+  expect(tags("project")).toEqual(["osaka +1", "tokyo", ""]);
+  expect(tags("host")).toEqual(["a", "a", "a", "b"]);
 });

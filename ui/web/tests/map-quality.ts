@@ -1,5 +1,5 @@
 /** Measures how readable a map is. */
-import { titleOf, type Area } from "../src/layout/boxes";
+import type { Area } from "../src/layout/boxes";
 import { boundsOf, directCurve, sample } from "../src/layout/curve";
 import {
   cellAt,
@@ -18,7 +18,6 @@ import { Graph } from "../src/model/graph";
 import { DEFAULT_GROUPING } from "../src/model/grouping";
 import type { NodeSummary } from "../src/model/protocol";
 import { aspectOf, fit, type Viewport } from "../src/scene/camera";
-import { areBoxesClosed, LABEL_WIDTH_MIN } from "../src/scene/draw-list";
 import { layoutNodes } from "../src/scene/request";
 
 /** The map on a screen of 1280 × 800 pixels. */
@@ -35,8 +34,6 @@ export interface Quality {
   overlaps: number;
   /** Share of the screen area that the map fills, in percent. */
   filledPercent: number;
-  /** Nodes without a readable name, neither their own nor that of their box. */
-  nameless: number;
   /** The zoom at which the whole map fits the screen, in percent. */
   zoomPercent: number;
 }
@@ -86,7 +83,6 @@ export function qualityOf(map: MapLayout): Quality {
   const all = union([...cells, ...borders, ...map.curves.map(boundsOf)]);
   const { zoom } = fit(all, SCREEN);
   const size = (all.right - all.left) * (all.bottom - all.top) * zoom * zoom;
-  const isClosed = areBoxesClosed(NODE_RADIUS * zoom);
   const paths = map.curves.map((curve) => sample(curve));
   return {
     nodes: map.nodes.length,
@@ -94,9 +90,6 @@ export function qualityOf(map: MapLayout): Quality {
     foreign: paths.filter((path, i) => isForeign(map, get(map.edges, i), path, cells)).length,
     overlaps: overlaps(cells) + overlaps(borders) + strangers(map, cells),
     filledPercent: Math.round((100 * size) / (SCREEN.width * SCREEN.height)),
-    nameless: isClosed
-      ? map.nodes.filter(({ box, width }) => titleOf(box) === "" && width * zoom < LABEL_WIDTH_MIN).length
-      : 0,
     zoomPercent: Math.round(100 * zoom),
   };
 }

@@ -7,7 +7,8 @@ import { GroupColours, PALETTES } from "../src/scene/palette";
 import { glyphOf } from "../src/scene/glyphs";
 import { weightOfStyle } from "../src/scene/edge-style";
 import { buildDrawList, isDrawn } from "../src/scene/draw-list";
-import { Scene, NO_FOCUS } from "../src/scene/scene";
+import { NO_FOCUS } from "../src/scene/focus";
+import { Scene } from "../src/scene/scene";
 import { outlineOf } from "../src/scene/shapes";
 import { shapePath } from "../src/scene/svg";
 import { Graph, listedNodes } from "../src/model/graph";
@@ -111,7 +112,10 @@ test("a focused node and its neighbours are highlighted", () => {
     [{}, "abcd"],
     [{ hover: "a" }, "ab--"],
     [{ selected: "c" }, "-bcd"],
-    [{ selected: "d", hover: "a" }, "ab-d"],
+    [{ selected: "d", hover: "a" }, "abcd"],
+    [{ selected: "a", hops: 2 }, "abc-"],
+    [{ selected: "b", path: ["b", "c", "d"] }, "-bcd"],
+    [{ found: new Set() }, "abcd"],
     [{ found: new Set(["b"]) }, "-b--"],
     [{ hover: "nobody" }, "abcd"],
   ];
@@ -155,8 +159,8 @@ test("zooming out reduces the detail, and nodes outside the screen are skipped",
     return `${drawList.detail} ${drawList.nodes.length} ${drawList.labels.length} ${drawList.arrows}`;
   };
   expect(at(1)).toBe("shapes 3 3 true");
-  expect(at(0.25)).toBe("sprites 3 0 false");
-  expect(at(0.1)).toBe("dots 3 0 false");
+  expect(at(0.25)).toBe("sprites 3 3 false");
+  expect(at(0.1)).toBe("dots 3 3 false");
   expect(at(1, 9000)).toBe("shapes 0 0 true");
 });
 
@@ -175,6 +179,8 @@ test("boxes are closed if their nodes are too small for labels", () => {
   const areas = [
     { box: "=one", bounds: bounds(-100) },
     { box: "=two", bounds: bounds(500) },
+    { box: "=three", bounds: bounds(800) },
+    { box: "=four", bounds: bounds(1100) },
   ];
   const scene = new Scene();
   scene.place(placed, edges, { ...replyWith(xy), areas }, nodes, graph, 0);
@@ -184,15 +190,22 @@ test("boxes are closed if their nodes are too small for labels", () => {
   const shown = ({ isClosed, nodes: items, edges: groups }: ReturnType<typeof at>) => [
     isClosed,
     items.length,
-    groups.flatMap((group) => group.edges).map(({ from, to, bundle }) => `${from.id}>${to.id} ${bundle}`),
+    groups
+      .flatMap((group) => group.edges)
+      .map(({ from, to, bundle }) => `${from.id}>${to.id} ${bundle.length}`),
   ];
   expect(shown(at(0.7))).toEqual([false, 5, ["a>b 0", "a>c 0", "b>d 2", "c>d 0", "free>d 1"]]);
   expect(shown(at(0.3)), "two edges between the boxes are drawn as one").toEqual([
     true,
     5,
-    ["b>d 2", "free>d 1"],
+    ["free>d 1", "b>d 2"],
   ]);
-  expect(scene.areas.map(({ title, count }) => `${title} ${count}`)).toEqual(["one 3", "two 1"]);
+  expect(scene.areas.map(({ title, count }) => `${title} ${count}`)).toEqual([
+    "one 3",
+    "two 1",
+    "three 0",
+    "four 0",
+  ]);
 });
 
 test("edges of stale nodes are drawn separately, and labels change only with the age", () => {
@@ -211,7 +224,7 @@ test("edges of stale nodes are drawn separately, and labels change only with the
     ["a>b"],
     ["b>c"],
   ]);
-  expect(scene.items.get("c")?.status.minor).toBe("5 s ago · osaka");
+  expect(scene.items.get("c")?.status.minor).toBe("5 s ago");
   expect([15_400, 16_000, 16_900, 80_000, 110_000].map((ms) => scene.setClock(ms))).toEqual([
     false,
     true,
@@ -219,7 +232,7 @@ test("edges of stale nodes are drawn separately, and labels change only with the
     true,
     false,
   ]);
-  expect(scene.items.get("c")?.status.minor).toBe("1 min ago · osaka");
+  expect(scene.items.get("c")?.status.minor).toBe("1 min ago");
 });
 
 test("a node is found at its position", () => {
@@ -421,6 +434,29 @@ test("the graph separates loops, and ignores duplicate edges and unknown nodes",
   expect(graph.of("nobody")).toEqual({ servers: [], clients: [] });
 });
 
+test("a path follows the direction of the edges if it can", () => {
+  const graph = new Graph(byId(chain("web>api api>queue queue>db watch>web watch>db cron>db lone")));
+  const cases = [
+    ["web", "db", "web api queue db"],
+    ["db", "web", "db queue api web"],
+    ["queue", "cron", "queue db cron"],
+    ["web", "web", "web"],
+    ["web", "lone", ""],
+    ["web", "nobody", ""],
+  ] as const;
+  for (const [from, to, want] of cases) expect(graph.path(from, to).join(" "), `${from} to ${to}`).toBe(want);
+});
+
+test("the history of a node has two minutes of its CPU usage", () => {
+  const scene = sceneOf("a");
+  for (let second = 1; second <= 200; second++) {
+    scene.refresh(byId([node("a", { metrics: [{ id: "cpu", label: "CPU", value: second }] })]), new Map());
+    scene.setClock(second * 1000);
+    scene.sample();
+  }
+  expect(scene.items.get("a")?.history).toEqual(Array.from({ length: 24 }, (_, i) => 85 + 5 * i));
+});
+
 test("the list of nodes prefers search results and well-connected nodes", () => {
   const nodes = byId(chain("hub>a hub>b hub>c lone"));
   const graph = new Graph(nodes);
@@ -428,12 +464,12 @@ test("the list of nodes prefers search results and well-connected nodes", () => 
   expect(listedNodes(nodes, graph, new Set(["lone"]), 2).map(({ id }) => id)).toEqual(["hub", "lone"]);
 });
 
-test("the fill level is the metric's value relative to its maximum", () => {
+test("the fill level is the metric's value relative to the largest one", () => {
   const metric = (id: string, value: number, more = {}) =>
     node(id, { metrics: [{ id: "m", label: "M", value, ...more }] });
   const cases: [string, ReturnType<typeof node>[], number[]][] = [
-    ["percent", [metric("a", 50, { format: "percent" })], [0.5]],
-    ["a known maximum", [metric("a", 1, { max: 4 })], [0.25]],
+    ["small shares", [metric("a", 1.5, { max: 100 }), metric("b", 3, { max: 100 })], [0.5, 1]],
+    ["all are idle", [metric("a", 0.25, { max: 100 })], [0.25]],
     ["relative to the largest value", [metric("a", 1), metric("b", 2)], [0.5, 1]],
     ["above the maximum", [metric("a", 9, { max: 4 })], [1]],
     ["a negative value", [metric("a", -9, { max: 4 })], [0]],

@@ -16,7 +16,7 @@ function diff(fields: Partial<Diff>): Diff {
   return { reset: false, nodes: [], remove: [], edgeStats: NO_EDGE_STATS, ...fields };
 }
 
-test("a diff changes the nodes, and the structure only if nodes or edges change", () => {
+test("a diff changes the nodes, and the structure only if nodes, names or edges change", () => {
   const cases: [string, string, Diff, string[], boolean][] = [
     ["a node is added", "a>b", diff({ nodes: [node("c")] }), ["a", "b", "c"], true],
     ["a node is removed", "a>b", diff({ remove: ["b"] }), ["a"], true],
@@ -26,7 +26,7 @@ test("a diff changes the nodes, and the structure only if nodes or edges change"
       "a>b",
       diff({ nodes: [node("a", { label: "A", adjacency: ["b"] })] }),
       ["a", "b"],
-      false,
+      true,
     ],
     ["an edge is added", "a b", diff({ nodes: [node("a", { adjacency: ["b"] })] }), ["a", "b"], true],
     ["an edge is removed", "a>b", diff({ nodes: [node("a")] }), ["a", "b"], true],

@@ -18,7 +18,7 @@ test("containers that do not run show their state", () => {
     const metadata = [{ id: "docker_container_state_human", value }];
     const status = statusOf(node("a", { labelMinor: "tokyo", metadata }), 0);
     expect([status.runState, status.stateText], value).toEqual([runState, stateText]);
-    expect(status.minor, value).toBe(stateText === "" ? "tokyo" : `tokyo · ${stateText}`);
+    expect(status.minor, value).toBe(stateText || "tokyo");
   }
   expect(statusOf(node("a"), 0).runState).toBe("running");
 });
@@ -36,7 +36,7 @@ test("a group with one member is not a stack", () => {
     expect(statusOf(node("a", { stack, labelMinor }), 0).stack, labelMinor).toBe(want);
 });
 
-test("the label of a stale node begins with its age", () => {
+test("the label of a stale node has its age", () => {
   const since = "2026-11-22T09:30:00Z";
   const at = Date.parse(since);
   const cases: [number, string][] = [
@@ -52,7 +52,7 @@ test("the label of a stale node begins with its age", () => {
       node("a", { labelMinor: "tokyo", stale: { state: "gone", since } }),
       at + passedMs,
     );
-    expect([status.stale, status.age, status.minor], age).toEqual(["gone", age, `${age} ago · tokyo`]);
+    expect([status.stale, status.age, status.minor], age).toEqual(["gone", age, `${age} ago`]);
   }
   expect(statusOf(node("a", { labelMinor: "tokyo" }), at)).toMatchObject({
     stale: null,

@@ -14,6 +14,8 @@ import { parseStale, type Stale } from "./protocol";
 
 /** Statistics of an edge or of one of its relations. A number is `null` if it is unknown. */
 export interface EdgeStats {
+  /** The ports of the server in ascending order. Only the live stream has them. */
+  ports?: readonly number[];
   /** Number of connections that are open now. */
   open: number | null;
   /** Bytes per second from source to target. */
@@ -127,11 +129,12 @@ export interface KeyedStats {
 /** Parses the field `edges` of a message: an object with a column for each statistic. */
 export function parseEdgeColumns(raw: unknown): KeyedStats[] {
   const columns = Object.entries(fields(raw) ?? {});
-  const row = (i: number): Fields =>
-    Object.fromEntries(columns.map(([name, values]) => [name, Array.isArray(values) ? values[i] : null]));
+  const row: Fields = {};
   return list(fields(raw)?.["sources"], wholeNumber).map((source, i) => {
-    const f = row(i);
-    return { source, target: wholeNumber(f["targets"]), stats: parseStats(f) };
+    for (const [name, values] of columns) row[name] = Array.isArray(values) ? values[i] : null;
+    const stats = parseStats(row);
+    if (row["ports"]) stats.ports = list(row["ports"], wholeNumber);
+    return { source, target: wholeNumber(row["targets"]), stats };
   });
 }
 
@@ -190,4 +193,24 @@ export function parseEdge(raw: unknown): EdgeDetail | null {
 /** Bytes per second in both directions together. `null` if both are unknown. */
 export function traffic({ sent, received }: Pick<EdgeStats, "sent" | "received">): number | null {
   return sent === null && received === null ? null : (sent ?? 0) + (received ?? 0);
+}
+
+/** The statistics of two edges together. */
+export function sumOfStats(a: EdgeStats, b: EdgeStats): EdgeStats {
+  const add = (x: number | null, y: number | null): number | null =>
+    x === null && y === null ? null : (x ?? 0) + (y ?? 0);
+  return {
+    ports: mergePorts(a.ports, b.ports),
+    open: add(a.open, b.open),
+    sent: add(a.sent, b.sent),
+    received: add(a.received, b.received),
+    confirmed: a.confirmed || b.confirmed,
+    fading: a.fading && b.fading,
+    stale: a.stale && b.stale,
+  };
+}
+
+/** The ports that are in one of two lists, in ascending order. */
+export function mergePorts(a: readonly number[] = [], b: readonly number[] = []): readonly number[] {
+  return b.every((port) => a.includes(port)) ? a : [...new Set([...a, ...b])].sort((x, y) => x - y);
 }

@@ -4,10 +4,11 @@
  */
 import { boxTitled, FREE, LEFT, RIGHT, titleOf } from "../layout/boxes";
 import { edgeKey } from "../layout/geometry";
-import type { EdgeStats, StatsByEdge } from "./edges";
+import { sumOfStats, type EdgeStats, type StatsByEdge } from "./edges";
 import type { Graph } from "./graph";
 import { groupOf, type Grouping } from "./grouping";
 import type { Metric, NodeSummary } from "./protocol";
+import type { Series } from "./series";
 import { statusOf } from "./status";
 import { strings } from "../strings";
 
@@ -26,8 +27,8 @@ export interface MapNode {
   /** The nodes that it stands for. */
   members: readonly string[];
   label: string;
-  /** Whether to leave out the second line of the label, because it is the same for all nodes. */
-  isMinorHidden: boolean;
+  /** The second line of the label: see {@link tagOf}. */
+  tag: string;
   /** See `LayoutNode`. */
   name: string;
   box: string;
@@ -46,49 +47,93 @@ export interface Folding {
 
 export const NOTHING_SHOWN: Folding = { shown: new Map(), standIns: new Map(), hosts: new Map() };
 
-/** `opened` has the ids of stacks whose nodes are shown one by one. */
+/** `opened` has the ids of stacks whose nodes are shown one by one. `nodes` must contain the node of each series. */
 export function fold(
   nodes: ReadonlyMap<string, NodeSummary>,
   graph: Graph,
   grouping: Grouping,
   opened: readonly string[] = [],
+  series: readonly Series[] = [],
 ): Folding {
-  const isGrouped = [...nodes.values()].some((node) => groupOf(node, grouping) !== "");
-  const kinds = new Map(
-    [...nodes.values()].map((node) => [node.id, kindOf(node, graph, grouping, isGrouped)]),
-  );
-  const groups = [...groupSimilar(nodes, graph, kinds)];
+  const all = [...nodes.values()];
+  const isGrouped = all.some((node) => groupOf(node, grouping) !== "");
+  const kinds = new Map(all.map((node) => [node.id, kindOf(node, graph, grouping, isGrouped)]));
+  const ofSeries = series.map(groupOfSeries);
+  const inSeries = new Set(ofSeries.flatMap(({ members }) => members));
+  const steady = all.filter(({ id }) => !inSeries.has(id));
+  const groups = [...stacks(groupSimilar(steady, graph, kinds), kinds, opened), ...ofSeries];
   const standIns = new Map<string, string>();
-  const taken = new Set<string>();
-  const found = groups.flatMap(([, members]): { id: string; members: string[] }[] => {
-    const [first = ""] = members;
-    const id = stackId(kinds.get(first), taken);
-    if (members.length >= STACK_MIN) taken.add(id);
-    if (taken.has(id) && !opened.includes(id)) return [{ id, members }];
-    return members.map((one) => ({ id: one, members: [one] }));
-  });
-  for (const { id, members } of found) for (const member of members) standIns.set(member, id);
+  for (const { id, members } of groups) for (const member of members) standIns.set(member, id);
   const replicas = countBy([...kinds.values()].map((kind) => kind.key));
   const hosts = hostsOfBoxes(nodes, kinds);
-  const hasOneHost = grouping === "host" || new Set(hosts.values()).size === 1;
   const shown = new Map<string, MapNode>();
-  for (const { id, members } of found) {
-    const [first = ""] = members;
-    const kind = kinds.get(first);
-    const node = nodes.get(first);
-    if (!kind || !node) continue;
-    const adjacency = new Set(members.flatMap((member) => nodes.get(member)?.adjacency ?? []));
+  for (const { id, members, label, tag } of groups) {
+    const inside = members.flatMap((member) => nodes.get(member) ?? []);
+    const [node] = inside;
+    const kind = node && kinds.get(node.id);
+    if (!kind) continue;
+    const targets = inside.flatMap(({ adjacency }) => adjacency);
     shown.set(id, {
       id,
       members,
-      label: id === first ? labelOf(node, kind, replicas) : stackLabel(members, kinds, node),
-      isMinorHidden: hasOneHost || hosts.get(kind.box) !== "",
+      label: label ?? (id === node.id ? labelOf(node, kind, replicas) : stackLabel(members, kinds, node)),
+      tag: tag ?? tagOf(inside, grouping, hosts.get(kind.box) !== ""),
       name: kind.stem,
       box: kind.box,
-      adjacency: [...new Set([...adjacency].flatMap((target) => standIns.get(target) ?? []))],
+      adjacency: [...new Set(targets.flatMap((target) => standIns.get(target) ?? []))],
     });
   }
+  const hasOneHost = grouping === "host" || new Set(hosts.values()).size === 1;
   return { shown, standIns, hosts: hasOneHost ? new Map() : hosts };
+}
+
+/** Nodes that become one node on the map. */
+type Group = Pick<MapNode, "id" | "members"> & Partial<Pick<MapNode, "label" | "tag">>;
+
+function groupOfSeries({ node, members, runs }: Series): Group {
+  return {
+    id: node.id,
+    members: [node.id, ...members],
+    label: `${shortRank(node)} ×${runs}`,
+    tag: strings.shortLived,
+  };
+}
+
+/** Makes a stack of each list of similar nodes, unless it is too short or the user has opened it. */
+function stacks(
+  similar: readonly string[][],
+  kinds: ReadonlyMap<string, Kind>,
+  opened: readonly string[],
+): Group[] {
+  const taken = new Set<string>();
+  return similar.flatMap((members) => {
+    const singles = members.map((id) => ({ id, members: [id] }));
+    if (members.length < STACK_MIN) return singles;
+    const id = stackId(kinds.get(members[0] ?? ""), taken);
+    taken.add(id);
+    return opened.includes(id) ? singles : [{ id, members }];
+  });
+}
+
+/**
+ * The second grouping of some nodes. For processes, this is their container. For containers, it is their host, or their project if
+ * the boxes are hosts. The host is left out if it is the same in the whole box.
+ */
+function tagOf(nodes: readonly NodeSummary[], grouping: Grouping, isHostKnown: boolean): string {
+  const tagOfOne = (node: NodeSummary): string => {
+    if (node.parents.length === 0) return node.labelMinor;
+    const container = node.parents.find(({ topologyId }) => topologyId === "containers");
+    if (container) return container.label;
+    if (grouping === "host") return groupOf(node, "project");
+    return isHostKnown ? "" : (groupOf(node, "host").split(".")[0] ?? "");
+  };
+  const [first = "", ...others] = [...new Set(nodes.map(tagOfOne))].filter((tag) => tag !== "").sort();
+  return others.length === 0 ? first : `${first} +${others.length}`;
+}
+
+/** The name of a node's program, or of its image without the registry. */
+function shortRank({ rank }: NodeSummary): string {
+  return rank.split("/").pop() ?? "";
 }
 
 /** The ids on the map that stand only for new nodes. An opened stack is not new. Neither are the nodes of the first map. */
@@ -132,16 +177,16 @@ function withoutBox(label: string, title: string): string {
   return isPrefix ? label.slice(title.length + 1) : label;
 }
 
-/** Groups the nodes that can form a stack, by a key. Other nodes are alone in their group. */
+/** Groups the nodes that can form a stack. Other nodes are alone in their group. */
 function groupSimilar(
-  nodes: ReadonlyMap<string, NodeSummary>,
+  nodes: readonly NodeSummary[],
   graph: Graph,
   kinds: ReadonlyMap<string, Kind>,
-): Map<string, string[]> {
+): string[][] {
   const imageOf = (node: NodeSummary): string => [kinds.get(node.id)?.box ?? "", node.rank].join(SEPARATOR);
-  const idle = countBy([...nodes.values()].filter(({ id }) => graph.degree(id) === 0).map(imageOf));
+  const idle = countBy(nodes.filter(({ id }) => graph.degree(id) === 0).map(imageOf));
   const groups = new Map<string, string[]>();
-  for (const node of nodes.values()) {
+  for (const node of nodes) {
     const { clients, servers } = graph.of(node.id);
     const kind = kinds.get(node.id)?.key ?? "";
     const keys = (ids: readonly string[]): string[] =>
@@ -158,7 +203,7 @@ function groupSimilar(
     if (group) group.push(node.id);
     else groups.set(key, [node.id]);
   }
-  return groups;
+  return [...groups.values()];
 }
 
 /** The id of a stack. It does not depend on the members, so it stays the same when their number changes. */
@@ -202,41 +247,39 @@ function stackLabel(
 ): string {
   const stems = new Set(members.map((member) => kinds.get(member)?.stem ?? ""));
   const [stem = ""] = stems;
-  const image = first.rank.split("/").pop() ?? "";
-  return `${stems.size === 1 ? stem : image} ×${members.length}`;
+  return `${stems.size === 1 ? stem : shortRank(first)} ×${members.length}`;
 }
 
-/** The summaries of the nodes on the map. Those of single nodes are the same objects as long as the node does not change. */
+/** The summaries of the nodes on the map. Each stays the same object as long as its members do not change. */
 export class MapNodes {
-  private readonly cache = new WeakMap<NodeSummary, NodeSummary>();
+  private readonly cache = new Map<MapNode, { members: NodeSummary[]; summary: NodeSummary }>();
 
   constructor(readonly folding: Folding) {}
 
   of(nodes: ReadonlyMap<string, NodeSummary>): Map<string, NodeSummary> {
     const found = new Map<string, NodeSummary>();
     for (const shown of this.folding.shown.values()) {
-      const members = shown.members.flatMap((id) => nodes.get(id) ?? []);
-      const [first] = members;
-      if (first)
-        found.set(shown.id, shown.id === first.id ? this.single(shown, first) : stackOf(shown, members));
+      const summary = this.summaryOf(shown, nodes);
+      if (summary) found.set(shown.id, summary);
     }
     return found;
   }
 
-  private single(shown: MapNode, node: NodeSummary): NodeSummary {
-    const known = this.cache.get(node);
-    if (known) return known;
-    const isHost = node.parents.some(
-      ({ topologyId, label }) => topologyId === "hosts" && label === node.labelMinor,
-    );
-    const labelMinor = shown.isMinorHidden && isHost ? "" : node.labelMinor;
-    const made = { ...node, label: shown.label, labelMinor, adjacency: shown.adjacency };
-    this.cache.set(node, made);
-    return made;
+  private summaryOf(shown: MapNode, nodes: ReadonlyMap<string, NodeSummary>): NodeSummary | undefined {
+    const known = this.cache.get(shown);
+    if (known?.members.every((member) => member === nodes.get(member.id))) return known.summary;
+    const members = shown.members.map((id) => nodes.get(id)).filter((node) => node !== undefined);
+    const [first] = members;
+    if (!first) return undefined;
+    const { label, tag, adjacency } = shown;
+    const summary =
+      shown.id === first.id ? { ...first, label, labelMinor: tag, adjacency } : stackOf(shown, members);
+    this.cache.set(shown, { members, summary });
+    return summary;
   }
 }
 
-function stackOf({ id, label, adjacency }: MapNode, members: readonly NodeSummary[]): NodeSummary {
+function stackOf({ id, label, tag, adjacency }: MapNode, members: readonly NodeSummary[]): NodeSummary {
   const [first, ...others] = members;
   if (!first) throw new RangeError(`the stack ${id} is empty`);
   const running = members.filter((node) => statusOf(node, 0).runState === "running");
@@ -250,7 +293,10 @@ function stackOf({ id, label, adjacency }: MapNode, members: readonly NodeSummar
     ...first,
     id,
     label,
-    labelMinor: notes.filter((note) => note !== "").join(" · "),
+    labelMinor: notes.filter((note) => note !== "").join(" · ") || tag,
+    troubles: [...countBy(members.flatMap(({ troubles }) => troubles))].map(
+      ([trouble, count]) => `${count} ${trouble}`,
+    ),
     stack: true,
     stale: silent.length === all ? first.stale : null,
     metadata: (running[0] ?? first).metadata,
@@ -276,20 +322,7 @@ export function foldStats(stats: StatsByEdge, { standIns, shown }: Folding): Sta
     const [source = "", target = ""] = key.split("\u0000").map((id) => standIns.get(id) ?? id);
     const folded = edgeKey(source, target);
     const other = found.get(folded);
-    found.set(folded, other ? sum(one, other) : one);
+    found.set(folded, other ? sumOfStats(one, other) : one);
   }
   return found;
-}
-
-function sum(a: EdgeStats, b: EdgeStats): EdgeStats {
-  const add = (x: number | null, y: number | null): number | null =>
-    x === null && y === null ? null : (x ?? 0) + (y ?? 0);
-  return {
-    open: add(a.open, b.open),
-    sent: add(a.sent, b.sent),
-    received: add(a.received, b.received),
-    confirmed: a.confirmed || b.confirmed,
-    fading: a.fading && b.fading,
-    stale: a.stale && b.stale,
-  };
 }

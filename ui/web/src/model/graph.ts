@@ -46,11 +46,53 @@ export class Graph {
     return servers.length + clients.length;
   }
 
-  /** The ids of the node and all its neighbours. */
-  neighbourhood(id: string): Set<string> {
+  /** The servers and the clients of a node. */
+  neighbours(id: string): string[] {
     const { servers, clients } = this.of(id);
-    return new Set([id, ...servers, ...clients]);
+    return [...servers, ...clients];
   }
+
+  /** The ids of the node and of all nodes that are at most `hops` edges away, in either direction. */
+  neighbourhood(id: string, hops = 1): Set<string> {
+    return new Set(breadthFirst(id, (one) => this.neighbours(one), hops).keys());
+  }
+
+  /**
+   * The nodes of a shortest path between two nodes. Empty if there is none. A path whose edges all have one direction is
+   * preferred, because requests travel along it.
+   */
+  path(from: string, to: string): string[] {
+    const directions = [
+      (id: string) => this.of(id).servers,
+      (id: string) => this.of(id).clients,
+      (id: string) => this.neighbours(id),
+    ];
+    const before = directions
+      .map((next) => breadthFirst(from, next, Infinity))
+      .find((reached) => reached.has(to));
+    const path: string[] = [];
+    for (let id = before && to; id !== undefined; id = before?.get(id)) path.push(id);
+    return path.reverse();
+  }
+}
+
+/** Each node that is at most `hops` steps away from `start`, with the node before it on a shortest path. */
+function breadthFirst(
+  start: string,
+  next: (id: string) => string[],
+  hops: number,
+): Map<string, string | undefined> {
+  const before = new Map<string, string | undefined>([[start, undefined]]);
+  const queue = [{ id: start, distance: 0 }];
+  for (const { id, distance } of queue) {
+    if (distance >= hops) break;
+    for (const other of next(id)) {
+      if (before.has(other)) continue;
+      before.set(other, id);
+      queue.push({ id: other, distance: distance + 1 });
+    }
+  }
+  return before;
 }
 
 /**

@@ -30,8 +30,8 @@ export interface FillLevel {
 }
 
 /**
- * The fill level of each node for one metric. If the metric has no known maximum, the node with the largest value is full.
- * Load has no maximum and varies widely, so its scale is logarithmic.
+ * The fill level of each node for one metric. The node with the largest value is full, because most containers use only a tiny
+ * share of their host. Hosts are full at their maximum. Load has no maximum and varies widely, so its scale is logarithmic.
  */
 export function fillLevels(
   nodes: ReadonlyMap<string, NodeSummary>,
@@ -53,12 +53,20 @@ export function fillLevels(
   return levelOf;
 }
 
+/** A full node has at least this share of its maximum. Otherwise the noise of idle nodes would fill them. */
+const FULL_SHARE_MIN = 0.01;
+
 function level(metric: Metric, largest: number): number {
-  const max = metric.format === "percent" ? metric.max || 100 : metric.max || largest;
+  const max = metric.id.startsWith("host_") ? metric.max : Math.max(largest, metric.max * FULL_SHARE_MIN);
   if (max <= 0) return 0;
   const share =
     metric.group === "load" || metric.id.startsWith("load")
       ? Math.log1p(metric.value) / Math.log1p(Math.max(largest, metric.value, 1))
       : metric.value / max;
   return Math.min(1, Math.max(0, share));
+}
+
+/** The current CPU usage of a node, if it has one. */
+export function cpuOf({ metrics }: NodeSummary): Metric | undefined {
+  return metrics.find(({ label, valueEmpty }) => label === "CPU" && !valueEmpty);
 }

@@ -7,7 +7,7 @@
 import type { StatsByEdge } from "./edges";
 import { parsePeerCounts, type PeerCounts } from "./peer-counts";
 import { parsePort, type ListeningPort } from "./ports";
-import { wholeNumber, fields, withId, list, nonEmptyText, number, shownText, text } from "./parse";
+import { wholeNumber, fields, withId, list, nonEmptyText, number, shownText, text, timestamp } from "./parse";
 
 export interface MetadataRow {
   id: string;
@@ -90,6 +90,10 @@ export interface NodeSummary {
    */
   pseudo: boolean;
   stale: Stale | null;
+  /** Why the node needs attention, for example `unhealthy`. Only the live stream has this. */
+  troubles: string[];
+  /** When the node was created, by the peer's clock. Only the live stream has this. */
+  createdMs: number | null;
   metadata: MetadataRow[];
   parents: Parent[];
   metrics: Metric[];
@@ -275,6 +279,8 @@ export const parseNode = withId("id", (f, id): NodeSummary => ({
   stack: f["stack"] === true,
   pseudo: f["pseudo"] === true,
   stale: parseStale(f["stale"]),
+  troubles: list(f["troubles"], shownText),
+  createdMs: timestamp(f["created"]),
   metadata: list(f["metadata"], parseMetadata),
   parents: list(f["parents"], parseParent),
   metrics: list(f["metrics"], parseMetric),

@@ -49,7 +49,7 @@ export interface State {
   options: View["options"];
   /** Whether the current topology has received its first message. */
   loaded: boolean;
-  /** Increases when nodes or edges appear or disappear on the map. Does not increase when only labels or metrics change. */
+  /** Increases when nodes or edges appear or disappear on the map, and when a node is renamed. Metrics do not change it. */
   structure: number;
   /** Statistics of the edges. A new edge has none for a short time. */
   edgeStats: StatsByEdge;
@@ -208,7 +208,7 @@ function applyDiff(state: State, diff: Diff): State {
       continue;
     }
     leftOut.delete(node.id);
-    structural ||= !before || !sameList(before.adjacency, node.adjacency);
+    structural ||= before?.label !== node.label || !sameList(before.adjacency, node.adjacency);
     nodes.set(node.id, node);
   }
   // A reset also removes the nodes that are not in the message.

@@ -12,8 +12,12 @@ export interface NodeStatus {
   stale: Stale["state"] | null;
   /** Time since the last contact with a host that reports the node, for example `3 min`. Empty if the node is not stale. */
   age: string;
-  /** Second line of the label: age, `labelMinor` and state. The age comes first, because long lines are cut at the end. */
+  /** Second line of the label: the age, the troubles, the state or `labelMinor`. There is room only for the first that exists. */
   minor: string;
+  /** The line below the name in the details: age, `labelMinor` and state. */
+  subtitle: string;
+  /** Whether the node needs attention. */
+  isInTrouble: boolean;
   /** Whether the node is drawn as a stack, because it represents several processes or containers. */
   stack: boolean;
 }
@@ -26,7 +30,7 @@ const RUNNING = /^(running|restarting|up)\b/;
 /** Matches the `labelMinor` of a group with a single member. */
 const ONE_MEMBER = /^1 (process|container)$/;
 
-type Subject = Pick<NodeSummary, "labelMinor" | "stack" | "metadata" | "stale">;
+type Subject = Pick<NodeSummary, "labelMinor" | "stack" | "metadata" | "stale" | "troubles">;
 
 /** The status of a node. `nowMs` is by the peer's clock. */
 export function statusOf(node: Subject, nowMs: number): NodeStatus {
@@ -39,7 +43,9 @@ export function statusOf(node: Subject, nowMs: number): NodeStatus {
     stateText,
     stale: node.stale?.state ?? null,
     age,
-    minor: [age && `${age} ago`, node.labelMinor, stateText].filter((part) => part !== "").join(" · "),
+    minor: (age && `${age} ago`) || node.troubles.join(", ") || stateText || node.labelMinor,
+    subtitle: [age && `${age} ago`, node.labelMinor, stateText].filter((part) => part !== "").join(" · "),
+    isInTrouble: node.troubles.length > 0,
     stack: node.stack && !ONE_MEMBER.test(node.labelMinor),
   };
 }

@@ -25,6 +25,8 @@ export type LineMode = "plain" | "connections" | "traffic";
 
 export const LINE_MODES: readonly LineMode[] = ["plain", "connections", "traffic"];
 
+export const HOP_CHOICES = [1, 2, 3];
+
 /** The panel that is open below the map, if any. */
 export type Panel = "" | "peers";
 
@@ -35,6 +37,10 @@ export interface View {
   options: Readonly<Record<string, string>>;
   /** Open details. The last one is visible, the others are behind it. */
   cards: readonly Card[];
+  /** Number of edges from the selected node up to which other nodes are highlighted. One of {@link HOP_CHOICES}. */
+  hops: number;
+  /** Id of the node to which the map shows the path from the selected node. Empty for none. */
+  pathTo: string;
   query: string;
   /** Whether the map leaves out the nodes that the search does not find. */
   onlyFound: boolean;
@@ -51,6 +57,8 @@ export const EMPTY_VIEW: View = {
   topologyId: "",
   options: {},
   cards: [],
+  hops: 1,
+  pathTo: "",
   query: "",
   onlyFound: false,
   metricId: "",
@@ -68,6 +76,8 @@ export const QUERY_CHARS_MAX = 200;
 
 const NODE = "node";
 const EDGE = "edge";
+const HOPS = "hops";
+const PATH = "path";
 const QUERY = "q";
 const ONLY = "only";
 const METRIC = "metric";
@@ -77,6 +87,8 @@ const PANEL = "panel";
 const RESERVED: ReadonlySet<string> = new Set([
   NODE,
   EDGE,
+  HOPS,
+  PATH,
   QUERY,
   ONLY,
   METRIC,
@@ -95,12 +107,14 @@ export function parseHash(hash: string): View {
   for (const [key, value] of params) {
     const card = key === NODE ? parseNodeCard(value) : key === EDGE ? parseEdgeCard(value) : null;
     if (card) cards.push(card);
-    if (!RESERVED.has(key) && !TABLE_PARAMS.includes(key)) options[key] = value;
+    if (!RESERVED.has(key)) options[key] = value;
   }
   return {
     topologyId: decode(path),
     options,
     cards: cards.slice(-CARDS_MAX),
+    hops: HOP_CHOICES.find((hops) => hops === Number(params.get(HOPS))) ?? 1,
+    pathTo: params.get(PATH) ?? "",
     query: (params.get(QUERY) ?? "").slice(0, QUERY_CHARS_MAX),
     onlyFound: params.get(ONLY) === "found",
     metricId: params.get(METRIC) ?? "",
@@ -119,6 +133,8 @@ export function formatHash(view: View): string {
     if ("id" in card) params.append(NODE, `${card.topologyId}~${card.id}`);
     else params.append(EDGE, [card.topologyId, card.source, card.target].map(escape).join("~"));
   }
+  if (view.hops !== 1) params.set(HOPS, String(view.hops));
+  if (view.pathTo !== "") params.set(PATH, view.pathTo);
   if (view.metricId !== "") params.set(METRIC, view.metricId);
   if (view.lines !== "plain") params.set(LINE, view.lines);
   if (view.grouping !== DEFAULT_GROUPING) params.set(GROUP, view.grouping);

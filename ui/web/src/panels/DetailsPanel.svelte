@@ -124,8 +124,8 @@
         {:else}
           <div class="names">
             <h2 title={summary?.label}>{name}</h2>
-            {#if status && status.minor !== ""}<p title={status.minor}>
-                {status.minor}
+            {#if status && status.subtitle !== ""}<p title={status.subtitle}>
+                {status.subtitle}
               </p>{/if}
           </div>
         {/if}

@@ -21,10 +21,10 @@ export const ZOOM_MIN = 0.02;
 export const ZOOM_MAX = 3;
 
 /** Maximum zoom of {@link fit}, so that a map with few nodes does not look huge. */
-const FIT_ZOOM_MAX = 1.5;
+const FIT_ZOOM_MAX = 1.6;
 
-/** Space around the fitted map in pixels, for the zoom buttons at the right and the numbers at the bottom. */
-const MARGIN = { left: 24, right: 72, top: 16, bottom: 78 };
+/** Space around the fitted map in pixels, for the findings at the top, the zoom buttons at the right and the numbers at the bottom. */
+const MARGIN = { left: 24, right: 72, top: 46, bottom: 48 };
 /** On narrow screens, the space at the left and at the right is at most this share of the width. */
 const MARGIN_SHARE = { left: 0.03, right: 0.14 };
 

@@ -4,12 +4,12 @@
  * boxes are drawn, with one edge between two of them.
  */
 import { NODE_RADIUS } from "../layout/geometry";
-import { CLIENTS_MAX } from "./chips";
 import { toMap, type Camera, type Viewport } from "./camera";
 import { STYLES, weightOfStyle, WEIGHTS, type EdgeStyle } from "./edge-style";
-import type { Scene, SceneArea, SceneEdge, SceneNode } from "./scene";
+import type { SceneArea, SceneEdge, SceneNode } from "./elements";
+import type { Scene } from "./scene";
 
-/** `dots`: coloured rectangles. `sprites`: images drawn in advance. `shapes`: full drawings with glyphs and shadows. */
+/** `dots`: coloured rectangles. `sprites`: images drawn in advance. `shapes`: full drawings with glyphs. */
 export type DetailLevel = "dots" | "sprites" | "shapes";
 
 /** Edges of one style. */
@@ -25,7 +25,9 @@ export interface DrawList {
   radius: number;
   nodes: SceneNode[];
   areas: SceneArea[];
-  /** Whether boxes are closed: their titles are in the middle, and their nodes are pale. */
+  /** Whether the nodes are so small that only some of them have room for a name. */
+  isSparse: boolean;
+  /** Whether boxes are closed: their nodes are pale and have no edges, except those that stand out. */
   isClosed: boolean;
   /**
    * Normal edges and highlighted edges. Both are grouped by style. The lowest weight comes first, so that thick lines are
@@ -42,7 +44,10 @@ export interface DrawList {
   /** Edges with this weight or a higher one may be thick. There are at most {@link WIDE_EDGES_MAX} of them. */
   thickFrom: number;
   arrows: boolean;
+  /** The nodes that get a name if there is room, the most important first. */
   labels: SceneNode[];
+  /** The edges that show their ports. */
+  portEdges: SceneEdge[];
 }
 
 /** Nodes with a smaller radius in pixels are dots. Their edges are too close together to be selected. */
@@ -51,15 +56,22 @@ const SHAPES_MAX = 260;
 /** Maximum number of edges that are wider than a hairline. Without a GPU, a wide line takes ten times as long to draw. */
 const WIDE_EDGES_MAX = 300;
 const ARROWS_MAX = 700;
-const ARROW_RADIUS = 9;
+/** Radii in pixels from which boxes are open, all nodes have names, edges have ports, and nodes have sparklines. */
+const OPEN_RADIUS = 7;
 const LABEL_RADIUS = 10;
-const LABELS_MAX = 300;
+const PORT_RADIUS = 14;
+const SPARKLINE_RADIUS = 33;
+const LABELS_MAX = 400;
+const FAR_LABELS_MAX = 60;
 
-/** Minimum width of a label in pixels. It has room for five characters. */
-export const LABEL_WIDTH_MIN = 29;
+/** Minimum number of boxes that are closed on a small map. The titles of fewer boxes would say too little. */
+const CLOSED_BOXES_MIN = 4;
+
+/** Maximum number of clients whose edges are always drawn. More would hide everything else, so a badge shows their number. */
+export const CLIENTS_MAX = 12;
 
 /**
- * Nodes outside the screen are drawn too if they are at most this far away from it, because their labels or shadows may
+ * Nodes outside the screen are drawn too if they are at most this far away from it, because their labels may
  * be visible.
  */
 const MARGIN_PX = 90;
@@ -69,9 +81,10 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
   const { x: left, y: top } = toMap(camera, viewport, { x: 0, y: 0 });
   const { x: right, y: bottom } = toMap(camera, viewport, { x: viewport.width, y: viewport.height });
   const radius = NODE_RADIUS * camera.zoom;
-  const isClosed = areBoxesClosed(radius);
+  const isSparse = radius < LABEL_RADIUS;
+  const isClosed = areBoxesClosed(radius, scene.areas.length);
   const nodes: SceneNode[] = [];
-  for (const item of scene.items.values()) {
+  for (const item of scene.byImportance()) {
     if (item.x < left - margin || item.x > right + margin) continue;
     if (item.y < top - margin || item.y > bottom + margin) continue;
     nodes.push(item);
@@ -87,43 +100,53 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     const { box } = edge;
     if (box.left > right || box.right < left || box.top > bottom || box.bottom < top) continue;
     if (edge.from.presence <= 0 || edge.to.presence <= 0) continue;
-    if (isClosed && edge.bundle === 0) continue;
-    if (scene.isHighlighted(edge)) highlighted.add(edge);
-    else if (!isClosed && !isDrawn(edge, radius)) continue;
+    if (scene.isHighlighted(edge)) highlighted.add(edge, edge.style);
+    else if (isClosed ? edge.bundle.length === 0 || (edge.ofHub && !edge.route) : !isDrawn(edge, radius))
+      continue;
     else if (edge.from.shade < 0.99 || edge.to.shade < 0.99) fadedEdges.push(edge);
     else if (edge.from.status.stale ?? edge.to.status.stale) staleEdges.push(edge);
-    else ordinary.add(edge);
+    else ordinary.add(edge, isClosed ? edge.bundleStyle : edge.style);
   }
   const drawn = ordinary.size + staleEdges.length + fadedEdges.length;
+  const named = isClosed ? nodes.filter((item) => !item.area || scene.standsOut(item)) : nodes;
+  const withPorts = isSparse ? [] : [...(radius >= PORT_RADIUS ? ordinary.all : []), ...highlighted.all];
   return {
-    detail: radius < DOT_RADIUS ? "dots" : nodes.length > SHAPES_MAX || radius < 8 ? "sprites" : "shapes",
+    detail:
+      radius < DOT_RADIUS ? "dots" : nodes.length > SHAPES_MAX || radius < OPEN_RADIUS ? "sprites" : "shapes",
     radius,
     nodes,
     areas,
+    isSparse,
     isClosed,
     edges: ordinary.all,
     highlightedEdges: highlighted.all,
     staleEdges,
     fadedEdges,
-    wideEdges: drawn <= WIDE_EDGES_MAX && radius >= ARROW_RADIUS,
+    wideEdges: drawn <= WIDE_EDGES_MAX && radius >= OPEN_RADIUS,
     thickFrom: ordinary.heaviest(WIDE_EDGES_MAX),
-    arrows: drawn <= ARROWS_MAX && radius >= ARROW_RADIUS,
-    labels: isClosed ? besideBoxes(nodes, areas, camera.zoom) : nodesWithLabels(scene, nodes),
+    arrows: drawn <= ARROWS_MAX && radius >= OPEN_RADIUS,
+    labels: named.slice(0, radius < OPEN_RADIUS ? FAR_LABELS_MAX : LABELS_MAX),
+    portEdges: withPorts.flatMap(({ edges }) => edges).slice(-LABELS_MAX),
   };
 }
 
 /** Whether boxes are closed if nodes have this radius in pixels. */
-export function areBoxesClosed(radius: number): boolean {
-  return radius < LABEL_RADIUS;
+export function areBoxesClosed(radius: number, boxes: number): boolean {
+  return radius < OPEN_RADIUS && boxes >= CLOSED_BOXES_MIN;
+}
+
+/** Whether nodes with this radius in pixels have room for a sparkline. */
+export function hasSparklines(radius: number): boolean {
+  return radius >= SPARKLINE_RADIUS;
 }
 
 /**
  * Whether an edge is drawn if it is not highlighted. Edges of hubs are hidden if the `radius` of nodes is small. Instead of the
- * edges of very many clients, there is a chip: see `chips.ts`.
+ * edges of very many clients, there is a badge: see `marks.ts`.
  */
 export function isDrawn(edge: SceneEdge, radius: number): boolean {
   if (edge.to.clients > CLIENTS_MAX) return false;
-  return !edge.ofHub || radius >= LABEL_RADIUS;
+  return !edge.ofHub || radius >= OPEN_RADIUS;
 }
 
 /** Groups edges by style. */
@@ -132,12 +155,12 @@ class Groups {
   size = 0;
   private readonly byStyle: (EdgeGroup | undefined)[] = Array(STYLES);
 
-  add(edge: SceneEdge): void {
+  add(edge: SceneEdge, style: EdgeStyle): void {
     this.size += 1;
-    const group = this.byStyle[edge.style];
+    const group = this.byStyle[style];
     if (group) return void group.edges.push(edge);
-    const fresh = { style: edge.style, edges: [edge] };
-    this.byStyle[edge.style] = fresh;
+    const fresh = { style, edges: [edge] };
+    this.byStyle[style] = fresh;
     this.all.push(fresh);
     this.all.sort((a, b) => weightOfStyle(a.style) - weightOfStyle(b.style));
   }
@@ -152,19 +175,4 @@ class Groups {
     }
     return from;
   }
-}
-
-/** If boxes are closed, only nodes outside of them can have labels. They have one if there is room for it. */
-function besideBoxes(nodes: SceneNode[], areas: readonly SceneArea[], zoom: number): SceneNode[] {
-  return areas.length === 0
-    ? []
-    : nodes.filter(({ area, width }) => !area && width * zoom >= LABEL_WIDTH_MIN).slice(0, LABELS_MAX);
-}
-
-/** The nodes that get a label. If there are too many, the focused, found and most connected ones come first. */
-function nodesWithLabels(scene: Scene, nodes: readonly SceneNode[]): SceneNode[] {
-  if (nodes.length <= LABELS_MAX) return [...nodes];
-  const weight = (item: SceneNode): number =>
-    (item.shadeTo === 1 ? 1e6 : 0) + (scene.focus.found?.has(item.id) ? 1e5 : 0) + item.degree;
-  return [...nodes].sort((a, b) => weight(b) - weight(a)).slice(0, LABELS_MAX);
 }

@@ -1,5 +1,5 @@
 /** How an edge's statistics change its line: more traffic or connections make it thicker, and a fading edge is paler. */
-import { traffic, type EdgeStats } from "../model/edges";
+import { sumOfStats, traffic, type EdgeStats } from "../model/edges";
 import type { LineMode } from "../model/url";
 
 /**
@@ -9,15 +9,15 @@ import type { LineMode } from "../model/url";
  */
 export const WEIGHT_STEPS: Readonly<Record<Exclude<LineMode, "plain">, readonly number[]>> = {
   connections: [1, 10, 100, 1000],
-  /** Bytes per second: 1 KB, 32 KB, 1 MB, 32 MB. */
-  traffic: [2 ** 10, 2 ** 15, 2 ** 20, 2 ** 25],
+  /** Bytes per second: 64 B, 4 KB, 256 KB, 16 MB. */
+  traffic: [2 ** 6, 2 ** 12, 2 ** 18, 2 ** 24],
 };
 
 /** There are five weights, from 0 to 4. */
 export const WEIGHTS = 5;
 
 /** Line width of each weight in pixels at zoom 1. */
-const WIDTHS = [1, 1.8, 2.8, 3.9, 5];
+const WIDTHS = [1, 2, 3.2, 4.6, 6];
 
 /** The weight of an edge. 0 if the value is unknown or below the first limit. */
 export function weightOf(stats: EdgeStats | undefined, lines: LineMode): number {
@@ -31,7 +31,7 @@ export function weightOf(stats: EdgeStats | undefined, lines: LineMode): number 
 
 /** The width of a line in pixels. Lines get thinner when zoomed out, but not so thin that all weights look the same. */
 export function widthOf(weight: number, zoom: number): number {
-  return (WIDTHS[weight] ?? 1) * Math.min(1.3, Math.max(0.6, zoom));
+  return (WIDTHS[weight] ?? 1) * Math.min(1, Math.max(0.8, zoom));
 }
 
 /** Everything that decides how an edge is drawn, packed into a number. Edges of one style are drawn together. */
@@ -48,6 +48,13 @@ export const PLAIN_STYLE: EdgeStyle = 0;
 export function styleOf(stats: EdgeStats | undefined, lines: LineMode): EdgeStyle {
   const marks = (stats?.confirmed === false ? ONE_SIDED : 0) + (stats?.fading ? FADING : 0);
   return marks + weightOf(stats, lines);
+}
+
+/** The style of one line that stands for several edges. A plain line is thicker if it stands for more edges. */
+export function styleOfBundle(all: readonly (EdgeStats | undefined)[], lines: LineMode): EdgeStyle {
+  if (lines === "plain") return Math.min(WEIGHTS - 1, Math.floor(Math.log2(all.length)));
+  const known = all.filter((stats) => stats !== undefined);
+  return known.length === 0 ? PLAIN_STYLE : styleOf(known.reduce(sumOfStats), lines);
 }
 
 export function weightOfStyle(style: EdgeStyle): number {

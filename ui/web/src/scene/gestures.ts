@@ -26,10 +26,14 @@ const WHEEL_ZOOM = 0.0016;
 const PINCH_ZOOM = 0.011;
 const LINE_PX = 16;
 
+/** Wheel events belong to one gesture until there is a pause of this length. */
+const GESTURE_PAUSE_MS = 200;
+
 export class Gestures {
   private readonly pressed = new Map<number, Point>();
   private travelled = 0;
   private isDragging = false;
+  private scrolling = { isPan: false, untilMs: 0 };
   private readonly off = new AbortController();
 
   constructor(
@@ -90,10 +94,22 @@ export class Gestures {
 
   private wheel(event: WheelEvent): void {
     event.preventDefault();
+    const isPan = event.timeStamp < this.scrolling.untilMs ? this.scrolling.isPan : isOfTouchpad(event);
+    this.scrolling = { isPan, untilMs: event.timeStamp + GESTURE_PAUSE_MS };
+    if (isPan && !event.ctrlKey) return this.events.pan(-event.deltaX, -event.deltaY);
     const pixels = event.deltaMode === WheelEvent.DOM_DELTA_LINE ? event.deltaY * LINE_PX : event.deltaY;
     const speed = event.ctrlKey ? PINCH_ZOOM : WHEEL_ZOOM;
     this.events.zoom(at(event), Math.exp(-Math.max(-240, Math.min(240, pixels)) * speed));
   }
+}
+
+/**
+ * Whether the first event of a gesture comes from a touchpad. Browsers do not say this. But a wheel moves only vertically, and in
+ * notches: whole lines, or multiples of 120 in `wheelDeltaY`. Two fingers begin with a few pixels.
+ */
+function isOfTouchpad(event: WheelEvent & { wheelDeltaY?: number }): boolean {
+  if (event.deltaMode !== WheelEvent.DOM_DELTA_PIXEL) return false;
+  return event.deltaX !== 0 || (Math.abs(event.deltaY) < 40 && (event.wheelDeltaY ?? 1) % 120 !== 0);
 }
 
 function at(event: MouseEvent): Point {

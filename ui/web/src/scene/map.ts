@@ -24,21 +24,25 @@ import {
   type Camera,
   type Viewport,
 } from "./camera";
-import { Painter } from "./paint";
+import { TITLE_HEIGHT } from "./areas";
+import type { SceneEdge, SceneNode } from "./elements";
+import type { Focus } from "./focus";
+import { Sprites } from "./nodes";
+import { paint } from "./paint";
 import { PALETTES, type ThemeName } from "./palette";
-import { areBoxesClosed, buildDrawList, DOT_RADIUS, isDrawn } from "./draw-list";
+import { areBoxesClosed, buildDrawList, DOT_RADIUS, hasSparklines, isDrawn } from "./draw-list";
 import { Gestures } from "./gestures";
 import { labelWidth } from "./labels";
 import { layoutNodes } from "./request";
-import { easeInOut, Scene, type Focus, type SceneNode } from "./scene";
+import { easeInOut, Scene } from "./scene";
 
-/** A node or an edge on the map. */
-export type MapElement = { id: string } | { source: string; target: string };
+/** A node, an edge, or the title of a box. */
+export type MapElement = { id: string } | { source: string; target: string } | { title: string };
 
 export interface MapEvents {
   /** `at` is the position of the pointer in CSS pixels. */
   onHover(what: MapElement | null, at: Point): void;
-  /** A click on a node, an edge, or the background (`null`). */
+  /** A click on an element, or on the background (`null`). */
   onSelect(what: MapElement | null): void;
   /**
    * Called after each layout, with the positions of the nodes, the possible improvement (`gain` in {@link LayoutReply}), and
@@ -58,6 +62,8 @@ export interface MapContent {
   /** Which nodes are on the map. Another object if nodes or edges have changed. */
   folding: Folding;
   grouping: string;
+  /** The search that hides all other nodes. Empty if there is none. */
+  filter: string;
   /** The options by which the peer selected the nodes. */
   options: Readonly<Record<string, string>>;
 }
@@ -68,6 +74,9 @@ const ORIGIN: Point = { x: 0, y: 0 };
 const EDGE_REACH_PX = 6;
 const EDGE_REACH_COARSE_PX = 16;
 
+/** Minimum distance between a revealed node and the sides of the map. */
+const REVEAL_MARGIN_PX = 60;
+
 const CAMERA_MS = 320;
 const ZOOM_STEP = 1.35;
 /** Maximum number of topologies whose camera is kept for the next visit. When there are more, all cameras are dropped. */
@@ -76,7 +85,8 @@ const CAMERAS_MAX = 32;
 export class MapView {
   readonly scene = new Scene();
   private readonly ctx: CanvasRenderingContext2D;
-  private readonly painter = new Painter(PALETTES.light);
+  private readonly sprites = new Sprites();
+  private palette = PALETTES.light;
   private readonly layout = new LayoutClient((request, reply) => this.placed(request, reply));
   private readonly gestures: Gestures;
   private readonly cameras = new Map<string, { camera: Camera; touched: boolean }>();
@@ -148,13 +158,15 @@ export class MapView {
   }
 
   setTheme(theme: ThemeName): void {
-    this.painter.setPalette(PALETTES[theme]);
+    this.palette = PALETTES[theme];
+    this.sprites.clear();
     this.draw();
   }
 
   /** Sets the current time by the peer's clock. The ages on the map are computed with it. */
   setClock(clockMs: number): void {
     if (this.scene.setClock(clockMs)) this.draw();
+    if (this.scene.sample() && hasSparklines(NODE_RADIUS * this.camera.zoom)) this.draw();
   }
 
   setReducedMotion(reduced: boolean): void {
@@ -168,13 +180,15 @@ export class MapView {
     const same = before?.topologyId === content.topologyId;
     if (!same || before.folding !== content.folding) {
       const isRegrouped = same && before.grouping !== content.grouping;
-      const isOtherChoice = same && !sameOptions(before.options, content.options);
+      const isOtherChoice =
+        same && (before.filter !== content.filter || !sameOptions(before.options, content.options));
       this.refit ||= isRegrouped || isOtherChoice;
       const waiting = [...this.scene.newIds].filter((id) => content.folding.shown.has(id));
       const found = same && !isOtherChoice ? newOnMap(before.folding, content.folding) : [];
       this.scene.newIds = new Set([...waiting, ...found]);
-      if (isRegrouped) this.touched = false;
-      this.requestLayout(false);
+      const isOtherFilter = same && before.filter !== content.filter;
+      if (isRegrouped || isOtherFilter) this.touched = false;
+      this.requestLayout(isOtherFilter && content.filter !== "");
     }
     if (this.scene.refresh(content.nodes, this.fillLevels) || !same) this.draw();
   }
@@ -192,9 +206,14 @@ export class MapView {
   setFocus(focus: Focus): void {
     const before = this.scene.focus;
     this.scene.setFocus(focus);
-    if (focus.selected !== before.selected || focus.selectedEdge !== before.selectedEdge)
+    if (
+      focus.selected !== before.selected ||
+      focus.hops !== before.hops ||
+      focus.path.at(-1) !== before.path.at(-1) ||
+      focus.selectedEdge !== before.selectedEdge
+    )
       this.revealSelected();
-    if (focus.keyboard !== null && focus.keyboard !== before.keyboard) this.reveal(focus.keyboard);
+    if (focus.keyboard !== null && focus.keyboard !== before.keyboard) this.reveal([focus.keyboard]);
     this.draw();
   }
 
@@ -354,31 +373,36 @@ export class MapView {
     return count;
   }
 
+  /** Keeps the selection beside the details. If the user has not moved the map, its neighbours stay visible too where possible. */
   private revealSelected(): void {
     const item = this.selectedItem();
     const edge = this.scene.selectedEdge;
-    if (item) this.reveal(item.id);
-    else if (edge)
-      this.revealPoint({ x: (edge.from.to.x + edge.to.to.x) / 2, y: (edge.from.to.y + edge.to.to.y) / 2 });
+    const neighbours = this.touched ? [] : [...this.scene.emphasis.nodes];
+    if (item) this.reveal([...neighbours, item.id]);
+    else if (edge) this.reveal([edge.from.id, edge.to.id]);
   }
 
-  private reveal(id: string): void {
-    const item = this.scene.items.get(id);
-    if (item) this.revealPoint(item.to);
-  }
-
-  private revealPoint(point: Point): void {
-    const goal = reveal(this.flight?.to ?? this.camera, this.viewport, point, 90);
+  /** Moves the camera as little as possible, so that nodes are visible. If not all of them fit, the last ones win. */
+  private reveal(ids: readonly string[]): void {
+    const points = ids.flatMap((id) => this.scene.items.get(id)?.to ?? []);
+    const goal = points.reduce(
+      (camera, point) => reveal(camera, this.viewport, point, REVEAL_MARGIN_PX),
+      this.flight?.to ?? this.camera,
+    );
     if (goal.x !== this.camera.x || goal.y !== this.camera.y) this.fly(goal);
   }
 
   /** A click on a closed box shows its nodes. Other clicks select something. */
   private click(at: Point, reachPx: number): void {
-    const isClosed = areBoxesClosed(NODE_RADIUS * this.camera.zoom);
-    const area = isClosed ? this.scene.areaAt(toMap(this.camera, this.viewport, at)) : null;
-    if (!area) return this.events.onSelect(this.elementAt(at, reachPx));
+    const what = this.elementAt(at, reachPx);
+    const area = this.isClosed() ? this.scene.areaAt(toMap(this.camera, this.viewport, at)) : null;
+    if (what || !area) return this.events.onSelect(what);
     this.touched = true;
     this.fly(fit(area.bounds, this.viewport));
+  }
+
+  private isClosed(): boolean {
+    return areBoxesClosed(NODE_RADIUS * this.camera.zoom, this.scene.areas.length);
   }
 
   /** Ratio of width to height of the free part of the screen. Very wide or high maps would be hard to read. */
@@ -386,18 +410,22 @@ export class MapView {
     return this.viewport.width <= 1 ? ASPECT : Math.min(2.4, Math.max(0.5, aspectOf(this.viewport)));
   }
 
-  /** The node or edge at a screen position. Nodes have priority over edges. */
+  /** The element at a screen position. Nodes have priority over edges, and edges over titles. */
   private elementAt(at: Point | null, reachPx: number): MapElement | null {
     if (!at) return null;
     const { zoom } = this.camera;
     const point = toMap(this.camera, this.viewport, at);
     const radius = NODE_RADIUS * zoom;
-    if (areBoxesClosed(radius) && this.scene.areaAt(point)) return null;
+    const area = this.scene.areaAt(point);
+    const isCovered = area !== null && this.isClosed();
     const node = this.scene.hit(point, 5 / zoom);
-    if (node) return { id: node.id };
-    if (radius < DOT_RADIUS) return null;
-    const edge = this.scene.hitEdge(point, reachPx / zoom, (one) => isDrawn(one, radius));
-    return edge && { source: edge.from.id, target: edge.to.id };
+    if (node && (!isCovered || radius >= DOT_RADIUS || this.scene.standsOut(node))) return { id: node.id };
+    const hasEdges = radius >= DOT_RADIUS && !this.isClosed();
+    const isVisible = (edge: SceneEdge): boolean =>
+      this.scene.isHighlighted(edge) || (hasEdges && isDrawn(edge, radius));
+    const edge = this.scene.hitEdge(point, reachPx / zoom, isVisible);
+    if (edge) return { source: edge.from.id, target: edge.to.id };
+    return area && point.y < area.bounds.top + TITLE_HEIGHT ? { title: area.title } : null;
   }
 
   private touch(camera: Camera): void {
@@ -426,13 +454,10 @@ export class MapView {
     this.frame = 0;
     const flying = this.tickFlight(nowMs);
     const busy = this.scene.tick(nowMs);
-    const drawList = buildDrawList(this.scene, this.camera, this.viewport);
-    this.painter.paint(
-      { ctx: this.ctx, viewport: this.viewport, ratio: this.ratio },
-      this.scene,
-      this.camera,
-      drawList,
-    );
+    const { ctx, ratio, palette, scene, camera, viewport } = this;
+    const onScreen = (point: Point): Point => toScreen(camera, viewport, point);
+    const drawList = buildDrawList(scene, camera, viewport);
+    paint({ ...drawList, ctx, ratio, palette, scene, zoom: camera.zoom, onScreen }, this.sprites);
     if (flying || busy) this.draw();
   }
 
@@ -445,9 +470,12 @@ export class MapView {
   }
 }
 
-/** Each topology has a layout for each grouping. So the old places return if the user returns to a grouping. */
-function layoutId({ topologyId, grouping }: MapContent): string {
-  return `${topologyId} ${grouping}`;
+/**
+ * Each topology has a layout for each grouping. So the old places return if the user returns to a grouping. Filtered maps
+ * have a layout of their own, so that their nodes are close together.
+ */
+function layoutId({ topologyId, grouping, filter }: MapContent): string {
+  return `${topologyId} ${grouping} ${filter === "" ? "whole" : "filtered"}`;
 }
 
 function sameOptions(a: MapContent["options"], b: MapContent["options"]): boolean {

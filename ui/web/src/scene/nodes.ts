@@ -2,7 +2,7 @@
 import type { NodeStatus, RunState } from "../model/status";
 import { glyphOf, traceGlyph } from "./glyphs";
 import type { Palette } from "./palette";
-import type { SceneNode } from "./scene";
+import type { SceneNode } from "./elements";
 import { trace, traceInner, type Outline } from "./shapes";
 
 export type Canvas2D = CanvasRenderingContext2D | OffscreenCanvasRenderingContext2D;
@@ -29,10 +29,14 @@ interface NodeStyle {
   presence: number;
 }
 
+export function colourOf({ status, colour }: SceneNode, palette: Palette): string {
+  return status.isInTrouble ? palette.danger : (palette.groups[colour] ?? palette.neutral);
+}
+
 export function nodeStyleOf(item: SceneNode, palette: Palette): NodeStyle {
   return {
     outline: item.outline,
-    colour: palette.groups[item.colour] ?? palette.neutral,
+    colour: colourOf(item, palette),
     stack: item.status.stack,
     group: item.node.stack,
     runState: item.status.runState,
@@ -92,16 +96,8 @@ function outline(
     ctx.fill();
     ctx.globalAlpha = alpha;
   }
-  if (radius > 16 && strength === 1 && runs) {
-    ctx.shadowColor = palette.shadow;
-    ctx.shadowBlur = radius * 0.4;
-    ctx.shadowOffsetY = radius * 0.1;
-  }
   ctx.fillStyle = runs ? palette.surface : palette.background;
   ctx.fill();
-  ctx.shadowColor = "transparent";
-  ctx.shadowBlur = 0;
-  ctx.shadowOffsetY = 0;
   if (runs) {
     ctx.globalAlpha = alpha * palette.tint;
     ctx.fillStyle = style.colour;
@@ -284,7 +280,6 @@ function prepare(style: NodeStyle, palette: Palette, radius: number): OffscreenC
   const side = SPRITE_SIDE * radius;
   const image = new OffscreenCanvas(side, side);
   const ctx = image.getContext("2d");
-  // The images have no shadows, because shadows are not useful with thousands of nodes.
-  if (ctx) drawNode(ctx, style, { ...palette, shadow: "transparent" }, side / 2, side / 2, radius);
+  if (ctx) drawNode(ctx, style, palette, side / 2, side / 2, radius);
   return image;
 }

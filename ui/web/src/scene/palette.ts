@@ -4,8 +4,6 @@ export type ThemeName = "light" | "dark";
 
 export interface Palette {
   background: string;
-  /** The dots in the background of the map. */
-  gridDots: string;
   /** Inside and border of a box. */
   area: string;
   areaLine: string;
@@ -23,22 +21,22 @@ export interface Palette {
   accent: string;
   /** Ring around nodes that match the search. */
   found: string;
+  /** Nodes in trouble. Nothing else on the map is red. */
+  danger: string;
   /** Nodes that are not part of the topology, for example the Internet. */
   neutral: string;
   /**
-   * Colours of node groups. None of them is red or amber, because these mean trouble. Each has a contrast of at least 3:1 on the background, and colour-blind people can distinguish
-   * them.
+   * Colours of node groups. None of them is red or amber, because these mean trouble. Each has a contrast of at least 3:1 on the
+   * background.
    */
   groups: readonly string[];
   /** Opacity of the group's colour inside a node. */
   tint: number;
-  shadow: string;
 }
 
 export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
   light: {
     background: "#f7f8fa",
-    gridDots: "#dfe3ea",
     area: "#eef1f6",
     areaLine: "#d3d9e4",
     surface: "#ffffff",
@@ -48,14 +46,13 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     weights: ["#8a8fa3", "#7a8094", "#676d82", "#535a70", "#3f465c"],
     accent: "#3d50df",
     found: "#a21caf",
+    danger: "#c4261d",
     neutral: "#737b8f",
-    groups: ["#3d50df", "#0a7f8f", "#8a2fb0", "#3f7d1f", "#0a78d1", "#a13a8f"],
+    groups: ["#3d50df", "#0a7f8f", "#8a2fb0", "#3f7d1f", "#0a78d1", "#52658a"],
     tint: 0.1,
-    shadow: "rgba(27, 32, 48, 0.14)",
   },
   dark: {
     background: "#0d1119",
-    gridDots: "#1d2433",
     area: "#121826",
     areaLine: "#2a3346",
     surface: "#151b27",
@@ -65,10 +62,10 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     weights: ["#6b7489", "#7d869c", "#929bb1", "#a9b2c7", "#c1cadd"],
     accent: "#8ea2ff",
     found: "#f0abfc",
+    danger: "#ff8a80",
     neutral: "#8a94a9",
-    groups: ["#8ea2ff", "#3ecfc0", "#c99bf5", "#8fcf7a", "#5fb8ff", "#e59be0"],
+    groups: ["#8ea2ff", "#3ecfc0", "#c99bf5", "#8fcf7a", "#5fb8ff", "#a9b8d9"],
     tint: 0.18,
-    shadow: "rgba(0, 0, 0, 0.5)",
   },
 };
 

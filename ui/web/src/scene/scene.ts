@@ -2,7 +2,7 @@
  * The nodes and edges on the map with their current positions, animations and highlighting. It does not draw: `draw-list.ts`
  * selects what is visible, and `paint.ts` draws it.
  */
-import { titleOf, type Area } from "../layout/boxes";
+import { titleOf } from "../layout/boxes";
 import { boundsOf, directCurve, distanceTo, loopCurve } from "../layout/curve";
 import {
   cellAt,
@@ -17,110 +17,28 @@ import {
 import type { LayoutReply } from "../layout/messages";
 import { NOTHING_SHOWN, type Folding } from "../model/folding";
 import type { Graph } from "../model/graph";
-import type { FillLevel } from "../model/metrics";
-import { statusOf, type NodeStatus } from "../model/status";
+import { cpuOf, type FillLevel } from "../model/metrics";
+import { statusOf } from "../model/status";
 import type { NodeSummary } from "../model/protocol";
 import { NO_EDGE_STATS, type StatsByEdge } from "../model/edges";
 import type { LineMode } from "../model/url";
-import { styleOf, type EdgeStyle } from "./edge-style";
+import { PLAIN_STYLE, styleOf, styleOfBundle } from "./edge-style";
+import type { SceneArea, SceneEdge, SceneNode } from "./elements";
+import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
 import { GroupColours, PALETTES } from "./palette";
-import { outlineOf, type Outline } from "./shapes";
-
-/** A node on the map: its data, position and animation. */
-export interface SceneNode {
-  readonly id: string;
-  node: NodeSummary;
-  outline: Outline;
-  status: NodeStatus;
-  /** Index into the palette's `groups`. -1 is `neutral`. */
-  colour: number;
-  x: number;
-  y: number;
-  from: Point;
-  to: Point;
-  /** Width of the node with its label, in map units. */
-  width: number;
-  /** The border around the node. */
-  area: SceneArea | null;
-  clients: number;
-  degree: number;
-  /** Emphasis from 0 to 1. It is lower if other nodes are in focus. `shadeTo` is the value at the end of the animation. */
-  shade: number;
-  shadeTo: number;
-  /** Opacity of appearing and disappearing nodes, from 0 to 1. */
-  presence: number;
-  gone: boolean;
-  /** When the node appeared, by the peer's clock. `null` if this was long ago, or before the first map. */
-  newSinceMs: number | null;
-  level: FillLevel | null;
-  /** The label cut to the available width. Cached by `labels.ts`. */
-  fitted: { key: string; label: string; minor: string } | null;
-}
-
-/** A titled border on the map. */
-export interface SceneArea {
-  id: string;
-  title: string;
-  /** The host of all nodes inside. Empty if they are on several hosts. */
-  host: string;
-  /** Number of nodes inside. A stack counts as all its nodes. */
-  count: number;
-  bounds: Bounds;
-}
-
-/** An edge on the map. */
-export interface SceneEdge {
-  /** See {@link edgeKey}. */
-  key: string;
-  from: SceneNode;
-  to: SceneNode;
-  /** The curve around other nodes. `undefined` if the edge is direct. */
-  route: Float64Array | undefined;
-  /**
-   * Number of edges between the same two boxes, if this edge stands for them when the map is small. 0 if another edge stands
-   * for it, or if both ends are in one box.
-   */
-  bundle: number;
-  /** Whether one end is a hub, a node with very many edges. Edges of hubs are hidden when zoomed out. */
-  ofHub: boolean;
-  style: EdgeStyle;
-  curve: Float64Array;
-  box: Bounds;
-}
-
-/** What is highlighted on the map. */
-export interface Focus {
-  /** Ids of nodes. */
-  hover: string | null;
-  selected: string | null;
-  keyboard: string | null;
-  /** Keys of edges: see {@link edgeKey}. */
-  hoverEdge: string | null;
-  selectedEdge: string | null;
-  /** Nodes that match the search. `null` if there is no search. */
-  found: ReadonlySet<string> | null;
-}
-
-export const NO_FOCUS: Focus = {
-  hover: null,
-  selected: null,
-  keyboard: null,
-  hoverEdge: null,
-  selectedEdge: null,
-  found: null,
-};
+import { outlineOf } from "./shapes";
 
 const APPEAR_MS = 260;
-/** Long enough to notice which node disappeared, even if it existed only for a second. */
-const FADE_MS = 2400;
+const FADE_MS = 500;
 const MOVE_MS = 450;
 const SHADE_MS = 150;
 
 /** How long new nodes have a mark. */
 const NEW_MS = 60_000;
 
-/** Emphasis of the nodes outside the focus, while a node is hovered, while one is selected, or during a search. */
-const FADED = { hover: 0.35, selected: 0.2, found: 0.22 };
+/** Time between two values of a sparkline, and their number: two minutes. */
+const SAMPLE_MS = 5000;
+const SAMPLES_MAX = 24;
 
 const CELL = 160;
 
@@ -129,6 +47,7 @@ export class Scene {
   edges: SceneEdge[] = [];
   areas: SceneArea[] = [];
   focus: Focus = NO_FOCUS;
+  emphasis: Emphasis = NO_EMPHASIS;
   /** The hovered and the selected edge of `focus`, if they are on the map. */
   hoverEdge: SceneEdge | null = null;
   selectedEdge: SceneEdge | null = null;
@@ -142,6 +61,8 @@ export class Scene {
   private moveStart: number | null = null;
   /** The current time by the peer's clock. Ages are computed with it. */
   private clockMs = 0;
+  private sampledMs = 0;
+  private ranking: SceneNode[] | null = null;
   private lastTick = 0;
   private cells: Map<string, SceneNode[]> | null = null;
 
@@ -150,6 +71,8 @@ export class Scene {
     this.edges = [];
     this.areas = [];
     this.focus = NO_FOCUS;
+    this.emphasis = NO_EMPHASIS;
+    this.ranking = null;
     this.hoverEdge = null;
     this.selectedEdge = null;
     this.graph = null;
@@ -165,14 +88,17 @@ export class Scene {
       const node = nodes.get(item.id);
       const level = fillLevels.get(item.id) ?? null;
       changed ||= level?.level !== item.level?.level || level?.value !== item.level?.value;
+      if (level?.format !== item.level?.format) item.history = [];
       item.level = level;
       if (!node || node === item.node) continue;
       // New metrics make a copy of a node, with the same list of metadata. A changed node has a new list.
-      changed ||= node.metadata !== item.node.metadata;
-      const status = statusOf(node, this.clockMs);
-      if (node.label !== item.node.label || status.minor !== item.status.minor) item.fitted = null;
+      const before = item.node;
       item.node = node;
-      item.status = status;
+      const isSame = node.metadata === before.metadata && node.labelMinor === before.labelMinor;
+      if (isSame && node.label === before.label && node.troubles.join() === before.troubles.join()) continue;
+      changed = true;
+      this.ranking = null;
+      item.status = statusOf(node, this.clockMs);
       item.outline = outlineOf(node.shape);
       item.colour = this.colourOf(node);
     }
@@ -185,9 +111,21 @@ export class Scene {
     this.lines = lines;
     let changed = false;
     for (const edge of this.edges) {
-      const style = styleOf(edgeStats.get(edge.key), lines);
-      changed ||= style !== edge.style;
+      const stats = edgeStats.get(edge.key);
+      const style = styleOf(stats, lines);
+      const bundleStyle =
+        edge.bundle.length > 1
+          ? styleOfBundle(
+              edge.bundle.map(({ key }) => edgeStats.get(key)),
+              lines,
+            )
+          : style;
+      const ports = stats?.ports ?? edge.ports;
+      changed ||=
+        style !== edge.style || bundleStyle !== edge.bundleStyle || ports.join() !== edge.ports.join();
       edge.style = style;
+      edge.bundleStyle = bundleStyle;
+      edge.ports = ports;
     }
     return changed;
   }
@@ -205,10 +143,21 @@ export class Scene {
       const status = statusOf(item.node, clockMs);
       if (status.age === item.status.age) continue;
       item.status = status;
-      item.fitted = null;
       changed = true;
     }
     return changed;
+  }
+
+  /** Adds a value to the history of each node, if it is time for this. Returns whether it was. */
+  sample(): boolean {
+    if (this.items.size === 0 || Math.abs(this.clockMs - this.sampledMs) < SAMPLE_MS) return false;
+    this.sampledMs = this.clockMs;
+    for (const { history, level, node } of this.items.values()) {
+      const metric = level ?? cpuOf(node);
+      if (!metric) history.length = 0;
+      else if (history.push(metric.value) > SAMPLES_MAX) history.shift();
+    }
+    return true;
   }
 
   /** Applies a layout. The position of `placed[i]` begins at `reply.xy[2 * i]`. Nodes that are missing in `nodes` fade out. */
@@ -229,6 +178,8 @@ export class Scene {
       host: hosts.get(area.box) ?? "",
       count: 0,
     }));
+    const areasOfBox = new Map<string, SceneArea[]>();
+    for (const area of areas) areasOfBox.set(area.box, [...(areasOfBox.get(area.box) ?? []), area]);
     placed.forEach(({ id, box, width }, i) => {
       const node = nodes.get(id);
       if (!node) return;
@@ -237,13 +188,14 @@ export class Scene {
       const item = this.items.get(id);
       if (!item) return;
       item.width = width;
-      item.area = areaAround(areas, box, cellAt(to, width));
+      item.area = areasOfBox.get(box)?.find(({ bounds }) => contains(bounds, cellAt(to, width))) ?? null;
       if (item.area) item.area.count += shown.get(id)?.members.length ?? 1;
     });
     this.areas = areas;
     this.graph = graph;
     for (const item of this.items.values()) item.gone = !nodes.has(item.id);
     this.connect(edges, reply.curves, graph);
+    this.setEdgeStats(this.edgeStats, this.lines);
     if (moved) this.moveStart = this.reducedMotion ? null : nowMs;
     if (moved && this.reducedMotion) this.settle(1);
     this.cells = null;
@@ -252,32 +204,42 @@ export class Scene {
 
   setFocus(focus: Focus): void {
     this.focus = focus;
-    const { hover, selected, found } = focus;
-    const focused = hover ?? selected;
     this.hoverEdge = this.edgeOf(focus.hoverEdge);
     this.selectedEdge = this.edgeOf(focus.selectedEdge);
-    const ends = this.selectedEdge && [this.selectedEdge.from.id, this.selectedEdge.to.id];
-    let kept: ReadonlySet<string> | null = found;
-    let faded = FADED.found;
-    if (focused && this.items.has(focused)) {
-      kept = this.graph?.neighbourhood(focused) ?? null;
-      faded = hover && !selected && !ends && !found ? FADED.hover : FADED.selected;
-    } else if (ends) {
-      kept = new Set(ends);
-      faded = FADED.selected;
-    }
+    const ends = this.selectedEdge ? [this.selectedEdge.from.id, this.selectedEdge.to.id] : [];
+    const onMap = (id: string | null): string | null =>
+      this.items.get(id ?? "")?.gone === false ? id : null;
+    const known = { ...focus, hover: onMap(focus.hover), selected: onMap(focus.selected) };
+    this.emphasis = this.graph ? emphasisOf(known, ends, this.graph) : NO_EMPHASIS;
+    this.ranking = null;
     for (const item of this.items.values()) {
-      const keep = !kept || kept.has(item.id) || item.id === selected || ends?.includes(item.id);
-      item.shadeTo = keep ? 1 : faded;
+      item.shadeTo = this.emphasis.nodes.has(item.id) ? 1 : this.emphasis.othersShade;
       if (this.reducedMotion) item.shade = item.shadeTo;
     }
   }
 
-  /** Whether the edge, or a node at one of its ends, is hovered or selected. */
   isHighlighted(edge: SceneEdge): boolean {
-    if (edge === this.hoverEdge || edge === this.selectedEdge) return true;
-    const focused = this.focus.hover ?? this.focus.selected;
-    return focused !== null && (edge.from.id === focused || edge.to.id === focused);
+    return edge === this.hoverEdge || edge === this.selectedEdge || this.emphasis.edges.has(edge.key);
+  }
+
+  /** Whether the user wants to see a node even if its box is closed. */
+  standsOut(item: SceneNode): boolean {
+    return item.status.isInTrouble || this.emphasis.nodes.has(item.id) || item.id === this.focus.keyboard;
+  }
+
+  /** All nodes, the most important first. If there is no room for all names, the first nodes get theirs. */
+  byImportance(): readonly SceneNode[] {
+    const { hover, keyboard, selected } = this.focus;
+    const rankOf = ({ id, status }: SceneNode): number => {
+      if (id === (hover ?? keyboard)) return 4;
+      if (id === selected) return 3;
+      return this.emphasis.nodes.has(id) ? 2 : Number(status.isInTrouble);
+    };
+    this.ranking ??= [...this.items.values()]
+      .map((item) => ({ item, rank: rankOf(item) }))
+      .sort((a, b) => b.rank - a.rank || b.item.degree - a.item.degree)
+      .map(({ item }) => item);
+    return this.ranking;
   }
 
   /** Advances all animations to `nowMs`. Returns whether any of them is still running. */
@@ -371,7 +333,6 @@ export class Scene {
     }
     item.node = node;
     item.status = statusOf(node, this.clockMs);
-    item.fitted = null;
     item.degree = graph.degree(node.id);
     item.clients = graph.of(node.id).clients.length;
     item.from = { x: item.x, y: item.y };
@@ -400,7 +361,7 @@ export class Scene {
       gone: false,
       newSinceMs: this.newIds.has(node.id) ? this.clockMs : null,
       level: null,
-      fitted: null,
+      history: [],
     };
   }
 
@@ -427,9 +388,11 @@ export class Scene {
         from,
         to,
         route: curves[i],
-        bundle: 0,
+        bundle: [],
+        bundleStyle: PLAIN_STYLE,
+        ports: [],
         ofHub: this.items.size > 200 && Math.max(from.degree, to.degree) > hub,
-        style: styleOf(this.edgeStats.get(key), this.lines),
+        style: PLAIN_STYLE,
         curve: new Float64Array(0),
         box: { left: 0, top: 0, right: 0, bottom: 0 },
       };
@@ -462,9 +425,11 @@ export class Scene {
   }
 
   private tickPresence(item: SceneNode, passedMs: number): boolean {
-    item.presence = towards(item.presence, item.gone ? 0 : 1, passedMs / (item.gone ? FADE_MS : APPEAR_MS));
+    const step = this.reducedMotion ? 1 : passedMs / (item.gone ? FADE_MS : APPEAR_MS);
+    item.presence = towards(item.presence, item.gone ? 0 : 1, step);
     if (item.gone && item.presence <= 0) {
       this.items.delete(item.id);
+      this.ranking = null;
       this.cells = null;
     }
     return true;
@@ -482,11 +447,6 @@ export class Scene {
   }
 }
 
-/** The border that contains a node. */
-function areaAround(areas: readonly (SceneArea & Area)[], box: string, cell: Bounds): SceneArea | null {
-  return areas.find((area) => area.box === box && contains(area.bounds, cell)) ?? null;
-}
-
 /** Edges between the same two boxes form a bundle. The first one stands for all. */
 function addToBundle(bundles: Map<string, SceneEdge>, edge: SceneEdge): void {
   const { from, to } = edge;
@@ -494,7 +454,7 @@ function addToBundle(bundles: Map<string, SceneEdge>, edge: SceneEdge): void {
   const end = (item: SceneNode): string => item.area?.id ?? item.id;
   const key = edgeKey(end(from), end(to));
   const first = bundles.get(key) ?? edge;
-  first.bundle += 1;
+  first.bundle.push(edge);
   bundles.set(key, first);
 }
 

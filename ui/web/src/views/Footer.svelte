@@ -1,6 +1,5 @@
 <script lang="ts">
   import { strings } from "../strings";
-  import { GROUPINGS, labelOfGrouping, type Grouping } from "../model/grouping";
   import { NO_PEERS } from "../model/peer-counts";
   import { groupProblems, sourceProblems } from "../model/sources";
   import type { Session } from "../session.svelte";
@@ -24,14 +23,6 @@
   /** Number of hosts on the map. Peers that only show the map, such as `scope open`, are not counted. */
   const hosts = $derived(probes.length);
   const silent = $derived(peerCounts.suspect + peerCounts.gone);
-  /** By what the nodes are really grouped. If no node has the chosen property, there are no boxes. */
-  const grouping = $derived(session.groupings.includes(session.grouping) ? session.grouping : "none");
-
-  function groupingName(value: Grouping): string {
-    const known = GROUPINGS.find((one) => one === value);
-    return known ? strings.groupings[known] : strings.groupingByLabel(labelOfGrouping(value));
-  }
-
   const status = $derived.by(() => {
     if (link.status === "live") return session.socketsBlocked ? strings.liveWithoutSockets : strings.live;
     if (link.status === "connecting") return strings.connecting;
@@ -83,14 +74,6 @@
       >
     {/each}
   </span>
-  {#if session.groupings.length > 1}
-    <label class="grouping">
-      {strings.groupingLabel}
-      <select value={grouping} onchange={(event) => session.setGrouping(event.currentTarget.value)}>
-        {#each session.groupings as value (value)}<option {value}>{groupingName(value)}</option>{/each}
-      </select>
-    </label>
-  {/if}
   {#if peer}
     <span class="peer">{strings.servedBy} <b>{peer.hostname}</b> {strings.version(peer.version)}</span>
   {/if}
@@ -174,27 +157,6 @@
   .sources:hover {
     background: var(--hover);
     color: var(--text);
-  }
-
-  .grouping {
-    display: inline-flex;
-    align-items: center;
-    gap: 4px;
-  }
-
-  .grouping select {
-    max-inline-size: 180px;
-    block-size: 24px;
-    padding-inline: 4px;
-    border: 0;
-    border-radius: 4px;
-    background: transparent;
-    color: var(--text);
-    font: inherit;
-  }
-
-  .grouping select:hover {
-    background: var(--hover);
   }
 
   .silent,

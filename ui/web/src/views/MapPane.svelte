@@ -2,9 +2,11 @@
   import { flushSync } from "svelte";
   import { strings } from "../strings";
   import { edgeKey, type Point } from "../layout/geometry";
+  import { searchForGroup } from "../model/grouping";
   import { MapView, type MapElement } from "../scene/map";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
+  import MapStrip from "./MapStrip.svelte";
   import MapTools from "./MapTools.svelte";
   import NodeList from "./NodeList.svelte";
 
@@ -31,20 +33,27 @@
   let pointer = $state.raw<Point>({ x: 0, y: 0 });
   let keyboard = $state<string | null>(null);
   let places = $state.raw<ReadonlyMap<string, Point>>(new Map());
+  /** Whether the next selected node becomes the end of a path. */
+  let isChoosingPath = $state(false);
   let gain = $state(1);
   let outside = $state(0);
 
   const hover = $derived(hovered && "id" in hovered ? hovered.id : null);
   /** Key of the hovered edge. `null` if the edge is no longer on the map. */
   const hoverEdge = $derived.by(() => {
-    if (!hovered || "id" in hovered) return null;
+    if (!hovered || !("source" in hovered)) return null;
     const { source, target } = hovered;
     return session.mapNodes.get(source)?.adjacency.includes(target) ? edgeKey(source, target) : null;
   });
   const tip = $derived.by(() => {
     if (hover !== null) return session.reasons?.get(hover)?.join(", ") ?? "";
+    if (hovered && "title" in hovered)
+      return (
+        searchOfBox(hovered.title) &&
+        strings.boxTip(hovered.title, session.filterQuery === searchOfBox(hovered.title))
+      );
     // The selected edge has no tooltip, because its open details already show more.
-    if (hoverEdge === null || hoverEdge === selectedEdge || !hovered || "id" in hovered) return "";
+    if (hoverEdge === null || hoverEdge === selectedEdge || !hovered || !("source" in hovered)) return "";
     const name = (id: string): string => session.mapNodes.get(id)?.label ?? id;
     return strings.edgeTip(name(hovered.source), name(hovered.target), session.mapEdgeStats.get(hoverEdge));
   });
@@ -69,7 +78,7 @@
     if (!canvas || !pane) return;
     const view = new MapView(canvas, {
       onHover: (what, at) => {
-        if (!sameElement(what, hovered)) hovered = what;
+        if (JSON.stringify(what) !== JSON.stringify(hovered)) hovered = what;
         if (what) pointer = at;
       },
       onSelect: (what) => select(what),
@@ -102,9 +111,9 @@
   });
 
   $effect(() => {
-    const { view } = session.state;
-    const { mapNodes: nodes, mapGraph: graph, folding, grouping, options } = session;
-    map?.setContent({ topologyId: view.topologyId, nodes, graph, folding, grouping, options });
+    const { view, options } = session.state;
+    const { mapNodes: nodes, mapGraph: graph, folding, grouping, filterQuery: filter } = session;
+    map?.setContent({ topologyId: view.topologyId, nodes, graph, folding, grouping, filter, options });
   });
   $effect(() => map?.setFillLevels(session.fillLevels));
   $effect(() => map?.setClock(nowMs));
@@ -113,27 +122,49 @@
   $effect(() => map?.setEdgeStats(session.mapEdgeStats, session.lines));
   $effect(() => {
     const standIn = (id: string | null): string | null => id && session.standInOf(id);
-    const { marked } = session;
+    const { marked, hops, path } = session;
     const found = marked && new Set([...marked].map((id) => session.standInOf(id)));
     const selected = standIn(session.selected);
-    map?.setFocus({ hover, keyboard: standIn(keyboard), selected, hoverEdge, selectedEdge, found });
+    map?.setFocus({
+      hover,
+      keyboard: standIn(keyboard),
+      selected,
+      hops,
+      path,
+      hoverEdge,
+      selectedEdge,
+      found,
+    });
   });
   $effect(() => {
-    if (canvas) canvas.style.cursor = hover === null && hoverEdge === null ? "grab" : "pointer";
+    if (canvas) canvas.style.cursor = hover === null && hoverEdge === null && tip === "" ? "grab" : "pointer";
   });
 
   function select(what: MapElement | null): void {
-    const stack =
-      what && ("id" in what ? [what.id] : [what.source, what.target]).find((id) => session.isStack(id));
     if (what === null) session.closeAll();
-    else if (stack !== undefined && stack !== null) session.openStack(stack);
-    else session.open({ topologyId: session.state.view.topologyId, ...what }, true);
+    else if ("id" in what) selectNode(what.id);
+    else if ("source" in what) selectEdge(what);
+    else if (searchOfBox(what.title) !== "") session.toggleFilter(searchOfBox(what.title));
+    isChoosingPath = false;
   }
 
-  function sameElement(a: MapElement | null, b: MapElement | null): boolean {
-    if (!a || !b) return a === b;
-    if ("id" in a || "id" in b) return "id" in a && "id" in b && a.id === b.id;
-    return a.source === b.source && a.target === b.target;
+  function selectNode(id: string): void {
+    const card = session.cardOf(id);
+    if (card && isChoosingPath && session.selected !== null) session.setFocus({ hops: 1, pathTo: card.id });
+    else if (card) session.open(card, true);
+  }
+
+  /** Only edges between single nodes have details of their own. The details of an end list all its connections. */
+  function selectEdge({ source, target }: { source: string; target: string }): void {
+    const [hasSource, hasTarget] = [session.nodes.has(source), session.nodes.has(target)];
+    if (hasSource && hasTarget)
+      session.open({ topologyId: session.state.view.topologyId, source, target }, true);
+    else selectNode(hasSource ? source : target);
+  }
+
+  /** Empty for the box of the nodes that have no group. */
+  function searchOfBox(title: string): string {
+    return title === strings.ungrouped ? "" : searchForGroup(session.grouping, title);
   }
 </script>
 
@@ -146,6 +177,13 @@
   )}
 >
   <canvas bind:this={canvas} class:stale class:empty aria-hidden="true"></canvas>
+  {#if session.selected !== null && session.nodes.has(session.selected)}
+    {#await import("./FocusBar.svelte") then { default: FocusBar }}
+      <FocusBar {session} {covered} bind:isChoosingPath />
+    {/await}
+  {:else}
+    <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
+  {/if}
   <NodeList {session} {places} {nowMs} onfocus={(id) => (keyboard = id)} onselect={(id) => select({ id })} />
   {#if tip !== ""}
     <p
@@ -167,7 +205,7 @@
   {:else if !session.state.loaded && !stale}
     <p class="loading" role="status">{strings.loading}</p>
   {/if}
-  <MapTools {session} {map} {covered} {gain} {outside} />
+  <MapTools {session} {map} {covered} />
 </section>
 
 <style>

@@ -10,18 +10,10 @@
     session: Session;
     map: MapView | undefined;
     covered: number;
-    /** How much a new layout would improve the map: see `gain` in `LayoutReply`. */
-    gain: number;
-    /** Number of nodes outside the screen after the last layout. */
-    outside: number;
   }
-  let { session, map, covered, gain, outside }: Props = $props();
-
-  /** Minimum improvement for which a new layout is suggested. */
-  const GAIN_HINT = 1.35;
+  let { session, map, covered }: Props = $props();
 
   let tools = $state<HTMLElement>();
-  const hint = $derived(gain >= GAIN_HINT);
   /** Whether to show the choice of line modes. Without edge statistics all modes look the same. */
   const weighable = $derived(session.edgeStats.size > 0 || session.lines !== "plain");
   const lines = LINE_MODES.map((value) => ({ value, label: strings.lines[value], title: strings.linesHint }));
@@ -32,41 +24,28 @@
   });
 </script>
 
-{#if weighable}
-  <div class="lines">
-    <span aria-hidden="true">{strings.linesLabel}</span>
-    <SegmentedControl
-      label={strings.linesLabel}
-      choices={lines}
-      chosen={[session.lines]}
-      onchoose={(value) => session.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain")}
-    />
-  </div>
-{/if}
+<div class="bottom">
+  {#if weighable}
+    <div class="lines">
+      <span aria-hidden="true">{strings.linesLabel}</span>
+      <SegmentedControl
+        label={strings.linesLabel}
+        choices={lines}
+        chosen={[session.lines]}
+        onchoose={(value) => session.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain")}
+      />
+    </div>
+  {/if}
 
-<p class="counts">
-  <span>{strings.nodeCount(session.nodes.size)}</span>
-  <span>{strings.edgeCount(session.graph.edgeCount)}</span>
-  {#if hidden > 0}<span>{strings.hiddenCount(hidden)}</span>{/if}
-  {#if session.hiddenCount > 0}<span>{strings.hiddenBySearch(session.hiddenCount)}</span>{/if}
-  {#if session.state.leftOut.size > 0}<span class="warn">{strings.leftOut(session.state.leftOut.size)}</span
-    >{/if}
-</p>
-
-{#if hint || outside > 0}
-  <div class="hint">
-    {#if outside > 0}
-      <button type="button" onclick={() => map?.fit()}
-        ><Icon name="fit" size={14} />{strings.outside(outside)}</button
-      >
-    {/if}
-    {#if hint}
-      <button type="button" onclick={() => map?.tidy()}
-        ><Icon name="tidy" size={14} />{strings.tidyHint}</button
-      >
-    {/if}
-  </div>
-{/if}
+  <p class="counts">
+    <span>{strings.nodeCount(session.nodes.size)}</span>
+    <span>{strings.edgeCount(session.graph.edgeCount)}</span>
+    {#if hidden > 0}<span>{strings.hiddenCount(hidden)}</span>{/if}
+    {#if session.hiddenCount > 0}<span>{strings.hiddenBySearch(session.hiddenCount)}</span>{/if}
+    {#if session.state.leftOut.size > 0}<span class="warn">{strings.leftOut(session.state.leftOut.size)}</span
+      >{/if}
+  </p>
+</div>
 
 <div class="tools" bind:this={tools}>
   <button
@@ -108,10 +87,19 @@
 </div>
 
 <style>
-  .lines {
+  .bottom {
     position: absolute;
-    inset-block-end: 40px;
-    inset-inline-start: 16px;
+    inset-block-end: 12px;
+    inset-inline: 16px 60px;
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 4px 14px;
+    pointer-events: none;
+  }
+
+  .lines {
+    pointer-events: auto;
     display: flex;
     align-items: center;
     gap: 8px;
@@ -120,15 +108,12 @@
   }
 
   .counts {
-    position: absolute;
-    inset-block-end: 14px;
-    inset-inline-start: 16px;
     display: flex;
-    gap: 6px;
+    flex-wrap: wrap;
+    gap: 0 6px;
     margin: 0;
     color: var(--muted);
     font-size: 12px;
-    pointer-events: none;
     font-variant-numeric: tabular-nums;
   }
 
@@ -139,37 +124,6 @@
 
   .warn {
     color: var(--warn);
-  }
-
-  .hint {
-    position: absolute;
-    inset-block-start: 12px;
-    inset-inline: 16px;
-    display: flex;
-    flex-wrap: wrap;
-    gap: 8px;
-    pointer-events: none;
-  }
-
-  .hint button {
-    display: inline-flex;
-    align-items: center;
-    gap: 6px;
-    padding: 4px 10px 4px 8px;
-    border-radius: 16px;
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-s),
-      0 0 0 1px var(--line);
-    color: var(--accent);
-    font-size: 12px;
-    line-height: 18px;
-    transition: background var(--quick);
-    pointer-events: auto;
-  }
-
-  .hint button:hover {
-    background: var(--accent-soft);
   }
 
   .tools {

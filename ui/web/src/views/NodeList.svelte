@@ -37,7 +37,7 @@
     return strings.nodeName(
       node.label,
       node.labelMinor,
-      [stateText, strings.silentFor(age)].filter((part) => part !== "").join(", "),
+      [stateText, ...node.troubles, strings.silentFor(age)].filter((part) => part !== "").join(", "),
       kind,
       clients.length,
       servers.length,

@@ -131,7 +131,8 @@
   }
 
   .none {
-    color: var(--warn);
+    color: var(--text);
+    font-weight: 600;
   }
 
   button {

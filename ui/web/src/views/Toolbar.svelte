@@ -1,5 +1,6 @@
 <script lang="ts">
   import { strings } from "../strings";
+  import { GROUPINGS, labelOfGrouping, type Grouping } from "../model/grouping";
   import type { OptionGroup } from "../model/protocol";
   import type { Session } from "../session.svelte";
   import Icon from "./Icon.svelte";
@@ -17,7 +18,7 @@
    */
   const METRICS_MAX = 4;
 
-  /** Whether the options are visible on narrow screens. On others they always are. */
+  /** Whether the options of the topology are visible. On narrow screens, this also applies to all other choices. */
   let isOpen = $state(false);
 
   const groupings = $derived(
@@ -39,6 +40,16 @@
     { value: "", label: strings.metricNone },
     ...session.metrics.slice(0, METRICS_MAX).map(({ id, label }) => ({ value: id, label })),
   ]);
+
+  const options = $derived(session.topology?.options ?? []);
+  const changed = $derived(options.filter((group) => chosen(group).join() !== group.defaultValue).length);
+  /** By what the nodes are really grouped. If no node has the chosen property, there are no boxes. */
+  const grouping = $derived(session.groupings.includes(session.grouping) ? session.grouping : "none");
+
+  function groupingName(value: Grouping): string {
+    const known = GROUPINGS.find((one) => one === value);
+    return known ? strings.groupings[known] : strings.groupingByLabel(labelOfGrouping(value));
+  }
 
   function chosen(group: OptionGroup): string[] {
     const value = session.state.view.options[group.id] ?? group.defaultValue;
@@ -72,9 +83,6 @@
 
 <section class="toolbar" class:open={isOpen} aria-label={strings.toolbar}>
   <ViewTools {session} />
-  <button type="button" class="button options" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
-    {strings.options}<Icon name={isOpen ? "up" : "chevron"} size={13} />
-  </button>
   {#if groupings.length > 0}
     <div class="choices">
       <SegmentedControl
@@ -86,6 +94,18 @@
     </div>
   {/if}
   <span class="space"></span>
+  {#if session.groupings.length > 1 && !session.state.view.table.isOpen}
+    <label class="choices">
+      <span class="label">{strings.groupingLabel}</span>
+      <select
+        class="field"
+        value={grouping}
+        onchange={(event) => session.setGrouping(event.currentTarget.value)}
+      >
+        {#each session.groupings as value (value)}<option {value}>{groupingName(value)}</option>{/each}
+      </select>
+    </label>
+  {/if}
   {#if metrics.length > 1 && !session.state.view.table.isOpen}
     <div class="choices">
       <span class="label" aria-hidden="true">{strings.metricLabel}</span>
@@ -97,16 +117,25 @@
       />
     </div>
   {/if}
-  {#each session.topology?.options ?? [] as group (group.id)}
-    <div class="choices">
-      <SegmentedControl
-        label={group.id}
-        choices={choices(group)}
-        chosen={chosen(group)}
-        onchoose={(value) => choose(group, value)}
-      />
-    </div>
-  {/each}
+  <button
+    type="button"
+    class="button options"
+    class:unused={options.length === 0}
+    aria-expanded={isOpen}
+    onclick={() => (isOpen = !isOpen)}
+  >
+    {strings.options(changed)}<Icon name={isOpen ? "up" : "chevron"} size={13} />
+  </button>
+  {#if isOpen && options.length > 0}<div class="choices row">
+      {#each options as group (group.id)}
+        <SegmentedControl
+          label={group.id}
+          choices={choices(group)}
+          chosen={chosen(group)}
+          onchoose={(value) => choose(group, value)}
+        />
+      {/each}
+    </div>{/if}
 </section>
 
 <style>
@@ -133,11 +162,24 @@
     max-inline-size: 100%;
   }
 
+  .row {
+    flex-basis: 100%;
+    flex-wrap: wrap;
+    justify-content: end;
+  }
+
+  select {
+    max-inline-size: 130px;
+  }
+
   .options {
-    display: none;
+    display: inline-flex;
     align-items: center;
     gap: 5px;
-    margin-inline-start: auto;
+  }
+
+  .unused {
+    display: none;
   }
 
   @media (width < 760px) {
@@ -148,6 +190,7 @@
     /* On narrow screens the options would take a third of the page, so they are hidden until the user asks for them. */
     .options {
       display: inline-flex;
+      margin-inline-start: auto;
     }
 
     .space,
@@ -156,7 +199,9 @@
     }
 
     .choices {
+      order: 1;
       flex-basis: 100%;
+      justify-content: start;
     }
   }
 

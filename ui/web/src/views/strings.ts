@@ -40,4 +40,14 @@ export const viewStrings = {
   searchHints: "Hints for the search",
   searchContinue: "Ways to continue the search",
   searchNodes: "Found nodes",
+
+  focus: "Around the selected node",
+  hopsLabel: "Distance of the highlighted neighbours",
+  hops: (hops: number): string => plural(hops, "hop", "hops"),
+  neighbours: (near: number, beyond: number): string =>
+    plural(near, "neighbour", "neighbours") + (beyond > 0 ? `, ${beyond} more behind` : ""),
+  pathTo: "Path to…",
+  choosePath: "Select the other node.",
+  noPath: "No path connects these nodes.",
+  openStack: (label: string): string => `Unfold ${label}`,
 } as const;

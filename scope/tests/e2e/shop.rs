@@ -1,0 +1,126 @@
+//! Tests the page with 40 real containers in several Compose projects.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::harness::api::label;
+use crate::harness::dockerd::Dockerd;
+use crate::harness::image::IMAGE;
+use crate::harness::lab::lab;
+use crate::harness::peer::Peer;
+use crate::harness::wait::ensure;
+use crate::page::{look, picture};
+
+const WEB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web");
+
+/// Project, service, number of containers, port, and the services that it uses. Servers come before their clients.
+const SERVICES: [(&str, &str, usize, u16, &[&str]); 26] = [
+    ("shop", "postgres", 1, 5432, &[]),
+    ("shop", "redis", 1, 6379, &[]),
+    ("shop", "queue", 1, 5672, &[]),
+    ("shop", "search", 1, 9200, &[]),
+    ("shop", "payment", 2, 8443, &["postgres"]),
+    ("shop", "api", 3, 8080, &["postgres", "redis", "queue", "search", "payment"]),
+    ("shop", "web", 3, 3000, &["api", "redis"]),
+    ("shop", "worker", 6, 9000, &["postgres", "queue"]),
+    ("shop", "mailer", 1, 9000, &["queue"]),
+    ("shop", "backup", 1, 9000, &["postgres"]),
+    ("shop", "admin", 1, 8080, &[]),
+    ("blog", "mariadb", 1, 3306, &[]),
+    ("blog", "cache", 1, 11211, &[]),
+    ("blog", "site", 2, 80, &["mariadb", "cache"]),
+    ("monitoring", "exporter", 3, 9100, &[]),
+    ("monitoring", "alerts", 1, 9093, &[]),
+    ("monitoring", "logs", 1, 3100, &[]),
+    ("monitoring", "metrics", 1, 9090, &["exporter", "alerts", "queue"]),
+    ("monitoring", "charts", 1, 3000, &["metrics", "logs"]),
+    ("tools", "git", 1, 3000, &[]),
+    ("tools", "runner", 2, 9000, &["git"]),
+    ("tools", "vault", 1, 8200, &[]),
+    ("tools", "docs", 1, 80, &[]),
+    ("tools", "vpn", 1, 1194, &[]),
+    ("edge", "login", 1, 8080, &[]),
+    ("edge", "proxy", 1, 443, &["web", "site", "charts", "git", "login"]),
+];
+
+/// A health check that holds a connection for some seconds, and then fails.
+const FAILING_CHECK: [&str; 3] =
+    ["--health-cmd=sleep 3 | nc -w 3 127.0.0.1 9000; exit 1", "--health-interval=1s", "--health-retries=1"];
+
+#[test]
+fn the_map_of_a_shop_is_readable_and_answers_questions() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let docker = Dockerd::start(&host);
+    let edges = start(&docker);
+    let peer = Peer::launch(&host, &[]);
+    let api = peer.api();
+    api.wait_view("containers?pseudo=hide", |view| {
+        let shown = view.edges().iter().filter(|(from, to)| from != to).count();
+        ensure(shown == edges, || format!("{shown} of {edges} edges"))
+    });
+    if std::env::var_os("SCOPE_ACCEPT").is_some() {
+        record(&api.json("/api/topology/containers?pseudo=hide").expect("the peer answers"));
+    }
+
+    let names =
+        SERVICES.map(|(_, name, count, ..)| if count == 1 { name.to_owned() } else { format!("{name} ×{count}") });
+    look(
+        Command::new("node")
+            .arg(format!("{WEB}/e2e/live-shop.mjs"))
+            .arg(api.url())
+            .arg(picture("shop.png"))
+            .args(names),
+    );
+}
+
+/// Starts all containers, and returns the number of edges between them.
+fn start(docker: &Dockerd) -> usize {
+    let mut addresses: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut edges = 0;
+    for (project, service, count, port, uses) in SERVICES {
+        let servers: Vec<String> = uses.iter().flat_map(|server| addresses[server].clone()).collect();
+        let client = if servers.is_empty() { String::new() } else { format!("traffic hold 1 {} &", servers.join(" ")) };
+        let script = format!("{client} exec traffic answer {port}");
+        let labels = [("project", project), ("service", service)]
+            .map(|(name, value)| format!("--label=com.docker.compose.{name}={value}"));
+        let check: &[&str] = if service == "mailer" { &FAILING_CHECK } else { &[] };
+        docker.docker(&["tag", IMAGE, service]);
+        for number in 1..=count {
+            let name = format!("{project}-{service}-{number}");
+            docker.docker(
+                &[
+                    &["run", "--detach", "--name", &name, &labels[0], &labels[1]],
+                    check,
+                    &[service, "sh", "-c", &script],
+                ]
+                .concat(),
+            );
+            addresses
+                .entry(service)
+                .or_default()
+                .push(format!("{}:{port}", docker.address(&name, "bridge", "IPAddress")));
+        }
+        edges += count * servers.len();
+    }
+    edges
+}
+
+/// Stores the parts of a view that the layout depends on. The tests of the page measure the quality of this map.
+fn record(view: &Value) {
+    let nodes = view["nodes"].as_object().expect("a view has nodes");
+    let line = |node: &Value| {
+        let list = |field: &str| node[field].as_array().into_iter().flatten();
+        let servers: Vec<&str> = list("adjacency").filter_map(Value::as_str).map(|id| label(&nodes[id])).collect();
+        let compose: Vec<&Value> =
+            list("metadata").filter(|row| row["id"] == "compose_project" || row["id"] == "compose_service").collect();
+        let image = &node["parents"][0];
+        json!({ "id": label(node), "rank": node["rank"], "adjacency": servers, "metadata": compose, "parents": [image] }).to_string()
+    };
+    let lines: Vec<String> = nodes.values().map(line).collect();
+    fs::write(format!("{WEB}/tests/maps/shop.json"), format!("[\n{}\n]\n", lines.join(",\n")))
+        .expect("the source is writable");
+}

@@ -1,0 +1,40 @@
+/**
+ * Checks the page of a real peer whose host runs the shop of scope/tests/e2e/shop.rs:
+ *
+ *   node e2e/live-shop.mjs URL SCREENSHOT NAME...
+ *
+ * Each NAME must be on the first map. The exit code is 0 if the page shows what is expected.
+ */
+import { openBrowser } from "./browser.mjs";
+import { assertReadable, clickNode, clickText, recordTexts, waitForTexts } from "./map-texts.mjs";
+
+const [url, screenshot, ...names] = process.argv.slice(2);
+const { context, page, close } = await openBrowser();
+page.setDefaultTimeout(90_000);
+try {
+  await recordTexts(context);
+  await page.goto(url);
+  await waitForTexts(page, names);
+  const trouble = page.getByRole("button", { name: "1 in trouble: shop-mailer-1 unhealthy" });
+  await trouble.waitFor();
+  await page.getByRole("button", { name: "40 new in the last 10 min" }).waitFor();
+  await page.screenshot({ path: screenshot });
+  await assertReadable(page);
+
+  await clickText(page, "blog");
+  await waitForTexts(page, ["mariadb", ":3306"], ["redis"]);
+  await trouble.click();
+  await waitForTexts(page, ["mailer", "unhealthy"], ["mariadb", "redis"]);
+
+  await page.goto("about:blank");
+  await page.goto(url);
+  await clickNode(page, "redis");
+  await page.getByRole("table", { name: "Used by" }).getByText("shop-api-1").waitFor();
+  await waitForTexts(page, ["api ×3", ":6379"], ["mariadb"]);
+
+  // The health check starts one `nc` after the other.
+  await page.goto(`${url}#/processes?q=name:nc`);
+  await waitForTexts(page, [/^nc ×([3-9]|\d\d)$/]);
+} finally {
+  await close();
+}

@@ -1,0 +1,133 @@
+/** What the map shows: findings, neighbours, paths, ports and names. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { assertAccessible, mock, node, open, page, panel, select, url, waitForNodes } from "./fixture.mjs";
+import { assertReadable, clickNode, mapTexts, waitForTexts } from "./map-texts.mjs";
+import { cluster, container } from "./synthetic.mjs";
+
+const button = (name) => page.getByRole("button", { name });
+const placeOf = async (name) => (await mapTexts(page)).find(({ text }) => text === name);
+
+test("findings appear only if there is something, and a click shows exactly their nodes", async () => {
+  await open();
+  assert.equal(
+    await page.getByRole("group", { name: "Findings" }).getByRole("button").count(),
+    1,
+    "only the busiest node",
+  );
+  mock.update(
+    { ...mock.byName("api"), troubles: ["out of memory"] },
+    { ...mock.byName("web"), created: new Date().toISOString() },
+    { ...mock.byName("redis"), stale: { state: "gone", since: new Date().toISOString() } },
+  );
+  for (const [name, label] of [
+    ["1 in trouble: api out of memory", "api"],
+    ["1 new in the last 10 min", "web"],
+    ["tokyo is silent", "redis"],
+  ]) {
+    await button(name).click();
+    await waitForNodes([label]);
+  }
+  for (const colorScheme of ["dark", "light"]) {
+    await page.emulateMedia({ colorScheme });
+    await page.locator(`html[data-theme="${colorScheme}"]`).waitFor();
+    await assertAccessible();
+  }
+  await button("tokyo is silent").click();
+  await waitForTexts(page, ["client", "web", "api", "redis"]);
+  await button("Busiest").click();
+  await page.getByRole("complementary").waitFor();
+  await waitForTexts(page, [/^\d+%$/]);
+});
+
+test("more hops show more neighbours, and a badge counts the hidden ones", async () => {
+  await open();
+  await select("client");
+  await waitForTexts(page, ["client", "web", "+1"], ["api", "redis"]);
+  await button("2 hops").click();
+  await waitForTexts(page, ["api", "+1"], ["redis"]);
+  await button("3 hops").click();
+  await page.reload();
+  await waitForTexts(page, ["redis"], ["+1"]);
+});
+
+test("the keyboard can choose a path, and the link contains it", async () => {
+  await open();
+  await select("web");
+  await button("Path to").press("Enter");
+  await node("redis").getByRole("button").press("Enter");
+  await page.reload();
+  await page.getByText("web → api → redis").waitFor();
+  await waitForTexts(page, ["web", "api", "redis"], ["client"]);
+  await assertAccessible();
+  await select("client");
+  await waitForTexts(page, ["client", "web"], ["redis"]);
+});
+
+test("ports are at the server's end of an edge", async () => {
+  mock.edgeStats.set("api>redis", { ports: [6379] }).set("web>api", { ports: [80, 443, 9000] });
+  await open();
+  await waitForTexts(page, [":6379", ":80, 443, …"]);
+  const [api, port, redis] = await Promise.all(["api", ":6379", "redis"].map(placeOf));
+  assert.ok(api.y < port.y && port.y < redis.y);
+});
+
+test("a click on a stack shows its member in trouble, and a button unfolds the stack", async () => {
+  const [one, two] = [1, 2].map((i) => container(`worker-${i}`, { image: "worker" }));
+  mock.add(one, { ...two, troubles: ["unhealthy"] });
+  await page.goto(url);
+  await clickNode(page, "worker ×2");
+  await panel("worker-2").waitFor();
+  await button("Unfold worker ×2").click();
+  await waitForTexts(page, ["worker-2"], ["worker ×2"]);
+});
+
+test("containers that live for seconds are one node that stays in place", async () => {
+  await open();
+  await button("Zoom out").click();
+  const places = new Set();
+  for (const run of [1, 2, 3, 4]) {
+    const check = container(`check${run}`, { image: "curl", adjacency: [mock.byName("api").id] });
+    mock.add(check);
+    await waitForTexts(page, [run === 1 ? "check1" : `curl ×${run}`]);
+    mock.remove(check.id);
+    await node(check.label).waitFor({ state: "detached" });
+    if (run > 1) places.add(await placeOf(`curl ×${run}`).then(({ x, y }) => `${x},${y}`));
+  }
+  assert.equal(places.size, 1);
+});
+
+test("a renamed node has its new name on the map", async () => {
+  await open();
+  mock.update({ ...mock.byName("redis"), label: "cache" });
+  await waitForTexts(page, ["cache"], ["redis"]);
+});
+
+test("two fingers on a touchpad move the map", async () => {
+  await open();
+  await waitForTexts(page, ["web"]);
+  const { x, y } = await placeOf("web");
+  await page.locator("canvas").dispatchEvent("wheel", { deltaX: 30, deltaY: 10 });
+  await page.waitForFunction(
+    ([x, y]) => window.mapTexts.some((at) => at.text === "web" && Math.hypot(at.x - x, at.y - y) < 1),
+    [x - 30, y - 10],
+  );
+});
+
+for (const count of [10, 50, 150, 300]) {
+  test(`with ${count} containers, all boxes and clouds have names and no texts overlap`, async () => {
+    const nodes = cluster(count);
+    mock.remove(...mock.nodes.keys());
+    mock.add(...nodes);
+    await page.goto(url);
+    const projects = nodes.flatMap(({ metadata = [] }) =>
+      metadata.filter(({ id }) => id === "compose_project"),
+    );
+    // Long names are cut in the middle.
+    const clouds = nodes
+      .filter(({ pseudo }) => pseudo)
+      .map(({ label }) => new RegExp(`^${label.slice(0, 6)}`));
+    await waitForTexts(page, [...clouds, ...new Set(projects.map(({ value }) => value))]);
+    await assertReadable(page);
+  });
+}

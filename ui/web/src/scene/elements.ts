@@ -1,0 +1,73 @@
+/** The things on the map: nodes, boxes and edges. */
+import type { Bounds, Point } from "../layout/geometry";
+import type { FillLevel } from "../model/metrics";
+import type { NodeSummary } from "../model/protocol";
+import type { NodeStatus } from "../model/status";
+import type { EdgeStyle } from "./edge-style";
+import type { Outline } from "./shapes";
+
+/** A node on the map: its data, position and animation. */
+export interface SceneNode {
+  readonly id: string;
+  node: NodeSummary;
+  outline: Outline;
+  status: NodeStatus;
+  /** Index into the palette's `groups`. -1 is `neutral`. */
+  colour: number;
+  x: number;
+  y: number;
+  from: Point;
+  to: Point;
+  /** Width of the node with its label, in map units. */
+  width: number;
+  /** The border around the node. */
+  area: SceneArea | null;
+  clients: number;
+  degree: number;
+  /** Emphasis from 0 to 1. It is lower if other nodes are in focus. `shadeTo` is the value at the end of the animation. */
+  shade: number;
+  shadeTo: number;
+  /** Opacity of appearing and disappearing nodes, from 0 to 1. */
+  presence: number;
+  gone: boolean;
+  /** When the node appeared, by the peer's clock. `null` if this was long ago, or before the first map. */
+  newSinceMs: number | null;
+  level: FillLevel | null;
+  /** Recent values of the chosen metric, or else of the CPU usage. The oldest is first. */
+  history: number[];
+}
+
+/** A titled border on the map. */
+export interface SceneArea {
+  id: string;
+  title: string;
+  /** The host of all nodes inside. Empty if they are on several hosts. */
+  host: string;
+  /** Number of nodes inside. A stack counts as all its nodes. */
+  count: number;
+  bounds: Bounds;
+}
+
+/** An edge on the map. */
+export interface SceneEdge {
+  /** See `edgeKey`. */
+  key: string;
+  from: SceneNode;
+  to: SceneNode;
+  /** The curve around other nodes. `undefined` if the edge is direct. */
+  route: Float64Array | undefined;
+  /**
+   * All edges between the same two boxes, if this edge stands for them while boxes are closed. Empty if another edge stands for it,
+   * or if both ends are in one box.
+   */
+  bundle: SceneEdge[];
+  /** The style of the sum of `bundle`. */
+  bundleStyle: EdgeStyle;
+  /** The ports of the server. */
+  ports: readonly number[];
+  /** Whether one end is a hub, a node with very many edges. Edges of hubs are hidden when zoomed out. */
+  ofHub: boolean;
+  style: EdgeStyle;
+  curve: Float64Array;
+  box: Bounds;
+}

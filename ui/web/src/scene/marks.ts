@@ -1,0 +1,73 @@
+/** Small additions to a node: badges, the value of its metric, and its sparkline. */
+import type { Point } from "../layout/geometry";
+import { formatMetricShort } from "../model/format";
+import { cpuOf } from "../model/metrics";
+import { CLIENTS_MAX, hasSparklines } from "./draw-list";
+import type { SceneNode } from "./elements";
+import type { Frame } from "./frame";
+import { colourOf } from "./nodes";
+import { labelFont, TEXT_PX_MIN, textWidth } from "./text";
+
+export function drawMarks(frame: Frame): void {
+  const { ctx, scene, palette, radius, isSparse, isClosed, detail } = frame;
+  ctx.textAlign = "center";
+  ctx.textBaseline = "middle";
+  for (const item of frame.labels) {
+    const { x, y } = frame.onScreen(item);
+    const corner = (side: number): Point => ({ x: x + side * radius, y: y - radius * 0.75 });
+    ctx.globalAlpha = item.shade * item.presence;
+    if (item.status.isInTrouble) drawBadge(frame, corner(-0.85), "!", palette.danger);
+    else if (item.newSinceMs !== null) drawBadge(frame, corner(-0.8), "", palette.accent);
+    if (isClosed || detail === "dots") continue;
+    const beyond = scene.emphasis.beyond.get(item.id);
+    if (beyond) drawBadge(frame, { x: x + radius + 5, y: y + radius * 0.6 }, `+${beyond}`, palette.muted);
+    if (item.clients > CLIENTS_MAX)
+      drawBadge(frame, { x, y: y - radius - 10 }, `${item.clients} →`, palette.muted);
+    if (!isSparse) drawMetric(frame, item, { x, y: y - (item.status.stack ? radius * 0.15 : 0) });
+  }
+  ctx.globalAlpha = 1;
+}
+
+/** A text on a round background. Without a text, this is a dot. */
+function drawBadge({ ctx, palette }: Frame, { x, y }: Point, text: string, colour: string): void {
+  const font = labelFont(TEXT_PX_MIN);
+  const halfHeight = text === "" ? 4 : 6.5;
+  const halfWidth = Math.max(halfHeight, textWidth(ctx, font, text) / 2 + 3);
+  ctx.beginPath();
+  ctx.roundRect(x - halfWidth, y - halfHeight, 2 * halfWidth, 2 * halfHeight, halfHeight);
+  ctx.fillStyle = colour;
+  ctx.fill();
+  ctx.font = font;
+  ctx.fillStyle = palette.surface;
+  ctx.fillText(text, x, y + 0.5);
+}
+
+function drawMetric(frame: Frame, item: SceneNode, { x, y }: Point): void {
+  const { ctx, palette, radius } = frame;
+  const metric = metricOf(item, radius);
+  if (!metric) return;
+  const hasLine = hasSparklines(radius) && item.history.length > 1;
+  ctx.font = labelFont(Math.min(14, radius * 0.42));
+  ctx.fillStyle = palette.text;
+  ctx.fillText(formatMetricShort(metric.format, metric.value), x, y + (hasLine ? -0.3 * radius : 0.5));
+  if (!hasLine) return;
+  const highest = Math.max(...item.history) || 1;
+  ctx.beginPath();
+  item.history.forEach((value, i) =>
+    ctx.lineTo(
+      x + radius * 1.2 * (i / (item.history.length - 1) - 0.5),
+      y + radius * 0.45 * (1 - value / highest),
+    ),
+  );
+  ctx.strokeStyle = colourOf(item, palette);
+  ctx.lineWidth = 1.5;
+  ctx.stroke();
+}
+
+/** The value inside a node: that of the chosen metric. If none is chosen, very large nodes show their CPU usage. */
+export function metricOf(
+  { level, node }: SceneNode,
+  radius: number,
+): { format: string; value: number } | undefined {
+  return level ?? (hasSparklines(radius) ? cpuOf(node) : undefined);
+}

@@ -1,0 +1,79 @@
+<script lang="ts">
+  import { onDestroy } from "svelte";
+  import { HOP_CHOICES } from "../model/url";
+  import type { Session } from "../session.svelte";
+  import SegmentedControl from "./SegmentedControl.svelte";
+  import { viewStrings } from "./strings";
+
+  interface Props {
+    session: Session;
+    covered: number;
+    /** Whether the next selected node becomes the end of a path. */
+    isChoosingPath: boolean;
+  }
+  let { session, covered, isChoosingPath = $bindable() }: Props = $props();
+
+  const hops = HOP_CHOICES.map((count) => ({ value: String(count), label: viewStrings.hops(count) }));
+  const id = $derived(session.standInOf(session.selected ?? ""));
+  const status = $derived.by(() => {
+    if (isChoosingPath) return viewStrings.choosePath;
+    if (session.pathTo !== "") return session.path.map(step).join("") || viewStrings.noPath;
+    const near = session.mapGraph.neighbourhood(id, session.hops).size - 1;
+    return viewStrings.neighbours(near, session.mapGraph.neighbourhood(id, session.hops + 1).size - 1 - near);
+  });
+
+  /** The name of a node in a path, after an arrow in the direction of the edge that leads to it. */
+  function step(to: string, i: number, path: readonly string[]): string {
+    const from = path[i - 1];
+    const arrow = from === undefined ? "" : session.mapGraph.of(from).servers.includes(to) ? " → " : " ← ";
+    return arrow + (session.mapNodes.get(to)?.label ?? "");
+  }
+
+  onDestroy(() => (isChoosingPath = false));
+</script>
+
+<div
+  class="bar"
+  role="group"
+  aria-label={viewStrings.focus}
+  style:max-inline-size="calc(100% - {covered + 32}px)"
+>
+  <SegmentedControl
+    label={viewStrings.hopsLabel}
+    choices={hops}
+    chosen={session.pathTo === "" ? [String(session.hops)] : []}
+    onchoose={(count) => session.setFocus({ hops: Number(count), pathTo: "" })}
+  />
+  <button
+    type="button"
+    class="button"
+    class:strong={isChoosingPath}
+    aria-pressed={isChoosingPath}
+    onclick={() => (isChoosingPath = !isChoosingPath)}>{viewStrings.pathTo}</button
+  >
+  {#if session.isStack(id)}
+    <button type="button" class="button" onclick={() => session.openStack(id)}
+      >{viewStrings.openStack(session.mapNodes.get(id)?.label ?? "")}</button
+    >
+  {/if}
+  <span role="status">{status}</span>
+</div>
+
+<style>
+  .bar {
+    position: absolute;
+    inset-block-start: 5px;
+    inset-inline-start: 16px;
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 6px 8px;
+    padding: 4px 12px 4px 4px;
+    border-radius: var(--radius-l);
+    background: var(--surface);
+    box-shadow:
+      var(--shadow-s),
+      0 0 0 1px var(--line-strong);
+    font-size: 12px;
+  }
+</style>

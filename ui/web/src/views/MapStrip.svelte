@@ -1,0 +1,116 @@
+<script lang="ts">
+  import { findingsOf, type Finding } from "../model/findings";
+  import type { MapView } from "../scene/map";
+  import type { Session } from "../session.svelte";
+  import { strings } from "../strings";
+  import Icon from "./Icon.svelte";
+
+  interface Props {
+    session: Session;
+    map: MapView | undefined;
+    covered: number;
+    /** The current time by the peer's clock. */
+    nowMs: number;
+    /** How much a new layout would improve the map: see `gain` in `LayoutReply`. */
+    gain: number;
+    /** Number of nodes outside the screen after the last layout. */
+    outside: number;
+  }
+  let { session, map, covered, nowMs, gain, outside }: Props = $props();
+
+  /** Minimum improvement for which a new layout is suggested. */
+  const GAIN_HINT = 1.35;
+
+  const ICONS = { silent: "clock", trouble: "warn", new: "plus", busiest: "up" } as const;
+
+  const nodes = $derived(session.state.nodes);
+  const findings = $derived(findingsOf([...nodes.values()], nowMs));
+
+  function show(finding: Finding): void {
+    if ("search" in finding) return session.toggleFilter(finding.search);
+    session.open({ topologyId: session.state.view.topologyId, id: finding.id }, true);
+    session.setQuery("");
+    session.setMetric(finding.metricId);
+  }
+</script>
+
+<!-- The strip lies over the map, so that the map does not move when a finding appears. -->
+<div
+  class="strip"
+  role="group"
+  aria-label={strings.findings}
+  style:max-inline-size="calc(100% - {covered}px)"
+>
+  {#each findings as finding (finding.kind)}
+    <button
+      type="button"
+      class={finding.kind}
+      title={finding.text}
+      aria-pressed={"search" in finding ? finding.search === session.filterQuery : undefined}
+      onclick={() => show(finding)}
+      ><Icon name={ICONS[finding.kind]} size={13} /><span>{finding.text}</span></button
+    >
+  {/each}
+  {#if outside > 0}
+    <button type="button" class="hint" onclick={() => map?.fit()}
+      ><Icon name="fit" size={13} />{strings.outside(outside)}</button
+    >
+  {/if}
+  {#if gain >= GAIN_HINT}
+    <button type="button" class="hint" onclick={() => map?.tidy()}
+      ><Icon name="tidy" size={13} />{strings.tidyHint}</button
+    >
+  {/if}
+</div>
+
+<style>
+  .strip {
+    position: absolute;
+    inset-block-start: 6px;
+    display: flex;
+    gap: 8px;
+    padding: 4px 16px;
+    overflow-x: auto;
+    scrollbar-width: none;
+  }
+
+  button {
+    display: inline-flex;
+    flex: none;
+    align-items: center;
+    gap: 6px;
+    padding: 4px 11px 4px 9px;
+    border-radius: 16px;
+    background: var(--surface);
+    box-shadow: 0 0 0 1px var(--line-strong);
+    font-size: 12px;
+    font-variant-numeric: tabular-nums;
+    line-height: 18px;
+  }
+
+  span {
+    max-inline-size: min(420px, 70vw);
+    overflow: hidden;
+    text-overflow: ellipsis;
+    white-space: nowrap;
+  }
+
+  button:hover,
+  button[aria-pressed="true"] {
+    box-shadow: 0 0 0 1.5px currentColor;
+  }
+
+  .silent {
+    background: var(--warn-soft);
+    color: var(--warn);
+  }
+
+  .trouble {
+    background: var(--danger-soft);
+    color: var(--danger);
+  }
+
+  .hint {
+    color: var(--accent);
+  }
+</style>

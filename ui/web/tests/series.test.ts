@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { fold } from "../src/model/folding";
+import { Graph } from "../src/model/graph";
+import { SeriesTracker, withSeries } from "../src/model/series";
+import { byId, node } from "./fixtures";
+
+/**
+ * The names on the map after some events. `3+curl1` starts a process `curl` at second 3, `5-curl1` ends it, and `9=` only lets the
+ * time pass. All processes connect to `web`.
+ */
+function mapAfter(events: string): string {
+  const nodes = byId([node("web")]);
+  const tracker = new SeriesTracker();
+  for (const event of events.split(" ")) {
+    const [second, sign, id = ""] = event.split(/([-+=])/);
+    const fields = { rank: id.replace(/\d/, ""), adjacency: ["web"], parents: [{ id: "tokyo" }] };
+    const diff = {
+      reset: false,
+      nodes: sign === "+" ? [node(id, fields)] : [],
+      remove: sign === "-" ? [id] : [],
+      edgeStats: new Map(),
+    };
+    tracker.apply(nodes, diff, 1000 * Number(second));
+    for (const added of diff.nodes) nodes.set(added.id, added);
+    for (const removed of diff.remove) nodes.delete(removed);
+  }
+  const { shown } = fold(withSeries(nodes, tracker.shown), new Graph(nodes), "none", [], tracker.shown);
+  return [...shown.values()]
+    .filter(({ adjacency }) => adjacency.includes("web"))
+    .map(({ label }) => label)
+    .join(", ");
+}
+
+test.each([
+  ["one run leaves nothing behind", "0+curl1 2-curl1", ""],
+  ["the second run makes a series", "0+curl1 2-curl1 10+curl2", "curl ×2"],
+  ["a series stays between its runs", "0+curl1 2-curl1 10+curl2 12-curl2 70=", "curl ×2"],
+  ["runs can overlap", "0+curl1 1+curl2 2-curl1 3+curl3 4-curl2", "curl ×3"],
+  ["a series ends after a long pause", "0+curl1 2-curl1 10+curl2 12-curl2 200=", ""],
+  ["another program is no member", "0+curl1 2-curl1 10+wget1", "wget1"],
+  ["a process that stays leaves the series", "0+curl1 2-curl1 10+curl2 40=", "curl2"],
+  ["long runs are no series", "0+curl1 60-curl1 61+curl2", "curl2"],
+])("%s", (_, events, want) => {
+  expect(mapAfter(events)).toBe(want);
+});
