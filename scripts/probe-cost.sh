@@ -14,6 +14,7 @@
 #   KEYS=500      number of key presses in the load `controls`
 #   LOG_MB=200    size of the logs that the load `controls` reads
 #   MINUTES=30    length of the part `growth`
+#   MEASURED_PROGRAM   absolute path of another build of scope, for example an older one, which is measured instead
 set -euo pipefail
 
 cd "$(dirname "$0")/.."

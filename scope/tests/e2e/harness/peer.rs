@@ -19,6 +19,11 @@ pub(crate) const STATE_DIR: &str = "/run/scope";
 /// Longest wait for a peer to answer, on a busy machine.
 const BOUND: Duration = Duration::from_secs(20);
 
+/// The program that peers run. `MEASURED_PROGRAM` names another build, so that measurements can compare two.
+fn program() -> String {
+    std::env::var("MEASURED_PROGRAM").unwrap_or_else(|_| BINARY.to_owned())
+}
+
 /// A running `scope launch`. Dropping this value kills the process.
 pub(crate) struct Peer {
     namespaces: Namespaces,
@@ -88,7 +93,7 @@ impl Peer {
 
 /// The command `scope SUBCOMMAND --state-dir …` on a host, not started yet.
 pub(crate) fn command(host: &Host, subcommand: &str) -> Command {
-    let mut command = host.namespaces().command(BINARY);
+    let mut command = host.namespaces().command(&program());
     command.args([subcommand, "--state-dir", STATE_DIR]);
     command
 }
