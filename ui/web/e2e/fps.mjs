@@ -8,13 +8,15 @@
  * With `--hover`, the pointer moves over the map.
  *
  * For each size, the script measures the whole map and a close view. It makes three runs of two seconds and prints their
- * median and the longest time of a frame.
+ * median and the longest time of a frame. The page applies its updates between the gestures, so the script also prints the longest
+ * task of the page. Browsers report only tasks of more than 50 ms.
  */
 import { openBrowser } from "./browser.mjs";
 import { MockPeer } from "./mock.mjs";
 
 const RUNS = 3;
 const RUN_MS = 2000;
+const PAUSE_MS = 1500;
 /** A new browser is busy with itself for some time. This is not part of the time until the first map. */
 const BROWSER_START_MS = 3000;
 
@@ -64,14 +66,25 @@ const flags = process.argv.slice(2).filter((arg) => arg.startsWith("--"));
 const lines = flags.find((flag) => flag.startsWith("--lines="))?.slice("--lines=".length) ?? "plain";
 const hover = flags.includes("--hover");
 
-/** This function runs in the page. It stores the time from the start of the navigation to the first frame with a map. */
+/** This function runs in the page. It stores the time from the start of the navigation to the end of the first frame with a name. */
 function timeFirstMap() {
   window.firstMap = new Promise((done) => {
-    new MutationObserver((_, observer) => {
-      observer.disconnect();
-      requestAnimationFrame(() => setTimeout(() => done(performance.now())));
-    }).observe(document, { subtree: true, attributeFilter: ["data-x"] });
+    const canvas = CanvasRenderingContext2D.prototype;
+    const { fillText } = canvas;
+    canvas.fillText = function (...text) {
+      canvas.fillText = fillText;
+      this.fillText(...text);
+      setTimeout(() => done(performance.now()));
+    };
   });
+}
+
+/** This function runs in the page. It stores the duration of the longest task from now on. */
+function watchTasks() {
+  window.longestTask = 0;
+  new PerformanceObserver((tasks) => {
+    window.longestTask = Math.max(window.longestTask, ...tasks.getEntries().map(({ duration }) => duration));
+  }).observe({ type: "longtask" });
 }
 
 for (const map of process.argv.slice(2).filter((arg) => !flags.includes(arg))) {
@@ -80,20 +93,26 @@ for (const map of process.argv.slice(2).filter((arg) => !flags.includes(arg))) {
   const { page, close } = await openBrowser();
   await page.addInitScript(timeFirstMap);
   await page.waitForTimeout(BROWSER_START_MS);
-  await page.goto(`${url}#/containers?lines=${lines}`);
+  await page.goto(`${url}#/?lines=${lines}`);
   const shown = await page.evaluate(() => window.firstMap);
   const count = Number(await page.locator("nav [aria-current] .count").textContent());
+  await page.evaluate(watchTasks);
   const results = [];
   for (const inwards of [0, Math.ceil(Math.log(count / 60) / 0.64)]) {
     const runs = [];
-    for (let run = 0; run < RUNS; run++)
+    for (let run = 0; run < RUNS; run++) {
+      await page.waitForTimeout(PAUSE_MS);
       runs.push(await page.evaluate(measure, { runMs: RUN_MS, inwards, hover }));
+    }
     runs.sort((a, b) => a.fps - b.fps);
     results.push(
       `${runs[1].fps.toFixed(0)} fps (worst frame ${Math.max(...runs.map(({ worst }) => worst)).toFixed(0)} ms)`,
     );
   }
-  console.log(`${count} nodes: shown after ${shown.toFixed(0)} ms; whole ${results[0]}, close ${results[1]}`);
+  const longest = await page.evaluate(() => window.longestTask || "≤ 50");
+  console.log(
+    `${count} nodes: shown after ${shown.toFixed(0)} ms; whole ${results[0]}, close ${results[1]}; longest task ${longest} ms`,
+  );
   await close();
   await mock?.stop();
 }

@@ -15,8 +15,11 @@ export async function recordTexts(context) {
     canvas.fillText = function (text, x, y) {
       const { width } = this.measureText(text);
       const size = Number(/([\d.]+)px/.exec(this.font)[1]);
-      const middle = this.textAlign === "left" ? x + width / 2 : x;
-      window.mapTexts.push({ text, x: middle, y, width, size, isPale: this.globalAlpha < 1 });
+      const middle = this.getTransform().transformPoint({
+        x: this.textAlign === "left" ? x + width / 2 : x,
+        y,
+      });
+      window.mapTexts.push({ text, x: middle.x, y: middle.y, width, size, isPale: this.globalAlpha < 1 });
       fillText.call(this, text, x, y);
     };
   });

@@ -13,6 +13,8 @@
   import TopBar from "./views/TopBar.svelte";
   import { panelWidth } from "./panels/width";
 
+  const PRELOAD_DELAY_MS = 800;
+
   // The account is first, because it must remove a login from the URL before the session reads the URL.
   const account = new Account();
   const session = new Session();
@@ -33,13 +35,16 @@
   /** The map, if the user can see it. */
   const shownMap = $derived(isTable ? undefined : map);
 
-  onMount(() => {
-    const stop = account.start();
-    const clock = setInterval(() => (nowMs = Date.now()), 1000);
-    return () => {
-      clearInterval(clock);
-      stop();
-    };
+  onMount(() => account.start());
+
+  /** The panels, the table and the countdown show seconds. The map alone needs fewer ticks, which saves CPU time. */
+  const tickMs = $derived(
+    session.card || session.peersOpen || isTable || session.state.link.status === "lost" ? 1000 : 5000,
+  );
+  $effect(() => {
+    nowMs = Date.now();
+    const clock = setInterval(() => (nowMs = Date.now()), tickMs);
+    return () => clearInterval(clock);
   });
 
   // A login changes what the peer sends, so all connections are opened again.
@@ -49,14 +54,14 @@
     return untrack(() => session.start(() => void account.refresh()));
   });
 
-  // The scripts of the details and the table are not needed for the first map. They are loaded right
-  // after it, before the first click.
+  // The scripts of the details and the table are not needed for the first map. They are loaded soon after it, before the first click.
+  const isLoaded = $derived(session.state.loaded);
   $effect(() => {
-    if (session.state.loaded) {
-      Promise.all([import("./panels/DetailsPanel.svelte"), import("./table/TablePane.svelte")]).catch(
-        () => undefined,
-      );
-    }
+    if (!isLoaded) return undefined;
+    const load = () =>
+      Promise.allSettled([import("./panels/DetailsPanel.svelte"), import("./table/TablePane.svelte")]);
+    const timer = setTimeout(load, PRELOAD_DELAY_MS);
+    return () => clearTimeout(timer);
   });
 
   // After a logout, nobody may use the terminals that are still open.
@@ -75,8 +80,8 @@
   $effect(() => {
     document.documentElement.dataset["theme"] = theme.name;
   });
+  const host = $derived(session.state.peer?.hostname ?? "");
   $effect(() => {
-    const host = session.state.peer?.hostname ?? "";
     document.title = [session.title, host, strings.appName].filter((part) => part !== "").join(" · ");
   });
 

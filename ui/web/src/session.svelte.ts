@@ -13,6 +13,7 @@ import {
   type Options,
 } from "./net/api";
 import { LiveStream } from "./net/live";
+import { UpdateQueue } from "./net/update-queue";
 import { parseEdge } from "./model/edges";
 import { fold, foldStats, MapNodes } from "./model/folding";
 import { Graph } from "./model/graph";
@@ -51,7 +52,7 @@ const DETAILS_INTERVAL_MS = 2000;
 /** The map, its metrics and the time change the result of a search. The peer answers briefly if it is the same. */
 const SEARCH_INTERVAL_MS = 2000;
 /** Decides how soon the footer counts a silent host. The map shows it at once. */
-const PEER_INTERVAL_MS = 5000;
+const PEER_INTERVAL_MS = 10_000;
 const MESH_INTERVAL_MS = 2000;
 
 export class Session {
@@ -70,8 +71,9 @@ export class Session {
     [this.family?.name, this.topology === this.family ? "" : this.topology?.name].filter(Boolean).join(" "),
   );
   private readonly filter = $derived(filterOf(this.state));
+  readonly allNodes = $derived(this.state.nodes);
   /** The nodes on the map. */
-  readonly nodes = $derived(this.filter ? matching(this.state.nodes, this.filter) : this.state.nodes);
+  readonly nodes = $derived(this.filter ? matching(this.allNodes, this.filter) : this.allNodes);
   /** Number of nodes that the search hides. */
   readonly hiddenCount = $derived(this.state.nodes.size - this.nodes.size);
   /** The search that hides all other nodes. Empty if there is none. */
@@ -112,7 +114,8 @@ export class Session {
     return new Graph(untrack(() => this.mapNodes));
   });
   readonly metrics = $derived(metricChoices(this.nodes.values()));
-  readonly fillLevels = $derived(fillLevels(this.mapNodes, this.state.view.metricId));
+  private readonly metricId = $derived(this.state.view.metricId);
+  readonly fillLevels = $derived(fillLevels(this.mapNodes, this.metricId));
   readonly card = $derived(topCard(this.state.view));
   /** The visible card, if it belongs to the current topology. A card is a node or an edge whose details are open. */
   private readonly ownCard = $derived(
@@ -146,6 +149,7 @@ export class Session {
     return isSearch ? searchUrl(document.baseURI, topologyId, options, query) : "";
   });
   private stream: LiveStream | null = null;
+  private readonly updates = new UpdateQueue();
   private hasOpened = $state(false);
   /** Whether the map is live, but only without a WebSocket. Then a proxy blocks them, and logs and terminals do not work. */
   socketsBlocked = $state(false);
@@ -161,7 +165,9 @@ export class Session {
    * longer accepts the login.
    */
   start(ondenied: () => void): () => void {
-    this.dispatch({ type: "view", view: parseHash(location.hash) });
+    const view = parseHash(location.hash);
+    // Most hosts have containers. So their stream opens at once, without waiting for the list of topologies.
+    this.dispatch({ type: "view", view: { ...view, topologyId: view.topologyId || "containers" } });
     const stops = [
       poll(PEER_INTERVAL_MS, (signal) => this.fetchPeer(signal)),
       poll(TOPOLOGIES_INTERVAL_MS, (signal) => this.fetchTopologies(signal, ondenied)),
@@ -208,6 +214,11 @@ export class Session {
 
   retryNow(): void {
     this.stream?.retryNow();
+  }
+
+  /** Call this while the user moves the map. */
+  delayUpdates(): void {
+    this.updates.delay();
   }
 
   openTopology(topologyId: string): void {
@@ -346,7 +357,7 @@ export class Session {
     // A path belongs to the node at which it begins.
     const view = sameCard(topCard(wanted), this.card) ? wanted : { ...wanted, pathTo: "" };
     const hash = formatHash(view);
-    if (hash === formatHash(this.state.view)) return;
+    if (hash === location.hash) return;
     if (how === "push") history.pushState(null, "", hash);
     else history.replaceState(null, "", hash);
     this.dispatch({ type: "view", view });
@@ -388,7 +399,8 @@ export class Session {
     // request restarts the stream, and a response ends the delay before the next attempt to connect.
     if (topologies.type === "unreachable") this.stream?.restart();
     else this.stream?.retryNow();
-    const { view } = this.state;
+    if (this.topologies.length === 0) return;
+    const view = parseHash(location.hash);
     const settled = this.withTopology(view);
     if (settled !== view) this.navigate(settled, "replace");
   }
@@ -399,6 +411,13 @@ export class Session {
     const nodes = new LiveNodes();
     const series = new SeriesTracker();
     this.allSeries = series.shown;
+    const apply = (message: unknown): void => {
+      const diff = nodes.apply(message);
+      if (!diff) return;
+      series.apply(this.state.nodes, diff, performance.now());
+      this.allSeries = series.shown;
+      this.dispatch({ type: "diff", topologyId, diff });
+    };
     const stream = new LiveStream(url, {
       onUp: (blocked) => {
         this.hasOpened = true;
@@ -406,16 +425,13 @@ export class Session {
         this.dispatch({ type: "linkUp" });
       },
       onLost: (retryAtMs) => this.dispatch({ type: "linkLost", retryAtMs }),
-      onMessage: (message) => {
-        const diff = nodes.apply(message);
-        if (!diff) return;
-        series.apply(this.state.nodes, diff, performance.now());
-        this.allSeries = series.shown;
-        this.dispatch({ type: "diff", topologyId, diff });
-      },
+      onMessage: (message) => this.updates.run(() => apply(message)),
     });
     this.stream = stream;
-    return () => stream.close();
+    return () => {
+      stream.close();
+      this.updates.clear();
+    };
   }
 
   private watchSearch(url: string): (() => void) | undefined {

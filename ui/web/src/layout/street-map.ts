@@ -40,9 +40,9 @@ export const STEP_COST = 10;
 const COST = {
   /** A step along an edge with the same client or server. */
   shared: 8,
-  /** Additional costs of a step over the edge's own label, and along a border. */
+  /** Additional costs of a step over the edge's own label, and on a point that edges avoid. */
   label: 40,
-  border: 8,
+  avoided: 8,
 };
 
 export class StreetMap {
@@ -54,8 +54,8 @@ export class StreetMap {
   private readonly nodes: Int32Array;
   /** The number of the border around each point. 0 is outside of all borders. */
   private readonly borders: Int16Array;
-  /** Whether a point is so close to a border that an edge along it would look like a part of it. */
-  private readonly edgesOfBorders: Uint8Array;
+  /** Whether edges avoid a point: beside a border they look like a part of it, and the second line of a label hides them. */
+  private readonly avoided: Uint8Array;
   /** The client and the server of the edges that pass each point. */
   private readonly clients: Int32Array;
   private readonly servers: Int32Array;
@@ -76,13 +76,13 @@ export class StreetMap {
     const size = this.columns * this.rows;
     this.nodes = new Int32Array(size);
     this.borders = new Int16Array(size);
-    this.edgesOfBorders = new Uint8Array(size);
+    this.avoided = new Uint8Array(size);
     this.clients = new Int32Array(size).fill(NONE);
     this.servers = new Int32Array(size).fill(NONE);
     const titled = areas.filter(({ box }) => titleOf(box) !== "");
     titled.forEach(({ bounds: area }, i) => {
-      this.fill(this.edgesOfBorders, grown(area, STEP), 1);
-      this.fill(this.edgesOfBorders, grown(area, -STEP), 0);
+      this.fill(this.avoided, grown(area, STEP), 1);
+      this.fill(this.avoided, grown(area, -STEP), 0);
       this.fill(this.borders, grown(area, CLEARANCE), i + 1);
     });
     titled.forEach((area) => this.fill(this.nodes, titleBar(area), CLOSED));
@@ -98,6 +98,7 @@ export class StreetMap {
       };
       this.fill(this.nodes, grown(shape, CLEARANCE), i + 1);
       this.fill(this.nodes, grown(label, CLEARANCE), i + 1);
+      this.fill(this.avoided, { ...label, top: y + FOOT, bottom: y + FOOT + STEP }, 1);
     });
     this.fill(this.nodes, { ...bounds, right: bounds.left }, CLOSED);
     this.homes = nodes.map(({ width }, i) => {
@@ -157,7 +158,7 @@ export class StreetMap {
   costOf(point: number): number {
     const label = this.nodes[point] ? COST.label : 0;
     const client = this.clients[point];
-    if (client === NONE) return label + STEP_COST + (this.edgesOfBorders[point] ? COST.border : 0);
+    if (client === NONE) return label + STEP_COST + (this.avoided[point] ? COST.avoided : 0);
     const isRelated = client === this.from || this.servers[point] === this.to;
     return label + (isRelated ? COST.shared : STEP_COST + this.crossingCost);
   }

@@ -18,7 +18,8 @@ export type Connect = (url: string, events: ConnectionEvents) => Connection;
 
 /** Decompresses raw DEFLATE. */
 async function inflated(data: ArrayBuffer): Promise<string> {
-  const stream = new Blob([data]).stream().pipeThrough(new DecompressionStream("deflate-raw"));
+  // A `Blob` would be slower, because another process of the browser stores it.
+  const stream = new Response(data).body?.pipeThrough(new DecompressionStream("deflate-raw"));
   return new Response(stream).text();
 }
 

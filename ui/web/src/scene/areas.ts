@@ -51,6 +51,7 @@ export function drawTitles(frame: Frame): Bounds[] {
   ctx.textAlign = "left";
   ctx.textBaseline = "middle";
   return frame.areas.flatMap((area) => {
+    if (isClosed && frame.detail === "dots") return drawCentredTitle(frame, area);
     const { left, top, right } = boundsOnScreen(frame, area);
     if (right - left < TITLED_WIDTH_MIN) return [];
     const y = top + Math.max(size * 0.75, (TITLE_HEIGHT / 2) * zoom);
@@ -70,6 +71,32 @@ export function drawTitles(frame: Frame): Bounds[] {
     }
     return [{ left, right: left + inset + (hasNote ? withNote : used), top, bottom: y + size / 2 }];
   });
+}
+
+/** Draws the title of a box without visible nodes, and their number below it. In a narrow box, the text runs upwards. */
+function drawCentredTitle(frame: Frame, area: SceneArea): Bounds[] {
+  const { ctx, palette } = frame;
+  const { left, top, right, bottom } = boundsOnScreen(frame, area);
+  const font = labelFont(TEXT_PX_MIN);
+  const [width, height] = [right - left - 2, bottom - top - 2];
+  const needed = textWidth(ctx, font, area.title);
+  const isTurned = height > width && needed > width;
+  const [along, across] = isTurned ? [height, width] : [width, height];
+  if (along < Math.min(needed, TITLED_WIDTH_MIN) || across < TEXT_PX_MIN) return [];
+  const title = fitText(ctx, font, area.title, along);
+  const shift = across > 2.5 * TEXT_PX_MIN ? 0.6 * TEXT_PX_MIN : 0;
+  ctx.font = font;
+  ctx.textAlign = "center";
+  ctx.fillStyle = palette.text;
+  ctx.save();
+  ctx.translate((left + right) / 2, (top + bottom) / 2);
+  if (isTurned) ctx.rotate(-Math.PI / 2);
+  ctx.fillText(title, 0, -shift);
+  ctx.fillStyle = palette.muted;
+  if (shift > 0) ctx.fillText(String(area.count), 0, shift);
+  ctx.restore();
+  // The few names that stand out at this zoom are more important than a title, so they may cover it.
+  return [];
 }
 
 function boundsOnScreen({ onScreen }: Frame, { bounds }: SceneArea): Bounds {

@@ -15,6 +15,9 @@ const LABEL_PX = 13;
 /** Maximum width of a name on a small map, in pixels. There, a name may be wider than the place of its node. */
 const SPARSE_WIDTH_MAX = 100;
 
+/** A name that is cut to less than this width says nothing. */
+const CUT_WIDTH_MIN = 36;
+
 /** Maximum number of ports in one label. */
 const PORTS_MAX = 2;
 
@@ -41,8 +44,8 @@ export function layoutLabels(frame: Frame, taken: readonly Bounds[]): Label[] {
     if (isFree) placed.push(label);
     return isFree;
   };
-  const named = frame.labels.map((item) => linesOf(frame, item)).filter(([name]) => name && place(name));
-  for (const [, second] of named) if (second) place(second);
+  const named = frame.labels.map((item) => linesOf(frame, item)).filter(({ names }) => names.some(place));
+  for (const { second } of named) if (second) place(second);
   for (const { edge, ports } of arrowsOf(frame.portEdges)) placesOfPorts(frame, edge, ports).some(place);
   return placed;
 }
@@ -62,15 +65,16 @@ export function drawLabels({ ctx, palette }: Frame, labels: readonly Label[]): v
   ctx.globalAlpha = 1;
 }
 
-/** The name of a node, and a second line if there is room or a problem. The name under the pointer is not cut. */
+/** The ways to show the name of a node, the best first. There is a second line if the map is large or the node has a problem. */
 function linesOf(
   { ctx, scene, zoom, radius, isSparse, palette, onScreen }: Frame,
   owner: SceneNode,
-): Label[] {
+): { names: Label[]; second?: Label } {
   const { status } = owner;
   const isPointedAt = owner.id === (scene.focus.hover ?? scene.focus.keyboard);
   const size = Math.min(14, Math.max(TEXT_PX_MIN, LABEL_PX * zoom));
-  const room = isPointedAt ? Infinity : isSparse ? SPARSE_WIDTH_MAX : (owner.width + GAP_X) * zoom - 3;
+  const cell = (owner.width + GAP_X) * zoom - 3;
+  const room = isPointedAt ? Infinity : isSparse ? SPARSE_WIDTH_MAX : cell;
   const { x, y } = onScreen(owner);
   const line = (whole: string, font: string, colour: string, top: number, width: number): Label => {
     const text = fitText(ctx, font, whole, width);
@@ -81,19 +85,17 @@ function linesOf(
   const [colour, minorColour] = status.isInTrouble
     ? [palette.danger, palette.danger]
     : [isResting ? palette.muted : palette.text, palette.muted];
-  const name = line(owner.node.label, labelFont(size), colour, y + Math.max(4, radius) * 1.16 + 2, room);
+  const top = y + Math.max(4, radius) * 1.16 + 2;
+  // Small bold letters need too much room.
+  const font = isSparse && !isPointedAt ? minorFont(size) : labelFont(size);
+  const name = line(owner.node.label, font, colour, top, room);
+  const names = [name];
+  if (isSparse && cell >= CUT_WIDTH_MIN) names.push(line(owner.node.label, font, colour, top, cell));
+  if (owner.node.pseudo) names.push(line(owner.node.label, font, colour, name.bottom, room));
   const isUrgent = isPointedAt || (!isSparse && (isResting || status.isInTrouble));
-  if (status.minor === "" || !(isUrgent || size > TEXT_PX_MIN)) return [name];
-  return [
-    name,
-    line(
-      status.minor,
-      minorFont(size),
-      minorColour,
-      name.bottom,
-      isUrgent ? Math.max(room, SPARSE_WIDTH_MAX) : room,
-    ),
-  ];
+  if (status.minor === "" || !(isUrgent || size > TEXT_PX_MIN)) return { names };
+  const width = isUrgent ? Math.max(room, SPARSE_WIDTH_MAX) : room;
+  return { names, second: line(status.minor, minorFont(size), minorColour, name.bottom, width) };
 }
 
 function tipOf({ curve }: SceneEdge): Point {

@@ -49,6 +49,8 @@ export interface MapEvents {
    * the number of nodes outside the screen.
    */
   onPlaced(places: ReadonlyMap<string, Point>, gain: number, outside: number): void;
+  /** The user moves or zooms the map. */
+  onMove(): void;
   /** The whole map is visible again. */
   onFit(): void;
   /** The user asked for a new layout. Changes of the content in this function are part of it. */
@@ -194,6 +196,7 @@ export class MapView {
   }
 
   setFillLevels(fillLevels: ReadonlyMap<string, FillLevel>): void {
+    if (fillLevels.size + this.fillLevels.size === 0) return;
     this.fillLevels = fillLevels;
     if (this.content && this.scene.refresh(this.content.nodes, fillLevels)) this.draw();
   }
@@ -280,7 +283,8 @@ export class MapView {
   }
 
   private requestLayout(tidy: boolean, dragged?: LayoutRequest["dragged"]): void {
-    if (!this.content) return;
+    // An empty map would make the worker forget the layout that the user had before in this topology.
+    if (!this.content || this.content.nodes.size + this.scene.items.size === 0) return;
     const { nodes, graph, folding } = this.content;
     const index = new Map([...nodes.keys()].map((id, i) => [id, i]));
     const edges: number[] = [];
@@ -385,7 +389,7 @@ export class MapView {
   /** Moves the camera as little as possible, so that nodes are visible. If not all of them fit, the last ones win. */
   private reveal(ids: readonly string[]): void {
     const points = ids.flatMap((id) => this.scene.items.get(id)?.to ?? []);
-    const goal = points.reduce(
+    const goal = points.reduce<Camera>(
       (camera, point) => reveal(camera, this.viewport, point, REVEAL_MARGIN_PX),
       this.flight?.to ?? this.camera,
     );
@@ -430,6 +434,7 @@ export class MapView {
 
   private touch(camera: Camera): void {
     this.touched = true;
+    this.events.onMove();
     this.move(camera);
   }
 

@@ -8,11 +8,8 @@ import { drawMarks, metricOf } from "./marks";
 import { colourOf, drawNode, nodeStyleOf, type Sprites } from "./nodes";
 import { trace } from "./shapes";
 
-/** Opacity of the nodes in closed boxes. */
+/** Opacity of the nodes in closed boxes. If they are only dots, they are left out. */
 const CLOSED_SHADE = 0.7;
-
-/** Minimum radius in pixels at which the nodes in closed boxes are drawn. Smaller ones would be noise behind the titles. */
-const CLOSED_RADIUS_MIN = 2.5;
 
 /** Maximum number of search results with a ring. */
 const RINGS_MAX = 300;
@@ -31,9 +28,9 @@ export function paint(frame: Frame, sprites: Sprites): void {
   drawMarks(frame);
 }
 
-function shadeOf({ isClosed, radius, scene }: Frame, item: SceneNode): number {
+function shadeOf({ isClosed, detail, scene }: Frame, item: SceneNode): number {
   if (!isClosed || !item.area || scene.standsOut(item)) return item.shade;
-  return radius < CLOSED_RADIUS_MIN ? 0 : Math.min(item.shade, CLOSED_SHADE);
+  return detail === "dots" ? 0 : Math.min(item.shade, CLOSED_SHADE);
 }
 
 /** Draws nodes as small squares. They are grouped by colour, because changing the colour of a canvas is slow. */

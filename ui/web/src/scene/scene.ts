@@ -61,7 +61,7 @@ export class Scene {
   private moveStart: number | null = null;
   /** The current time by the peer's clock. Ages are computed with it. */
   private clockMs = 0;
-  private sampledMs = 0;
+  private sampledPeriod = 0;
   private ranking: SceneNode[] | null = null;
   private lastTick = 0;
   private cells: Map<string, SceneNode[]> | null = null;
@@ -150,8 +150,9 @@ export class Scene {
 
   /** Adds a value to the history of each node, if it is time for this. Returns whether it was. */
   sample(): boolean {
-    if (this.items.size === 0 || Math.abs(this.clockMs - this.sampledMs) < SAMPLE_MS) return false;
-    this.sampledMs = this.clockMs;
+    const period = Math.floor(this.clockMs / SAMPLE_MS);
+    if (this.items.size === 0 || period === this.sampledPeriod) return false;
+    this.sampledPeriod = period;
     for (const { history, level, node } of this.items.values()) {
       const metric = level ?? cpuOf(node);
       if (!metric) history.length = 0;

@@ -8,7 +8,6 @@
   import type { Theme } from "../theme.svelte";
   import MapStrip from "./MapStrip.svelte";
   import MapTools from "./MapTools.svelte";
-  import NodeList from "./NodeList.svelte";
 
   interface Props {
     session: Session;
@@ -32,7 +31,7 @@
   let hovered = $state.raw<MapElement | null>(null);
   let pointer = $state.raw<Point>({ x: 0, y: 0 });
   let keyboard = $state<string | null>(null);
-  let places = $state.raw<ReadonlyMap<string, Point>>(new Map());
+  let places = $state.raw<ReadonlyMap<string, Point>>();
   /** Whether the next selected node becomes the end of a path. */
   let isChoosingPath = $state(false);
   let gain = $state(1);
@@ -84,6 +83,7 @@
       onSelect: (what) => select(what),
       onPlaced: (placesNow, gainNow, outsideNow) =>
         ([places, gain, outside] = [placesNow, gainNow, outsideNow]),
+      onMove: () => session.delayUpdates(),
       onFit: () => (outside = 0),
       onTidy: () => {
         session.closeStacks();
@@ -110,10 +110,12 @@
     };
   });
 
-  $effect(() => {
-    const { view, options } = session.state;
+  const { options } = $derived(session.state);
+  const { topologyId } = $derived(session.state.view);
+  // This runs before the page is updated, so that the worker computes the layout in the meantime.
+  $effect.pre(() => {
     const { mapNodes: nodes, mapGraph: graph, folding, grouping, filterQuery: filter } = session;
-    map?.setContent({ topologyId: view.topologyId, nodes, graph, folding, grouping, filter, options });
+    map?.setContent({ topologyId, nodes, graph, folding, grouping, filter, options });
   });
   $effect(() => map?.setFillLevels(session.fillLevels));
   $effect(() => map?.setClock(nowMs));
@@ -157,8 +159,7 @@
   /** Only edges between single nodes have details of their own. The details of an end list all its connections. */
   function selectEdge({ source, target }: { source: string; target: string }): void {
     const [hasSource, hasTarget] = [session.nodes.has(source), session.nodes.has(target)];
-    if (hasSource && hasTarget)
-      session.open({ topologyId: session.state.view.topologyId, source, target }, true);
+    if (hasSource && hasTarget) session.open({ topologyId, source, target }, true);
     else selectNode(hasSource ? source : target);
   }
 
@@ -176,7 +177,7 @@
     strings.edgeCount(session.graph.edgeCount),
   )}
 >
-  <canvas bind:this={canvas} class:stale class:empty aria-hidden="true"></canvas>
+  <canvas bind:this={canvas} class:stale aria-hidden="true"></canvas>
   {#if session.selected !== null && session.nodes.has(session.selected)}
     {#await import("./FocusBar.svelte") then { default: FocusBar }}
       <FocusBar {session} {covered} bind:isChoosingPath />
@@ -184,7 +185,16 @@
   {:else}
     <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
   {/if}
-  <NodeList {session} {places} {nowMs} onfocus={(id) => (keyboard = id)} onselect={(id) => select({ id })} />
+  <!-- The list has hundreds of elements. It is created after the first map, so that it does not delay it. -->
+  {#if places}{#await import("./NodeList.svelte") then { default: NodeList }}
+      <NodeList
+        {session}
+        {places}
+        {nowMs}
+        onfocus={(id) => (keyboard = id)}
+        onselect={(id) => select({ id })}
+      />
+    {/await}{/if}
   {#if tip !== ""}
     <p
       class="tip"

@@ -23,8 +23,9 @@
 
   const ICONS = { silent: "clock", trouble: "warn", new: "plus", busiest: "up" } as const;
 
-  const nodes = $derived(session.state.nodes);
-  const findings = $derived(findingsOf([...nodes.values()], nowMs));
+  /** The findings read all nodes, so they follow the clock only in steps of ten seconds. */
+  const coarseMs = $derived(nowMs - (nowMs % 10_000));
+  const findings = $derived(findingsOf([...session.allNodes.values()], coarseMs));
 
   function show(finding: Finding): void {
     if ("search" in finding) return session.toggleFilter(finding.search);

@@ -140,4 +140,11 @@
       0 0 0 1px var(--line);
     transition: inset-inline-end var(--quick);
   }
+
+  /* Narrow screens have room for one row. The tabs show the number of nodes too. */
+  @media (width < 560px) {
+    .lines + .counts span:not(.warn) {
+      display: none;
+    }
+  }
 </style>

@@ -52,6 +52,7 @@ export const helpStrings = {
   ],
   shapeNote:
     "A stack represents several nodes. Pale and dashed: stopped. Two bars: paused. Hatched with a clock: no current data; the label shows the age. " +
-    "A dot: appeared in the last minute. You can drag nodes; tidying up places them again. " +
+    "Red: in trouble. +3: three more neighbours, which are pale. 37 →: 37 clients; point at the node to see their lines. " +
+    "A click on the title of a box shows only its nodes. A dot: appeared in the last minute. You can drag nodes; tidying up places them again. " +
     "Arrows point from client to server. Nodes of the same image or program have the same colour.",
 } as const;
