@@ -1,4 +1,4 @@
-//! Whether a node is in trouble, and how old it is. The search and the page use these same definitions.
+//! Whether a host, container or process is in trouble, and how old it is. The search and the live stream both use this.
 
 use crate::cluster::Cluster;
 use crate::fact::{ContainerHealth, ContainerState};

@@ -51,7 +51,10 @@ export default defineConfig({
     // By default, small files become `data:` URLs. The content security policy allows these only for images.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
-    rolldownOptions: { output: names },
+    // All code of the first map is in one file, which compresses better than several.
+    rolldownOptions: {
+      output: { ...names, codeSplitting: { groups: [{ name: "index", tags: ["$initial"] }] } },
+    },
   },
   worker: { format: "es", rolldownOptions: { output: names } },
   server: { proxy: { "/api": { target: peer, ws: true } } },

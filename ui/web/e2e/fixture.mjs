@@ -82,6 +82,7 @@ export async function waitForNodes(labels) {
 
 /** The position of each node on the map. Waits until all nodes have one. */
 export async function places() {
+  await page.locator('[aria-label="Nodes"]').waitFor({ state: "attached" });
   await page.waitForFunction(() =>
     [...document.querySelectorAll('[aria-label="Nodes"] li')].every((li) => li.dataset.x !== undefined),
   );

@@ -17,6 +17,11 @@ async function clickNode(label) {
   await map.clickNode(page, label);
 }
 
+async function clickTitle(title) {
+  clicks += 1;
+  await map.clickText(page, title);
+}
+
 /** Waits for an element and checks that a person sees it without scrolling. */
 async function assertSeen(locator) {
   await locator.waitFor();
@@ -81,9 +86,11 @@ test("only one compose project: 1 click", async () => {
   await open();
   mock.add(container("blog-db", { project: "blog" }), container("wiki-db", { project: "wiki" }));
   await page.reload();
-  await map.clickText(page, "blog");
+  clicks = 0;
+  await clickTitle("blog");
   await waitForNodes(["blog-db"]);
   await map.waitForTexts(page, ["blog", "db"], ["wiki"]);
+  assert.equal(clicks, 1);
 });
 
 test("which ports of a host are open, and who uses them: 2 clicks", async () => {

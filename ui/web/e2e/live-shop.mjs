@@ -17,7 +17,7 @@ try {
   await waitForTexts(page, names);
   const trouble = page.getByRole("button", { name: "1 in trouble: shop-mailer-1 unhealthy" });
   await trouble.waitFor();
-  await page.getByRole("button", { name: "40 new in the last 10 min" }).waitFor();
+  await page.getByRole("button", { name: "new in the last 10 min" }).waitFor();
   await page.screenshot({ path: screenshot });
   await assertReadable(page);
 

@@ -1,7 +1,18 @@
 /** What the map shows: findings, neighbours, paths, ports and names. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assertAccessible, mock, node, open, page, panel, select, url, waitForNodes } from "./fixture.mjs";
+import {
+  assertAccessible,
+  mock,
+  node,
+  open,
+  page,
+  panel,
+  places,
+  select,
+  url,
+  waitForNodes,
+} from "./fixture.mjs";
 import { assertReadable, clickNode, mapTexts, waitForTexts } from "./map-texts.mjs";
 import { cluster, container } from "./synthetic.mjs";
 
@@ -70,6 +81,8 @@ test("ports are at the server's end of an edge", async () => {
   await waitForTexts(page, [":6379", ":80, 443, …"]);
   const [api, port, redis] = await Promise.all(["api", ":6379", "redis"].map(placeOf));
   assert.ok(api.y < port.y && port.y < redis.y);
+  // A name is below its shape, so the distance between two shapes is that between their names.
+  assert.ok(port.y - api.y > (redis.y - api.y) / 3, "at the end of the line");
 });
 
 test("a click on a stack shows its member in trouble, and a button unfolds the stack", async () => {
@@ -83,18 +96,22 @@ test("a click on a stack shows its member in trouble, and a button unfolds the s
 });
 
 test("containers that live for seconds are one node that stays in place", async () => {
+  // The page must not notice if a busy machine makes a run long.
+  await page.addInitScript(() => (performance.now = () => 0));
   await open();
   await button("Zoom out").click();
-  const places = new Set();
+  const seen = new Set();
   for (const run of [1, 2, 3, 4]) {
     const check = container(`check${run}`, { image: "curl", adjacency: [mock.byName("api").id] });
     mock.add(check);
     await waitForTexts(page, [run === 1 ? "check1" : `curl ×${run}`]);
     mock.remove(check.id);
     await node(check.label).waitFor({ state: "detached" });
-    if (run > 1) places.add(await placeOf(`curl ×${run}`).then(({ x, y }) => `${x},${y}`));
+    await places();
+    await page.evaluate(() => new Promise(requestAnimationFrame));
+    if (run > 1) seen.add(await placeOf(`curl ×${run}`).then(({ x, y }) => `${x},${y}`));
   }
-  assert.equal(places.size, 1);
+  assert.equal(seen.size, 1);
 });
 
 test("a renamed node has its new name on the map", async () => {
@@ -120,6 +137,7 @@ for (const count of [10, 50, 150, 300]) {
     mock.remove(...mock.nodes.keys());
     mock.add(...nodes);
     await page.goto(url);
+    await node("The Internet").waitFor({ state: "attached" });
     const projects = nodes.flatMap(({ metadata = [] }) =>
       metadata.filter(({ id }) => id === "compose_project"),
     );
@@ -129,5 +147,10 @@ for (const count of [10, 50, 150, 300]) {
       .map(({ label }) => new RegExp(`^${label.slice(0, 6)}`));
     await waitForTexts(page, [...clouds, ...new Set(projects.map(({ value }) => value))]);
     await assertReadable(page);
+    if (count > 50) return;
+    const shapes = new Set(Object.values(await places()).map(String));
+    const services = /^(proxy|monitor|web|api|db|cache|worker|queue|exporter|cron|backup|admin|job)\b(?!\.)/;
+    const names = (await mapTexts(page)).filter(({ text }) => services.test(text));
+    assert.equal(names.length, shapes.size - clouds.length, "each container or stack has its name");
   });
 }

@@ -8,6 +8,7 @@
   import { Theme } from "./theme.svelte";
   import Footer from "./views/Footer.svelte";
   import MapPane from "./views/MapPane.svelte";
+  import Outdated from "./views/Outdated.svelte";
   import Prose from "./views/Prose.svelte";
   import Toolbar from "./views/Toolbar.svelte";
   import TopBar from "./views/TopBar.svelte";
@@ -59,7 +60,11 @@
   $effect(() => {
     if (!isLoaded) return undefined;
     const load = () =>
-      Promise.allSettled([import("./panels/DetailsPanel.svelte"), import("./table/TablePane.svelte")]);
+      Promise.allSettled([
+        import("./views/FocusBar.svelte"),
+        import("./panels/DetailsPanel.svelte"),
+        import("./table/TablePane.svelte"),
+      ]);
     const timer = setTimeout(load, PRELOAD_DELAY_MS);
     return () => clearTimeout(timer);
   });
@@ -153,7 +158,7 @@
     {#await import("./views/ShutOut.svelte") then { default: ShutOut }}
       <ShutOut {account} />
     {:catch}
-      {@render outdated()}
+      <Outdated />
     {/await}
   {:else}
     <Toolbar {session} />
@@ -163,7 +168,7 @@
         {#await import("./table/TablePane.svelte") then { default: TablePane }}
           <TablePane {session} {theme} {map} {covered} nowMs={peerNowMs} />
         {:catch}
-          {@render outdated()}
+          <Outdated />
         {/await}
       {/if}
       <MapPane {session} {theme} {covered} nowMs={peerNowMs} bind:map />
@@ -171,14 +176,14 @@
         {#await import("./panels/PeersPanel.svelte") then { default: PeersPanel }}
           <PeersPanel {session} {covered} nowMs={peerNowMs} onclose={closePeers} />
         {:catch}
-          {@render outdated()}
+          <Outdated />
         {/await}
       {/if}
       {#if session.card}
         {#await import("./panels/DetailsPanel.svelte") then { default: DetailsPanel }}
           <DetailsPanel {session} {account} {panes} nowMs={peerNowMs} {theme} {map} />
         {:catch}
-          {@render outdated()}
+          <Outdated />
         {/await}
       {/if}
       {#if session.state.link.status === "lost"}
@@ -191,7 +196,7 @@
       {#await import("./control/PaneDock.svelte") then { default: PaneDock }}
         <PaneDock {panes} {theme} {pageHeight} />
       {:catch}
-        {@render outdated()}
+        <Outdated />
       {/await}
     {/if}
     <Footer {session} {nowMs} />
@@ -201,14 +206,9 @@
   {#await import("./views/HelpDialog.svelte") then { default: HelpDialog }}
     <HelpDialog bind:open={helpOpen} />
   {:catch}
-    {@render outdated()}
+    <Outdated />
   {/await}
 {/if}
-
-<!-- Shown if a part of the page cannot be loaded, for example because the peer has a newer version now. -->
-{#snippet outdated()}
-  <p class="outdated" role="alert">{strings.scriptFailed}</p>
-{/snippet}
 
 <style>
   .page {
@@ -235,13 +235,6 @@
 
   .table > :global(.pane) {
     visibility: hidden;
-  }
-
-  .outdated {
-    margin: 0;
-    padding: 8px 16px;
-    background: var(--warn-soft);
-    color: var(--warn);
   }
 
   .stale {

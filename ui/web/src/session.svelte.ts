@@ -79,7 +79,7 @@ export class Session {
   /** The search that hides all other nodes. Empty if there is none. */
   readonly filterQuery = $derived(this.filter?.query ?? "");
   private readonly structure = $derived(this.state.structure);
-  /** Recomputed only when nodes or edges change, not for new labels or metrics. */
+  /** Recomputed only when nodes, names or edges change, not for new metrics. */
   readonly graph = $derived.by(() => {
     void this.structure;
     return new Graph(untrack(() => this.nodes));

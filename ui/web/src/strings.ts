@@ -66,21 +66,6 @@ export const strings = {
 
   mapLabel: (nodes: string, edges: string): string =>
     `Map of ${nodes} and ${edges}. A list of the nodes follows.`,
-  nodeList: "Nodes",
-  nodeListMore: (more: number): string =>
-    `${plural(more, "more node is", "more nodes are")} on the map. Use the search to find them.`,
-  nodeName: (
-    label: string,
-    minor: string,
-    state: string,
-    kind: string,
-    clients: number,
-    servers: number,
-  ): string =>
-    [label, minor, state, kind, plural(clients, "client", "clients"), plural(servers, "server", "servers")]
-      .filter((part) => part !== "")
-      .join(", "),
-  connectsTo: "connects to",
   nodeCount: (nodes: number): string => plural(nodes, "node", "nodes"),
   edgeCount: (edges: number): string => plural(edges, "edge", "edges"),
   hiddenCount: (hidden: number): string => `${hidden} hidden by options`,
@@ -148,20 +133,6 @@ export const strings = {
 
   version: (version: string): string => `v${version.replace(/^v/, "")}`,
   servedBy: "served by",
-
-  uncontained: "processes outside containers",
-  kinds: {
-    hexagon: "container",
-    square: "process",
-    circle: "host",
-    heptagon: "pod",
-    octagon: "service",
-    pentagon: "controller",
-    triangle: "job",
-    cloud: "outside the cluster",
-    cylinder: "volume",
-    sheet: "storage",
-  },
 } as const;
 
 /** The statistics of an edge in a few words. */

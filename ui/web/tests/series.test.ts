@@ -6,14 +6,18 @@ import { byId, node } from "./fixtures";
 
 /**
  * The names on the map after some events. `3+curl1` starts a process `curl` at second 3, `5-curl1` ends it, and `9=` only lets the
- * time pass. All processes connect to `web`.
+ * time pass. The result has the nodes that connect to `web`. Processes with a number above 6 connect to nothing.
  */
 function mapAfter(events: string): string {
   const nodes = byId([node("web")]);
   const tracker = new SeriesTracker();
   for (const event of events.split(" ")) {
     const [second, sign, id = ""] = event.split(/([-+=])/);
-    const fields = { rank: id.replace(/\d/, ""), adjacency: ["web"], parents: [{ id: "tokyo" }] };
+    const fields = {
+      rank: id.replace(/\d/, ""),
+      adjacency: /[7-9]/.test(id) ? [] : ["web"],
+      parents: [{ id: "tokyo" }],
+    };
     const diff = {
       reset: false,
       nodes: sign === "+" ? [node(id, fields)] : [],
@@ -39,6 +43,8 @@ test.each([
   ["a series ends after a long pause", "0+curl1 2-curl1 10+curl2 12-curl2 200=", ""],
   ["another program is no member", "0+curl1 2-curl1 10+wget1", "wget1"],
   ["a process that stays leaves the series", "0+curl1 2-curl1 10+curl2 40=", "curl2"],
+  ["an old edge disappears", "0+curl1 2-curl1 100+curl7 102-curl7 200+curl8 202-curl8", ""],
+  ["a process that stays takes its edge along", "0+curl7 1-curl7 2+curl8 3-curl8 4+curl1 40=", "curl1"],
   ["long runs are no series", "0+curl1 60-curl1 61+curl2", "curl2"],
 ])("%s", (_, events, want) => {
   expect(mapAfter(events)).toBe(want);

@@ -86,7 +86,7 @@ export class Search {
     this.enqueue(state, cost, state >> 1);
   }
 
-  /** Adds a complete way to the queue. It is negative there: `~state`. */
+  /** Adds a complete way to the queue. The queue stores it as the negative number `~state`. */
   private finish(state: number, cost: number, goal: Gate): void {
     this.enqueue(~state, cost + goal.cost + (goal.axis === (state & 1) ? 0 : BEND_COST), goal.point);
   }

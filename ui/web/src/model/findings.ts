@@ -1,4 +1,4 @@
-/** The answers that people want from a map before they ask: what is silent, in trouble, new and busy. */
+/** Finds the nodes that are in trouble, silent, new or busiest. */
 import { strings } from "../strings";
 import { formatMetricShort } from "./format";
 import { groupOf } from "./grouping";

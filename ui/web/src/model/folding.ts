@@ -272,8 +272,12 @@ export class MapNodes {
     const [first] = members;
     if (!first) return undefined;
     const { label, tag, adjacency } = shown;
+    // The last member of a series is its newest run.
+    const { metrics } = members.at(-1) ?? first;
     const summary =
-      shown.id === first.id ? { ...first, label, labelMinor: tag, adjacency } : stackOf(shown, members);
+      shown.id === first.id
+        ? { ...first, label, labelMinor: tag, adjacency, metrics }
+        : stackOf(shown, members);
     this.cache.set(shown, { members, summary });
     return summary;
   }

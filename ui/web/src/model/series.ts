@@ -18,8 +18,10 @@ const SERIES_MAX = 500;
 const EDGES_MAX = 32;
 
 export interface Series {
-  /** The node on the map: the newest run, with the id of the series and the edges of all runs. */
+  /** The node on the map: the newest run, with the id and the edges of the series. */
   node: NodeSummary;
+  /** The edges of the runs that have ended recently. The newest is first. */
+  edges: readonly { to: string; seenMs: number }[];
   /** Number of runs that the page has seen. */
   runs: number;
   /** Ids of the runs that exist now. */
@@ -29,7 +31,7 @@ export interface Series {
 
 /** Finds the series in the diffs of one topology. */
 export class SeriesTracker {
-  /** The series with more than one run. This is another list after each change. */
+  /** The series with more than one run. Each change replaces the array. */
   shown: readonly Series[] = [];
   private readonly series = new Map<string, Series>();
   /** The nodes that have appeared in the last {@link SHORT_MS}. */
@@ -38,7 +40,7 @@ export class SeriesTracker {
   /** `before` are the nodes without the diff. */
   apply(before: ReadonlyMap<string, NodeSummary>, diff: Diff, nowMs: number): void {
     this.expire(diff.reset ? Infinity : nowMs);
-    for (const node of diff.remove.flatMap((id) => before.get(id) ?? [])) this.end(node);
+    for (const node of diff.remove.flatMap((id) => before.get(id) ?? [])) this.end(node, nowMs);
     for (const node of diff.reset ? [] : diff.nodes) {
       const known = before.get(node.id);
       if (!known && node.parents.length > 0)
@@ -56,11 +58,24 @@ export class SeriesTracker {
       if (nowMs - lastStartMs > PAUSE_MAX_MS) this.series.delete(id);
   }
 
-  private end(node: NodeSummary): void {
+  private end(node: NodeSummary, nowMs: number): void {
     const run = this.young.get(node.id);
     if (!run) return;
-    if (!this.series.has(run.seriesId) && this.series.size < SERIES_MAX)
-      this.series.set(run.seriesId, { node, runs: 0, members: [], lastStartMs: run.startMs });
+    const known = this.series.get(run.seriesId);
+    if (known || this.series.size < SERIES_MAX) {
+      const older = (known?.edges ?? []).filter(
+        ({ to, seenMs }) => nowMs - seenMs < PAUSE_MAX_MS && !node.adjacency.includes(to),
+      );
+      const edges = [...node.adjacency.map((to) => ({ to, seenMs: nowMs })), ...older].slice(0, EDGES_MAX);
+      this.series.set(run.seriesId, {
+        node,
+        runs: 0,
+        members: [],
+        lastStartMs: run.startMs,
+        ...known,
+        edges,
+      });
+    }
     this.join(node);
     this.leave(node.id, 0);
   }
@@ -71,9 +86,9 @@ export class SeriesTracker {
     const series = run && this.series.get(run.seriesId);
     if (!run || !series) return;
     const isMember = series.members.includes(node.id);
-    const adjacency = [...new Set([...node.adjacency, ...series.node.adjacency])].slice(0, EDGES_MAX);
     this.series.set(run.seriesId, {
-      node: { ...node, id: run.seriesId, adjacency, metrics: [], troubles: [] },
+      node: { ...node, id: run.seriesId, adjacency: series.edges.map(({ to }) => to), metrics: [] },
+      edges: series.edges,
       runs: series.runs + (isMember ? 0 : 1),
       members: isMember ? series.members : [...series.members, node.id],
       lastStartMs: Math.max(series.lastStartMs, run.startMs),

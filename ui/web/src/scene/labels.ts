@@ -120,9 +120,10 @@ function placesOfPorts(
   ports: readonly number[],
 ): Label[] {
   const text = `:${ports.slice(0, PORTS_MAX).join(", ")}${ports.length > PORTS_MAX ? ", …" : ""}`;
-  const font = minorFont(Math.min(LABEL_PX, 11 * zoom));
+  const size = Math.min(LABEL_PX, Math.max(10, 11 * zoom));
+  const font = minorFont(size);
   const colour = scene.isHighlighted(edge) ? palette.accent : palette.muted;
-  const [halfWidth, halfHeight] = [textWidth(ctx, font, text) / 2 + 1, 5];
+  const [halfWidth, halfHeight] = [textWidth(ctx, font, text) / 2 + 1, size / 2];
   const tip = onScreen(tipOf(edge));
   const towards = endDirection(edge.curve);
   return [1, -1].map((side) => {

@@ -91,7 +91,8 @@ export class MapView {
   private palette = PALETTES.light;
   private readonly layout = new LayoutClient((request, reply) => this.placed(request, reply));
   private readonly gestures: Gestures;
-  private readonly cameras = new Map<string, { camera: Camera; touched: boolean }>();
+  /** The cameras that the user has moved, by layout. */
+  private readonly cameras = new Map<string, Camera>();
   private camera: Camera = { x: 0, y: 0, zoom: 1 };
   private flight: { from: Camera; to: Camera; startMs: number } | null = null;
   private viewport: Viewport = { width: 1, height: 1, covered: 0 };
@@ -178,7 +179,7 @@ export class MapView {
   setContent(content: MapContent): void {
     const before = this.content;
     this.content = content;
-    if (before && before.topologyId !== content.topologyId) this.switchTopology(before.topologyId);
+    if (before && before.topologyId !== content.topologyId) this.switchTopology(layoutId(before));
     const same = before?.topologyId === content.topologyId;
     if (!same || before.folding !== content.folding) {
       const isRegrouped = same && before.grouping !== content.grouping;
@@ -260,6 +261,7 @@ export class MapView {
     const { item, offset } = this.grabbed;
     const point = toMap(this.camera, this.viewport, at);
     const to = { x: point.x + offset.x, y: point.y + offset.y };
+    this.events.onMove();
     this.scene.drag(item, to);
     this.draw();
     if (isDropped) this.requestLayout(false, { id: item.id, ...to });
@@ -273,7 +275,8 @@ export class MapView {
   }
 
   private switchTopology(before: string): void {
-    if (this.framed) this.cameras.set(before, { camera: this.camera, touched: this.touched });
+    if (this.touched) this.cameras.set(before, this.camera);
+    else this.cameras.delete(before);
     if (this.cameras.size > CAMERAS_MAX) this.cameras.clear();
     this.scene.clear();
     this.framed = false;
@@ -359,9 +362,9 @@ export class MapView {
   private frameAll(): void {
     const bounds = this.scene.bounds();
     if (!bounds || !this.content || this.viewport.width <= 1) return;
-    const left = this.cameras.get(this.content.topologyId);
-    this.camera = left?.camera ?? fit(bounds, this.viewport);
-    this.touched = left?.touched ?? false;
+    const left = this.cameras.get(layoutId(this.content));
+    this.camera = left ?? fit(bounds, this.viewport);
+    this.touched = left !== undefined;
     this.framed = true;
   }
 

@@ -148,7 +148,7 @@ export class Scene {
     return changed;
   }
 
-  /** Adds a value to the history of each node, if it is time for this. Returns whether it was. */
+  /** Adds a value to the history of each node, if it is time for this. Returns whether it added values. */
   sample(): boolean {
     const period = Math.floor(this.clockMs / SAMPLE_MS);
     if (this.items.size === 0 || period === this.sampledPeriod) return false;
@@ -190,7 +190,7 @@ export class Scene {
       if (!item) return;
       item.width = width;
       item.area = areasOfBox.get(box)?.find(({ bounds }) => contains(bounds, cellAt(to, width))) ?? null;
-      if (item.area) item.area.count += shown.get(id)?.members.length ?? 1;
+      if (item.area) item.area.count += node.stack ? (shown.get(id)?.members.length ?? 1) : 1;
     });
     this.areas = areas;
     this.graph = graph;

@@ -2,6 +2,7 @@
   import type { Account } from "../account.svelte";
   import { strings } from "../strings";
   import Icon from "./Icon.svelte";
+  import Outdated from "./Outdated.svelte";
 
   interface Props {
     account: Account;
@@ -35,10 +36,11 @@
   >
     <h2>{title}</h2>
     {#if wasOpened}
-      {#await import("./AccountDetails.svelte") then { default: AccountDetails }}<AccountDetails
-          {account}
-          {status}
-        />{/await}
+      {#await import("./AccountDetails.svelte") then { default: AccountDetails }}
+        <AccountDetails {account} {status} />
+      {:catch}
+        <Outdated />
+      {/await}
     {/if}
   </div>
 {/if}

@@ -36,7 +36,7 @@
   class="bar"
   role="group"
   aria-label={viewStrings.focus}
-  style:max-inline-size="calc(100% - {covered + 32}px)"
+  style:max-inline-size="calc(100% - {covered + 84}px)"
 >
   <SegmentedControl
     label={viewStrings.hopsLabel}
@@ -62,7 +62,7 @@
 <style>
   .bar {
     position: absolute;
-    inset-block-start: 5px;
+    inset-block-end: 8px;
     inset-inline-start: 16px;
     display: flex;
     flex-wrap: wrap;

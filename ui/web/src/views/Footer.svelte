@@ -4,6 +4,7 @@
   import { groupProblems, sourceProblems } from "../model/sources";
   import type { Session } from "../session.svelte";
   import Icon from "./Icon.svelte";
+  import Outdated from "./Outdated.svelte";
 
   interface Props {
     session: Session;
@@ -86,7 +87,11 @@
   ontoggle={({ newState }) => (areSourcesOpen = newState === "open")}
 >
   {#if areSourcesOpen}
-    {#await import("./SourceList.svelte") then { default: SourceList }}<SourceList {probes} />{/await}
+    {#await import("./SourceList.svelte") then { default: SourceList }}
+      <SourceList {probes} />
+    {:catch}
+      <Outdated />
+    {/await}
   {/if}
 </div>
 

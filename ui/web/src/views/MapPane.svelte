@@ -8,6 +8,7 @@
   import type { Theme } from "../theme.svelte";
   import MapStrip from "./MapStrip.svelte";
   import MapTools from "./MapTools.svelte";
+  import Outdated from "./Outdated.svelte";
 
   interface Props {
     session: Session;
@@ -70,6 +71,7 @@
   /** Whether the tooltip is above the pointer. */
   const above = $derived(pointer.y > TIP_ROOM);
 
+  const hasFocusBar = $derived(session.selected !== null && session.nodes.has(session.selected));
   const stale = $derived(session.state.link.status === "lost");
   const empty = $derived(session.nodes.size === 0);
 
@@ -152,7 +154,7 @@
 
   function selectNode(id: string): void {
     const card = session.cardOf(id);
-    if (card && isChoosingPath && session.selected !== null) session.setFocus({ hops: 1, pathTo: card.id });
+    if (card && isChoosingPath) session.setFocus({ hops: 1, pathTo: session.isStack(id) ? card.id : id });
     else if (card) session.open(card, true);
   }
 
@@ -178,15 +180,17 @@
   )}
 >
   <canvas bind:this={canvas} class:stale aria-hidden="true"></canvas>
-  {#if session.selected !== null && session.nodes.has(session.selected)}
+  <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
+  {#if hasFocusBar}
     {#await import("./FocusBar.svelte") then { default: FocusBar }}
       <FocusBar {session} {covered} bind:isChoosingPath />
+    {:catch}
+      <Outdated />
     {/await}
-  {:else}
-    <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
   {/if}
   <!-- The list has hundreds of elements. It is created after the first map, so that it does not delay it. -->
-  {#if places}{#await import("./NodeList.svelte") then { default: NodeList }}
+  {#if places}
+    {#await import("./NodeList.svelte") then { default: NodeList }}
       <NodeList
         {session}
         {places}
@@ -194,7 +198,10 @@
         onfocus={(id) => (keyboard = id)}
         onselect={(id) => select({ id })}
       />
-    {/await}{/if}
+    {:catch}
+      <Outdated />
+    {/await}
+  {/if}
   {#if tip !== ""}
     <p
       class="tip"
@@ -211,11 +218,13 @@
   {#if session.state.loaded && empty}
     {#await import("./EmptyState.svelte") then { default: EmptyState }}
       <EmptyState {session} {covered} />
+    {:catch}
+      <Outdated />
     {/await}
   {:else if !session.state.loaded && !stale}
     <p class="loading" role="status">{strings.loading}</p>
   {/if}
-  <MapTools {session} {map} {covered} />
+  <MapTools {session} {map} {covered} {hasFocusBar} />
 </section>
 
 <style>

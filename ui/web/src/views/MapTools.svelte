@@ -10,8 +10,10 @@
     session: Session;
     map: MapView | undefined;
     covered: number;
+    /** Whether the tools for the selected node take the place of the bottom row. */
+    hasFocusBar: boolean;
   }
-  let { session, map, covered }: Props = $props();
+  let { session, map, covered, hasFocusBar }: Props = $props();
 
   let tools = $state<HTMLElement>();
   /** Whether to show the choice of line modes. Without edge statistics all modes look the same. */
@@ -24,7 +26,7 @@
   });
 </script>
 
-<div class="bottom">
+<div class="bottom" style:visibility={hasFocusBar ? "hidden" : null}>
   {#if weighable}
     <div class="lines">
       <span aria-hidden="true">{strings.linesLabel}</span>

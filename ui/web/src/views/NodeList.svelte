@@ -7,6 +7,7 @@
   import type { NodeSummary } from "../model/protocol";
   import { outlineOf } from "../scene/shapes";
   import type { Session } from "../session.svelte";
+  import { viewStrings } from "./strings";
 
   interface Props {
     session: Session;
@@ -33,8 +34,8 @@
     const { clients, servers } = session.graph.of(node.id);
     const { stateText, age } = statusOf(node, node.stale ? nowMs : 0);
     const { shape } = outlineOf(node.shape);
-    const kind = node.pseudo && shape === "square" ? strings.uncontained : strings.kinds[shape];
-    return strings.nodeName(
+    const kind = node.pseudo && shape === "square" ? viewStrings.uncontained : viewStrings.kinds[shape];
+    return viewStrings.nodeName(
       node.label,
       node.labelMinor,
       [stateText, ...node.troubles, strings.silentFor(age)].filter((part) => part !== "").join(", "),
@@ -51,7 +52,7 @@
 
 <!-- The content of the canvas for keyboards and screen readers. Each button is a node on the map. -->
 <div class="hidden-visually">
-  <ul aria-label={strings.nodeList} role="list">
+  <ul aria-label={viewStrings.nodeList} role="list">
     {#each shown.map((id) => session.nodes.get(id)).filter((node) => node !== undefined) as node, i (node.id)}
       {@const servers = session.graph.of(node.id).servers}
       {@const place = places.get(session.standInOf(node.id))}
@@ -66,7 +67,7 @@
         >
         {#if servers.length > 0}
           <span id="edges-{i}"
-            >{strings.connectsTo}
+            >{viewStrings.connectsTo}
             {#each servers as server, j (server)}{#if j > 0},
               {/if}<span data-server={server}>{label(server)}</span>{/each}</span
           >
@@ -74,5 +75,5 @@
       </li>
     {/each}
   </ul>
-  {#if more > 0}<p>{strings.nodeListMore(more)}</p>{/if}
+  {#if more > 0}<p>{viewStrings.nodeListMore(more)}</p>{/if}
 </div>

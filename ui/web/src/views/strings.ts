@@ -50,4 +50,33 @@ export const viewStrings = {
   choosePath: "Select the other node.",
   noPath: "No path connects these nodes.",
   openStack: (label: string): string => `Unfold ${label}`,
+
+  nodeList: "Nodes",
+  nodeListMore: (more: number): string =>
+    `${plural(more, "more node is", "more nodes are")} on the map. Use the search to find them.`,
+  nodeName: (
+    label: string,
+    minor: string,
+    state: string,
+    kind: string,
+    clients: number,
+    servers: number,
+  ): string =>
+    [label, minor, state, kind, plural(clients, "client", "clients"), plural(servers, "server", "servers")]
+      .filter((part) => part !== "")
+      .join(", "),
+  connectsTo: "connects to",
+  uncontained: "processes outside containers",
+  kinds: {
+    hexagon: "container",
+    square: "process",
+    circle: "host",
+    heptagon: "pod",
+    octagon: "service",
+    pentagon: "controller",
+    triangle: "job",
+    cloud: "outside the cluster",
+    cylinder: "volume",
+    sheet: "storage",
+  },
 } as const;

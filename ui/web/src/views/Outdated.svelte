@@ -1,0 +1,16 @@
+<script lang="ts">
+  import { strings } from "../strings";
+</script>
+
+<!-- Shown if a part of the page cannot be loaded, for example because the peer has a newer version now. -->
+<p role="alert">{strings.scriptFailed}</p>
+
+<style>
+  p {
+    position: relative;
+    margin: 0;
+    padding: 8px 16px;
+    background: var(--warn-soft);
+    color: var(--warn);
+  }
+</style>
