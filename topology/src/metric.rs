@@ -87,25 +87,25 @@ const PROCESS_CPU: Metric = metric("process_cpu_usage_percent", "CPU", "percent"
 const PROCESS_MEMORY: Metric = metric("process_memory_usage_bytes", "Memory", "filesize", 2.0);
 const OPEN_FILES: Metric = metric("open_files_count", "Open files", "integer", 3.0);
 
-/// Samples for one row: only the newest, or all of them with the oldest first.
+/// Samples for one row.
 struct Series {
-    samples: Vec<MetricSample>,
-    keep: SampleSelection,
+    newest: Option<MetricSample>,
+    /// All samples with the oldest first, if they were selected.
+    all: Option<Vec<MetricSample>>,
 }
 
 impl Series {
     fn new(keep: SampleSelection, samples: impl DoubleEndedIterator<Item = (Timestamp, f64)>) -> Self {
-        let sample = |(date, value)| MetricSample { date, value };
-        let samples = match keep {
-            SampleSelection::All => samples.map(sample).collect(),
-            SampleSelection::Newest => samples.rev().take(1).map(sample).collect(),
-        };
-        Self { samples, keep }
+        let mut samples = samples.map(|(date, value)| MetricSample { date, value });
+        let newest = samples.next_back();
+        let all = (keep == SampleSelection::All).then(|| samples.chain(newest.clone()).collect());
+        Self { newest, all }
     }
 
     fn row(self, metric: &Metric, max: Option<f64>) -> MetricRow {
-        let newest = self.samples.last();
-        let highest = || self.samples.iter().map(|sample| sample.value).fold(0.0, f64::max);
+        let newest = self.newest.as_ref();
+        let samples = self.all.as_deref().unwrap_or(self.newest.as_slice());
+        let highest = || samples.iter().map(|sample| sample.value).fold(0.0, f64::max);
         MetricRow {
             id: metric.id,
             label: metric.label,
@@ -116,9 +116,9 @@ impl Series {
             priority: metric.priority,
             min: 0.0,
             max: max.unwrap_or_else(highest),
-            first: self.samples.first().map_or(Timestamp(0), |sample| sample.date),
+            first: samples.first().map_or(Timestamp(0), |sample| sample.date),
             last: newest.map_or(Timestamp(0), |sample| sample.date),
-            samples: (self.keep == SampleSelection::All).then_some(self.samples),
+            samples: self.all,
         }
     }
 }

@@ -161,11 +161,11 @@ fn of_host(peer: &HostId, host: &Host) -> Labels {
 }
 
 fn of_process(host: &Host, process: &Process, container: Option<&Container>) -> Labels {
-    let pid = process.id.pid;
-    let name = if process.name.is_empty() { pid.to_string() } else { process.name.clone() };
+    let pid = process.id.pid.to_string();
+    let name = if process.name.is_empty() { pid.clone() } else { process.name.clone() };
     let minor = match container.filter(|container| !container.id.is_service()) {
-        Some(container) => format!("{} ({}:{pid})", host.name, container_label(container)),
-        None => format!("{} ({pid})", host.name),
+        Some(container) => [&host.name, " (", container_label(container), ":", &pid, ")"].concat(),
+        None => [&host.name, " (", &pid, ")"].concat(),
     };
     Labels { label: name.clone(), minor, rank: name }
 }
