@@ -185,8 +185,8 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 const DIGEST_EVERY: Duration = Duration::from_secs(30);
 
 /// Minimum time for which tombstones are kept, unless there are too many. A peer that needs an older tombstone gets a
-/// snapshot.
-const TOMBSTONES_FOR: Duration = Duration::from_secs(60);
+/// snapshot. Twice this time is less than the two minutes in which a peer returns its memory after a spike.
+const TOMBSTONES_FOR: Duration = Duration::from_secs(45);
 
 /// Configuration of a [`Mesh`].
 #[derive(Debug, Clone)]

@@ -327,6 +327,11 @@ impl OriginState {
             self.gc_version = version;
         }
         self.trim_log();
+        // After a spike of processes, the map and the log would keep their largest size.
+        if self.entries.len() < self.entries.capacity() / 8 {
+            self.entries.shrink_to(2 * self.entries.len());
+            self.log.shrink_to(2 * self.log.len());
+        }
     }
 
     /// Drops the oldest tombstones if there are more than the limit allows.
@@ -347,6 +352,21 @@ fn log_position(log: &[WriteLogEntry], version: Version) -> usize {
 mod tests {
     use super::*;
     use crate::{Epoch, PeerId};
+
+    #[test]
+    fn the_memory_of_dropped_tombstones_is_freed() {
+        let mut state = OriginState::empty(OriginId { peer: PeerId::from_bytes([1; 32]), epoch: Epoch(1) });
+        let change = |version: u64| EntryChange {
+            version: Version(version),
+            key: EntryKey::try_from((version % 5000).to_string().as_str()).unwrap(),
+            value: (version <= 5000).then(|| Bytes::from("process")),
+        };
+        let changes: Vec<_> = (1..=9900).map(change).collect();
+        state.write(&HashedChanges::new(&changes), Version(9900));
+        state.collect(Version(9900));
+        assert_eq!(state.entries.len(), 100);
+        assert!(state.entries.capacity() < 500 && state.log.capacity() < 500);
+    }
 
     #[test]
     fn the_state_hash_of_a_snapshot_does_not_depend_on_the_previous_state() {
