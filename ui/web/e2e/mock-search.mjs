@@ -52,7 +52,7 @@ function reasonOf(node, term) {
   const texts = {
     name: node.label,
     image: node.metadata?.[0]?.value ?? "",
-    is: `${node.stale ? "stale" : ""}${node.troubles ? " trouble" : ""}`,
+    is: `${node.stale ? "stale" : ""}${node.troubles?.length ? " trouble" : ""}`,
     new: node.created ? "10m" : "",
     project: `"${node.metadata?.find(({ id }) => id === "compose_project")?.value ?? ""}"`,
   };

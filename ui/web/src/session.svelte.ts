@@ -14,7 +14,6 @@ import {
 } from "./net/api";
 import { LiveStream } from "./net/live";
 import { UpdateQueue } from "./net/update-queue";
-import { parseEdge } from "./model/edges";
 import { fold, foldStats, MapNodes } from "./model/folding";
 import { Graph } from "./model/graph";
 import { groupingChoices, type Grouping } from "./model/grouping";
@@ -468,8 +467,10 @@ export class Session {
       const { view } = this.state;
       const options = card.topologyId === view.topologyId ? view.options : {};
       const answer = await get(edgeUrl(document.baseURI, card, options), signal);
-      if (signal.aborted) return;
-      if (answer.type === "ok") this.dispatch({ type: "edge", card, edge: parseEdge(answer.body) });
+      if (answer.type === "ok") {
+        const { parseEdge } = await import("./model/edge-details");
+        this.dispatch({ type: "edge", card, edge: parseEdge(answer.body) });
+      }
       if (answer.type === "missing") this.dispatch({ type: "edge", card, edge: null });
     });
   }

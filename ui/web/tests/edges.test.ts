@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { edgeKey } from "../src/layout/geometry";
-import { parseEdge, parseEdgeColumns, RELATIONS_MAX, traffic, type EdgeStats } from "../src/model/edges";
+import { parseEdge, RELATIONS_MAX } from "../src/model/edge-details";
+import { parseEdgeColumns, traffic, type EdgeStats } from "../src/model/edges";
 import { INITIAL, reduce, type State } from "../src/model/state";
 import { EMPTY_VIEW } from "../src/model/url";
 import {

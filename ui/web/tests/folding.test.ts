@@ -53,6 +53,16 @@ test("similar containers with the same neighbours are one node", () => {
       "a-w-1:py>a-api-1 a-w-2:py>a-api-2 a-w-3:py>a-api-1,a-api-2 a-api-1:js a-api-2:js",
       ["a/api ×2", "a/w ×3"],
     ],
+    [
+      "long names that differ in the middle",
+      "a-acme-production-orders-service-worker:x a-acme-production-users-service-worker:y",
+      ["a/…orders-service-worker", "a/…users-service-worker"],
+    ],
+    [
+      "tasks of a Swarm",
+      "a-w.1.x3k4j5h6g7f8d9s0a1q2w3e4r:py>a-db a-w.2.y3k4j5h6g7f8d9s0a1q2w3e4r:py a-db:pg",
+      ["a/db", "a/w.1", "a/w.2"],
+    ],
     ["few idle ones", "a-x:sh a-y:sh a-z:sh", ["a/x", "a/y", "a/z"]],
     [
       "many idle ones",

@@ -83,6 +83,7 @@ export function fold(
       adjacency: [...new Set(targets.flatMap((target) => standIns.get(target) ?? []))],
     });
   }
+  shortenSimilarNames(shown.values());
   const hasOneHost = grouping === "host" || new Set(hosts.values()).size === 1;
   return { shown, standIns, hosts: hasOneHost ? new Map() : hosts };
 }
@@ -163,6 +164,26 @@ function kindOf(node: NodeSummary, graph: Graph, grouping: Grouping, isGrouped: 
 /** The number of a replica at the end of a name: `worker-2`, or `worker.2.x3k…` in a Swarm. */
 const REPLICA = /[-_.]\d+(\.[a-z0-9]{20,})?$/;
 
+/** The number and the random id of a task at the end of a name in a Swarm. */
+const SWARM_TASK = /(\.\d+)\.[a-z0-9]{20,}$/;
+
+/** Number of characters at each end of a long name that the map usually shows. */
+const END_CHARS = 11;
+
+/** The map cuts long names in the middle. If names in a box differ only there, this removes the words that all begin with. */
+function shortenSimilarNames(nodes: Iterable<MapNode>): void {
+  const byEnds = new Map<string, MapNode[]>();
+  for (const node of nodes) {
+    const key = node.box + node.label.slice(0, END_CHARS) + node.label.slice(-END_CHARS);
+    if (node.label.length > 2 * END_CHARS && !byEnds.get(key)?.push(node)) byEnds.set(key, [node]);
+  }
+  for (const similar of byEnds.values()) {
+    const words = similar.map(({ label }) => label.split(/(?<=[-_./])/));
+    const common = words[0]?.findIndex((word, i) => words.some((other) => other[i] !== word)) ?? 0;
+    if (common > 0) similar.forEach((node, i) => (node.label = `…${words[i]?.slice(common).join("") ?? ""}`));
+  }
+}
+
 function boxOf(node: NodeSummary, graph: Graph, grouping: Grouping, isGrouped: boolean): string {
   if (node.pseudo && node.shape === "cloud") {
     const { clients, servers } = graph.of(node.id);
@@ -237,7 +258,9 @@ function hostsOfBoxes(
 /** The name of a node without that of its box. Without the number, if there is only one container of its service. */
 function labelOf(node: NodeSummary, { box, stem, key }: Kind, replicas: ReadonlyMap<string, number>): string {
   const isService = node.metadata.some(({ id }) => id === "compose_service" || id === "swarm_service");
-  return isService && replicas.get(key) === 1 ? stem : withoutBox(node.label, titleOf(box));
+  return isService && replicas.get(key) === 1
+    ? stem
+    : withoutBox(node.label, titleOf(box)).replace(SWARM_TASK, "$1");
 }
 
 function stackLabel(

@@ -2,7 +2,8 @@
 import { clockOffset } from "./clock";
 import type { Mesh } from "./mesh";
 import type { Diff, NodeDetail, NodeSummary, Peer, Probe, Topology } from "./protocol";
-import { NO_EDGE_STATS, type EdgeDetail, type StatsByEdge } from "./edges";
+import type { EdgeDetail } from "./edge-details";
+import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
 import type { SearchResult } from "./search";
 import { EMPTY_VIEW, sameCard, topCard, type Card, type EdgeCard, type NodeCard, type View } from "./url";
 

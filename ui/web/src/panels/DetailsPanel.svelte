@@ -11,7 +11,7 @@
   import type { Panes } from "../control/panes.svelte";
   import { strings } from "../strings";
   import { targetOf } from "../model/control";
-  import type { EdgeEnd } from "../model/edges";
+  import type { EdgeEnd } from "../model/edge-details";
   import { statusOf } from "../model/status";
   import { cardKey } from "../model/url";
   import type { MapView } from "../scene/map";

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { EdgeDetail } from "../model/edges";
+  import type { EdgeDetail } from "../model/edge-details";
   import { formatAge, formatMicros, formatNumber, formatRate } from "../model/format";
   import type { Card } from "../model/url";
   import RelationTable from "./RelationTable.svelte";

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { EdgeEnd } from "../model/edges";
+  import type { EdgeEnd } from "../model/edge-details";
   import { panelStrings } from "./strings";
 
   interface Props {

@@ -1,5 +1,6 @@
 <script lang="ts">
-  import { traffic, type RelationEnd, type Relation } from "../model/edges";
+  import type { RelationEnd, Relation } from "../model/edge-details";
+  import { traffic } from "../model/edges";
   import { formatAge, formatNumber, formatRate } from "../model/format";
   import { sortRows, type Sort } from "../model/sort";
   import type { Card } from "../model/url";

@@ -1,6 +1,6 @@
 /** Texts of the panels. The page loads them together with the first panel. */
 import { formatMicros, formatNumber, formatRate, plural } from "../model/format";
-import type { Relation } from "../model/edges";
+import type { Relation } from "../model/edge-details";
 import type { Traffic } from "../model/node-traffic";
 import type { ListeningPort } from "../model/ports";
 

@@ -126,7 +126,8 @@ function placesOfPorts(
   const [halfWidth, halfHeight] = [textWidth(ctx, font, text) / 2 + 1, size / 2];
   const tip = onScreen(tipOf(edge));
   const towards = endDirection(edge.curve);
-  return [1, -1].map((side) => {
+  // A loop is above its arrow.
+  return (edge.from === edge.to ? [-1] : [1, -1]).map((side) => {
     const x = tip.x + (side * Math.abs(towards.y) - towards.x) * (halfWidth + 5);
     const y = tip.y - (side * Math.abs(towards.x) + towards.y / 2) * (halfHeight + 4);
     return {

@@ -22,7 +22,7 @@ export function drawMarks(frame: Frame): void {
     const beyond = scene.emphasis.beyond.get(item.id);
     if (beyond) drawBadge(frame, { x: x + radius + 5, y: y + radius * 0.6 }, `+${beyond}`, palette.muted);
     if (item.clients > CLIENTS_MAX)
-      drawBadge(frame, { x, y: y - radius - 10 }, `${item.clients} →`, palette.muted);
+      drawBadge(frame, { x: x - radius - 12, y: y + radius * 0.3 }, `${item.clients} →`, palette.muted);
     if (!isSparse) drawMetric(frame, item, { x, y: y - (item.status.stack ? radius * 0.15 : 0) });
   }
   ctx.globalAlpha = 1;

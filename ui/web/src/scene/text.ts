@@ -43,6 +43,7 @@ export function fitText(ctx: CanvasRenderingContext2D, font: string, text: strin
 
 /** The text with only `length` characters, from its beginning and its end. */
 function cut(text: string, length: number): string {
-  const tail = Math.floor(length / 2);
-  return `${text.slice(0, length - tail)}…${tail > 0 ? text.slice(-tail) : ""}`;
+  const chars = [...text];
+  chars.splice(Math.ceil(length / 2), chars.length - length, "…");
+  return chars.join("");
 }

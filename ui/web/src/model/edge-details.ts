@@ -1,0 +1,137 @@
+/** The connections of one edge. The page loads this when it opens the details of an edge. */
+import { parseStats, type EdgeStats } from "./edges";
+import {
+  wholeNumber,
+  fields,
+  quantity,
+  list,
+  timestamp,
+  nonEmptyText,
+  shownText,
+  text,
+  type Fields,
+} from "./parse";
+
+/** Statistics that are only available in the details. */
+export interface DetailedEdgeStats extends EdgeStats {
+  /** Connections opened since the edge was first seen. */
+  opened: number | null;
+  rttMicros: number | null;
+  retransmits: number | null;
+  /** Milliseconds since the Unix epoch, by the peer's clock. */
+  firstSeenMs: number | null;
+  lastSeenMs: number | null;
+  /** Names of the data sources that saw the connections, for example `eBPF`. */
+  seenBy: string[];
+}
+
+/** A node at one end of an edge. */
+export interface EdgeEnd {
+  id: string;
+  label: string;
+  labelMinor: string;
+}
+
+/** One end of a relation. It is usually a process, even if the edge connects containers or hosts. */
+export interface RelationEnd {
+  label: string;
+  host: string;
+  /** The node of this end, if it has one. */
+  node: { topologyId: string; id: string } | null;
+}
+
+/** The connections of one client to one port of one server. */
+export interface Relation extends DetailedEdgeStats {
+  protocol: string;
+  port: number;
+  client: RelationEnd;
+  server: RelationEnd;
+  /**
+   * Address of the server as the client's host sees it. If only the server's host reports the relation, this is the client's
+   * address.
+   */
+  address: string;
+  /** The address and port that the client connected to, if address translation replaced them. Otherwise empty. */
+  via: string;
+  /** The client's address as the server sees it, if address translation replaced it. Otherwise empty. */
+  masquerade: string;
+  /** DNS name of `address`. */
+  name: string;
+  /** Names of the hosts that report the relation. */
+  reportedBy: string[];
+}
+
+export interface EdgeDetail extends DetailedEdgeStats {
+  source: EdgeEnd;
+  target: EdgeEnd;
+  relations: Relation[];
+  /** Number of relations that are missing in `relations`, because there are too many: see {@link RELATIONS_MAX}. */
+  overflow: number;
+}
+
+/** Maximum number of relations listed for one edge. */
+export const RELATIONS_MAX = 1000;
+
+function parseDetailedStats(f: Fields): DetailedEdgeStats {
+  return {
+    ...parseStats(f),
+    opened: quantity(f["opened"]),
+    rttMicros: quantity(f["rttMicros"]),
+    retransmits: quantity(f["retransmits"]),
+    firstSeenMs: timestamp(f["firstSeen"]),
+    lastSeenMs: timestamp(f["lastSeen"]),
+    seenBy: list(f["seenBy"], nonEmptyText),
+  };
+}
+
+function parseEnd(raw: unknown): EdgeEnd | null {
+  const f = fields(raw);
+  const id = text(f?.["id"]);
+  return f && id !== ""
+    ? { id, label: shownText(f["label"]) || id, labelMinor: shownText(f["labelMinor"]) }
+    : null;
+}
+
+function parseRelationEnd(raw: unknown): RelationEnd {
+  const f = fields(raw) ?? {};
+  const [id, topologyId] = [text(f["node"]), text(f["topology"])];
+  return {
+    label: shownText(f["label"]) || id || "?",
+    host: shownText(f["host"]),
+    node: id !== "" && topologyId !== "" ? { topologyId, id } : null,
+  };
+}
+
+function parseRelation(raw: unknown): Relation | null {
+  const f = fields(raw);
+  return (
+    f && {
+      ...parseDetailedStats(f),
+      protocol: text(f["protocol"]) || "tcp",
+      port: wholeNumber(f["port"]),
+      client: parseRelationEnd(f["client"]),
+      server: parseRelationEnd(f["server"]),
+      address: text(f["address"]),
+      via: text(f["via"]),
+      masquerade: text(f["masquerade"]),
+      name: shownText(f["name"]),
+      reportedBy: list(f["toldBy"], (host) => shownText(host) || null),
+    }
+  );
+}
+
+/** Parses `GET api/edge/{source}/{target}`. Returns `null` if the response has no edge. */
+export function parseEdge(raw: unknown): EdgeDetail | null {
+  const f = fields(raw);
+  const source = parseEnd(f?.["source"]);
+  const target = parseEnd(f?.["target"]);
+  if (!f || !source || !target) return null;
+  const relations = list(f["relations"], parseRelation);
+  return {
+    ...parseDetailedStats(f),
+    source,
+    target,
+    relations: relations.slice(0, RELATIONS_MAX),
+    overflow: wholeNumber(f["more"]) + Math.max(0, relations.length - RELATIONS_MAX),
+  };
+}
