@@ -1,4 +1,4 @@
-//! Limits how many API requests are answered at the same time. An answer counts from the start of the request until the client has
+//! Limits the number and the bytes of the answers in progress. An answer counts from the start of the request until the client has
 //! read it. A short answer counts only until the handler has returned it.
 
 use std::sync::Arc;
@@ -13,9 +13,14 @@ use crate::client::Client;
 use crate::connection::RequestConnection;
 use crate::error::ApiError;
 use crate::server_state::ServerState;
+use crate::shared_json::StoredBytes;
 
 /// Maximum size of a short answer. It fits into the buffers of the connection.
 const SHORT_BYTES: u64 = 64 * 1024;
+
+/// An answer takes one more place for each time that its stored document has this size. Clients can ask for different documents, for
+/// example with different searches. Then they share no memory.
+const PLACE_BYTES: usize = 256 * 1024;
 
 /// Answers a request if a place is free. If another client needs the place before the answer is sent, the connection is closed.
 pub(crate) async fn limit_answers(
@@ -25,15 +30,20 @@ pub(crate) async fn limit_answers(
     next: Next,
 ) -> Result<Response, ApiError> {
     let end = RequestConnection::of(request.extensions()).end.clone();
-    let place = server.answers.take_until(client, end);
-    let place = place.ok_or_else(|| ApiError::TooManyAnswers(server.answers.max()))?;
+    let take_place = || server.answers.take_until(client, end.clone()).ok_or(ApiError::TooManyAnswers);
+    let mut places = vec![take_place()?];
     let response = next.run(request).await;
     if response.body().size_hint().upper().is_some_and(|bytes| bytes <= SHORT_BYTES) {
         return Ok(response);
     }
+    let bytes = response.extensions().get().map_or(0, |StoredBytes(bytes)| *bytes);
+    // Even the largest document must fit into the fair share of one client.
+    for _ in 0..(bytes / PLACE_BYTES).min(server.answers.max() / 4) {
+        places.push(take_place()?);
+    }
     Ok(response.map(|body| {
         Body::from_stream(body.into_data_stream().inspect(move |_| {
-            let _ = &place; // moves the place into the body, so that both end together
+            let _ = &places; // moves the places into the body, so that they end together
         }))
     }))
 }

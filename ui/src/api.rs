@@ -196,8 +196,7 @@ async fn conditional(
         return Ok((StatusCode::NOT_MODIFIED, [(ETAG, current)]).into_response());
     }
     let (version, document) = server.renders.run(render).await?;
-    let headers = [(CONTENT_TYPE, "application/json".to_owned()), (ETAG, tag(version))];
-    Ok((headers, document.into_body()).into_response())
+    Ok(([(ETAG, tag(version))], document).into_response())
 }
 
 /// Answers 304 if the client has the same document. The ETag is a hash of the document. This is for documents that have no version,
@@ -209,7 +208,7 @@ fn if_changed(server: &ServerState, headers: &HeaderMap, document: SharedJson) -
     if etag::is_known(headers, &tag) {
         return (StatusCode::NOT_MODIFIED, [(ETAG, tag)]).into_response();
     }
-    ([(CONTENT_TYPE, "application/json".to_owned()), (ETAG, tag)], document.into_body()).into_response()
+    ([(ETAG, tag)], document).into_response()
 }
 
 /// `GET /api/topology/{t}/{id}`.
@@ -230,7 +229,7 @@ async fn detail(server: &ServerState, kind: ViewKind, id: &str) -> ApiResult {
     let detail =
         server.renders.run(|| Some(SharedJson::new(&NodeAnswer { node: server.views.detail(kind, id, now())? }))).await;
     let detail = detail.ok_or_else(|| ApiError::NoNode { kind, id: quoted(id) })?;
-    Ok(([(CONTENT_TYPE, "application/json")], detail.into_body()).into_response())
+    Ok(detail.into_response())
 }
 
 /// `GET /api/topology/{t}/ws`: the stream of diffs. Without a WebSocket upgrade it returns the node with the ID `ws`.
@@ -401,7 +400,7 @@ pub(crate) async fn probes(State(server): State<Arc<ServerState>>, Params(query)
         .hosts()
         .map(|(peer, entry)| Probe::of(peer, entry, cluster.rejected_service_rules(peer), own, &peers))
         .collect();
-    ([(CONTENT_TYPE, "application/json")], SharedJson::new(&probes).into_body()).into_response()
+    SharedJson::new(&probes).into_response()
 }
 
 /// `GET /api/peers`.

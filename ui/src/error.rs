@@ -61,8 +61,8 @@ pub(crate) enum ApiError {
     TooManyViews(usize),
     #[error("{0} WebSockets are open, which is the limit; close one or try again later")]
     TooManySockets(usize),
-    #[error("{0} large answers are being sent, which is the limit; try again later")]
-    TooManyAnswers(usize),
+    #[error("too many large answers are being sent; try again later")]
+    TooManyAnswers,
     #[error("{0} logs are being read, which is the limit; close one or try again later")]
     TooManyLogs(usize),
     #[error("{host} has {max} open terminals, which is the limit for {for_whom}; close one")]
@@ -137,7 +137,7 @@ impl ApiError {
             Self::NeedsWebSocket(_) => StatusCode::UPGRADE_REQUIRED,
             Self::TooManyViews(_)
             | Self::TooManySockets(_)
-            | Self::TooManyAnswers(_)
+            | Self::TooManyAnswers
             | Self::TooManyLogs(_)
             | Self::TooManyTerminals { .. }
             | Self::TimedOut(_)

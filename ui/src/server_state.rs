@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use access::LoginKey;
+use rustix::process::{Resource, getrlimit};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -111,7 +112,7 @@ impl ServerState {
             metrics,
             renders: RenderLimiter::default(),
             sockets: FairLimit::new(SOCKETS_MAX),
-            connections: FairLimit::new(CONNECTIONS_MAX),
+            connections: FairLimit::new(connections_max()),
             answers: FairLimit::new(ANSWERS_MAX),
             logs: FairLimit::new(LOGS_MAX),
             container_states: ContainerStates::default(),
@@ -130,6 +131,13 @@ impl ServerState {
             stop,
         }
     }
+}
+
+/// Connections may use a quarter of the files that this process can open. Otherwise one client could use up the files before it
+/// reaches the limit of connections.
+fn connections_max() -> usize {
+    let files = getrlimit(Resource::Nofile).current.and_then(|files| usize::try_from(files).ok());
+    files.map_or(CONNECTIONS_MAX, |files| CONNECTIONS_MAX.min(files / 4))
 }
 
 impl fmt::Debug for ServerState {

@@ -7,7 +7,10 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::body::{Body, Bytes};
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use lz4_flex::block::{compress_prepend_size, decompress_size_prepended};
 use serde::Serialize;
@@ -46,14 +49,21 @@ impl SharedJson {
     pub(crate) fn shares_text_with(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.parts, &other.parts)
     }
+}
 
-    /// The body of an answer with this document.
-    pub(crate) fn into_body(self) -> Body {
+/// The memory that an answer keeps until the client has read it. An extension of responses.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StoredBytes(pub(crate) usize);
+
+impl IntoResponse for SharedJson {
+    fn into_response(self) -> Response {
+        let stored = StoredBytes(self.parts.iter().map(|part| part.len()).sum());
         let mut parts = self.parts();
-        match parts.len() {
+        let body = match parts.len() {
             1 => parts.next().map_or_else(Body::empty, Body::from),
             _ => Body::from_stream(stream::iter(parts.map(Ok::<_, Infallible>))),
-        }
+        };
+        ([(CONTENT_TYPE, "application/json")], Extension(stored), body).into_response()
     }
 }
 

@@ -7,6 +7,7 @@ mod demo;
 mod exec;
 mod fake_docker;
 mod fake_peer;
+mod file_limit;
 mod login;
 mod older_versions;
 mod open;

@@ -10,7 +10,7 @@ use tokio::time::{Instant, advance, sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
-use super::harness::{LARGE_BYTES, Served};
+use super::harness::{LARGE_BYTES, Served, extra};
 
 /// Time limit for a shutdown in tests. The server itself allows half a second.
 const BOUND: Duration = Duration::from_secs(10);
@@ -88,4 +88,22 @@ async fn a_client_that_answers_no_ping_is_disconnected() {
     socket.0.get_mut().read_to_end(&mut frames).await.expect("closed");
     assert!(frames.starts_with(&[0x89, 0]), "a ping comes first: {frames:x?}");
     assert!(frames.ends_with(b"the client is silent"), "{frames:x?}");
+}
+
+#[tokio::test]
+async fn unread_answers_are_limited_by_their_bytes_and_monitoring_still_works() {
+    let mut served = Served::start().await;
+    // This name cannot be compressed, so the stored document has several megabytes.
+    let digits = |number: u64| format!("{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    served.put(extra(&(0..).take(LARGE_BYTES / 16).map(digits).collect::<String>()));
+    let mut answers = Vec::new();
+    for _ in 0..4 {
+        answers.push(served.begin("/api/topology/containers", &[]).await);
+    }
+    let statuses: Vec<_> = answers.iter().map(|answer| answer.status().as_u16()).collect();
+    assert_eq!(statuses, [200, 200, 200, 503]);
+    assert!(answers[3].headers().contains_key("retry-after"));
+    for path in ["/api", "/healthz", "/metrics"] {
+        assert_eq!(served.get(path).await.status, StatusCode::OK, "{path}");
+    }
 }

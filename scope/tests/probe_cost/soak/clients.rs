@@ -51,6 +51,10 @@ pub(super) fn run() -> bool {
     run("62 clients that do not read the report", &|| {
         stay((0..REPORTS).map(|_| ask(&api, "/api/report", "")).collect());
     });
+    run("62 clients that do not read 62 different searches", &|| {
+        let search = |number| format!("/api/topology/processes?unconnected=show&q=-other{number}");
+        stay((0..REPORTS).map(|number| ask(&api, &search(number), "")).collect());
+    });
     let processes = "/api/topology/processes/ws?unconnected=show";
     run("250 WebSockets that do not read", &|| {
         stay((0..250).map(|_| ask(&api, processes, UPGRADE)).collect());
