@@ -75,6 +75,20 @@ test("the keyboard can choose a path, and the link contains it", async () => {
   await waitForTexts(page, ["client", "web"], ["redis"]);
 });
 
+test("on a phone, the search and the button that closes the details stay usable", async () => {
+  const name = "a-container-with-a-very-long-name-0123456789abcdef";
+  mock.add(container(name));
+  await page.setViewportSize({ width: 375, height: 700 });
+  await page.goto(`${url}#/containers?q=long`);
+  await button("Clear search").waitFor();
+  assert.ok((await page.getByRole("combobox", { name: "Search nodes" }).boundingBox()).width > 60);
+  await select(name);
+  const { x, width } = await panel(name).getByRole("button", { name: "Close" }).boundingBox();
+  assert.ok(x + width < 375);
+  await page.keyboard.press("d");
+  await page.locator("#details:focus").waitFor();
+});
+
 test("ports are at the server's end of an edge", async () => {
   mock.edgeStats.set("api>redis", { ports: [6379] }).set("web>api", { ports: [80, 443, 9000] });
   await open();

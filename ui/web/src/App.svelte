@@ -93,6 +93,7 @@
   const KEYS: Readonly<Record<string, () => void>> = {
     "/": () => document.getElementById("search")?.focus(),
     "?": () => (helpOpen = true),
+    d: () => document.getElementById("details")?.focus(),
     f: () => shownMap?.fit(),
     t: () => shownMap?.tidy(),
     l: () => session.nextLineMode(),

@@ -73,6 +73,7 @@ export class Session {
   readonly allNodes = $derived(this.state.nodes);
   /** The nodes on the map. */
   readonly nodes = $derived(this.filter ? matching(this.allNodes, this.filter) : this.allNodes);
+  private readonly ownCount = $derived([...this.allNodes.values()].filter(({ pseudo }) => !pseudo).length);
   /** Number of nodes that the search hides. */
   readonly hiddenCount = $derived(this.state.nodes.size - this.nodes.size);
   /** The search that hides all other nodes. Empty if there is none. */
@@ -122,6 +123,8 @@ export class Session {
   );
   /** Id of the selected node on this map. */
   readonly selected = $derived(this.ownCard && "id" in this.ownCard ? this.ownCard.id : null);
+  /** Whether the next chosen node becomes the end of a path. */
+  isChoosingPath = $state(false);
   readonly hops = $derived(this.state.view.hops);
   readonly pathTo = $derived(this.state.view.pathTo);
   /** The nodes on the map between the selected node and `pathTo`. Empty if there is no such path. */
@@ -204,11 +207,11 @@ export class Session {
   }
 
   /**
-   * Number of nodes of a topology. For the current topology the nodes on the map are counted. For others the number is from
+   * Number of nodes of a topology, without pseudo nodes. For the current topology the nodes on the map are counted. For others the number is from
    * the peer's last response.
    */
   countOf(topology: Topology): number {
-    return topology === this.topology && this.state.loaded ? this.state.nodes.size : topology.nodeCount;
+    return topology === this.topology && this.state.loaded ? this.ownCount : topology.nodeCount;
   }
 
   retryNow(): void {
@@ -235,6 +238,14 @@ export class Session {
   setOption(groupId: string, value: string): void {
     const { view } = this.state;
     this.navigate({ ...view, options: { ...view.options, [groupId]: value } });
+  }
+
+  /** Opens the details of a node of the current topology, or shows the path to it. */
+  choose(id: string): void {
+    const card = this.cardOf(id);
+    if (card && this.isChoosingPath) this.setFocus({ hops: 1, pathTo: this.isStack(id) ? card.id : id });
+    else if (card) this.open(card, true);
+    this.isChoosingPath = false;
   }
 
   /** Opens a card on top of the others. With `alone`, the card replaces the others. */
@@ -285,7 +296,7 @@ export class Session {
 
   /** Chooses what is highlighted around the selected node. */
   setFocus(focus: Pick<View, "hops" | "pathTo">): void {
-    this.navigate({ ...this.state.view, ...focus }, "replace");
+    this.navigate({ ...this.state.view, ...focus });
   }
 
   setOnlyFound(onlyFound: boolean): void {
@@ -327,7 +338,7 @@ export class Session {
    * The details for a node on the map. For a stack, they are those of one member, a member in trouble if possible. Between two runs
    * of a series, they are those of its container or image.
    */
-  cardOf(id: string): NodeCard | undefined {
+  private cardOf(id: string): NodeCard | undefined {
     const members = (this.folding.shown.get(id)?.members ?? [id]).flatMap((one) => this.nodes.get(one) ?? []);
     const member = members.find(({ troubles }) => troubles.length > 0) ?? members[0];
     return member

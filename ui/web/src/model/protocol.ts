@@ -356,7 +356,7 @@ function parseTopology(raw: unknown): Topology | null {
     options: list(f["options"], parseOption),
     // Sub-topologies of a sub-topology are ignored, because the page shows only one level.
     subTopologies: list(f["sub_topologies"], (sub) => parseTopology({ ...fields(sub), sub_topologies: [] })),
-    nodeCount: number(stats["node_count"]),
+    nodeCount: number(stats["nonpseudo_node_count"] ?? stats["node_count"]),
     edgeCount: number(stats["edge_count"]),
     filteredCount: number(stats["filtered_nodes"]),
   };

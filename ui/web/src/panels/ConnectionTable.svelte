@@ -204,4 +204,16 @@
   .numeric {
     text-align: end;
   }
+
+  /* On a phone, cut names would all look the same. */
+  @media (width < 560px) {
+    .name > .minor {
+      display: none;
+    }
+
+    .name > .link {
+      white-space: normal;
+      overflow-wrap: anywhere;
+    }
+  }
 </style>

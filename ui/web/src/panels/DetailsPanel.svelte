@@ -54,6 +54,10 @@
   const summary = $derived(node ?? (nodeCard ? session.nodes.get(nodeCard.id) : undefined));
   /** What the buttons act on. Needs the details, because the summary of a process does not name its host. */
   const target = $derived(nodeCard && node && targetOf(nodeCard.topologyId, node));
+  /** The hosts of `scope launch --demo` do not exist, so they have no controls. */
+  const isDemo = $derived(
+    session.state.probes?.some(({ id, sources }) => id === target?.host && sources[0]?.mode === "demo"),
+  );
   const status = $derived(summary && statusOf(summary, nowMs));
   const ends = $derived(
     edgeCard && {
@@ -175,7 +179,7 @@
           {/if}
         </div>
       {/if}
-      {#if target && detail.status === "shown"}
+      {#if target && !isDemo && detail.status === "shown"}
         <ActionBar
           {target}
           {jobs}
@@ -186,7 +190,7 @@
       {/if}
     </header>
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->
-    <div class="body" tabindex="0" role="region" aria-label={panelStrings.detailsLabel(name)}>
+    <div id="details" class="body" tabindex="0" role="region" aria-label={panelStrings.detailsLabel(name)}>
       {#if detail.status === "gone"}
         <p class="gone" role="status">
           {#if edgeCard}{edge ? panelStrings.edgeGone : panelStrings.edgeMissing}{:else}{node
@@ -247,6 +251,7 @@
 
   header {
     display: grid;
+    grid-template-columns: minmax(0, 1fr);
     flex: none;
     gap: 10px;
     padding: 14px 12px 12px 18px;

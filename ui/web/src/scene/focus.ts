@@ -54,7 +54,8 @@ const SHADE = { hover: 0.35, chosen: 0.2 };
 /** `ends` are the ends of the selected edge. The nodes in `focus` must be in the graph. */
 export function emphasisOf(focus: Focus, ends: readonly string[], graph: Graph): Emphasis {
   const chosen = chosenBy(focus, ends, graph);
-  if (focus.hover === null) return chosen;
+  // The edges of a node under the pointer would look like a part of the path.
+  if (focus.hover === null || focus.path.length > 0) return chosen;
   const hovered = around(focus.hover, 1, graph);
   return {
     nodes: new Set([...chosen.nodes, ...hovered.nodes]),

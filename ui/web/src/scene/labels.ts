@@ -87,7 +87,7 @@ function linesOf(
     : [isResting ? palette.muted : palette.text, palette.muted];
   const top = y + Math.max(4, radius) * 1.16 + 2;
   // Small bold letters need too much room.
-  const font = isSparse && !isPointedAt ? minorFont(size) : labelFont(size);
+  const font = LABEL_PX * zoom < TEXT_PX_MIN - 1 && !isPointedAt ? minorFont(size) : labelFont(size);
   const name = line(owner.node.label, font, colour, top, room);
   const names = [name];
   if (isSparse && cell >= CUT_WIDTH_MIN) names.push(line(owner.node.label, font, colour, top, cell));

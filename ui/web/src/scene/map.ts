@@ -157,6 +157,8 @@ export class MapView {
     if (this.flight)
       this.flight = { ...this.flight, from: shifted(this.flight.from), to: shifted(this.flight.to) };
     this.revealSelected();
+    // The map has made room for the panel, so it returns when the panel closes.
+    if (shift < 0 && !this.touched && this.outside() > 0) this.fit();
     this.draw();
   }
 

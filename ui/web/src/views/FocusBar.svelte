@@ -8,15 +8,13 @@
   interface Props {
     session: Session;
     covered: number;
-    /** Whether the next selected node becomes the end of a path. */
-    isChoosingPath: boolean;
   }
-  let { session, covered, isChoosingPath = $bindable() }: Props = $props();
+  let { session, covered }: Props = $props();
 
   const hops = HOP_CHOICES.map((count) => ({ value: String(count), label: viewStrings.hops(count) }));
   const id = $derived(session.standInOf(session.selected ?? ""));
   const status = $derived.by(() => {
-    if (isChoosingPath) return viewStrings.choosePath;
+    if (session.isChoosingPath) return viewStrings.choosePath;
     if (session.pathTo !== "") return session.path.map(step).join("") || viewStrings.noPath;
     const near = session.mapGraph.neighbourhood(id, session.hops).size - 1;
     return viewStrings.neighbours(near, session.mapGraph.neighbourhood(id, session.hops + 1).size - 1 - near);
@@ -29,7 +27,7 @@
     return arrow + (session.mapNodes.get(to)?.label ?? "");
   }
 
-  onDestroy(() => (isChoosingPath = false));
+  onDestroy(() => (session.isChoosingPath = false));
 </script>
 
 <div
@@ -47,9 +45,9 @@
   <button
     type="button"
     class="button"
-    class:strong={isChoosingPath}
-    aria-pressed={isChoosingPath}
-    onclick={() => (isChoosingPath = !isChoosingPath)}>{viewStrings.pathTo}</button
+    class:strong={session.isChoosingPath}
+    aria-pressed={session.isChoosingPath}
+    onclick={() => (session.isChoosingPath = !session.isChoosingPath)}>{viewStrings.pathTo}</button
   >
   {#if session.isStack(id)}
     <button type="button" class="button" onclick={() => session.openStack(id)}

@@ -33,8 +33,6 @@
   let pointer = $state.raw<Point>({ x: 0, y: 0 });
   let keyboard = $state<string | null>(null);
   let places = $state.raw<ReadonlyMap<string, Point>>();
-  /** Whether the next selected node becomes the end of a path. */
-  let isChoosingPath = $state(false);
   let gain = $state(1);
   let outside = $state(0);
 
@@ -146,23 +144,16 @@
 
   function select(what: MapElement | null): void {
     if (what === null) session.closeAll();
-    else if ("id" in what) selectNode(what.id);
+    else if ("id" in what) session.choose(what.id);
     else if ("source" in what) selectEdge(what);
     else if (searchOfBox(what.title) !== "") session.toggleFilter(searchOfBox(what.title));
-    isChoosingPath = false;
-  }
-
-  function selectNode(id: string): void {
-    const card = session.cardOf(id);
-    if (card && isChoosingPath) session.setFocus({ hops: 1, pathTo: session.isStack(id) ? card.id : id });
-    else if (card) session.open(card, true);
   }
 
   /** Only edges between single nodes have details of their own. The details of an end list all its connections. */
   function selectEdge({ source, target }: { source: string; target: string }): void {
     const [hasSource, hasTarget] = [session.nodes.has(source), session.nodes.has(target)];
     if (hasSource && hasTarget) session.open({ topologyId, source, target }, true);
-    else selectNode(hasSource ? source : target);
+    else session.choose(hasSource ? source : target);
   }
 
   /** Empty for the box of the nodes that have no group. */
@@ -183,7 +174,7 @@
   <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
   {#if hasFocusBar}
     {#await import("./FocusBar.svelte") then { default: FocusBar }}
-      <FocusBar {session} {covered} bind:isChoosingPath />
+      <FocusBar {session} {covered} />
     {:catch}
       <Outdated />
     {/await}

@@ -172,4 +172,14 @@
       display: none;
     }
   }
+
+  @media (width < 560px) {
+    .search {
+      gap: 2px;
+    }
+
+    .icon {
+      display: none;
+    }
+  }
 </style>

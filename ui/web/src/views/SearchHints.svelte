@@ -40,7 +40,7 @@
       const node = session.nodes.get(id);
       if (hints.length === NODES_MAX) break;
       if (!node) continue;
-      const choose = (): void => session.open({ topologyId: session.state.view.topologyId, id }, true);
+      const choose = (): void => session.choose(id);
       hints.push({ id: `found-${hints.length}`, label: node.label, description: reasons.join(", "), choose });
     }
     return hints;

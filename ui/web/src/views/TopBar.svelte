@@ -182,4 +182,13 @@
       min-block-size: 38px;
     }
   }
+
+  /* The search needs the room. */
+  @media (width < 560px) {
+    h1,
+    .tools :global(.level) {
+      position: absolute;
+      clip-path: inset(50%);
+    }
+  }
 </style>
