@@ -27,7 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         files.push(("index.html".to_owned(), root.join(UNBUILT)));
     }
     let target = PathBuf::from(std::env::var("OUT_DIR")?).join("assets.rs");
-    fs::write(target, list(&files)?)?;
+    fs::write(target, list(&root, &files)?)?;
     Ok(())
 }
 
@@ -45,16 +45,18 @@ fn walk(dist: &Path, dir: &Path, files: &mut Vec<(String, PathBuf)>) -> Result<(
     Ok(())
 }
 
-fn list(files: &[(String, PathBuf)]) -> Result<String, Box<dyn Error>> {
+fn list(root: &Path, files: &[(String, PathBuf)]) -> Result<String, Box<dyn Error>> {
     let mut code = "static ASSETS: &[Asset] = &[\n".to_owned();
     for (name, path) in files {
         let mut hasher = DefaultHasher::new();
         fs::read(path)?.hash(&mut hasher);
         let etag = format!("W/\"{:016x}\"", hasher.finish());
         let media_type = media_type(name);
+        // An absolute path in the generated code would make the program depend on the directory of the build.
+        let path = format!(r#"concat!(env!("CARGO_MANIFEST_DIR"), "/", {:?})"#, path.strip_prefix(root)?);
         writeln!(
             code,
-            "    Asset {{ path: {name:?}, media_type: {media_type:?}, etag: {etag:?}, bytes: include_bytes!({path:?}) }},"
+            "    Asset {{ path: {name:?}, media_type: {media_type:?}, etag: {etag:?}, bytes: include_bytes!({path}) }},"
         )?;
     }
     code.push_str("];\n");
