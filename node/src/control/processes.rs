@@ -3,7 +3,6 @@
 //! The kernel reuses pids. So a signal goes through a pidfd (pidfd_open(2)), which always means the same process. After opening
 //! the pidfd, and before sending the signal, this module checks in `/proc` that the pidfd means the right process.
 
-use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, Read as _};
 use std::os::fd::OwnedFd;
@@ -37,6 +36,9 @@ pub(super) const SESSION_VARIABLE: &str = "SCOPE_SESSION";
 
 /// Wait between SIGKILL and the next search for processes of the session.
 const KILL_PAUSE: Duration = Duration::from_millis(100);
+
+/// Time limit for processes that are starting a new program while their environment is read.
+const EXEC_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The processes of this host.
 #[derive(Debug)]
@@ -132,14 +134,16 @@ impl HostProcesses {
     }
 
     /// Finds a session by the variable [`SESSION_VARIABLE`] of its oldest process. Programs can remove the variable, so
-    /// [`Self::session`] is better if the first process is known.
+    /// [`Self::session`] is better if the first process is known. Blocks the thread for up to [`EXEC_TIMEOUT`].
     pub(super) fn find_session(&self, start: &SessionStart) -> Option<ProcessSession> {
+        let deadline = Instant::now() + EXEC_TIMEOUT;
+        let variable = format!("{SESSION_VARIABLE}={}", start.mark);
         let session_of = |process: ProcfsProcess| {
             let stat = process.stat().ok().filter(|stat| stat.starttime >= start.since)?;
-            let environment = process.environ().ok()?;
-            environment.get(OsStr::new(SESSION_VARIABLE)).filter(|mark| *mark == start.mark.as_str())?;
-            let process = self.open(u32::try_from(process.pid).ok()?).ok()?;
-            start.may_contain(&process).then_some((stat.starttime, stat.session))
+            self.open(u32::try_from(process.pid).ok()?).ok().filter(|process| start.may_contain(process))?;
+            let environment = read_environment(&process, deadline)?;
+            let is_marked = environment.split(|&byte| byte == 0).any(|entry| entry == variable.as_bytes());
+            is_marked.then_some((stat.starttime, stat.session))
         };
         let (_, leader) = all_processes_with_root(&self.proc_root).ok()?.flatten().filter_map(session_of).min()?;
         Some(self.session(start.clone(), leader.try_into().ok()?))
@@ -320,6 +324,24 @@ impl ProcessSession {
     }
 }
 
+/// The content of `/proc/PID/environ`. `None` if the process has ended, is a kernel thread, or belongs to another user.
+///
+/// During execve(2), the file is empty or cut off. In that case, this function reads it again until `deadline`.
+fn read_environment(process: &ProcfsProcess, deadline: Instant) -> Option<Vec<u8>> {
+    loop {
+        let mut environment = Vec::new();
+        process.open_relative("environ").ok()?.read_to_end(&mut environment).ok()?;
+        let stat = process.stat().ok().filter(|stat| stat.vsize > 0)?;
+        // The kernel sets the address of the code after it has copied the environment (`load_elf_binary` in fs/binfmt_elf.c).
+        let is_loaded = stat.startcode != 0;
+        let is_complete = stat.env_end?.checked_sub(stat.env_start?) == Some(environment.len() as u64);
+        if (is_loaded && is_complete) || Instant::now() >= deadline {
+            return Some(environment);
+        }
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
 /// Waits until all processes have ended, but not longer than `timeout`. Returns whether they have ended.
 fn wait_until_ended(processes: &[HostProcess], timeout: Duration) -> bool {
     let deadline = Instant::now() + timeout;
@@ -451,6 +473,15 @@ mod tests {
         assert!(contained.find_session(&of_user).is_none(), "the container is not one of this user");
         assert!(contained.end_session(&contained.find_session(&start).unwrap(), Duration::ZERO));
         child.wait().unwrap();
+    }
+
+    #[test]
+    fn a_session_is_found_while_its_process_starts_another_program() {
+        let (mut child, session) = session(r#"export AGAIN='exec /bin/sh -c "$AGAIN"'; echo ready; eval "$AGAIN""#);
+        let found = (0..50).filter_map(|_| host().find_session(&session.start)).count();
+        assert!(host().end_session(&session, Duration::ZERO));
+        child.wait().unwrap();
+        assert_eq!(found, 50);
     }
 
     #[test]
