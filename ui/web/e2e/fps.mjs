@@ -7,16 +7,17 @@
  * `scope launch --demo 1000`. With `--lines=traffic`, the thickness of edges shows their traffic.
  * With `--hover`, the pointer moves over the map.
  *
- * For each size, the script measures the whole map and a close view. It makes three runs of two seconds and prints their
- * median and the longest time of a frame. The page applies its updates between the gestures, so the script also prints the longest
- * task of the page. Browsers report only tasks of more than 50 ms.
+ * For each size, the script measures the whole map and a close view. It makes three runs of four seconds without a pause, so the
+ * frames include the updates of the map. It prints the median of the runs, the longest frame, and the longest task of the page.
+ * Browsers report only tasks of more than 50 ms.
  */
 import { openBrowser } from "./browser.mjs";
 import { MockPeer } from "./mock.mjs";
 
 const RUNS = 3;
-const RUN_MS = 2000;
-const PAUSE_MS = 1500;
+const RUN_MS = 4000;
+/** After the first map, the page still loads its other parts. */
+const LOAD_MS = 1500;
 /** A new browser is busy with itself for some time. This is not part of the time until the first map. */
 const BROWSER_START_MS = 3000;
 
@@ -96,12 +97,12 @@ for (const map of process.argv.slice(2).filter((arg) => !flags.includes(arg))) {
   await page.goto(`${url}#/?lines=${lines}`);
   const shown = await page.evaluate(() => window.firstMap);
   const count = Number(await page.locator("nav [aria-current] .count").textContent());
+  await page.waitForTimeout(LOAD_MS);
   await page.evaluate(watchTasks);
   const results = [];
   for (const inwards of [0, Math.ceil(Math.log(count / 60) / 0.64)]) {
     const runs = [];
     for (let run = 0; run < RUNS; run++) {
-      await page.waitForTimeout(PAUSE_MS);
       runs.push(await page.evaluate(measure, { runMs: RUN_MS, inwards, hover }));
     }
     runs.sort((a, b) => a.fps - b.fps);

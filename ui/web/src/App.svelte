@@ -56,7 +56,7 @@
   });
 
   // The scripts of the details and the table are not needed for the first map. They are loaded soon after it, before the first click.
-  const isLoaded = $derived(session.state.loaded);
+  const isLoaded = $derived(session.shown.loaded);
   $effect(() => {
     if (!isLoaded) return undefined;
     const load = () =>

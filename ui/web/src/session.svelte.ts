@@ -13,23 +13,21 @@ import {
   type Options,
 } from "./net/api";
 import { LiveStream } from "./net/live";
-import { UpdateQueue } from "./net/update-queue";
-import { fold, foldStats, MapNodes } from "./model/folding";
-import { Graph } from "./model/graph";
-import { groupingChoices, type Grouping } from "./model/grouping";
+import type { Grouping } from "./model/grouping";
 import { LiveNodes } from "./model/live";
-import { fillLevels, metricChoices } from "./model/metrics";
-import { parseDetail, parsePeer, parseProbes, parseTopologies, type Topology } from "./model/protocol";
+import { EMPTY_MODEL, nextModel } from "./model/map-model";
 import {
-  idsOf,
-  matching,
-  parseProblem,
-  parseResult,
-  parseSearchFields,
-  type SearchField,
-} from "./model/search";
-import { SeriesTracker, withSeries, type Series } from "./model/series";
+  parseDetail,
+  parsePeer,
+  parseProbes,
+  parseTopologies,
+  type Diff,
+  type Topology,
+} from "./model/protocol";
+import { idsOf, parseProblem, parseResult, parseSearchFields, type SearchField } from "./model/search";
+import { SeriesTracker } from "./model/series";
 import { defaultTopology, filterOf, flatten, INITIAL, reduce, type Action, type State } from "./model/state";
+import { JobQueue, type Steps } from "./model/steps";
 import { DEFAULT_TABLE, type TableView } from "./model/table-view";
 import {
   formatHash,
@@ -69,21 +67,22 @@ export class Session {
   readonly title = $derived(
     [this.family?.name, this.topology === this.family ? "" : this.topology?.name].filter(Boolean).join(" "),
   );
-  private readonly filter = $derived(filterOf(this.state));
-  readonly allNodes = $derived(this.state.nodes);
+  /** The jobs that compute the map. The scene uses this queue too, so the map never changes during one of its jobs. */
+  readonly jobs = new JobQueue();
+  /** Follows `state`. For a large map this takes several frames. */
+  private model = $state.raw(EMPTY_MODEL);
+  private isModelRequested = false;
+  /** The state that the map shows now. */
+  readonly shown = $derived(this.model.state);
+  readonly allNodes = $derived(this.shown.nodes);
   /** The nodes on the map. */
-  readonly nodes = $derived(this.filter ? matching(this.allNodes, this.filter) : this.allNodes);
+  readonly nodes = $derived(this.model.nodes);
   private readonly ownCount = $derived([...this.allNodes.values()].filter(({ pseudo }) => !pseudo).length);
   /** Number of nodes that the search hides. */
-  readonly hiddenCount = $derived(this.state.nodes.size - this.nodes.size);
+  readonly hiddenCount = $derived(this.allNodes.size - this.nodes.size);
   /** The search that hides all other nodes. Empty if there is none. */
-  readonly filterQuery = $derived(this.filter?.query ?? "");
-  private readonly structure = $derived(this.state.structure);
-  /** Recomputed only when nodes, names or edges change, not for new metrics. */
-  readonly graph = $derived.by(() => {
-    void this.structure;
-    return new Graph(untrack(() => this.nodes));
-  });
+  readonly filterQuery = $derived(filterOf(this.shown)?.query ?? "");
+  readonly graph = $derived(this.model.graph);
   private readonly result = $derived(this.state.search.result);
   /** Ids of the nodes that the search finds. `null` without a search. */
   readonly found = $derived(this.result && idsOf(this.result));
@@ -92,30 +91,16 @@ export class Session {
   /** Why the search finds each node. */
   readonly reasons = $derived(this.result?.matches);
   /** Stacks whose nodes are shown one by one. */
-  private opened = $state.raw<readonly string[]>([]);
-  private allSeries = $state.raw<readonly Series[]>([]);
-  /** A filtered map shows exactly the nodes that the search finds, so it has no series. */
-  private readonly series = $derived(this.filter ? [] : this.allSeries);
-  private readonly unfolded = $derived(withSeries(this.nodes, this.series));
+  private opened = EMPTY_MODEL.opened;
+  private series = EMPTY_MODEL.series;
   readonly grouping = $derived(this.state.view.grouping);
-  readonly groupings = $derived.by(() => {
-    void this.structure;
-    return groupingChoices(untrack(() => this.state.nodes));
-  });
+  readonly groupings = $derived(this.model.groupings);
   /** Which nodes the map shows, and in which boxes. */
-  private readonly mapNodesNow = $derived.by(() => {
-    const nodes = untrack(() => this.unfolded);
-    return new MapNodes(fold(nodes, this.graph, this.grouping, this.opened, this.series));
-  });
-  readonly folding = $derived(this.mapNodesNow.folding);
-  readonly mapNodes = $derived(this.mapNodesNow.of(this.unfolded));
-  readonly mapGraph = $derived.by(() => {
-    void this.folding;
-    return new Graph(untrack(() => this.mapNodes));
-  });
-  readonly metrics = $derived(metricChoices(this.nodes.values()));
-  private readonly metricId = $derived(this.state.view.metricId);
-  readonly fillLevels = $derived(fillLevels(this.mapNodes, this.metricId));
+  readonly folding = $derived(this.model.folded.folding);
+  readonly mapNodes = $derived(this.model.mapNodes);
+  readonly mapGraph = $derived(this.model.mapGraph);
+  readonly metrics = $derived(this.model.metrics);
+  readonly fillLevels = $derived(this.model.fillLevels);
   readonly card = $derived(topCard(this.state.view));
   /** The visible card, if it belongs to the current topology. A card is a node or an edge whose details are open. */
   private readonly ownCard = $derived(
@@ -136,9 +121,9 @@ export class Session {
   /** The selected edge on this map. */
   readonly selectedEdge = $derived(this.ownCard && "source" in this.ownCard ? this.ownCard : null);
   readonly lines = $derived(this.state.view.lines);
-  readonly edgeStats = $derived(this.state.edgeStats);
+  readonly edgeStats = $derived(this.shown.edgeStats);
   /** The statistics of the edges on the map. */
-  readonly mapEdgeStats = $derived(foldStats(this.edgeStats, this.folding));
+  readonly mapEdgeStats = $derived(this.model.mapEdgeStats);
   readonly peersOpen = $derived(this.state.view.panel === "peers");
   private readonly liveAddress = $derived(
     this.state.view.topologyId === ""
@@ -151,7 +136,6 @@ export class Session {
     return isSearch ? searchUrl(document.baseURI, topologyId, options, query) : "";
   });
   private stream: LiveStream | null = null;
-  private readonly updates = new UpdateQueue();
   private hasOpened = $state(false);
   /** Whether the map is live, but only without a WebSocket. Then a proxy blocks them, and logs and terminals do not work. */
   socketsBlocked = $state(false);
@@ -211,16 +195,13 @@ export class Session {
    * the peer's last response.
    */
   countOf(topology: Topology): number {
-    return topology === this.topology && this.state.loaded ? this.ownCount : topology.nodeCount;
+    return topology.id === this.shown.view.topologyId && this.shown.loaded
+      ? this.ownCount
+      : topology.nodeCount;
   }
 
   retryNow(): void {
     this.stream?.retryNow();
-  }
-
-  /** Call this while the user moves the map. */
-  delayUpdates(): void {
-    this.updates.delay();
   }
 
   openTopology(topologyId: string): void {
@@ -320,7 +301,7 @@ export class Session {
   }
 
   setGrouping(grouping: Grouping): void {
-    this.opened = [];
+    this.closeStacks();
     this.navigate({ ...this.state.view, grouping }, "replace");
   }
 
@@ -331,7 +312,7 @@ export class Session {
 
   /** Whether `id` is a stack on the map. */
   isStack(id: string): boolean {
-    return this.folding.shown.has(id) && !this.unfolded.has(id);
+    return this.folding.shown.has(id) && !this.model.unfolded.has(id);
   }
 
   /**
@@ -343,16 +324,18 @@ export class Session {
     const member = members.find(({ troubles }) => troubles.length > 0) ?? members[0];
     return member
       ? { topologyId: this.state.view.topologyId, id: member.id }
-      : this.unfolded.get(id)?.parents[0];
+      : this.model.unfolded.get(id)?.parents[0];
   }
 
   /** Shows the nodes of a stack one by one. */
   openStack(id: string): void {
     this.opened = [...this.opened, id];
+    this.requestModel();
   }
 
   closeStacks(): void {
-    if (this.opened.length > 0) this.opened = [];
+    this.opened = EMPTY_MODEL.opened;
+    this.requestModel();
   }
 
   setMetric(metricId: string): void {
@@ -361,6 +344,19 @@ export class Session {
 
   private dispatch(action: Action): void {
     this.state = reduce(this.state, action);
+    this.requestModel();
+  }
+
+  /** All changes until the job starts result in one model. So a slow browser skips models, and does not fall behind. */
+  private requestModel(): void {
+    if (!this.isModelRequested) this.jobs.add(this.updateModel());
+    this.isModelRequested = true;
+  }
+
+  private *updateModel(): Steps {
+    this.isModelRequested = false;
+    const { state, series, opened } = this;
+    this.model = yield* nextModel(this.model, { state, series, opened });
   }
 
   private navigate(wanted: View, how: "push" | "replace" = "push"): void {
@@ -420,14 +416,17 @@ export class Session {
     const { topologyId } = this.state.view;
     const nodes = new LiveNodes();
     const series = new SeriesTracker();
-    this.allSeries = series.shown;
-    const apply = (message: unknown): void => {
-      const diff = nodes.apply(message);
-      if (!diff) return;
+    this.series = series.shown;
+    let isOpen = true;
+    const accept = (diff: Diff | null): void => {
+      if (!diff || !isOpen) return;
       series.apply(this.state.nodes, diff, performance.now());
-      this.allSeries = series.shown;
+      this.series = series.shown;
       this.dispatch({ type: "diff", topologyId, diff });
     };
+    function* apply(message: unknown): Steps {
+      accept(yield* nodes.apply(message));
+    }
     const stream = new LiveStream(url, {
       onUp: (blocked) => {
         this.hasOpened = true;
@@ -435,12 +434,12 @@ export class Session {
         this.dispatch({ type: "linkUp" });
       },
       onLost: (retryAtMs) => this.dispatch({ type: "linkLost", retryAtMs }),
-      onMessage: (message) => this.updates.run(() => apply(message)),
+      onMessage: (message) => this.jobs.add(apply(message)),
     });
     this.stream = stream;
     return () => {
       stream.close();
-      this.updates.clear();
+      isOpen = false;
     };
   }
 

@@ -14,6 +14,7 @@ import {
   WEIGHTS,
   widthOf,
 } from "../src/scene/edge-style";
+import { finish } from "./fixtures";
 import { byId, chain } from "./fixtures";
 
 const KNOWN: EdgeStats = {
@@ -58,8 +59,13 @@ test("edge statistics are parsed, and invalid values are unknown", () => {
   ];
   for (const [what, raw, want] of cases) {
     const columns = Object.entries(raw as object).map(([name, value]) => [name, [value]]);
-    const read = parseEdgeColumns({ sources: [1], targets: [2], ...Object.fromEntries(columns) });
-    expect(read, what).toEqual([{ source: 1, target: 2, stats: want }]);
+    const read: unknown[] = [];
+    finish(
+      parseEdgeColumns({ sources: [1], targets: [2], ...Object.fromEntries(columns) }, (...edge) =>
+        read.push(edge),
+      ),
+    );
+    expect(read, what).toEqual([[1, 2, want]]);
   }
 });
 

@@ -1,5 +1,6 @@
 /** Builds nodes for tests. Each test only specifies the fields that it needs. */
 import { parseNode, type NodeSummary } from "../src/model/protocol";
+import type { Steps } from "../src/model/steps";
 
 export function node(id: string, fields: Record<string, unknown> = {}): NodeSummary {
   const parsed = parseNode({ id, label: id, ...fields });
@@ -31,4 +32,12 @@ export function seededRandom(seed: number): () => number {
     t ^= t + Math.imul(t ^ (t >>> 7), t | 61);
     return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32;
   };
+}
+
+/** Runs all steps of a computation, and returns its result. */
+export function finish<T>(steps: Steps<T>): T {
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
 }

@@ -5,7 +5,7 @@ import { fold, foldStats, MapNodes, type Folding, newOnMap, NOTHING_SHOWN } from
 import { Graph } from "../src/model/graph";
 import { groupingChoices, groupOf } from "../src/model/grouping";
 import type { NodeSummary } from "../src/model/protocol";
-import { byId, node } from "./fixtures";
+import { byId, node, finish } from "./fixtures";
 
 /**
  * Builds containers from a text: `shop-api-1:node>shop-db-1` is a container of the image `node` that connects to `shop-db-1`. The
@@ -31,7 +31,7 @@ function containers(text: string): Map<string, NodeSummary> {
 }
 
 function folded(nodes: Map<string, NodeSummary>, opened: readonly string[] = []): Folding {
-  return fold(nodes, new Graph(nodes), "project", opened);
+  return finish(fold(nodes, new Graph(nodes), "project", opened));
 }
 
 const labels = ({ shown }: Folding): string[] =>
@@ -102,7 +102,7 @@ test("a stack shows the highest metric and what is wrong with its nodes", () => 
   nodes.set("a-w-1", { ...one, metrics: cpu(3), stale: { state: "gone", sinceMs: 0 } });
   nodes.set("a-w-2", { ...two, metrics: cpu(7), troubles: ["unhealthy"] });
   const folding = folded(nodes);
-  const shown = new MapNodes(folding).of(nodes);
+  const shown = finish(new MapNodes(folding).of(nodes));
   const stack = shown.get(folding.standIns.get("a-w-1") ?? "");
   expect(stack).toMatchObject({
     label: "w ×3",
@@ -119,10 +119,10 @@ test("a stack shows the highest metric and what is wrong with its nodes", () => 
 test("unchanged nodes stay the same objects, so that the map need not update them", () => {
   const nodes = containers("a-web:nginx>a-db a-db:pg");
   const mapNodes = new MapNodes(folded(nodes));
-  const before = mapNodes.of(nodes);
+  const before = finish(mapNodes.of(nodes));
   const db = nodes.get("a-db");
   if (!db) throw new Error("no database");
-  const after = mapNodes.of(new Map(nodes).set("a-db", { ...db, metrics: [] }));
+  const after = finish(mapNodes.of(new Map(nodes).set("a-db", { ...db, metrics: [] })));
   expect([after.get("a-web") === before.get("a-web"), after.get("a-db") === before.get("a-db")]).toEqual([
     true,
     false,
@@ -140,12 +140,14 @@ test("the statistics of a stack's edges are summed", () => {
     fading: true,
     stale: null,
   });
-  const sums = foldStats(
-    new Map([
-      [edgeKey("a-w-1", "a-db"), stats(1, 10)],
-      [edgeKey("a-w-2", "a-db"), stats(2, null)],
-    ]),
-    folding,
+  const sums = finish(
+    foldStats(
+      new Map([
+        [edgeKey("a-w-1", "a-db"), stats(1, 10)],
+        [edgeKey("a-w-2", "a-db"), stats(2, null)],
+      ]),
+      folding,
+    ),
   );
   expect([...sums]).toEqual([
     [
@@ -187,7 +189,7 @@ test("nodes are grouped by what the peer knows of them", () => {
       tables: [{ id: "docker_label_", rows: [label("team", team), label("id", `${i + 2}`)] }],
     }),
   );
-  expect(groupingChoices(byId([api, ...others]))).toEqual([
+  expect(finish(groupingChoices(byId([api, ...others])))).toEqual([
     "project",
     "host",
     "network",
@@ -195,14 +197,14 @@ test("nodes are grouped by what the peer knows of them", () => {
     "none",
     "label:team",
   ]);
-  expect(groupingChoices(byId([node("a")]))).toEqual(["none"]);
+  expect(finish(groupingChoices(byId([node("a")])))).toEqual(["none"]);
 });
 
 test("the tag of a node is its host, or its project if the boxes are hosts", () => {
   const nodes = containers("a-w-1:py a-w-2:py a-db:pg b-db:pg");
   nodes.get("a-w-2")?.parents.splice(0, 1, { id: "o", label: "osaka.example.org", topologyId: "hosts" });
   const tags = (grouping: string) =>
-    [...fold(nodes, new Graph(nodes), grouping).shown.values()].map(({ tag }) => tag);
+    [...finish(fold(nodes, new Graph(nodes), grouping)).shown.values()].map(({ tag }) => tag);
   expect(tags("project")).toEqual(["osaka +1", "tokyo", ""]);
   expect(tags("host")).toEqual(["a", "a", "a", "b"]);
 });

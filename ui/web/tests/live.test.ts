@@ -2,9 +2,11 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { edgeKey } from "../src/layout/geometry";
 import { NO_EDGE_STATS } from "../src/model/edges";
 import { LiveNodes } from "../src/model/live";
+import type { Diff } from "../src/model/protocol";
 import { detailUrl, liveUrl } from "../src/net/api";
 import { LiveStream } from "../src/net/live";
 import { retryDelayMs } from "../src/net/retry";
+import { finish } from "./fixtures";
 
 class FakeSocket {
   static all: FakeSocket[] = [];
@@ -169,14 +171,16 @@ const cpu = (keys: number[], values: (number | null)[]): object => ({
 
 test("nodes get their metrics from columns", () => {
   const nodes = new LiveNodes();
-  const first = nodes.apply({
-    reset: true,
-    nodes: [
-      { key: 1, id: "a" },
-      { key: 2, id: "b" },
-    ],
-    metrics: [{ id: "memory", priority: 2, keys: [1], values: [5], max: [9] }, cpu([1, 2], [12.5, null])],
-  });
+  const first = finish(
+    nodes.apply({
+      reset: true,
+      nodes: [
+        { key: 1, id: "a" },
+        { key: 2, id: "b" },
+      ],
+      metrics: [{ id: "memory", priority: 2, keys: [1], values: [5], max: [9] }, cpu([1, 2], [12.5, null])],
+    }),
+  );
   const shown = (diff: typeof first): unknown =>
     diff?.nodes.map(({ id, metrics }) => [
       id,
@@ -188,7 +192,7 @@ test("nodes get their metrics from columns", () => {
     ["b", ["cpu", null]],
   ]);
 
-  const second = nodes.apply({ metrics: [cpu([1], [50])] });
+  const second = finish(nodes.apply({ metrics: [cpu([1], [50])] }));
   expect(second).toMatchObject({ reset: false, remove: [] });
   expect(shown(second)).toEqual([["a", ["cpu", 50], ["memory", 5]]]);
   expect(shown(first), "the nodes on the map are not modified").toEqual([
@@ -196,14 +200,16 @@ test("nodes get their metrics from columns", () => {
     ["b", ["cpu", null]],
   ]);
 
-  const third = nodes.apply({ removed: [1, 7], nodes: [{ key: 2, id: "b", label: "new" }, { key: 3 }] });
+  const third = finish(
+    nodes.apply({ removed: [1, 7], nodes: [{ key: 2, id: "b", label: "new" }, { key: 3 }] }),
+  );
   expect(third?.remove).toEqual(["a"]);
   expect(shown(third), "a changed node comes with all its metrics").toEqual([["b"]]);
 });
 
 test("edges keep their statistics until these, their source or its edges change", () => {
   const live = new LiveNodes();
-  const open = (diff: ReturnType<LiveNodes["apply"]>): unknown =>
+  const open = (diff: Diff | null): unknown =>
     ["ab", "ac", "bc"].map(([from = "", to = ""]) => diff?.edgeStats.get(edgeKey(from, to))?.open);
   const [a, b, c] = [
     { key: 1, id: "a", adjacency: ["b", "c"] },
@@ -211,23 +217,23 @@ test("edges keep their statistics until these, their source or its edges change"
     { key: 3, id: "c" },
   ];
   const edges = { sources: [1, 1, 2], targets: [2, 3, 3], open: [5, 6, 7] };
-  const first = live.apply({ reset: true, nodes: [a, b, c], edges });
+  const first = finish(live.apply({ reset: true, nodes: [a, b, c], edges }));
   expect(open(first)).toEqual([5, 6, 7]);
-  expect(open(live.apply({ edges: { sources: [1, 9], targets: [3, 1], open: [60, 1] } }))).toEqual([
+  expect(open(finish(live.apply({ edges: { sources: [1, 9], targets: [3, 1], open: [60, 1] } })))).toEqual([
     5, 60, 7,
   ]);
   const changed = { nodes: [{ ...a, adjacency: ["b"] }], edges: { sources: [1], targets: [2], open: [50] } };
-  expect(open(live.apply(changed))).toEqual([50, undefined, 7]);
-  const last = live.apply({ removed: [2] });
+  expect(open(finish(live.apply(changed)))).toEqual([50, undefined, 7]);
+  const last = finish(live.apply({ removed: [2] }));
   expect(last?.edgeStats.size).toBe(1);
   expect(open(first), "the statistics on the map are not modified").toEqual([5, 6, 7]);
-  expect(live.apply({ reset: true })?.edgeStats.size).toBe(0);
+  expect(finish(live.apply({ reset: true }))?.edgeStats.size).toBe(0);
 });
 
 test("invalid messages change nothing", () => {
   const nodes = new LiveNodes();
-  for (const raw of [null, "text", []]) expect(nodes.apply(raw)).toBeNull();
+  for (const raw of [null, "text", []]) expect(finish(nodes.apply(raw))).toBeNull();
   const empty = { reset: false, nodes: [], remove: [], edgeStats: NO_EDGE_STATS };
   for (const raw of [{}, { nodes: null, removed: "x", metrics: [{}, cpu([4], [1])], edges: { sources: 1 } }])
-    expect(nodes.apply(raw)).toEqual(empty);
+    expect(finish(nodes.apply(raw))).toEqual(empty);
 });

@@ -19,6 +19,7 @@ import { DEFAULT_GROUPING } from "../src/model/grouping";
 import type { NodeSummary } from "../src/model/protocol";
 import { aspectOf, fit, type Viewport } from "../src/scene/camera";
 import { layoutNodes } from "../src/scene/request";
+import { finish } from "./fixtures";
 
 /** The map on a screen of 1280 × 800 pixels. */
 export const SCREEN: Viewport = { width: 1280, height: 672, covered: 0 };
@@ -55,10 +56,10 @@ export function mapOf(
   grouping = DEFAULT_GROUPING,
   service = new LayoutService(),
 ): MapLayout {
-  const folding = fold(summaries, new Graph(summaries), grouping);
-  const shown = new MapNodes(folding).of(summaries);
+  const folding = finish(fold(summaries, new Graph(summaries), grouping));
+  const shown = finish(new MapNodes(folding).of(summaries));
   const graph = new Graph(shown);
-  const nodes = layoutNodes(shown, folding, (label) => label.length * CHAR_WIDTH);
+  const nodes = finish(layoutNodes(shown, folding, (label) => label.length * CHAR_WIDTH));
   const indexOf = new Map(nodes.map(({ id }, i) => [id, i]));
   const edges = nodes.flatMap(({ id }, i) =>
     graph.of(id).servers.map((server): [number, number] => [i, indexOf.get(server) ?? i]),

@@ -13,7 +13,7 @@ import { outlineOf } from "../src/scene/shapes";
 import { shapePath } from "../src/scene/svg";
 import { Graph, listedNodes } from "../src/model/graph";
 import { fillLevels, metricChoices } from "../src/model/metrics";
-import { byId, chain, node } from "./fixtures";
+import { byId, chain, node, finish } from "./fixtures";
 
 const VIEWPORT: Viewport = { width: 1000, height: 600, covered: 200 };
 
@@ -94,7 +94,7 @@ function sceneOf(text: string): Scene {
   const edges = ids.flatMap((id) => graph.of(id).servers.map((to): [string, string] => [id, to]));
   const scene = new Scene();
   const xy = Float64Array.from(ids.flatMap((_, i) => [i * 150, i * 140]));
-  scene.place(ids.map(unboxed), edges, replyWith(xy), nodes, graph, 0);
+  finish(scene.place(ids.map(unboxed), edges, replyWith(xy), nodes, graph));
   return scene;
 }
 
@@ -131,7 +131,7 @@ test("a new node has a mark for a minute", () => {
   const ids = [...nodes.keys()];
   scene.setClock(1000);
   scene.newIds = new Set(["c"]);
-  scene.place(ids.map(unboxed), [], replyWith(new Float64Array(6)), nodes, new Graph(nodes), 0);
+  finish(scene.place(ids.map(unboxed), [], replyWith(new Float64Array(6)), nodes, new Graph(nodes)));
   const marked = () =>
     [...scene.items.values()].filter((item) => item.newSinceMs !== null).map(({ id }) => id);
   expect(marked()).toEqual(["c"]);
@@ -145,7 +145,7 @@ test("a removed node fades out and is then deleted", () => {
   scene.tick(0);
   for (let ms = 100; ms <= 500; ms += 100) scene.tick(ms);
   const left = byId(chain("a"));
-  scene.place([unboxed("a")], [], replyWith(Float64Array.of(0, 0)), left, new Graph(left), 500);
+  finish(scene.place([unboxed("a")], [], replyWith(Float64Array.of(0, 0)), left, new Graph(left)));
   expect(scene.items.get("b")?.gone).toBe(true);
   expect(scene.hit({ x: 150, y: 140 }, 0)).toBeNull();
   for (let ms = 600; ms <= 4000; ms += 100) scene.tick(ms);
@@ -183,7 +183,7 @@ test("boxes are closed if their nodes are too small for labels", () => {
     { box: "=four", bounds: bounds(1100) },
   ];
   const scene = new Scene();
-  scene.place(placed, edges, { ...replyWith(xy), areas }, nodes, graph, 0);
+  finish(scene.place(placed, edges, { ...replyWith(xy), areas }, nodes, graph));
   for (let ms = 0; ms <= 500; ms += 100) scene.tick(ms);
   const at = (zoom: number) =>
     buildDrawList(scene, { x: 300, y: 300, zoom }, { width: 800, height: 600, covered: 0 });
@@ -323,11 +323,11 @@ test("edge statistics change only the style of edges", () => {
       [edgeKey("a", "b"), { open, sent: null, received: null, confirmed: true, fading: false, stale: null }],
     ]);
   expect(weights()).toEqual(["0: bc"]);
-  expect(scene.setEdgeStats(edgeStats(500), "plain"), "plain lines all have one style").toBe(false);
-  expect(scene.setEdgeStats(edgeStats(500), "connections")).toBe(true);
+  expect(finish(scene.setEdgeStats(edgeStats(500), "plain")), "plain lines all have one style").toBe(false);
+  expect(finish(scene.setEdgeStats(edgeStats(500), "connections"))).toBe(true);
   expect(weights(), "the heaviest is drawn last, on top").toEqual(["0: c", "3: b"]);
-  expect(scene.setEdgeStats(edgeStats(600), "connections"), "the weight is the same").toBe(false);
-  expect(scene.setEdgeStats(new Map(), "connections")).toBe(true);
+  expect(finish(scene.setEdgeStats(edgeStats(600), "connections")), "the weight is the same").toBe(false);
+  expect(finish(scene.setEdgeStats(new Map(), "connections"))).toBe(true);
   expect(weights()).toEqual(["0: bc"]);
   expect(places()).toBe(before);
 });
@@ -343,7 +343,7 @@ test("the number of thick edges is limited to the heaviest ones", () => {
           { open: openOf(i), sent: null, received: null, confirmed: true, fading: false, stale: null },
         ] as const,
     );
-    scene.setEdgeStats(new Map(edgeStats), "connections");
+    finish(scene.setEdgeStats(new Map(edgeStats), "connections"));
     const camera = { x: 60_000, y: 56_000, zoom: 0.006 };
     return buildDrawList(scene, camera, { width: 1000, height: 1000, covered: 0 }).thickFrom;
   };

@@ -1,6 +1,7 @@
 /** Short statistics for all edges of a map. The details of one edge are in `edge-details.ts`. */
 import { wholeNumber, fields, quantity, list, type Fields } from "./parse";
 import { parseStale, type Stale } from "./protocol";
+import { each, type Steps } from "./steps";
 
 /** Statistics of an edge or of one of its relations. A number is `null` if it is unknown. */
 export interface EdgeStats {
@@ -37,22 +38,21 @@ export function parseStats(f: Fields): EdgeStats {
   };
 }
 
-/** The statistics of one edge in a message of `GET api/live`. `source` and `target` are the keys of its nodes. */
-export interface KeyedStats {
-  source: number;
-  target: number;
-  stats: EdgeStats;
-}
-
-/** Parses the field `edges` of a message: an object with a column for each statistic. */
-export function parseEdgeColumns(raw: unknown): KeyedStats[] {
+/**
+ * Parses the field `edges` of a message of `GET api/live`: an object with a column for each statistic. Calls `visit` for each edge,
+ * with the keys of its nodes.
+ */
+export function parseEdgeColumns(
+  raw: unknown,
+  visit: (source: number, target: number, stats: EdgeStats) => void,
+): Steps {
   const columns = Object.entries(fields(raw) ?? {});
   const row: Fields = {};
-  return list(fields(raw)?.["sources"], wholeNumber).map((source, i) => {
+  return each(list(fields(raw)?.["sources"], wholeNumber), (source, i) => {
     for (const [name, values] of columns) row[name] = Array.isArray(values) ? values[i] : null;
     const stats = parseStats(row);
     if (row["ports"]) stats.ports = list(row["ports"], wholeNumber);
-    return { source, target: wholeNumber(row["targets"]), stats };
+    visit(source, wholeNumber(row["targets"]), stats);
   });
 }
 

@@ -10,6 +10,7 @@ import { groupOf, type Grouping } from "./grouping";
 import type { Metric, NodeSummary } from "./protocol";
 import type { Series } from "./series";
 import { statusOf } from "./status";
+import { each, type Steps } from "./steps";
 import { strings } from "../strings";
 
 /** Minimum number of nodes in a stack. */
@@ -48,30 +49,32 @@ export interface Folding {
 export const NOTHING_SHOWN: Folding = { shown: new Map(), standIns: new Map(), hosts: new Map() };
 
 /** `opened` has the ids of stacks whose nodes are shown one by one. `nodes` must contain the node of each series. */
-export function fold(
+export function* fold(
   nodes: ReadonlyMap<string, NodeSummary>,
   graph: Graph,
   grouping: Grouping,
   opened: readonly string[] = [],
   series: readonly Series[] = [],
-): Folding {
+): Steps<Folding> {
   const all = [...nodes.values()];
   const isGrouped = all.some((node) => groupOf(node, grouping) !== "");
-  const kinds = new Map(all.map((node) => [node.id, kindOf(node, graph, grouping, isGrouped)]));
+  const kinds = new Map<string, Kind>();
+  yield* each(all, (node) => kinds.set(node.id, kindOf(node, graph, grouping, isGrouped)));
   const ofSeries = series.map(groupOfSeries);
   const inSeries = new Set(ofSeries.flatMap(({ members }) => members));
   const steady = all.filter(({ id }) => !inSeries.has(id));
-  const groups = [...stacks(groupSimilar(steady, graph, kinds), kinds, opened), ...ofSeries];
+  const groups = [...stacks(yield* groupSimilar(steady, graph, kinds), kinds, opened), ...ofSeries];
   const standIns = new Map<string, string>();
-  for (const { id, members } of groups) for (const member of members) standIns.set(member, id);
+  yield* each(groups, ({ id, members }) => members.forEach((member) => standIns.set(member, id)));
   const replicas = countBy([...kinds.values()].map((kind) => kind.key));
+  yield;
   const hosts = hostsOfBoxes(nodes, kinds);
   const shown = new Map<string, MapNode>();
-  for (const { id, members, label, tag } of groups) {
+  yield* each(groups, ({ id, members, label, tag }) => {
     const inside = members.flatMap((member) => nodes.get(member) ?? []);
     const [node] = inside;
     const kind = node && kinds.get(node.id);
-    if (!kind) continue;
+    if (!kind) return;
     const targets = inside.flatMap(({ adjacency }) => adjacency);
     shown.set(id, {
       id,
@@ -82,7 +85,7 @@ export function fold(
       box: kind.box,
       adjacency: [...new Set(targets.flatMap((target) => standIns.get(target) ?? []))],
     });
-  }
+  });
   shortenSimilarNames(shown.values());
   const hasOneHost = grouping === "host" || new Set(hosts.values()).size === 1;
   return { shown, standIns, hosts: hasOneHost ? new Map() : hosts };
@@ -174,8 +177,9 @@ const END_CHARS = 11;
 function shortenSimilarNames(nodes: Iterable<MapNode>): void {
   const byEnds = new Map<string, MapNode[]>();
   for (const node of nodes) {
+    if (node.label.length <= 2 * END_CHARS) continue;
     const key = node.box + node.label.slice(0, END_CHARS) + node.label.slice(-END_CHARS);
-    if (node.label.length > 2 * END_CHARS && !byEnds.get(key)?.push(node)) byEnds.set(key, [node]);
+    if (!byEnds.get(key)?.push(node)) byEnds.set(key, [node]);
   }
   for (const similar of byEnds.values()) {
     const words = similar.map(({ label }) => label.split(/(?<=[-_./])/));
@@ -199,15 +203,15 @@ function withoutBox(label: string, title: string): string {
 }
 
 /** Groups the nodes that can form a stack. Other nodes are alone in their group. */
-function groupSimilar(
+function* groupSimilar(
   nodes: readonly NodeSummary[],
   graph: Graph,
   kinds: ReadonlyMap<string, Kind>,
-): string[][] {
+): Steps<string[][]> {
   const imageOf = (node: NodeSummary): string => [kinds.get(node.id)?.box ?? "", node.rank].join(SEPARATOR);
   const idle = countBy(nodes.filter(({ id }) => graph.degree(id) === 0).map(imageOf));
   const groups = new Map<string, string[]>();
-  for (const node of nodes) {
+  yield* each(nodes, (node) => {
     const { clients, servers } = graph.of(node.id);
     const kind = kinds.get(node.id)?.key ?? "";
     const keys = (ids: readonly string[]): string[] =>
@@ -223,7 +227,7 @@ function groupSimilar(
     const group = groups.get(key);
     if (group) group.push(node.id);
     else groups.set(key, [node.id]);
-  }
+  });
   return [...groups.values()];
 }
 
@@ -279,12 +283,12 @@ export class MapNodes {
 
   constructor(readonly folding: Folding) {}
 
-  of(nodes: ReadonlyMap<string, NodeSummary>): Map<string, NodeSummary> {
+  *of(nodes: ReadonlyMap<string, NodeSummary>): Steps<Map<string, NodeSummary>> {
     const found = new Map<string, NodeSummary>();
-    for (const shown of this.folding.shown.values()) {
+    yield* each(this.folding.shown.values(), (shown) => {
       const summary = this.summaryOf(shown, nodes);
       if (summary) found.set(shown.id, summary);
-    }
+    });
     return found;
   }
 
@@ -342,14 +346,14 @@ function highest(metric: Metric, others: readonly NodeSummary[]): Metric {
 }
 
 /** The statistics of the edges on the map. Those of a stack are the sums of its members. */
-export function foldStats(stats: StatsByEdge, { standIns, shown }: Folding): StatsByEdge {
+export function* foldStats(stats: StatsByEdge, { standIns, shown }: Folding): Steps<StatsByEdge> {
   if (shown.size === standIns.size) return stats;
   const found = new Map<string, EdgeStats>();
-  for (const [key, one] of stats) {
+  yield* each(stats, ([key, one]) => {
     const [source = "", target = ""] = key.split("\u0000").map((id) => standIns.get(id) ?? id);
     const folded = edgeKey(source, target);
     const other = found.get(folded);
     found.set(folded, other ? sumOfStats(one, other) : one);
-  }
+  });
   return found;
 }

@@ -1,5 +1,6 @@
 /** By what the nodes of the map are grouped into boxes. */
 import type { NodeSummary } from "./protocol";
+import { each, type Steps } from "./steps";
 
 /** A name from {@link GROUPINGS}, or `label:` and the name of a container's label. */
 export type Grouping = string;
@@ -40,20 +41,20 @@ export function groupOf(node: NodeSummary, grouping: Grouping): string {
 }
 
 /** The groupings for which at least one node has a group. A label is only offered if some nodes share its value. */
-export function groupingChoices(nodes: ReadonlyMap<string, NodeSummary>): Grouping[] {
+export function* groupingChoices(nodes: ReadonlyMap<string, NodeSummary>): Steps<Grouping[]> {
   const all = [...nodes.values()];
   const usable = GROUPINGS.filter(
     (grouping) => grouping === "none" || all.some((node) => groupOf(node, grouping) !== ""),
   );
   const values = new Map<string, { nodes: number; different: Set<string> }>();
-  for (const node of all) {
+  yield* each(all, (node) => {
     for (const [name, value] of labelsOf(node)) {
       const entry = values.get(name) ?? { nodes: 0, different: new Set<string>() };
       entry.nodes += 1;
       entry.different.add(value);
       values.set(name, entry);
     }
-  }
+  });
   const labels = [...values]
     .filter(([, entry]) => entry.different.size > 1 && entry.different.size <= entry.nodes / 2)
     .sort(([a, one], [b, other]) => other.nodes - one.nodes || (a < b ? -1 : 1))

@@ -3,11 +3,7 @@ import { edgeKey } from "../layout/geometry";
 import { NO_EDGE_STATS, parseEdgeColumns, type EdgeStats, type StatsByEdge } from "./edges";
 import { fields, list, number, shownText, text, withId, wholeNumber } from "./parse";
 import { parseNode, type Diff, type Metric, type NodeSummary } from "./protocol";
-
-interface KeyedNode {
-  key: number;
-  node: NodeSummary;
-}
+import { each, type Steps } from "./steps";
 
 interface Column {
   metric: Metric;
@@ -15,11 +11,6 @@ interface Column {
   /** `null` if there is no current value. */
   values: unknown[];
   max: unknown[];
-}
-
-function parseKeyed(raw: unknown): KeyedNode | null {
-  const node = parseNode(raw);
-  return node && { key: wholeNumber(fields(raw)?.["key"]), node };
 }
 
 const parseColumn = withId("id", (f, id): Column => ({
@@ -46,7 +37,7 @@ export class LiveNodes {
   private edgeStats: StatsByEdge = NO_EDGE_STATS;
 
   /** Applies a message. Returns the changes, or `null` if the message is not an object. */
-  apply(raw: unknown): Diff | null {
+  *apply(raw: unknown): Steps<Diff | null> {
     const f = fields(raw);
     if (!f) return null;
     const reset = f["reset"] === true;
@@ -56,36 +47,40 @@ export class LiveNodes {
     }
     const removed = list(f["removed"], wholeNumber);
     const changed = new Map<number, NodeSummary>();
-    for (const { key, node } of list(f["nodes"], parseKeyed)) changed.set(key, node);
+    yield* each(list(f["nodes"], fields), (entry) => {
+      const node = parseNode(entry);
+      if (node) changed.set(wholeNumber(entry["key"]), node);
+    });
     // A changed node comes with the statistics of all its edges.
     const outdated = [...removed, ...changed.keys()].flatMap((key) => this.nodes.get(key) ?? []);
     const remove = removed.flatMap((key) => this.nodes.get(key)?.id ?? []);
     for (const key of removed) this.nodes.delete(key);
-    for (const column of list(f["metrics"], parseColumn)) this.measure(column, changed);
+    for (const column of list(f["metrics"], parseColumn)) yield* this.measure(column, changed);
     for (const [key, node] of changed) this.nodes.set(key, node);
-    this.measureEdges(outdated, f["edges"]);
+    yield* this.measureEdges(outdated, f["edges"]);
     return { reset, nodes: [...changed.values()], remove, edgeStats: this.edgeStats };
   }
 
   /** Replaces the statistics of the edges that begin at `outdated`, and those in the columns. */
-  private measureEdges(outdated: readonly NodeSummary[], columns: unknown): void {
-    const measured = parseEdgeColumns(columns);
-    if (outdated.length + measured.length === 0) return;
-    const next = new Map<string, EdgeStats>(this.edgeStats);
-    for (const { id, adjacency } of outdated)
-      for (const target of adjacency) next.delete(edgeKey(id, target));
-    for (const { source, target, stats } of measured) {
+  private *measureEdges(outdated: readonly NodeSummary[], columns: unknown): Steps {
+    if (outdated.length === 0 && !fields(columns)) return;
+    const next = new Map<string, EdgeStats>();
+    yield* each(this.edgeStats, ([key, stats]) => next.set(key, stats));
+    yield* each(outdated, ({ id, adjacency }) =>
+      adjacency.forEach((target) => next.delete(edgeKey(id, target))),
+    );
+    yield* parseEdgeColumns(columns, (source, target, stats) => {
       const [from, to] = [this.nodes.get(source), this.nodes.get(target)];
       if (from && to) next.set(edgeKey(from.id, to.id), stats);
-    }
+    });
     this.edgeStats = next;
   }
 
   /** Stores the values of a column in `changed`. Nodes that the page already shows are copied and not modified. */
-  private measure({ metric, keys, values, max }: Column, changed: Map<number, NodeSummary>): void {
-    for (const [row, key] of keys.entries()) {
+  private measure({ metric, keys, values, max }: Column, changed: Map<number, NodeSummary>): Steps {
+    return each(keys, (key, row) => {
       const node = changed.get(key) ?? this.nodes.get(key);
-      if (!node) continue;
+      if (!node) return;
       const value = {
         ...metric,
         value: number(values[row]),
@@ -95,6 +90,6 @@ export class LiveNodes {
       const others = node.metrics.filter((other) => other.id !== metric.id);
       const metrics = [...others, value].sort((a, b) => a.priority - b.priority);
       changed.set(key, { ...node, metrics });
-    }
+    });
   }
 }

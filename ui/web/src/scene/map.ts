@@ -11,6 +11,7 @@ import { newOnMap, type Folding } from "../model/folding";
 import { Graph } from "../model/graph";
 import type { FillLevel } from "../model/metrics";
 import type { NodeSummary } from "../model/protocol";
+import { each, type JobQueue, type Steps } from "../model/steps";
 import type { LineMode } from "../model/url";
 import {
   aspectOf,
@@ -49,8 +50,6 @@ export interface MapEvents {
    * the number of nodes outside the screen.
    */
   onPlaced(places: ReadonlyMap<string, Point>, gain: number, outside: number): void;
-  /** The user moves or zooms the map. */
-  onMove(): void;
   /** The whole map is visible again. */
   onFit(): void;
   /** The user asked for a new layout. Changes of the content in this function are part of it. */
@@ -89,7 +88,7 @@ export class MapView {
   private readonly ctx: CanvasRenderingContext2D;
   private readonly sprites = new Sprites();
   private palette = PALETTES.light;
-  private readonly layout = new LayoutClient((request, reply) => this.placed(request, reply));
+  private readonly layout = new LayoutClient((request, reply) => this.jobs.add(this.placed(request, reply)));
   private readonly gestures: Gestures;
   /** The cameras that the user has moved, by layout. */
   private readonly cameras = new Map<string, Camera>();
@@ -110,6 +109,7 @@ export class MapView {
 
   constructor(
     private readonly canvas: HTMLCanvasElement,
+    private readonly jobs: JobQueue,
     private readonly events: MapEvents,
   ) {
     const ctx = canvas.getContext("2d", { alpha: false });
@@ -193,7 +193,7 @@ export class MapView {
       this.scene.newIds = new Set([...waiting, ...found]);
       const isOtherFilter = same && before.filter !== content.filter;
       if (isRegrouped || isOtherFilter) this.touched = false;
-      this.requestLayout(isOtherFilter && content.filter !== "");
+      this.jobs.add(this.requestLayout(isOtherFilter && content.filter !== ""));
     }
     if (this.scene.refresh(content.nodes, this.fillLevels) || !same) this.draw();
   }
@@ -206,7 +206,7 @@ export class MapView {
 
   /** Changes how edges look. Nothing moves. */
   setEdgeStats(edgeStats: StatsByEdge, lines: LineMode): void {
-    if (this.scene.setEdgeStats(edgeStats, lines)) this.draw();
+    this.jobs.add(this.styleEdges(edgeStats, lines));
   }
 
   setFocus(focus: Focus): void {
@@ -246,7 +246,11 @@ export class MapView {
 
   tidy(): void {
     this.events.onTidy();
-    this.requestLayout(true);
+    this.jobs.add(this.requestLayout(true));
+  }
+
+  private *styleEdges(edgeStats: StatsByEdge, lines: LineMode): Steps {
+    if (yield* this.scene.setEdgeStats(edgeStats, lines)) this.draw();
   }
 
   private grab(at: Point): boolean {
@@ -263,10 +267,10 @@ export class MapView {
     const { item, offset } = this.grabbed;
     const point = toMap(this.camera, this.viewport, at);
     const to = { x: point.x + offset.x, y: point.y + offset.y };
-    this.events.onMove();
     this.scene.drag(item, to);
+    this.scene.held = isDropped ? null : item;
     this.draw();
-    if (isDropped) this.requestLayout(false, { id: item.id, ...to });
+    if (isDropped) this.jobs.add(this.requestLayout(false, { id: item.id, ...to }));
   }
 
   private zoomBy(factor: number): void {
@@ -287,18 +291,18 @@ export class MapView {
     this.flight = null;
   }
 
-  private requestLayout(tidy: boolean, dragged?: LayoutRequest["dragged"]): void {
+  private *requestLayout(tidy: boolean, dragged?: LayoutRequest["dragged"]): Steps {
     // An empty map would make the worker forget the layout that the user had before in this topology.
     if (!this.content || this.content.nodes.size + this.scene.items.size === 0) return;
     const { nodes, graph, folding } = this.content;
     const index = new Map([...nodes.keys()].map((id, i) => [id, i]));
     const edges: number[] = [];
-    for (const [id, from] of index) {
+    yield* each(index, ([id, from]) => {
       for (const server of graph.of(id).servers) edges.push(from, index.get(server) ?? from);
-    }
+    });
     this.layout.request({
       layout: layoutId(this.content),
-      nodes: layoutNodes(nodes, folding, (label) => labelWidth(this.ctx, label)),
+      nodes: yield* layoutNodes(nodes, folding, (label) => labelWidth(this.ctx, label)),
       edges: Uint32Array.from(edges),
       tidy,
       dragged,
@@ -306,7 +310,7 @@ export class MapView {
     });
   }
 
-  private placed(request: LayoutRequest, reply: LayoutReply): void {
+  private *placed(request: LayoutRequest, reply: LayoutReply): Steps {
     if (!this.content || reply.layout !== layoutId(this.content)) return;
     const ids = request.nodes.map((node) => node.id);
     const edges: [string, string][] = [];
@@ -317,17 +321,16 @@ export class MapView {
     const whole = this.outside() === 0;
     const selected = this.selectedItem();
     const before = selected && { x: selected.x, y: selected.y };
-    this.scene.place(request.nodes, edges, reply, nodes, graph, performance.now(), folding);
+    yield* this.scene.place(request.nodes, edges, reply, nodes, graph, folding);
     this.scene.refresh(nodes, this.fillLevels);
     const empty = this.scene.items.size === 0;
     if (!this.framed && !empty) this.frameAll();
     else if (this.refit && !empty && ids.length === nodes.size) this.fitAnew();
     else if (reply.fresh && !empty) this.follow(before, whole);
-    const places = new Map(
-      ids.map((id, i) => [id, { x: reply.xy[2 * i] ?? 0, y: reply.xy[2 * i + 1] ?? 0 }]),
-    );
-    this.events.onPlaced(places, reply.gain, this.outside());
     this.draw();
+    const places = new Map<string, Point>();
+    yield* each(ids, (id, i) => places.set(id, { x: reply.xy[2 * i] ?? 0, y: reply.xy[2 * i + 1] ?? 0 }));
+    this.events.onPlaced(places, reply.gain, this.outside());
   }
 
   /**
@@ -439,7 +442,6 @@ export class MapView {
 
   private touch(camera: Camera): void {
     this.touched = true;
-    this.events.onMove();
     this.move(camera);
   }
 

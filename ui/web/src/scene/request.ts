@@ -3,6 +3,7 @@ import { LEFT, RIGHT } from "../layout/boxes";
 import { NODE_RADIUS, type LayoutNode } from "../layout/geometry";
 import type { Folding } from "../model/folding";
 import type { NodeSummary } from "../model/protocol";
+import { each, type Steps } from "../model/steps";
 
 /** Width of a node with its label, in map units. Longer labels are cut. */
 const WIDTH_MIN = 2 * NODE_RADIUS + 14;
@@ -18,15 +19,17 @@ const OUTSIDE_WIDTH_MIN = 150;
 export const LABEL_SPACE = 10;
 
 /** `textWidth` returns the width of a label in map units. */
-export function layoutNodes(
+export function* layoutNodes(
   nodes: ReadonlyMap<string, NodeSummary>,
   { shown }: Folding,
   textWidth: (label: string) => number,
-): LayoutNode[] {
-  return [...nodes.values()].map(({ id, rank, label }) => {
+): Steps<LayoutNode[]> {
+  const found: LayoutNode[] = [];
+  yield* each(nodes.values(), ({ id, rank, label }) => {
     const { name = label, box = "" } = shown.get(id) ?? {};
     const least = box === LEFT || box === RIGHT ? OUTSIDE_WIDTH_MIN : WIDTH_MIN;
     const width = Math.min(WIDTH_MAX, Math.max(least, Math.ceil(textWidth(label)) + LABEL_SPACE));
-    return { id, sort: `${rank}\u0000${label}`, name, box, width };
+    found.push({ id, sort: `${rank}\u0000${label}`, name, box, width });
   });
+  return found;
 }

@@ -21,6 +21,7 @@ import { cpuOf, type FillLevel } from "../model/metrics";
 import { statusOf } from "../model/status";
 import type { NodeSummary } from "../model/protocol";
 import { NO_EDGE_STATS, type StatsByEdge } from "../model/edges";
+import { each, type Steps } from "../model/steps";
 import type { LineMode } from "../model/url";
 import { PLAIN_STYLE, styleOf, styleOfBundle } from "./edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
@@ -54,11 +55,14 @@ export class Scene {
   reducedMotion = false;
   /** Nodes that get a mark when they are placed, because they are new. */
   newIds: ReadonlySet<string> = new Set();
+  /** The node that the user is dragging. A layout does not move it. */
+  held: SceneNode | null = null;
   private readonly colours = new GroupColours(PALETTES.light.groups.length);
   private graph: Graph | null = null;
   private edgeStats: StatsByEdge = NO_EDGE_STATS;
   private lines: LineMode = "plain";
-  private moveStart: number | null = null;
+  /** Time at which the nodes began to move. "next" is the time of the next frame. */
+  private moveStart: number | "next" | null = null;
   /** The current time by the peer's clock. Ages are computed with it. */
   private clockMs = 0;
   private sampledPeriod = 0;
@@ -106,11 +110,16 @@ export class Scene {
   }
 
   /** Updates the style of all edges. Returns whether any of them looks different now. */
-  setEdgeStats(edgeStats: StatsByEdge, lines: LineMode): boolean {
+  setEdgeStats(edgeStats: StatsByEdge, lines: LineMode): Steps<boolean> {
     this.edgeStats = edgeStats;
     this.lines = lines;
+    return this.style(this.edges);
+  }
+
+  private *style(edges: readonly SceneEdge[]): Steps<boolean> {
+    const { edgeStats, lines } = this;
     let changed = false;
-    for (const edge of this.edges) {
+    yield* each(edges, (edge) => {
       const stats = edgeStats.get(edge.key);
       const style = styleOf(stats, lines);
       const bundleStyle =
@@ -126,7 +135,7 @@ export class Scene {
       edge.style = style;
       edge.bundleStyle = bundleStyle;
       edge.ports = ports;
-    }
+    });
     return changed;
   }
 
@@ -161,16 +170,18 @@ export class Scene {
     return true;
   }
 
-  /** Applies a layout. The position of `placed[i]` begins at `reply.xy[2 * i]`. Nodes that are missing in `nodes` fade out. */
-  place(
+  /**
+   * Applies a layout. The position of `placed[i]` begins at `reply.xy[2 * i]`. Nodes that are missing in `nodes` fade out. New nodes,
+   * boxes and edges appear together in the last step.
+   */
+  *place(
     placed: readonly Pick<LayoutNode, "id" | "box" | "width">[],
     edges: readonly (readonly [string, string])[],
     reply: LayoutReply,
     nodes: ReadonlyMap<string, NodeSummary>,
     graph: Graph,
-    nowMs: number,
     { shown, hosts }: Folding = NOTHING_SHOWN,
-  ): void {
+  ): Steps {
     let moved = false;
     const areas = reply.areas.map((area, i) => ({
       ...area,
@@ -181,23 +192,26 @@ export class Scene {
     }));
     const areasOfBox = new Map<string, SceneArea[]>();
     for (const area of areas) areasOfBox.set(area.box, [...(areasOfBox.get(area.box) ?? []), area]);
-    placed.forEach(({ id, box, width }, i) => {
+    const items = new Map<string, SceneNode>();
+    yield* each(placed, ({ id, box, width }, i) => {
       const node = nodes.get(id);
       if (!node) return;
       const to = { x: reply.xy[2 * i] ?? 0, y: reply.xy[2 * i + 1] ?? 0 };
-      moved = this.put(node, to, graph) || moved;
-      const item = this.items.get(id);
-      if (!item) return;
+      const item = this.items.get(id) ?? this.newItem(node, to);
+      items.set(id, item);
+      moved = this.put(item, node, to, graph) || moved;
       item.width = width;
       item.area = areasOfBox.get(box)?.find(({ bounds }) => contains(bounds, cellAt(to, width))) ?? null;
       if (item.area) item.area.count += node.stack ? (shown.get(id)?.members.length ?? 1) : 1;
     });
+    const connected = yield* connect(items, edges, reply.curves, graph);
+    yield* this.style(connected);
+    for (const [id, item] of items) this.items.set(id, item);
+    for (const item of this.items.values()) item.gone = !nodes.has(item.id);
+    this.edges = connected;
     this.areas = areas;
     this.graph = graph;
-    for (const item of this.items.values()) item.gone = !nodes.has(item.id);
-    this.connect(edges, reply.curves, graph);
-    this.setEdgeStats(this.edgeStats, this.lines);
-    if (moved) this.moveStart = this.reducedMotion ? null : nowMs;
+    if (moved) this.moveStart = this.reducedMotion ? null : "next";
     if (moved && this.reducedMotion) this.settle(1);
     this.cells = null;
     this.setFocus(this.focus);
@@ -326,22 +340,19 @@ export class Scene {
         ]);
   }
 
-  private put(node: NodeSummary, to: Point, graph: Graph): boolean {
-    const item = this.items.get(node.id);
-    if (!item) {
-      this.items.set(node.id, this.newItem(node, to, graph));
-      return false;
-    }
+  /** Returns whether the item must move. */
+  private put(item: SceneNode, node: NodeSummary, to: Point, graph: Graph): boolean {
     item.node = node;
     item.status = statusOf(node, this.clockMs);
     item.degree = graph.degree(node.id);
     item.clients = graph.of(node.id).clients.length;
+    if (item === this.held) return false;
     item.from = { x: item.x, y: item.y };
     item.to = to;
     return item.x !== to.x || item.y !== to.y;
   }
 
-  private newItem(node: NodeSummary, to: Point, graph: Graph): SceneNode {
+  private newItem(node: NodeSummary, to: Point): SceneNode {
     return {
       id: node.id,
       node,
@@ -354,8 +365,8 @@ export class Scene {
       to,
       width: 0,
       area: null,
-      clients: graph.of(node.id).clients.length,
-      degree: graph.degree(node.id),
+      clients: 0,
+      degree: 0,
       shade: 1,
       shadeTo: 1,
       presence: this.reducedMotion ? 1 : 0,
@@ -371,44 +382,13 @@ export class Scene {
     return node.pseudo ? -1 : this.colours.indexOf(node.rank || node.label);
   }
 
-  private connect(
-    edges: readonly (readonly [string, string])[],
-    curves: LayoutReply["curves"],
-    graph: Graph,
-  ): void {
-    const bundles = new Map<string, SceneEdge>();
-    const hub = Math.max(24, 1.5 * Math.sqrt(this.items.size));
-    const loops = [...graph.loops].map((id) => [id, id] as const);
-    this.edges = [...edges, ...loops].flatMap(([fromId, toId], i) => {
-      const from = this.items.get(fromId);
-      const to = this.items.get(toId);
-      if (!from || !to) return [];
-      const key = edgeKey(fromId, toId);
-      const edge: SceneEdge = {
-        key,
-        from,
-        to,
-        route: curves[i],
-        bundle: [],
-        bundleStyle: PLAIN_STYLE,
-        ports: [],
-        ofHub: this.items.size > 200 && Math.max(from.degree, to.degree) > hub,
-        style: PLAIN_STYLE,
-        curve: new Float64Array(0),
-        box: { left: 0, top: 0, right: 0, bottom: 0 },
-      };
-      bend(edge, true);
-      addToBundle(bundles, edge);
-      return [edge];
-    });
-  }
-
   private edgeOf(key: string | null): SceneEdge | null {
     return key === null ? null : (this.edges.find((edge) => edge.key === key) ?? null);
   }
 
   private tickMove(nowMs: number): boolean {
     if (this.moveStart === null) return false;
+    if (this.moveStart === "next") this.moveStart = nowMs;
     const t = Math.min(1, (nowMs - this.moveStart) / MOVE_MS);
     if (t >= 1) this.moveStart = null;
     this.settle(easeInOut(t));
@@ -446,6 +426,42 @@ export class Scene {
     }
     return cells;
   }
+}
+
+/** The edges between `items`. `curves[i]` is the route of `edges[i]`. */
+function* connect(
+  items: ReadonlyMap<string, SceneNode>,
+  edges: readonly (readonly [string, string])[],
+  curves: LayoutReply["curves"],
+  graph: Graph,
+): Steps<SceneEdge[]> {
+  const bundles = new Map<string, SceneEdge>();
+  const hub = Math.max(24, 1.5 * Math.sqrt(items.size));
+  const loops = [...graph.loops].map((id) => [id, id] as const);
+  const found: SceneEdge[] = [];
+  yield* each([...edges, ...loops], ([fromId, toId], i) => {
+    const from = items.get(fromId);
+    const to = items.get(toId);
+    if (!from || !to) return;
+    const key = edgeKey(fromId, toId);
+    const edge: SceneEdge = {
+      key,
+      from,
+      to,
+      route: curves[i],
+      bundle: [],
+      bundleStyle: PLAIN_STYLE,
+      ports: [],
+      ofHub: items.size > 200 && Math.max(from.degree, to.degree) > hub,
+      style: PLAIN_STYLE,
+      curve: new Float64Array(0),
+      box: { left: 0, top: 0, right: 0, bottom: 0 },
+    };
+    bend(edge, true);
+    addToBundle(bundles, edge);
+    found.push(edge);
+  });
+  return found;
 }
 
 /** Edges between the same two boxes form a bundle. The first one stands for all. */

@@ -1,12 +1,10 @@
 <script lang="ts">
-  import { flushSync } from "svelte";
   import { strings } from "../strings";
   import { edgeKey, type Point } from "../layout/geometry";
   import { searchForGroup } from "../model/grouping";
   import { MapView, type MapElement } from "../scene/map";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
-  import MapStrip from "./MapStrip.svelte";
   import MapTools from "./MapTools.svelte";
   import Outdated from "./Outdated.svelte";
 
@@ -75,7 +73,7 @@
 
   $effect(() => {
     if (!canvas || !pane) return;
-    const view = new MapView(canvas, {
+    const view = new MapView(canvas, session.jobs, {
       onHover: (what, at) => {
         if (JSON.stringify(what) !== JSON.stringify(hovered)) hovered = what;
         if (what) pointer = at;
@@ -83,12 +81,8 @@
       onSelect: (what) => select(what),
       onPlaced: (placesNow, gainNow, outsideNow) =>
         ([places, gain, outside] = [placesNow, gainNow, outsideNow]),
-      onMove: () => session.delayUpdates(),
       onFit: () => (outside = 0),
-      onTidy: () => {
-        session.closeStacks();
-        flushSync();
-      },
+      onTidy: () => session.closeStacks(),
     });
     map = view;
     const observer = new ResizeObserver(([entry]) => {
@@ -110,11 +104,11 @@
     };
   });
 
-  const { options } = $derived(session.state);
-  const { topologyId } = $derived(session.state.view);
+  const { options } = $derived(session.shown);
+  const { topologyId, grouping } = $derived(session.shown.view);
   // This runs before the page is updated, so that the worker computes the layout in the meantime.
   $effect.pre(() => {
-    const { mapNodes: nodes, mapGraph: graph, folding, grouping, filterQuery: filter } = session;
+    const { mapNodes: nodes, mapGraph: graph, folding, filterQuery: filter } = session;
     map?.setContent({ topologyId, nodes, graph, folding, grouping, filter, options });
   });
   $effect(() => map?.setFillLevels(session.fillLevels));
@@ -171,7 +165,13 @@
   )}
 >
   <canvas bind:this={canvas} class:stale aria-hidden="true"></canvas>
-  <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
+  {#if places}
+    {#await import("./MapStrip.svelte") then { default: MapStrip }}
+      <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
+    {:catch}
+      <Outdated />
+    {/await}
+  {/if}
   {#if hasFocusBar}
     {#await import("./FocusBar.svelte") then { default: FocusBar }}
       <FocusBar {session} {covered} />
@@ -206,13 +206,13 @@
     </p>
   {/if}
   <p class="hidden-visually" role="status">{tip}</p>
-  {#if session.state.loaded && empty}
+  {#if session.shown.loaded && empty}
     {#await import("./EmptyState.svelte") then { default: EmptyState }}
       <EmptyState {session} {covered} />
     {:catch}
       <Outdated />
     {/await}
-  {:else if !session.state.loaded && !stale}
+  {:else if !session.shown.loaded && !stale}
     <p class="loading" role="status">{strings.loading}</p>
   {/if}
   <MapTools {session} {map} {covered} {hasFocusBar} />

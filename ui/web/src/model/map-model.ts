@@ -1,0 +1,92 @@
+/** Everything that the page computes from all nodes of a topology. Each part is computed again only if its input has changed. */
+import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
+import { fold, foldStats, MapNodes, NOTHING_SHOWN } from "./folding";
+import { Graph } from "./graph";
+import { groupingChoices, type Grouping } from "./grouping";
+import { fillLevels, metricChoices, type FillLevel, type MetricChoice } from "./metrics";
+import type { NodeSummary } from "./protocol";
+import { matching } from "./search";
+import { withSeries, type Series } from "./series";
+import { filterOf, INITIAL, type State } from "./state";
+import type { Steps } from "./steps";
+
+type Nodes = ReadonlyMap<string, NodeSummary>;
+
+export interface MapInput {
+  state: State;
+  series: readonly Series[];
+  /** Stacks whose nodes are shown one by one. */
+  opened: readonly string[];
+}
+
+export interface MapModel extends MapInput {
+  /** The nodes that the search does not hide. */
+  nodes: Nodes;
+  graph: Graph;
+  groupings: Grouping[];
+  metrics: MetricChoice[];
+  /** `nodes`, and one node for each series. */
+  unfolded: Nodes;
+  folded: MapNodes;
+  /** The nodes on the map. A stack is one node. */
+  mapNodes: Nodes;
+  mapGraph: Graph;
+  mapEdgeStats: StatsByEdge;
+  fillLevels: ReadonlyMap<string, FillLevel>;
+}
+
+const NO_NODES = INITIAL.nodes;
+const NO_GRAPH = new Graph(NO_NODES);
+
+export const EMPTY_MODEL: MapModel = {
+  state: INITIAL,
+  series: [],
+  opened: [],
+  nodes: NO_NODES,
+  graph: NO_GRAPH,
+  groupings: [],
+  metrics: [],
+  unfolded: NO_NODES,
+  folded: new MapNodes(NOTHING_SHOWN),
+  mapNodes: NO_NODES,
+  mapGraph: NO_GRAPH,
+  mapEdgeStats: NO_EDGE_STATS,
+  fillLevels: new Map(),
+};
+
+/** The model for `input`. Parts that have not changed are the same objects as in `before`. */
+export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
+  const { state, opened } = input;
+  const filter = filterOf(state);
+  // A filtered map shows exactly the nodes that the search finds, so it has no series.
+  const series = filter ? EMPTY_MODEL.series : input.series;
+  const next = { ...before, state, series, opened };
+  const hasNewStructure = state.structure !== before.state.structure;
+  const hasNewNodes = hasNewStructure || state.nodes !== before.state.nodes;
+  const hasNewFolding =
+    hasNewStructure ||
+    series !== before.series ||
+    opened !== before.opened ||
+    state.view.grouping !== before.state.view.grouping;
+  if (hasNewNodes) {
+    next.nodes = filter ? matching(state.nodes, filter) : state.nodes;
+    next.metrics = metricChoices(next.nodes.values());
+    yield;
+  }
+  if (hasNewStructure) {
+    next.graph = new Graph(next.nodes);
+    next.groupings = yield* groupingChoices(state.nodes);
+  }
+  if (hasNewNodes || hasNewFolding) {
+    next.unfolded = withSeries(next.nodes, series);
+    if (hasNewFolding)
+      next.folded = new MapNodes(yield* fold(next.unfolded, next.graph, state.view.grouping, opened, series));
+    next.mapNodes = yield* next.folded.of(next.unfolded);
+  }
+  if (hasNewFolding) next.mapGraph = new Graph(next.mapNodes);
+  if (hasNewFolding || state.edgeStats !== before.state.edgeStats)
+    next.mapEdgeStats = yield* foldStats(state.edgeStats, next.folded.folding);
+  if (next.mapNodes !== before.mapNodes || state.view.metricId !== before.state.view.metricId)
+    next.fillLevels = fillLevels(next.mapNodes, state.view.metricId);
+  return next;
+}

@@ -1,0 +1,50 @@
+/**
+ * An update of a large map takes longer than a frame. So long computations are generators, which yield after each short step. The
+ * browser draws frames and handles input between the steps.
+ */
+
+/** A computation that can pause at each `yield`, and returns a `T`. */
+export type Steps<T = void> = Generator<void, T>;
+
+/** Number of items in one step. */
+const STEP_ITEMS = 128;
+
+/** Time after which a job pauses. A frame has 16 ms, and drawing needs the rest. */
+const SLICE_MS = 6;
+
+/** Calls `visit` for each item and its index. */
+export function* each<T>(items: Iterable<T>, visit: (item: T, index: number) => void): Steps {
+  let index = 0;
+  for (const item of items) {
+    visit(item, index);
+    if (++index % STEP_ITEMS === 0) yield;
+  }
+}
+
+/** Runs jobs one after another, in the order in which they were added. No job starts before the one before it has ended. */
+export class JobQueue {
+  private readonly jobs: Steps[] = [];
+  /** Browsers delay timers in hidden tabs by up to a minute. They do not delay messages. */
+  private readonly channel = new MessageChannel();
+
+  constructor() {
+    this.channel.port1.onmessage = () => this.runSlice();
+  }
+
+  /** Each job starts in a new task, so the page has already reacted to the result of the job before it. */
+  add(job: Steps): void {
+    if (this.jobs.push(job) === 1) this.channel.port2.postMessage(0);
+  }
+
+  private runSlice(): void {
+    const endMs = performance.now() + SLICE_MS;
+    try {
+      let isDone = false;
+      while (!isDone && performance.now() < endMs) isDone = this.jobs[0]?.next().done ?? true;
+      if (isDone) this.jobs.shift();
+    } finally {
+      // A job that has thrown an error counts as done in the next slice.
+      if (this.jobs.length > 0) this.channel.port2.postMessage(0);
+    }
+  }
+}
