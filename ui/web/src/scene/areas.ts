@@ -48,10 +48,14 @@ export function drawTitles(frame: Frame): Bounds[] {
   const inset = Math.max(2, TITLE_INSET * Math.min(1, zoom));
   const size = Math.min(TITLE_PX, Math.max(TEXT_PX_MIN, 24 * zoom));
   const [font, noteFont] = [labelFont(size), minorFont(size)];
-  ctx.textAlign = "left";
   ctx.textBaseline = "middle";
+  if (isClosed && frame.detail === "dots") {
+    drawCentredTitles(frame);
+    // The few names that stand out at this zoom are more important than a title, so they may cover it.
+    return [];
+  }
+  ctx.textAlign = "left";
   return frame.areas.flatMap((area) => {
-    if (isClosed && frame.detail === "dots") return drawCentredTitle(frame, area);
     const { left, top, right } = boundsOnScreen(frame, area);
     if (right - left < TITLED_WIDTH_MIN) return [];
     const y = top + Math.max(size * 0.75, (TITLE_HEIGHT / 2) * zoom);
@@ -73,30 +77,42 @@ export function drawTitles(frame: Frame): Bounds[] {
   });
 }
 
-/** Draws the title of a box without visible nodes, and their number below it. In a narrow box, the text runs upwards. */
-function drawCentredTitle(frame: Frame, area: SceneArea): Bounds[] {
-  const { ctx, palette } = frame;
-  const { left, top, right, bottom } = boundsOnScreen(frame, area);
+/**
+ * Draws the titles of boxes without visible nodes, and the number of nodes below them. In a narrow box, the text runs upwards. There can
+ * be a thousand boxes, so this changes the state of the canvas as seldom as possible.
+ */
+function drawCentredTitles(frame: Frame): void {
+  const { ctx, palette, ratio } = frame;
   const font = labelFont(TEXT_PX_MIN);
-  const [width, height] = [right - left - 2, bottom - top - 2];
-  const needed = textWidth(ctx, font, area.title);
-  const isTurned = height > width && needed > width;
-  const [along, across] = isTurned ? [height, width] : [width, height];
-  if (along < Math.min(needed, TITLED_WIDTH_MIN) || across < TEXT_PX_MIN) return [];
-  const title = fitText(ctx, font, area.title, along);
-  const shift = across > 2.5 * TEXT_PX_MIN ? 0.6 * TEXT_PX_MIN : 0;
   ctx.font = font;
   ctx.textAlign = "center";
-  ctx.fillStyle = palette.text;
-  ctx.save();
-  ctx.translate((left + right) / 2, (top + bottom) / 2);
-  if (isTurned) ctx.rotate(-Math.PI / 2);
-  ctx.fillText(title, 0, -shift);
-  ctx.fillStyle = palette.muted;
-  if (shift > 0) ctx.fillText(String(area.count), 0, shift);
-  ctx.restore();
-  // The few names that stand out at this zoom are more important than a title, so they may cover it.
-  return [];
+  for (const area of frame.areas) {
+    const { left, top, right, bottom } = boundsOnScreen(frame, area);
+    const width = right - left - 2;
+    const height = bottom - top - 2;
+    const needed = textWidth(ctx, font, area.title);
+    const isTurned = height > width && needed > width;
+    const along = isTurned ? height : width;
+    const across = isTurned ? width : height;
+    if (along < Math.min(needed, TITLED_WIDTH_MIN) || across < TEXT_PX_MIN) continue;
+    const shift = across > 2.5 * TEXT_PX_MIN ? 0.6 * TEXT_PX_MIN : 0;
+    const turn = isTurned ? ratio : 0;
+    const straight = ratio - turn;
+    ctx.setTransform(
+      straight,
+      -turn,
+      turn,
+      straight,
+      (ratio * (left + right)) / 2,
+      (ratio * (top + bottom)) / 2,
+    );
+    ctx.fillStyle = palette.text;
+    ctx.fillText(fitText(ctx, font, area.title, along), 0, -shift);
+    if (shift === 0) continue;
+    ctx.fillStyle = palette.muted;
+    ctx.fillText(String(area.count), 0, shift);
+  }
+  ctx.setTransform(ratio, 0, 0, ratio, 0, 0);
 }
 
 function boundsOnScreen({ onScreen }: Frame, { bounds }: SceneArea): Bounds {

@@ -87,7 +87,10 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
   const isSparse = radius < LABEL_RADIUS;
   const isClosed = areBoxesClosed(radius, scene.areas.length);
   const nodes: SceneNode[] = [];
+  const isNamed = (item: SceneNode): boolean => !isClosed || !item.area || scene.standsOut(item);
   for (const item of scene.byImportance()) {
+    // Closed boxes show no dots.
+    if (radius < DOT_RADIUS && !isNamed(item)) continue;
     if (item.x < left - margin || item.x > right + margin) continue;
     if (item.y < top - margin || item.y > bottom + margin) continue;
     nodes.push(item);
@@ -110,7 +113,6 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     else ordinary.add(edge, isClosed ? edge.bundleStyle : edge.style);
   }
   const drawn = ordinary.size + staleEdges.length + fadedEdges.length;
-  const named = isClosed ? nodes.filter((item) => !item.area || scene.standsOut(item)) : nodes;
   const withPorts = isSparse ? [] : [...(radius >= PORT_RADIUS ? ordinary.all : []), ...highlighted.all];
   return {
     detail:
@@ -127,7 +129,7 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     wideEdges: drawn <= WIDE_EDGES_MAX && radius >= OPEN_RADIUS,
     thickFrom: ordinary.heaviest(WIDE_EDGES_MAX),
     arrows: drawn <= ARROWS_MAX && radius >= OPEN_RADIUS,
-    labels: named.slice(0, radius < OPEN_RADIUS ? FAR_LABELS_MAX : LABELS_MAX),
+    labels: nodes.filter(isNamed).slice(0, radius < OPEN_RADIUS ? FAR_LABELS_MAX : LABELS_MAX),
     portEdges: withPorts.flatMap(({ edges }) => edges).slice(-LABELS_MAX),
   };
 }

@@ -8,7 +8,7 @@ import { drawMarks, metricOf } from "./marks";
 import { colourOf, drawNode, nodeStyleOf, type Sprites } from "./nodes";
 import { trace } from "./shapes";
 
-/** Opacity of the nodes in closed boxes. If they are only dots, they are left out. */
+/** Opacity of the nodes in closed boxes. */
 const CLOSED_SHADE = 0.7;
 
 /** Maximum number of search results with a ring. */
@@ -28,9 +28,9 @@ export function paint(frame: Frame, sprites: Sprites): void {
   drawMarks(frame);
 }
 
-function shadeOf({ isClosed, detail, scene }: Frame, item: SceneNode): number {
+function shadeOf({ isClosed, scene }: Frame, item: SceneNode): number {
   if (!isClosed || !item.area || scene.standsOut(item)) return item.shade;
-  return detail === "dots" ? 0 : Math.min(item.shade, CLOSED_SHADE);
+  return Math.min(item.shade, CLOSED_SHADE);
 }
 
 /** Draws nodes as small squares. They are grouped by colour, because changing the colour of a canvas is slow. */
@@ -38,7 +38,7 @@ function drawDots(frame: Frame): void {
   const { ctx, palette, onScreen } = frame;
   const side = Math.max(2, Math.round(frame.radius * 1.6));
   const byColour = new Map<string, SceneNode[]>();
-  for (const item of frame.nodes.filter((one) => shadeOf(frame, one) > 0)) {
+  for (const item of frame.nodes) {
     const colour = colourOf(item, palette);
     if (!byColour.get(colour)?.push(item)) byColour.set(colour, [item]);
   }

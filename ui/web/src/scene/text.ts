@@ -5,8 +5,8 @@ const FONT = 'system-ui, -apple-system, "Segoe UI", Roboto, "Helvetica Neue", Ar
 /** Minimum font size. Smaller text cannot be read. */
 export const TEXT_PX_MIN = 9;
 
-/** Maximum number of stored widths for each font. When there are more, all are dropped. */
-const WIDTHS_MAX = 20_000;
+/** Maximum number of texts that are stored for each font. When there are more, all are dropped. */
+const TEXTS_MAX = 20_000;
 
 /** The sizes are whole pixels, so that the browser can reuse its glyphs while the user zooms. */
 const fontOf = (weight: number, size: number): string =>
@@ -14,31 +14,47 @@ const fontOf = (weight: number, size: number): string =>
 export const labelFont = (size: number): string => fontOf(550, size);
 export const minorFont = (size: number): string => fontOf(400, size * 0.9);
 
-/** Widths by font and text. Measuring is slow, and each frame needs the same widths. */
-const widths = new Map<string, Map<string, number>>();
+interface Measured {
+  text: string;
+  /** In pixels. */
+  width: number;
+  /** The shorter forms of the text, by their number of characters. */
+  cuts: Measured[];
+}
+
+/** By font and text. Measuring and cutting are slow, and each frame needs the same texts. */
+const known = new Map<string, Map<string, Measured>>();
+
+function measure(ctx: CanvasRenderingContext2D, font: string, text: string): Measured {
+  ctx.font = font;
+  return { text, width: ctx.measureText(text).width, cuts: [] };
+}
+
+function measureOnce(ctx: CanvasRenderingContext2D, font: string, text: string): Measured {
+  let texts = known.get(font);
+  if (!texts || texts.size > TEXTS_MAX) known.set(font, (texts = new Map<string, Measured>()));
+  let measured = texts.get(text);
+  if (!measured) texts.set(text, (measured = measure(ctx, font, text)));
+  return measured;
+}
 
 /** The width of a text in pixels. May change the font of `ctx`. */
 export function textWidth(ctx: CanvasRenderingContext2D, font: string, text: string): number {
-  let known = widths.get(font);
-  if (!known || known.size > WIDTHS_MAX) widths.set(font, (known = new Map<string, number>()));
-  let width = known.get(text);
-  if (width === undefined) {
-    ctx.font = font;
-    known.set(text, (width = ctx.measureText(text).width));
-  }
-  return width;
+  return measureOnce(ctx, font, text).width;
 }
 
 /** Cuts the middle of a text, so that it fits into `width`. The ends of names differ most. */
 export function fitText(ctx: CanvasRenderingContext2D, font: string, text: string, width: number): string {
-  if (textWidth(ctx, font, text) <= width) return text;
+  const whole = measureOnce(ctx, font, text);
+  if (whole.width <= width) return text;
+  const cutTo = (length: number): Measured => (whole.cuts[length] ??= measure(ctx, font, cut(text, length)));
   let [low, high] = [1, Math.min(text.length, 80)];
   while (low < high) {
     const middle = (low + high + 1) >> 1;
-    if (textWidth(ctx, font, cut(text, middle)) <= width) low = middle;
+    if (cutTo(middle).width <= width) low = middle;
     else high = middle - 1;
   }
-  return cut(text, low);
+  return cutTo(low).text;
 }
 
 /** The text with only `length` characters, from its beginning and its end. */
