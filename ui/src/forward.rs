@@ -15,50 +15,40 @@
 //! For these requests, the other host gets only the level of the login.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use access::{Level, Login, LoginId, LoginKey, SignedRequest, TokenError, VerifiedLogin};
-use axum::body::{Body, to_bytes};
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::header::{
     ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_TYPE, HOST, HeaderName, HeaderValue, RETRY_AFTER, SEC_WEBSOCKET_ACCEPT,
     SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE, WWW_AUTHENTICATE,
 };
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method, StatusCode};
+use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
-use hyper::client::conn::http1::{self, SendRequest};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
-use serde::Deserialize;
 use tokio::io::copy_bidirectional_with_sizes;
-use tokio::time::timeout;
 use topology::{ContainerId, HostId, HostLiveness};
 use tracing::debug;
 
 use crate::client::Client;
-use crate::connection::{BUFFER_BYTES_MAX, RequestConnection};
+use crate::connection::RequestConnection;
 use crate::control::ControlError;
 use crate::error::{ApiError, quoted};
 use crate::fair_limit::Place;
 use crate::host_api::{MULTIPLEXED, PLAIN_TEXT};
 use crate::logins::{self, AccessError, CLIENT_HEADER, Caller, Identity, LEVEL_HEADER, client_header, credentials};
+use crate::peer_connection::PeerConnection;
 use crate::remote::PeerUnreachable;
 use crate::server_state::ServerState;
 use crate::source::Source;
 use crate::terminal::IDLE_MAX;
 use crate::weave_scope;
 
-/// Time limit for opening a stream to another peer.
-const OPEN_DEADLINE: Duration = Duration::from_secs(10);
-
 /// Size of the buffers for each direction of an upgraded connection.
 const COPY_BYTES: usize = 32 * 1024;
-
-/// Maximum size of an answer with a nonce.
-const NONCE_BYTES_MAX: usize = 1024;
 
 /// Headers of a request that the other host needs. Others can contain secrets, for example cookies or the password for a proxy.
 const OF_REQUESTS: [HeaderName; 3] = [ACCEPT, CONTENT_TYPE, HOST];
@@ -286,63 +276,6 @@ fn authorization(token: &str) -> Result<HeaderValue, AccessError> {
     let mut value = value.map_err(|_| AccessError::BadToken(TokenError::Invalid))?;
     value.set_sensitive(true);
     Ok(value)
-}
-
-/// An HTTP connection to another peer.
-struct PeerConnection<'a> {
-    host: &'a HostId,
-    sender: SendRequest<Body>,
-}
-
-#[derive(Deserialize)]
-struct Nonce {
-    nonce: String,
-}
-
-impl<'a> PeerConnection<'a> {
-    async fn open(server: &ServerState, host: &'a HostId) -> Result<Self, ApiError> {
-        let stream = timeout(OPEN_DEADLINE, server.peer_streams.open(host)).await.unwrap_or_else(|_| {
-            Err(PeerUnreachable(format!("{host} cannot be reached within {} s", OPEN_DEADLINE.as_secs())))
-        })?;
-        let opened = http1::Builder::new().max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream)).await;
-        let (sender, connection) = opened.map_err(|error| no_answer(host, &error))?;
-        let stop = server.stop.clone();
-        // The task ends when the client or the other peer has closed its connection.
-        server.tasks.spawn(async move {
-            tokio::select! {
-                () = stop.cancelled() => {}
-                ended = connection.with_upgrades() => if let Err(error) = ended {
-                    debug!(%error, "connection to another peer failed");
-                }
-            }
-        });
-        Ok(Self { host, sender })
-    }
-
-    async fn send(&mut self, request: Request) -> Result<Response, ApiError> {
-        let host = self.host;
-        self.sender.ready().await.map_err(|error| no_answer(host, &error))?;
-        let answer = self.sender.send_request(request).await.map_err(|error| no_answer(host, &error))?;
-        Ok(answer.map(Body::new))
-    }
-
-    /// Gets a number from the other peer, for a signed request.
-    async fn nonce(&mut self) -> Result<String, ApiError> {
-        let request = Request::builder()
-            .method(Method::GET)
-            .uri(format!("/api/hosts/{}/nonce", self.host))
-            .header(HOST, "localhost")
-            .body(Body::empty())
-            .map_err(|error| no_answer(self.host, &error))?;
-        let body = to_bytes(self.send(request).await?.into_body(), NONCE_BYTES_MAX).await;
-        let body = body.map_err(|error| no_answer(self.host, &error))?;
-        let Nonce { nonce } = serde_json::from_slice(&body).map_err(|error| no_answer(self.host, &error))?;
-        Ok(nonce)
-    }
-}
-
-fn no_answer(host: &HostId, reason: &dyn std::error::Error) -> ApiError {
-    ApiError::NoAnswer { host: host.to_string(), reason: quoted(&reason.to_string()) }
 }
 
 /// Copies the bytes of an upgraded connection until both ends have closed it, or another client needs the place.

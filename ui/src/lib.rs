@@ -54,6 +54,7 @@ mod login_api;
 mod logins;
 mod metrics;
 mod no_controls;
+mod peer_connection;
 pub mod peers;
 mod random;
 pub mod remote;
