@@ -67,7 +67,7 @@ export class Session {
   readonly title = $derived(
     [this.family?.name, this.topology === this.family ? "" : this.topology?.name].filter(Boolean).join(" "),
   );
-  /** The jobs that compute the map. The scene uses this queue too, so the map never changes during one of its jobs. */
+  /** The jobs that compute the map. The scene uses this queue too, so `model` never changes while the scene runs a job. */
   readonly jobs = new JobQueue();
   /** Follows `state`. For a large map this takes several frames. */
   private model = $state.raw(EMPTY_MODEL);
@@ -323,7 +323,7 @@ export class Session {
     const members = (this.folding.shown.get(id)?.members ?? [id]).flatMap((one) => this.nodes.get(one) ?? []);
     const member = members.find(({ troubles }) => troubles.length > 0) ?? members[0];
     return member
-      ? { topologyId: this.state.view.topologyId, id: member.id }
+      ? { topologyId: this.shown.view.topologyId, id: member.id }
       : this.model.unfolded.get(id)?.parents[0];
   }
 
@@ -347,7 +347,7 @@ export class Session {
     this.requestModel();
   }
 
-  /** All changes until the job starts result in one model. So a slow browser skips models, and does not fall behind. */
+  /** All changes until the job starts result in one model. So a slow browser skips models. */
   private requestModel(): void {
     if (!this.isModelRequested) this.jobs.add(this.updateModel());
     this.isModelRequested = true;
@@ -425,7 +425,7 @@ export class Session {
       this.dispatch({ type: "diff", topologyId, diff });
     };
     function* apply(message: unknown): Steps {
-      accept(yield* nodes.apply(message));
+      if (isOpen) accept(yield* nodes.apply(message));
     }
     const stream = new LiveStream(url, {
       onUp: (blocked) => {

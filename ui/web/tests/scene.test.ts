@@ -485,3 +485,17 @@ test("the fill level is the metric's value relative to the largest one", () => {
   expect(metricChoices([metric("a", 1), metric("b", 2)])).toEqual([{ id: "m", label: "M" }]);
   expect(fillLevels(byId([metric("a", 1)]), "").size).toBe(0);
 });
+
+test("a layout does not move the node that the user is dragging", () => {
+  const nodes = byId(chain("a>b"));
+  const scene = new Scene();
+  const reply = { ...replyWith(Float64Array.of(0, 0, 0, 200)), curves: [new Float64Array(8)] };
+  const place = (): void =>
+    finish(scene.place(["a", "b"].map(unboxed), [["a", "b"]], reply, nodes, new Graph(nodes)));
+  place();
+  const item = scene.items.get("a");
+  if (item) scene.drag(item, { x: 300, y: 0 });
+  place();
+  expect(item?.to).toEqual({ x: 300, y: 0 });
+  expect(scene.edges.map(({ route }) => route)).toEqual([undefined]);
+});

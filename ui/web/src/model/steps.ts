@@ -43,7 +43,7 @@ export class JobQueue {
       while (!isDone && performance.now() < endMs) isDone = this.jobs[0]?.next().done ?? true;
       if (isDone) this.jobs.shift();
     } finally {
-      // A job that has thrown an error counts as done in the next slice.
+      // A generator that has thrown an error returns `done` at its next call, so the queue continues.
       if (this.jobs.length > 0) this.channel.port2.postMessage(0);
     }
   }

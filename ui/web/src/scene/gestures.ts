@@ -44,7 +44,7 @@ export class Gestures {
     element.addEventListener("pointerdown", (event) => this.down(event), { signal });
     element.addEventListener("pointermove", (event) => this.moved(event), { signal });
     element.addEventListener("pointerup", (event) => this.up(event), { signal });
-    element.addEventListener("pointercancel", (event) => this.pressed.delete(event.pointerId), { signal });
+    element.addEventListener("pointercancel", (event) => this.cancel(event), { signal });
     element.addEventListener("pointerleave", () => this.events.point(null), { signal });
     element.addEventListener("dblclick", (event) => this.events.doubleClick(at(event)), { signal });
     element.addEventListener("wheel", (event) => this.wheel(event), { signal, passive: false });
@@ -90,6 +90,13 @@ export class Gestures {
     if (this.travelled <= CLICK_PX) this.events.click(at(event), event.pointerType === "touch");
     else if (this.isDragging) this.events.drag(at(event), true);
     this.isDragging = false;
+  }
+
+  /** A dragged node stays where it was last. */
+  private cancel({ pointerId }: PointerEvent): void {
+    const last = this.pressed.get(pointerId);
+    this.pressed.delete(pointerId);
+    if (last && this.isDragging && this.travelled > CLICK_PX) this.events.drag(last, true);
   }
 
   private wheel(event: WheelEvent): void {

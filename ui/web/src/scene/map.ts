@@ -52,12 +52,14 @@ export interface MapEvents {
   onPlaced(places: ReadonlyMap<string, Point>, gain: number, outside: number): void;
   /** The whole map is visible again. */
   onFit(): void;
-  /** The user asked for a new layout. Changes of the content in this function are part of it. */
+  /** The user asked for a new layout. The jobs that this function adds run before the layout. */
   onTidy(): void;
 }
 
 export interface MapContent {
   topologyId: string;
+  /** Whether the nodes of the topology have arrived. */
+  loaded: boolean;
   nodes: ReadonlyMap<string, NodeSummary>;
   graph: Graph;
   /** Which nodes are on the map. Another object if nodes or edges have changed. */
@@ -193,7 +195,7 @@ export class MapView {
       this.scene.newIds = new Set([...waiting, ...found]);
       const isOtherFilter = same && before.filter !== content.filter;
       if (isRegrouped || isOtherFilter) this.touched = false;
-      this.jobs.add(this.requestLayout(isOtherFilter && content.filter !== ""));
+      this.queueLayout(isOtherFilter && content.filter !== "");
     }
     if (this.scene.refresh(content.nodes, this.fillLevels) || !same) this.draw();
   }
@@ -246,7 +248,7 @@ export class MapView {
 
   tidy(): void {
     this.events.onTidy();
-    this.jobs.add(this.requestLayout(true));
+    this.queueLayout(true);
   }
 
   private *styleEdges(edgeStats: StatsByEdge, lines: LineMode): Steps {
@@ -268,9 +270,8 @@ export class MapView {
     const point = toMap(this.camera, this.viewport, at);
     const to = { x: point.x + offset.x, y: point.y + offset.y };
     this.scene.drag(item, to);
-    this.scene.held = isDropped ? null : item;
     this.draw();
-    if (isDropped) this.jobs.add(this.requestLayout(false, { id: item.id, ...to }));
+    if (isDropped) this.queueLayout(false, { id: item.id, ...to });
   }
 
   private zoomBy(factor: number): void {
@@ -291,9 +292,15 @@ export class MapView {
     this.flight = null;
   }
 
-  private *requestLayout(tidy: boolean, dragged?: LayoutRequest["dragged"]): Steps {
+  private queueLayout(tidy: boolean, dragged?: LayoutRequest["dragged"]): void {
+    if (this.content) this.jobs.add(this.requestLayout(layoutId(this.content), tidy, dragged));
+  }
+
+  /** Does nothing if the map has switched to another layout meanwhile. */
+  private *requestLayout(layout: string, tidy: boolean, dragged: LayoutRequest["dragged"]): Steps {
     // An empty map would make the worker forget the layout that the user had before in this topology.
-    if (!this.content || this.content.nodes.size + this.scene.items.size === 0) return;
+    if (!this.content?.loaded || this.content.nodes.size + this.scene.items.size === 0) return;
+    if (layout !== layoutId(this.content)) return;
     const { nodes, graph, folding } = this.content;
     const index = new Map([...nodes.keys()].map((id, i) => [id, i]));
     const edges: number[] = [];
@@ -301,7 +308,7 @@ export class MapView {
       for (const server of graph.of(id).servers) edges.push(from, index.get(server) ?? from);
     });
     this.layout.request({
-      layout: layoutId(this.content),
+      layout,
       nodes: yield* layoutNodes(nodes, folding, (label) => labelWidth(this.ctx, label)),
       edges: Uint32Array.from(edges),
       tidy,
@@ -311,6 +318,7 @@ export class MapView {
   }
 
   private *placed(request: LayoutRequest, reply: LayoutReply): Steps {
+    if (request.dragged?.id === this.scene.held?.id) this.scene.held = null;
     if (!this.content || reply.layout !== layoutId(this.content)) return;
     const ids = request.nodes.map((node) => node.id);
     const edges: [string, string][] = [];

@@ -55,7 +55,7 @@ export class Scene {
   reducedMotion = false;
   /** Nodes that get a mark when they are placed, because they are new. */
   newIds: ReadonlySet<string> = new Set();
-  /** The node that the user is dragging. A layout does not move it. */
+  /** The node that the user has dragged, until a layout knows its new place. Other layouts do not move it. */
   held: SceneNode | null = null;
   private readonly colours = new GroupColours(PALETTES.light.groups.length);
   private graph: Graph | null = null;
@@ -80,6 +80,7 @@ export class Scene {
     this.hoverEdge = null;
     this.selectedEdge = null;
     this.graph = null;
+    this.held = null;
     this.edgeStats = NO_EDGE_STATS;
     this.moveStart = null;
     this.cells = null;
@@ -182,6 +183,8 @@ export class Scene {
     graph: Graph,
     { shown, hosts }: Folding = NOTHING_SHOWN,
   ): Steps {
+    // A running move pauses, because its targets change. It starts again in the last step.
+    this.moveStart = null;
     let moved = false;
     const areas = reply.areas.map((area, i) => ({
       ...area,
@@ -211,6 +214,7 @@ export class Scene {
     this.edges = connected;
     this.areas = areas;
     this.graph = graph;
+    if (this.held) this.drag(this.held, this.held.to);
     if (moved) this.moveStart = this.reducedMotion ? null : "next";
     if (moved && this.reducedMotion) this.settle(1);
     this.cells = null;
@@ -311,6 +315,7 @@ export class Scene {
 
   /** Moves a node while the user drags it. Its edges are direct until the next layout. */
   drag(item: SceneNode, to: Point): void {
+    this.held = item;
     Object.assign(item, { x: to.x, y: to.y, from: to, to });
     for (const edge of this.edges) {
       if (edge.from !== item && edge.to !== item) continue;

@@ -98,7 +98,7 @@
 
   function open(id: string): void {
     active = id;
-    session.open({ topologyId: session.state.view.topologyId, id }, true);
+    session.open({ topologyId: session.shown.view.topologyId, id }, true);
   }
 
   /** Makes a row the active one and scrolls to it. */

@@ -104,12 +104,12 @@
     };
   });
 
-  const { options } = $derived(session.shown);
+  const { options, loaded } = $derived(session.shown);
   const { topologyId, grouping } = $derived(session.shown.view);
   // This runs before the page is updated, so that the worker computes the layout in the meantime.
   $effect.pre(() => {
     const { mapNodes: nodes, mapGraph: graph, folding, filterQuery: filter } = session;
-    map?.setContent({ topologyId, nodes, graph, folding, grouping, filter, options });
+    map?.setContent({ topologyId, loaded, nodes, graph, folding, grouping, filter, options });
   });
   $effect(() => map?.setFillLevels(session.fillLevels));
   $effect(() => map?.setClock(nowMs));
@@ -152,7 +152,7 @@
 
   /** Empty for the box of the nodes that have no group. */
   function searchOfBox(title: string): string {
-    return title === strings.ungrouped ? "" : searchForGroup(session.grouping, title);
+    return title === strings.ungrouped ? "" : searchForGroup(grouping, title);
   }
 </script>
 
@@ -165,7 +165,7 @@
   )}
 >
   <canvas bind:this={canvas} class:stale aria-hidden="true"></canvas>
-  {#if places}
+  {#if places ?? (loaded && empty)}
     {#await import("./MapStrip.svelte") then { default: MapStrip }}
       <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
     {:catch}
@@ -206,13 +206,13 @@
     </p>
   {/if}
   <p class="hidden-visually" role="status">{tip}</p>
-  {#if session.shown.loaded && empty}
+  {#if loaded && empty}
     {#await import("./EmptyState.svelte") then { default: EmptyState }}
       <EmptyState {session} {covered} />
     {:catch}
       <Outdated />
     {/await}
-  {:else if !session.shown.loaded && !stale}
+  {:else if !loaded && !stale}
     <p class="loading" role="status">{strings.loading}</p>
   {/if}
   <MapTools {session} {map} {covered} {hasFocusBar} />

@@ -29,7 +29,7 @@
 
   function show(finding: Finding): void {
     if ("search" in finding) return session.toggleFilter(finding.search);
-    session.open({ topologyId: session.state.view.topologyId, id: finding.id }, true);
+    session.open({ topologyId: session.shown.view.topologyId, id: finding.id }, true);
     session.setQuery("");
     session.setMetric(finding.metricId);
   }
