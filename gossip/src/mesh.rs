@@ -41,14 +41,14 @@
 //!   differences that are caused by bugs or malicious peers.
 //! - **Trust.** A peer applies an interval only if it leads to the state that the origin signed. So a relay can delay
 //!   changes, but not forge them. A neighbour that violates the protocol is disconnected.
-//! - **Liveness.** Every few seconds, an origin sends a **heartbeat** down its tree: the next element of a hash chain
-//!   ([`Heartbeat`](crate::signing::Heartbeat)). A silent peer becomes [`PeerLiveness::Suspect`], then
-//!   [`PeerLiveness::Gone`], and is finally forgotten. Only the number of its last version stays stored. If a neighbour
-//!   that still knows the peer announces this version, the peer stays forgotten. The clocks of two peers are never
-//!   compared.
-//! - **Broken links.** When a link breaks, each side reports the other side as lost, and sends a heartbeat to show that
-//!   it is still running. So a peer that was killed becomes suspect after about a second. A peer that only lost a link
-//!   stays live.
+//! - **Lazy changes** ([`Mesh::publish_lazily`]) wait at each hop for the next tick. All links of a peer share this tick, so
+//!   the peer wakes up once and sends few, large frames. The *have* of a lazy change causes no frame: it waits for the next one.
+//! - **Liveness.** Each peer sends keep-alives to one neighbour. If they stop or a link breaks, the neighbour reports the peer
+//!   as lost to all peers. A living peer answers with a **heartbeat**: the next element of a hash chain
+//!   ([`Heartbeat`](crate::signing::Heartbeat)). `mesh/liveness.rs` has the details. A peer that does not answer becomes
+//!   [`PeerLiveness::Suspect`], then [`PeerLiveness::Gone`], and is finally forgotten. Only the number of its last version
+//!   stays stored. If a neighbour that still knows the peer announces this version, the peer stays forgotten. The clocks of two
+//!   peers are never compared.
 //! - **Neighbours** are chosen on a few rings. Each ring contains all living peers in a different order, and peers that are
 //!   adjacent on a ring are neighbours. Each peer can compute its own neighbours. One complete ring is enough to connect all
 //!   peers. All rings together form a random regular graph, in which the paths between peers are short. In a mesh of up to
@@ -77,6 +77,7 @@
 // State of peers and links.
 mod link_lifecycle;
 mod neighbour_link;
+mod origin_queue;
 mod peer_index;
 mod peer_table;
 
@@ -91,6 +92,7 @@ mod reached_limits;
 mod sender_budget;
 
 // Liveness, and the choice of neighbours.
+mod heartbeats;
 mod liveness;
 mod neighbours;
 mod rings;
@@ -109,7 +111,7 @@ use rand::rngs::ChaCha8Rng;
 
 use crate::message::{Message, ResumePosition};
 use crate::peer_record::{PEER_RECORD_KEY, PeerRecord};
-use crate::signing::{ClusterId, HeartbeatChain, SignatureScheme, SignedStateHash};
+use crate::signing::{ClusterId, SignatureScheme, SignedStateHash};
 use crate::{
     EntryChange, EntryKey, Interval, LocalOrigin, OriginId, PeerId, PublishError, Replica, ReplicaLimits, Version, wire,
 };
@@ -118,6 +120,7 @@ pub use liveness::PeerLiveness;
 pub use reached_limits::ReachedLimit;
 pub use status::{LinkStatus, MeshCounters, MessageByteCounts, PeerStatus};
 
+use liveness::{BEAT_EVERY, FailureDetector, KEEP_ALIVE_EVERY, OwnHeartbeats};
 use neighbour_link::NeighbourLink;
 use neighbours::DiscoveredAddress;
 use peer_index::{LOCAL_PEER, PeerIndex};
@@ -141,19 +144,25 @@ const WINDOW_BYTES_MIN: usize = 32 * 1024;
 /// heartbeats do not wait much longer than this behind other data.
 const WINDOW_FOR: Duration = Duration::from_millis(250);
 
-/// A *have* is delayed by up to this time, so that several can be sent together.
+/// The driver may leave this many written bytes unreported, so that small frames cause no [`Input::Sent`].
+pub const UNREPORTED_BYTES_MAX: usize = WINDOW_BYTES_MIN / 4;
+
+/// The mesh sends a frame on each link at about this interval, or more often. So the driver can close links that are silent
+/// for much longer.
+pub const LINK_IDLE_MAX: Duration = Duration::from_secs(10);
+
+/// The *have* of an urgent change is delayed by up to this time, so that several can be sent together.
 const HAVE_DELAY: Duration = Duration::from_millis(20);
 
-/// Each hop delays a heartbeat by up to this time, so that several can be sent together. The tolerance for late
-/// heartbeats in [`liveness`] covers these delays over several hops.
-const BEAT_DELAY: Duration = Duration::from_millis(300);
-
-/// Shorter maximum delay for the heartbeats of a peer that was reported lost.
-const BEAT_DELAY_LOST: Duration = Duration::from_millis(10);
+/// Interval of the ticks at which lazy changes are sent.
+pub const LAZY_TICK: Duration = Duration::from_millis(250);
 
 /// Time that the parent has to deliver a version after another neighbour has announced it. After this time, the version is
 /// requested from a neighbour that holds it.
 pub const PARENT_DELAY_MAX: Duration = Duration::from_millis(250);
+
+/// Like [`PARENT_DELAY_MAX`], but for a lazy change.
+const LAZY_PARENT_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// The time limit for the response to a request is this time plus [`PULL_RTTS`] round trip times. On a slow connection, the
 /// limit is longer, because the measured round trip time includes the wait behind other data.
@@ -178,7 +187,7 @@ const INTERVAL_BYTES: usize = 128 * 1024;
 /// counts as this number of messages.
 const USELESS_STEP: u32 = 100;
 
-/// Interval of the maintenance in `Mesh::round`.
+/// Interval of the maintenance in `Mesh::round`. A mesh at rest does it only together with the keep-alives.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Interval at which a random neighbour gets a hash of all versions.
@@ -227,7 +236,7 @@ pub enum Input {
         /// The frame.
         frame: Bytes,
     },
-    /// Data of [`Output::Send`] was written to the network, so more can be sent.
+    /// Data of [`Output::Send`] was written to the network, so more can be sent. See [`UNREPORTED_BYTES_MAX`].
     Sent {
         /// The receiver.
         to: PeerId,
@@ -334,6 +343,16 @@ pub enum ProtocolViolation {
     Flood,
 }
 
+/// How fast a change travels.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Urgency {
+    /// Each hop sends the change at once.
+    #[default]
+    Urgent,
+    /// Each hop sends the change with its next tick, or earlier together with other messages.
+    Lazy,
+}
+
 /// The protocol state of one peer.
 pub struct Mesh {
     config: Config,
@@ -341,7 +360,8 @@ pub struct Mesh {
     signatures: Arc<dyn SignatureScheme>,
     rng: ChaCha8Rng,
     local: LocalOrigin,
-    chain: HeartbeatChain,
+    heartbeats: OwnHeartbeats,
+    detector: FailureDetector,
     replica: Replica,
     peers: PeerTable,
     links: BTreeMap<PeerIndex, NeighbourLink>,
@@ -355,11 +375,8 @@ pub struct Mesh {
     ready: BTreeSet<PeerIndex>,
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
     next_digest: Time,
-    next_beat: Time,
     next_neighbours: Time,
     collected: Time,
-    /// When this peer last sent a heartbeat.
-    beaten: Time,
     outputs: VecDeque<Output>,
     counters: MeshCounters,
 }
@@ -368,10 +385,9 @@ pub struct Mesh {
 enum Timer {
     Peer(PeerIndex),
     Link(PeerIndex),
-    Beat,
-    Life,
     Neighbours,
     Round,
+    KeepAlive,
 }
 
 impl Mesh {
@@ -389,7 +405,8 @@ impl Mesh {
         let mut rng = ChaCha8Rng::from_seed(seed);
         let limits = config.limits;
         let mut mesh = Mesh {
-            chain: liveness::new_chain(&mut rng, origin, 0),
+            heartbeats: OwnHeartbeats::new(now, &mut rng, origin, 0, BEAT_EVERY.min(config.forget_after / 4)),
+            detector: FailureDetector::new(config.forget_after),
             local: LocalOrigin::new(origin, limits),
             replica: Replica::new(origin.peer, limits),
             peers: PeerTable::new(origin.peer, limits.origins_max, now),
@@ -402,10 +419,8 @@ impl Mesh {
             ready: BTreeSet::new(),
             timers: BinaryHeap::new(),
             next_digest: now + DIGEST_EVERY,
-            next_beat: now,
             next_neighbours: Time::MAX,
             collected: now,
-            beaten: now,
             outputs: VecDeque::new(),
             counters: MeshCounters::default(),
             config,
@@ -414,10 +429,8 @@ impl Mesh {
             rng,
         };
         mesh.publish_peer_record(now);
-        mesh.schedule_timer(now + liveness::BEAT_MIN, Timer::Beat);
-        mesh.next_beat = now + liveness::BEAT_MIN;
-        mesh.schedule_timer(now + liveness::LIVENESS_CHECK_INTERVAL, Timer::Life);
-        mesh.schedule_timer(now + MAINTENANCE_INTERVAL, Timer::Round);
+        mesh.schedule_timer(next_multiple(now, MAINTENANCE_INTERVAL), Timer::Round);
+        mesh.schedule_timer(next_multiple(now, KEEP_ALIVE_EVERY), Timer::KeepAlive);
         mesh
     }
 
@@ -439,7 +452,13 @@ impl Mesh {
         &self.counters
     }
 
-    /// Writes values and removals to the local origin and sends them to the neighbours, see [`LocalOrigin::publish`].
+    /// Number of live peers, including this one.
+    #[must_use]
+    pub fn live_peers(&self) -> usize {
+        self.rings.len()
+    }
+
+    /// Writes values and removals to the local origin and sends them to all peers at once, see [`LocalOrigin::publish`].
     /// Ignores [`PEER_RECORD_KEY`], which only the mesh writes.
     ///
     /// # Errors
@@ -449,8 +468,30 @@ impl Mesh {
         now: Time,
         changes: impl IntoIterator<Item = (EntryKey, Option<Bytes>)>,
     ) -> Result<Option<Interval>, PublishError> {
+        self.publish_with(now, Urgency::Urgent, changes)
+    }
+
+    /// Like [`Mesh::publish`], but the changes wait up to [`LAZY_TICK`] at each hop. This needs far fewer frames. A later
+    /// urgent publication takes the waiting changes with it.
+    ///
+    /// # Errors
+    /// [`PublishError`]; nothing is written.
+    pub fn publish_lazily(
+        &mut self,
+        now: Time,
+        changes: impl IntoIterator<Item = (EntryKey, Option<Bytes>)>,
+    ) -> Result<Option<Interval>, PublishError> {
+        self.publish_with(now, Urgency::Lazy, changes)
+    }
+
+    fn publish_with(
+        &mut self,
+        now: Time,
+        urgency: Urgency,
+        changes: impl IntoIterator<Item = (EntryKey, Option<Bytes>)>,
+    ) -> Result<Option<Interval>, PublishError> {
         let roster = |key: &EntryKey| key.as_bytes() == PEER_RECORD_KEY;
-        let interval = self.write(now, changes.into_iter().filter(|(key, _)| !roster(key)))?;
+        let interval = self.write(now, urgency, changes.into_iter().filter(|(key, _)| !roster(key)))?;
         self.flush(now);
         Ok(interval)
     }
@@ -459,11 +500,10 @@ impl Mesh {
     pub fn restart(&mut self, now: Time, epoch: crate::Epoch) {
         self.origin.epoch = epoch;
         let old = std::mem::replace(&mut self.local, LocalOrigin::new(self.origin, self.config.limits));
-        self.chain = liveness::new_chain(&mut self.rng, self.origin, 0);
-        self.peers[LOCAL_PEER].beat = None;
+        self.heartbeats = OwnHeartbeats::new(now, &mut self.rng, self.origin, 0, self.heartbeats.every());
         let entries = old.iter().filter(|(key, _)| key.as_bytes() != PEER_RECORD_KEY);
         let entries: Vec<_> = entries.map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
-        if let Err(refused) = self.write(now, entries) {
+        if let Err(refused) = self.write(now, Urgency::Urgent, entries) {
             tracing::error!(%refused, "cannot publish the entries again after a restart");
         }
         self.publish_peer_record(now);
@@ -481,15 +521,14 @@ impl Mesh {
         let roster = PeerRecord {
             agent: self.config.agent.clone(),
             addresses: self.config.addresses.clone(),
-            chain: self.chain.number(),
-            anchor: self.chain.anchor(),
-            beat_ms: self.beat_every().as_millis().try_into().unwrap_or(u32::MAX),
+            chain: self.heartbeats.chain().number(),
+            anchor: self.heartbeats.chain().anchor(),
+            beat_ms: self.heartbeats.every().as_millis().try_into().unwrap_or(u32::MAX),
         };
         let key = EntryKey::new(PEER_RECORD_KEY).expect("the key is short");
         let value = roster.encode();
-        self.peers[LOCAL_PEER].beat_every = Duration::from_millis(u64::from(roster.beat_ms));
         self.peers[LOCAL_PEER].roster = Some(Box::new(roster));
-        if let Err(refused) = self.write(now, [(key, Some(value))]) {
+        if let Err(refused) = self.write(now, Urgency::Urgent, [(key, Some(value))]) {
             // The previous record stays published. Its addresses are probably still valid, so other peers can reach
             // this one.
             tracing::error!(%refused, "cannot publish the peer record");
@@ -499,6 +538,7 @@ impl Mesh {
     fn write(
         &mut self,
         now: Time,
+        urgency: Urgency,
         changes: impl IntoIterator<Item = (EntryKey, Option<Bytes>)>,
     ) -> Result<Option<Interval>, PublishError> {
         let Some(interval) = self.local.publish(changes)? else { return Ok(None) };
@@ -524,8 +564,8 @@ impl Mesh {
         me.head = Some(head);
         me.encoded_intervals.clear();
         me.encoded_intervals.extend(made);
-        me.last_heard_at = now;
-        self.announce_version(now, LOCAL_PEER);
+        self.heartbeats.on_version_published(now);
+        self.announce_version(now, LOCAL_PEER, urgency);
         Ok(Some(interval))
     }
 
@@ -550,6 +590,7 @@ impl Mesh {
             Input::Tick => {}
         }
         self.run_timers(now);
+        self.run_liveness(now);
         self.flush(now);
     }
 
@@ -561,7 +602,7 @@ impl Mesh {
     /// The time at which [`Input::Tick`] is due.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Time> {
-        self.timers.peek().map(|Reverse((at, _))| *at)
+        self.timers.peek().map(|Reverse((at, _))| self.liveness_timeout().min(*at))
     }
 
     fn schedule_timer(&mut self, at: Time, timer: Timer) {
@@ -574,22 +615,20 @@ impl Mesh {
             match timer {
                 Timer::Peer(ix) => self.peer_due(now, at, ix),
                 Timer::Link(ix) => self.link_due(now, at, ix),
-                Timer::Beat => self.beat_due(now, at),
-                Timer::Life => {
-                    self.check_liveness(now);
-                    // Without other peers, a peer wakes up as seldom as possible.
-                    let is_alone = self.peers.others().next().is_none();
-                    let pause = if is_alone { MAINTENANCE_INTERVAL } else { liveness::LIVENESS_CHECK_INTERVAL };
-                    self.schedule_timer(now + pause, Timer::Life);
-                }
                 Timer::Neighbours => self.neighbours_due(now, at),
                 Timer::Round => self.round(now),
+                Timer::KeepAlive => {
+                    self.send_keep_alives(now);
+                    self.schedule_timer(next_multiple(now, KEEP_ALIVE_EVERY), Timer::KeepAlive);
+                }
             }
         }
     }
 
-    /// Maintenance, once a second. Because it runs rarely, it may loop over all peers.
+    /// Maintenance, every one or two seconds. Because it runs rarely, it may loop over all peers.
     fn round(&mut self, now: Time) {
+        self.detector.check(now);
+        self.handle_liveness_events(now);
         self.end_pauses(now);
         self.look_after_parents(now);
         self.look_after_neighbours(now);
@@ -608,7 +647,18 @@ impl Mesh {
             self.collected = now;
             self.collect_tombstones();
         }
-        self.schedule_timer(now + MAINTENANCE_INTERVAL, Timer::Round);
+        let interval = if self.is_at_rest() { KEEP_ALIVE_EVERY } else { MAINTENANCE_INTERVAL };
+        self.schedule_timer(next_multiple(now, interval), Timer::Round);
+    }
+
+    /// Whether the maintenance has nothing to repair.
+    fn is_at_rest(&self) -> bool {
+        let is_well = |(ix, peer): (PeerIndex, &peer_table::PeerEntry)| {
+            self.detector.life(ix) == PeerLiveness::Live && peer.parent.is_some() && !peer.dial.is_failing()
+        };
+        self.backlog.is_empty()
+            && self.links.values().all(|link| link.faults == 0 && link.waiting.is_empty())
+            && self.peers.others().all(is_well)
     }
 
     /// Drops the tombstones that already existed at the previous call.
@@ -644,12 +694,22 @@ impl Mesh {
         ResumePosition::of(&position)
     }
 
+    fn neighbours(&self) -> Vec<PeerIndex> {
+        self.links.keys().copied().collect()
+    }
+
     fn queue_message(&mut self, link: PeerIndex, message: Message) {
         if let Some(to) = self.links.get_mut(&link) {
             to.control.push(message);
             self.ready.insert(link);
         }
     }
+}
+
+/// The first multiple of `step` after `now`. Timers that use it expire together, so the peer wakes up less often.
+fn next_multiple(now: Time, step: Duration) -> Time {
+    let past_ns = u64::try_from(now.as_nanos() % step.as_nanos()).expect("a step is shorter than 500 years");
+    now + step - Duration::from_nanos(past_ns)
 }
 
 impl std::fmt::Debug for Mesh {

@@ -28,7 +28,7 @@ pub enum Message {
     ///
     /// - It holds a new run of the peer.
     /// - It had forgotten the peer, and knows it again.
-    /// - It answers [`Message::AskBeat`] or [`Message::Lost`] with a heartbeat. The heartbeat may be old, so the
+    /// - It answers [`Message::AskBeat`] with a heartbeat. The heartbeat may be old, so the
     ///   receiver needs the new `silent_ms`.
     Name {
         /// The assigned handle.
@@ -88,7 +88,7 @@ pub enum Message {
         /// The heartbeat.
         beat: Heartbeat,
     },
-    /// Requests the newest heartbeat of an origin, if it is newer than the last heartbeat that the sender knows.
+    /// Requests a heartbeat of an origin that is newer than the last one that the sender knows, as soon as there is one.
     AskBeat {
         /// Handle of the origin.
         handle: OriginHandle,
@@ -97,17 +97,27 @@ pub enum Message {
         /// Position in the chain, see [`Heartbeat::count`].
         count: u32,
     },
-    /// Reports a peer as lost: one of its links broke, and the sender knows no later heartbeat than the one with this
-    /// `chain` and `count`. A receiver forwards the message if it also knows no later heartbeat and has no link to the lost
-    /// peer. If the message reaches the lost peer itself, that peer answers with a new heartbeat.
+    /// Reports a peer as lost. A receiver that knows a later heartbeat answers with it. Otherwise, it forwards the report to
+    /// all neighbours. If the report reaches the lost peer itself, that peer answers with a new heartbeat.
     Lost {
         /// Handle of the lost peer.
         handle: OriginHandle,
-        /// Chain of the last heartbeat that the sender knows, see [`Heartbeat::chain`].
-        chain: u32,
-        /// Position in the chain, see [`Heartbeat::count`].
-        count: u32,
+        /// The last heartbeat that the sender knows, or the anchor of the chain with a count of 0.
+        beat: Heartbeat,
     },
+    /// Asks all peers for a heartbeat. A receiver forwards the message once to all neighbours.
+    RollCall {
+        /// A random number that identifies the roll call.
+        id: u64,
+    },
+    /// Shows that the link works.
+    KeepAlive {
+        /// Whether the sender will send a frame every two seconds. If one is late, the receiver reports the sender as lost.
+        watch: bool,
+    },
+    /// The remaining messages of this frame are about lazy changes, see
+    /// [`Mesh::publish_lazily`](crate::mesh::Mesh::publish_lazily).
+    Lazy,
     /// A hash of all versions that the sender holds, see [`Digest::hash`](crate::Digest::hash). A receiver that holds
     /// other versions answers with [`Message::Have`] for each origin.
     Digest([u8; 16]),

@@ -109,6 +109,9 @@ mod kind {
     pub(super) const ASK_BEAT: u64 = 9;
     pub(super) const DIGEST: u64 = 10;
     pub(super) const LOST: u64 = 11;
+    pub(super) const ROLL_CALL: u64 = 12;
+    pub(super) const KEEP_ALIVE: u64 = 13;
+    pub(super) const LAZY: u64 = 14;
 }
 
 /// Appends a message to a frame. The caller must keep the frame within [`FRAME_BYTES_MAX`].
@@ -181,7 +184,7 @@ pub struct MessageByteCounts {
     pub payload: usize,
     /// Metadata of the changes: origin, versions and signature.
     pub head: usize,
-    /// Heartbeats, requests for them, and reports of lost peers.
+    /// Keep-alives, heartbeats, requests for them, and reports of lost peers.
     pub beat: usize,
     /// Everything else.
     pub control: usize,
@@ -199,9 +202,11 @@ impl MessageByteCounts {
             Message::Push { payload, .. } => {
                 MessageByteCounts { payload: payload.len(), head: bytes - payload.len(), ..none }
             }
-            Message::Beat { .. } | Message::AskBeat { .. } | Message::Lost { .. } => {
-                MessageByteCounts { beat: bytes, ..none }
-            }
+            Message::Beat { .. }
+            | Message::AskBeat { .. }
+            | Message::Lost { .. }
+            | Message::RollCall { .. }
+            | Message::KeepAlive { .. } => MessageByteCounts { beat: bytes, ..none },
             _ => MessageByteCounts { control: bytes, ..none },
         }
     }
@@ -267,9 +272,12 @@ fn write<W: Write>(message: &Message, e: &mut Encoder<W>) -> Result<(), encode::
         Message::AskBeat { handle, chain, count } => {
             e.array(4)?.u64(kind::ASK_BEAT)?.u32(handle.0)?.u32(*chain)?.u32(*count)?.ok()
         }
-        Message::Lost { handle, chain, count } => {
-            e.array(4)?.u64(kind::LOST)?.u32(handle.0)?.u32(*chain)?.u32(*count)?.ok()
+        Message::Lost { handle, beat: Heartbeat { chain, count, proof } } => {
+            e.array(5)?.u64(kind::LOST)?.u32(handle.0)?.u32(*chain)?.u32(*count)?.bytes(proof)?.ok()
         }
+        Message::RollCall { id } => e.array(2)?.u64(kind::ROLL_CALL)?.u64(*id)?.ok(),
+        Message::KeepAlive { watch } => e.array(2)?.u64(kind::KEEP_ALIVE)?.bool(*watch)?.ok(),
+        Message::Lazy => e.array(1)?.u64(kind::LAZY)?.ok(),
         Message::Digest(hash) => e.array(2)?.u64(kind::DIGEST)?.bytes(hash)?.ok(),
     }
 }
@@ -313,12 +321,11 @@ fn read(fields: &mut CborFields<'_, '_>, frame: &Bytes) -> Result<Option<Message
             let head = SignedStateHash { version: span.complete_at, state, signature: fields.fixed()? };
             Message::Push { handle, head, span, payload: frame.slice_ref(fields.bytes()?) }
         }
-        kind::BEAT => {
-            let handle = read_handle(fields)?;
-            let beat = Heartbeat { chain: fields.u32()?, count: fields.u32()?, proof: fields.fixed()? };
-            Message::Beat { handle, beat }
-        }
-        kind::LOST => Message::Lost { handle: read_handle(fields)?, chain: fields.u32()?, count: fields.u32()? },
+        kind::BEAT => Message::Beat { handle: read_handle(fields)?, beat: read_heartbeat(fields)? },
+        kind::LOST => Message::Lost { handle: read_handle(fields)?, beat: read_heartbeat(fields)? },
+        kind::ROLL_CALL => Message::RollCall { id: fields.u64()? },
+        kind::KEEP_ALIVE => Message::KeepAlive { watch: fields.bool()? },
+        kind::LAZY => Message::Lazy,
         kind::ASK_BEAT => Message::AskBeat { handle: read_handle(fields)?, chain: fields.u32()?, count: fields.u32()? },
         kind::DIGEST => Message::Digest(fields.fixed()?),
         _ => return Ok(None),
@@ -328,6 +335,10 @@ fn read(fields: &mut CborFields<'_, '_>, frame: &Bytes) -> Result<Option<Message
 
 fn read_handle(fields: &mut CborFields<'_, '_>) -> Result<OriginHandle, MalformedCbor> {
     fields.u32().map(OriginHandle)
+}
+
+fn read_heartbeat(fields: &mut CborFields<'_, '_>) -> Result<Heartbeat, MalformedCbor> {
+    Ok(Heartbeat { chain: fields.u32()?, count: fields.u32()?, proof: fields.fixed()? })
 }
 
 fn read_version(fields: &mut CborFields<'_, '_>) -> Result<Version, MalformedCbor> {

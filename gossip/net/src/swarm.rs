@@ -56,6 +56,7 @@ pub use requests::{IncomingRequestStream, RequestOpener, RequestStream, RequestS
 
 use requests::{RequestParts, RequestService};
 
+use gossip::mesh::{LINK_IDLE_MAX, UNREPORTED_BYTES_MAX};
 use gossip::secret::ClusterSecret;
 use gossip::{PeerId, PeerIdError};
 
@@ -82,14 +83,15 @@ pub struct Config {
     pub links_max: usize,
     /// Name and version of this program, sent to other peers by libp2p's identify protocol.
     pub agent: String,
-    /// Interval of pings to each neighbour.
-    ///
-    /// Both sides ping. In each interval, the pings and answers take 124 bytes of TCP payload in each direction, or about
-    /// 230 bytes with headers. At the default interval of 5 s, an idle link takes about 50 B/s in each direction.
+    /// Interval of pings to each neighbour. They measure the round trip time. Both sides ping. In each interval, the pings
+    /// and answers take about 230 bytes with headers in each direction.
     pub ping_interval: Duration,
+    /// Written frames are reported by [`NetworkEvent::Sent`] only when they exceed this length together. So small frames do
+    /// not wake the consumer.
+    pub unreported_bytes_max: usize,
     /// A neighbour that sends nothing for this time, not even answers to pings, is disconnected. A connection that is
-    /// not used for a link is closed after twice this time. The default is two ping intervals, so that one late ping
-    /// does not end a link.
+    /// not used for a link is closed after twice this time. The default is half as long again as
+    /// [`LINK_IDLE_MAX`], so that one late keep-alive does not end a link.
     pub silence_max: Duration,
     /// Limit of this process's resident memory in bytes. Above this limit, no new connection is made or accepted, and a
     /// warning is logged at most once a minute. The limit only protects against unexpected growth, so the default is four
@@ -100,7 +102,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// The defaults: 64 neighbours, a ping every 5 s, 10 s of silence, 4 GiB, 60 s for idle connections for requests, no
+    /// The defaults: 64 neighbours, a ping every 60 s, 15 s of silence, 4 GiB, 60 s for idle connections for requests, no
     /// address to listen on.
     #[must_use]
     pub fn new(keypair: Keypair) -> Config {
@@ -110,8 +112,9 @@ impl Config {
             secret: None,
             links_max: 64,
             agent: concat!("scope/", env!("CARGO_PKG_VERSION")).to_owned(),
-            ping_interval: Duration::from_secs(5),
-            silence_max: Duration::from_secs(10),
+            ping_interval: Duration::from_secs(60),
+            unreported_bytes_max: UNREPORTED_BYTES_MAX,
+            silence_max: LINK_IDLE_MAX * 3 / 2,
             memory_bytes_max: usize::try_from(4_u64 << 30).unwrap_or(usize::MAX),
             request_idle_max: Duration::from_secs(60),
         }

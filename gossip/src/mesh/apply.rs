@@ -289,8 +289,8 @@ impl Mesh {
         self.counters.applied += 1;
         let held = self.peers[ix].held_version.version;
         self.hold(via, ix, &interval, head, forward);
-        self.mark_proven(now, ix, self.peers[ix].last_heard_by_neighbours);
         self.take_roster(now, ix, &interval);
+        self.mark_proven(now, ix, self.peers[ix].last_heard_by_neighbours);
         self.on_new_version(now, via, ix);
         self.outputs.push_back(Output::Changed { interval, held, differences });
         Ok(())
@@ -329,13 +329,14 @@ impl Mesh {
         self.finish_pull(now, ix);
         // A requested version may be old, so it does not prove that the peer is alive now.
         let alive = if is_answer { self.peers[ix].last_heard_by_neighbours } else { now };
-        self.record_sign_of_life(now, ix, alive);
+        self.detector.on_sign_of_life(now, ix, alive);
         let peer = &mut self.peers[ix];
         peer.waits_until = None;
         let announced_by = peer.announced_by.take();
         match peer.parent {
             Some(parent) if parent == via => {
                 peer.misses = 0;
+                peer.is_parent_untried = false;
                 self.replace_slow_parent(now, ix, announced_by);
             }
             // The version was fetched from another neighbour, because the parent was late.
@@ -352,7 +353,8 @@ impl Mesh {
             Some(_) => {}
             None => self.graft(now, via, ix),
         }
-        self.announce_version(now, ix);
+        let urgency = self.link(via).incoming_urgency;
+        self.announce_version(now, ix, urgency);
         self.catch_up_later(now, ix);
     }
 

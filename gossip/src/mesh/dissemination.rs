@@ -7,8 +7,8 @@ use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::peer_table::{OriginVersion, PendingPull};
 use super::reached_limits::ReachedLimit;
 use super::{
-    DIGEST_EVERY, FAULTS_STEP, MUTE_AFTER, Mesh, PARENT_DELAY_MAX, PULL_RTTS, PULL_TIMEOUT, PULLS_MAX,
-    ProtocolViolation, Time, Timer, USELESS_STEP, liveness, neighbours,
+    DIGEST_EVERY, FAULTS_STEP, LAZY_PARENT_DELAY_MAX, MUTE_AFTER, Mesh, PARENT_DELAY_MAX, PULL_RTTS, PULL_TIMEOUT,
+    PULLS_MAX, ProtocolViolation, Time, Timer, USELESS_STEP, Urgency, neighbours,
 };
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::{Epoch, OriginId, PeerId, Version, wire};
@@ -37,11 +37,14 @@ impl Mesh {
         let Some(ix) = self.peers.find(from) else { return };
         let Some(link) = self.links.get_mut(&ix) else { return };
         link.bytes_in += frame.len() as u64;
+        link.keep_alive.on_frame_received(now);
+        link.incoming_urgency = Urgency::Urgent;
         if link.greeted.is_some() {
-            self.heard_from(now, ix); // any message proves that the peer is alive
+            self.detector.on_frame(now, ix); // any message proves that the peer is alive
         }
         self.counters.frames_received += 1;
         for message in wire::decode(frame.clone()) {
+            self.handle_liveness_events(now);
             let taken = match message {
                 Ok(message) => self.handle_message(now, ix, message),
                 Err(error) => {
@@ -103,16 +106,27 @@ impl Mesh {
                 mesh.on_push(now, via, ix, epoch, PushedInterval { head, span, payload })
             }),
             Message::Beat { handle, beat } => {
-                self.with(via, handle, |mesh, ix, epoch| mesh.heard_beat(now, via, ix, epoch, beat))
+                self.with(via, handle, |mesh, ix, epoch| mesh.on_heartbeat(now, via, ix, epoch, beat))
             }
             Message::AskBeat { handle, chain, count } => self.with(via, handle, |mesh, ix, _| {
                 mesh.on_heartbeat_request(now, via, ix, (chain, count));
                 Ok(())
             }),
-            Message::Lost { handle, chain, count } => self.with(via, handle, |mesh, ix, _| {
-                mesh.on_peer_lost(now, via, ix, (chain, count));
+            Message::Lost { handle, beat } => {
+                self.with(via, handle, |mesh, ix, epoch| mesh.on_lost(now, via, ix, epoch, beat))
+            }
+            Message::RollCall { id } => {
+                self.on_roll_call(now, id);
                 Ok(())
-            }),
+            }
+            Message::KeepAlive { watch } => {
+                self.link(via).keep_alive.is_watched = watch;
+                Ok(())
+            }
+            Message::Lazy => {
+                self.link(via).incoming_urgency = Urgency::Lazy;
+                Ok(())
+            }
             Message::Digest(theirs) => {
                 self.on_digest(now, via, theirs);
                 Ok(())
@@ -146,9 +160,8 @@ impl Mesh {
         let link = self.link(via);
         link.greeted = Some(origin.epoch);
         link.keep_theirs = keep;
-        // A connected peer is alive, even if other peers have reported it as lost.
         self.mark_proven(now, via, now);
-        self.heard_from(now, via);
+        self.detector.on_connected(now, via);
         self.peers[via].dial.has_answered();
         Ok(())
     }
@@ -231,6 +244,7 @@ impl Mesh {
     fn on_neighbour_version(&mut self, now: Time, via: PeerIndex, ix: PeerIndex, at: OriginVersion) {
         let link = self.link(via);
         let is_child = link.origin_state(ix).is_child;
+        link.origin_state_mut(ix).urgency = link.incoming_urgency;
         link.origin_state_mut(ix).held_version = link.origin_state(ix).held_version.max(at);
         let peer = &mut self.peers[ix];
         if peer.pull.is_some_and(|pull| pull.via == via) && at <= peer.held_version {
@@ -255,7 +269,7 @@ impl Mesh {
             // request a heartbeat.
             if at == grave && peer.waits_until.is_none_or(|until| until <= now) {
                 peer.waits_until = Some(now + PULL_TIMEOUT);
-                self.ask_for_beat(now, via, ix);
+                self.request_heartbeat(now, via, ix);
             }
             return;
         }
@@ -269,7 +283,7 @@ impl Mesh {
             // Choose this neighbour as the parent if there is no parent yet, or if the neighbour is the origin itself. The
             // origin is the best parent, because it always has its newest version first.
             if peer.parent != Some(via) {
-                self.graft(now, via, ix);
+                self.try_parent(now, via, ix);
             }
         } else {
             self.link(via).useless += 1;
@@ -277,7 +291,7 @@ impl Mesh {
     }
 
     /// Requests a newer version that a neighbour holds. If another neighbour is the parent, first gives the parent
-    /// [`PARENT_DELAY_MAX`] to deliver the version, unless `via` is the origin itself.
+    /// [`PARENT_DELAY_MAX`] to deliver the version, unless `via` is the origin itself or the parent is untried.
     pub(super) fn fetch_newer_version(&mut self, now: Time, via: PeerIndex, ix: PeerIndex) {
         if !self.may_request(now, via, ix) {
             return;
@@ -291,11 +305,14 @@ impl Mesh {
             return;
         }
         match peer.parent {
-            Some(parent) if parent != via && via != ix => {
-                if peer.waits_until.is_none() {
-                    peer.waits_until = Some(now + PARENT_DELAY_MAX);
-                    peer.announced_by = Some(via);
-                    self.arm_peer(now + PARENT_DELAY_MAX, ix);
+            Some(parent) if parent != via && via != ix && !peer.is_parent_untried => {
+                let is_urgent = self.links[&via].origin_state(ix).urgency == Urgency::Urgent;
+                let until = now + if is_urgent { PARENT_DELAY_MAX } else { LAZY_PARENT_DELAY_MAX };
+                if peer.waits_until.is_none_or(|before| until < before) {
+                    peer.waits_until = Some(until);
+                    // The order in which lazy messages arrive says little about the speed of their paths.
+                    peer.announced_by = is_urgent.then_some(via);
+                    self.arm_peer(until, ix);
                 }
             }
             _ => self.graft(now, via, ix),
@@ -325,6 +342,7 @@ impl Mesh {
         link.origin_state_mut(ix).is_child = false;
         let old = self.peers[ix].parent.replace(via);
         self.peers[ix].misses = 0;
+        self.peers[ix].is_parent_untried = false;
         if let Some(old) = old.filter(|old| *old != via) {
             self.queue_origin_message(now, old, ix, |handle| Message::Prune { handle });
         }
@@ -407,12 +425,12 @@ impl Mesh {
         ix: PeerIndex,
         message: impl FnOnce(OriginHandle) -> Message,
     ) {
+        let silent_ms = self.silent_ms(now, ix);
         let Some(link) = self.links.get_mut(&to) else { return };
         let peer = &self.peers[ix];
         if link.origin_state(ix).named_epoch != Some(peer.held_version.epoch) {
             let origin = OriginId { peer: peer.id, epoch: peer.held_version.epoch };
             link.origin_state_mut(ix).named_epoch = Some(peer.held_version.epoch);
-            let silent_ms = liveness::silent_ms(now, ix, peer);
             link.control.push(Message::Name {
                 handle: OriginHandle(ix.0),
                 origin,
@@ -470,8 +488,14 @@ impl Mesh {
             fitting.choose(&mut self.rng).copied()
         };
         if let Some(via) = via {
-            self.graft(now, via, ix);
+            self.try_parent(now, via, ix);
         }
+    }
+
+    /// Makes a neighbour the parent, although it has not shown that it gets new versions before this peer.
+    fn try_parent(&mut self, now: Time, via: PeerIndex, ix: PeerIndex) {
+        self.graft(now, via, ix);
+        self.peers[ix].is_parent_untried = via != ix;
     }
 
     /// Chooses parents for origins that have none, and drops old encoded intervals and parts.
@@ -514,7 +538,7 @@ impl Mesh {
             of.is_child = true;
             of.held_version = OriginVersion { epoch: from.epoch, version: from.version };
         }
-        link.queue_push(ix);
+        link.pushes.push(ix);
         self.ready.insert(via);
     }
 
@@ -533,11 +557,8 @@ impl Mesh {
             of.is_child = true;
             of.is_cut = false;
             of.held_version = of.held_version.max(theirs);
-            link.queue_push(ix);
+            link.pushes.push(ix);
             self.ready.insert(via);
-        }
-        if self.peers[ix].beat.is_some() {
-            self.beat_to(now, via, ix, super::BEAT_DELAY_LOST);
         }
         // If two peers were each other's parent, each would wait for changes from the other.
         if self.peers[ix].parent == Some(via) {
@@ -562,9 +583,8 @@ impl Mesh {
         for ix in held {
             // The neighbour may hold other versions than we have recorded, so announce every version.
             link.origin_state_mut(ix).must_tell = true;
-            link.queue_have(ix, now);
+            link.lazy_haves.push(ix);
         }
-        self.ready.insert(via);
     }
 
     // Timeouts.
@@ -640,10 +660,11 @@ impl Mesh {
         let was_proven = std::mem::replace(&mut peer.is_proven, true);
         if was_forgotten {
             peer.waits_until = None;
-            peer.last_heard_at = alive;
+            self.detector.on_sign_of_life(now, ix, alive);
         }
         if was_forgotten || !was_proven {
-            self.on_new_peer(now, ix);
+            self.detector.track(now, ix);
+            self.handle_liveness_events(now);
         }
     }
 

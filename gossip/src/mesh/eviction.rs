@@ -148,7 +148,7 @@ impl Mesh {
     fn least_entitled(&self, shares: &Shares, used: usize, needed: Option<Droppable>) -> Option<Droppable> {
         let candidates = shares.items.iter().filter_map(|&SharedItem { what, host, size }| {
             let peer = &self.peers[what.origin()];
-            let (share, is_gone) = (shares.of(host), peer.life == PeerLiveness::Gone);
+            let (share, is_gone) = (shares.of(host), self.detector.life(what.origin()) == PeerLiveness::Gone);
             let is_free = Some(what) != needed && self.may_drop(what);
             (is_free && (is_gone || share - size >= used)).then_some((is_gone, share, peer.known_since, what))
         });
@@ -158,7 +158,7 @@ impl Mesh {
     /// Of all peers that were learned from `host` and are gone, the one that takes the most memory.
     fn largest_gone_peer(&self, shares: &Shares, host: IpAddr, needed: Droppable) -> Option<Droppable> {
         let gone = shares.items.iter().filter(|item| {
-            let is_gone = self.peers[item.what.origin()].life == PeerLiveness::Gone;
+            let is_gone = self.detector.life(item.what.origin()) == PeerLiveness::Gone;
             item.host == host && is_gone && item.what != needed && self.may_drop(item.what)
         });
         gone.max_by_key(|item| item.size).map(|item| item.what)
@@ -178,7 +178,6 @@ impl Mesh {
                     self.queue_origin_message(now, parent, ix, |handle| Message::Prune { handle });
                 }
                 self.forget(now, ix);
-                self.peers[ix].life = PeerLiveness::Gone;
             }
             Droppable::Parts(ix) => {
                 self.peers[ix].parts = None;

@@ -4,7 +4,7 @@
 use super::neighbour_link::NeighbourLink;
 use super::peer_index::PeerIndex;
 use super::peer_table::{EncodedInterval, OriginVersion};
-use super::{HAVE_DELAY, INTERVAL_BYTES, Mesh, Output, Time, Timer, liveness};
+use super::{HAVE_DELAY, INTERVAL_BYTES, LAZY_TICK, Mesh, Output, Time, Timer, Urgency, next_multiple};
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::{OriginId, ReplicaAnswer, Version, VersionRange, wire};
 use bytes::Bytes;
@@ -22,18 +22,25 @@ const MADE_MAX: usize = 4;
 impl Mesh {
     /// Queues the held version of an origin for all neighbours that lack it. Children get the changes. Other neighbours
     /// get a *have*.
-    pub(super) fn announce_version(&mut self, now: Time, ix: PeerIndex) {
+    pub(super) fn announce_version(&mut self, now: Time, ix: PeerIndex, urgency: Urgency) {
         let at = self.peers[ix].held_version;
         for (&to, link) in &mut self.links {
             let of = link.origin_state(ix);
             if of.held_version >= at {
                 continue;
             }
-            if of.is_child && !of.is_cut {
-                link.queue_push(ix);
-                self.ready.insert(to);
-            } else if link.queue_have(ix, now + HAVE_DELAY) {
-                self.timers.push(std::cmp::Reverse((now + HAVE_DELAY, Timer::Link(to))));
+            let (queue, due) = match (of.is_child && !of.is_cut, urgency) {
+                (true, Urgency::Urgent) => {
+                    self.ready.insert(to);
+                    (&mut link.pushes, None)
+                }
+                (true, Urgency::Lazy) => (&mut link.lazy_pushes, Some(next_multiple(now, LAZY_TICK))),
+                (false, Urgency::Urgent) => (&mut link.haves, Some(now + HAVE_DELAY)),
+                (false, Urgency::Lazy) => (&mut link.lazy_haves, None),
+            };
+            queue.push(ix);
+            if let Some(due) = due.filter(|due| link.send_by(*due)) {
+                self.timers.push(std::cmp::Reverse((due, Timer::Link(to))));
             }
         }
     }
@@ -71,24 +78,44 @@ impl Mesh {
         }
         link.control = rest.collect();
         while frame.len() < FRAME_BYTES
-            && let Some(ix) = link.haves.pop_front()
+            && let Some(ix) = link.haves.pop()
         {
             self.announce(now, link, ix, &mut frame);
         }
         while frame.len() < FRAME_BYTES
-            && let Some(ix) = link.beats.pop_front()
+            && let Some(ix) = link.beats.pop()
         {
-            self.pass_beat(now, link, ix, &mut frame);
+            self.put_heartbeat(now, link, ix, &mut frame);
         }
         while frame.len() < FRAME_BYTES
-            && let Some(ix) = link.pushes.pop_front()
+            && let Some(ix) = link.pushes.pop()
         {
             self.push(now, link, ix, &mut frame);
         }
-        if link.haves.is_empty() && link.beats.is_empty() {
+        self.fill_lazily(now, link, &mut frame);
+        if link.haves.is_empty() && link.beats.is_empty() && link.lazy_pushes.is_empty() {
             link.due = None;
         }
         frame
+    }
+
+    /// Adds the lazy changes and their announcements to the end of a frame.
+    fn fill_lazily(&mut self, now: Time, link: &mut NeighbourLink, frame: &mut Vec<u8>) {
+        let mut lazy = Vec::new();
+        while frame.len() + lazy.len() < FRAME_BYTES
+            && let Some(ix) = link.lazy_haves.pop()
+        {
+            self.announce(now, link, ix, &mut lazy);
+        }
+        while frame.len() + lazy.len() < FRAME_BYTES
+            && let Some(ix) = link.lazy_pushes.pop()
+        {
+            self.push(now, link, ix, &mut lazy);
+        }
+        if !lazy.is_empty() {
+            self.put(&Message::Lazy, frame);
+            frame.append(&mut lazy);
+        }
     }
 
     pub(super) fn put(&mut self, message: &Message, frame: &mut Vec<u8>) {
@@ -109,7 +136,7 @@ impl Mesh {
         let peer = &self.peers[ix];
         if link.origin_state(ix).named_epoch != Some(peer.held_version.epoch) {
             let origin = OriginId { peer: peer.id, epoch: peer.held_version.epoch };
-            let silent_ms = liveness::silent_ms(now, ix, peer);
+            let silent_ms = self.silent_ms(now, ix);
             link.origin_state_mut(ix).named_epoch = Some(peer.held_version.epoch);
             let version = peer.held_version.version;
             self.put(&Message::Name { handle, origin, version, silent_ms }, frame);
@@ -119,14 +146,14 @@ impl Mesh {
 
     fn announce(&mut self, now: Time, link: &mut NeighbourLink, ix: PeerIndex, frame: &mut Vec<u8>) {
         let of = link.origin_state_mut(ix);
-        of.in_haves = false;
         let must_tell = std::mem::take(&mut of.must_tell);
         let (of, peer) = (*of, &self.peers[ix]);
         let version = peer.held_version.version;
         let is_news = (of.held_version < peer.held_version || must_tell)
             && version > Version::ZERO
             && peer.forgotten_version.is_none();
-        if !is_news || liveness::is_nearly_forgotten(now, ix, peer, self.config.forget_after) {
+        // If a peer were announced until it is forgotten, neighbours that have already forgotten it could add it again.
+        if !is_news || self.silence_of(now, ix) > self.config.forget_after / 2 {
             return;
         }
         let is_told = of.named_epoch == Some(peer.held_version.epoch);
@@ -134,12 +161,14 @@ impl Mesh {
         if is_told {
             self.put(&Message::Have { handle, version }, frame);
         }
+        if self.detector.is_lost(ix) {
+            self.put_heartbeat(now, link, ix, frame);
+        }
     }
 
     /// Sends the changes of an origin that a neighbour lacks, if the neighbour is a child or requested them.
     fn push(&mut self, now: Time, link: &mut NeighbourLink, ix: PeerIndex, frame: &mut Vec<u8>) {
         let of = link.origin_state_mut(ix);
-        of.in_pushes = false;
         let wants = of.wants.take();
         let of = *of;
         if wants.is_none() && (!of.is_child || of.is_cut || of.held_version >= self.peers[ix].held_version) {
@@ -161,6 +190,10 @@ impl Mesh {
                     of.held_version = peer.held_version;
                 }
                 self.put(&Message::Push { handle, head, span, payload }, frame);
+                // The neighbour can verify heartbeats and reports only after it has the peer record.
+                if span.is_whole() && (span.since == Version::ZERO || self.detector.is_lost(ix)) {
+                    self.put_heartbeat(now, link, ix, frame);
+                }
             }
             None if wants.is_some() => {
                 let handle = self.handle_of(now, link, ix, frame);

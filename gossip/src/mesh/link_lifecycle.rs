@@ -38,7 +38,7 @@ impl Mesh {
         link.control.push(Message::Hello { origin: self.origin, keep: true });
         // Announce the versions of all held origins. Together, these announcements are the digest of this peer.
         for ix in self.peers.all() {
-            link.queue_have(ix, now);
+            link.haves.push(ix);
         }
         self.links.insert(ix, link);
         self.ready.insert(ix);
@@ -51,23 +51,49 @@ impl Mesh {
         if let Some(ix) = self.peers.find(peer) {
             return Some(ix);
         }
-        let entry = PeerEntry::new(peer, now, heard, source.host());
-        if !self.peers.is_full() {
-            return Some(self.peers.add(entry));
-        }
-        let unused = self.peers.unused(|ix| self.links.contains_key(&ix));
-        let ix = unused.or_else(|| self.evict_for_peer(now, source))?;
-        self.drop_pull(ix);
-        self.forget_row(ix);
-        self.peers.replace(ix, entry);
+        let entry = PeerEntry::new(peer, now, source.host());
+        let ix = if self.peers.is_full() {
+            let unused = self.peers.unused(|ix| self.links.contains_key(&ix), |ix| self.detector.heard_at(ix));
+            let ix = unused.or_else(|| self.evict_for_peer(now, source))?;
+            self.drop_pull(ix);
+            self.forget_row(ix);
+            self.peers.replace(ix, entry);
+            ix
+        } else {
+            self.peers.add(entry)
+        };
+        self.detector.assign(ix, heard);
         Some(ix)
+    }
+
+    /// Drops the facts of a peer. Its row keeps the number of its last version.
+    pub(super) fn forget(&mut self, now: Time, ix: PeerIndex) {
+        self.drop_pull(ix);
+        self.detector.forget(ix);
+        let peer = &mut self.peers[ix];
+        let id = peer.id;
+        peer.forgotten_version = Some(std::mem::take(&mut peer.held_version));
+        peer.head = None;
+        peer.encoded_intervals.clear();
+        peer.parts = None;
+        peer.roster = None;
+        peer.parent = None;
+        self.rings.remove(id, &peer.places);
+        self.replica.forget(id);
+        for link in self.links.values_mut() {
+            // If the peer returns, send `Message::Name` again, because this message contains the time since the last sign of
+            // life.
+            link.origin_state_mut(ix).named_epoch = None;
+        }
+        self.neighbours_changed(now);
+        self.outputs.push_back(Output::Forgotten { peer: id });
     }
 
     /// Removes all references to a row, because another peer uses it now.
     fn forget_row(&mut self, ix: PeerIndex) {
         self.backlog.remove(&ix);
         self.hints.retain(|_, hint| !hint.is_of(ix));
-        let PeerEntry { id, last_heard_at, .. } = self.peers[ix];
+        let (id, last_heard_at) = (self.peers[ix].id, self.detector.heard_at(ix));
         self.links.values_mut().for_each(|link| link.forget(ix, id, last_heard_at));
         for peer in self.peers.iter_mut() {
             peer.announced_by = peer.announced_by.filter(|link| *link != ix);
@@ -92,7 +118,7 @@ impl Mesh {
             }
         }
         if link.greeted.is_some() && (link.keep_ours || link.keep_theirs) {
-            self.on_broken_link(now, gone);
+            self.detector.on_link_failed(now, gone);
         }
         self.neighbours_changed(now);
     }

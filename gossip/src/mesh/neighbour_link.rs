@@ -1,12 +1,14 @@
 //! State of the link to a neighbour, and the messages that wait to be sent.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use super::liveness::KeepAlive;
+use super::origin_queue::OriginQueue;
 use super::peer_index::PeerIndex;
 use super::peer_table::OriginVersion;
-use super::{Time, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN, WINDOW_FOR};
+use super::{Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN, WINDOW_FOR};
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::network::network;
 use crate::{Epoch, PeerId};
@@ -24,6 +26,9 @@ pub(super) struct NeighbourLink {
     pub(super) keep_ours: bool,
     pub(super) keep_theirs: bool,
     pub(super) unwanted_since: Option<Time>,
+    pub(super) keep_alive: KeepAlive,
+    /// Urgency of the changes in the frame that is being read, see [`Message::Lazy`].
+    pub(super) incoming_urgency: Urgency,
 
     /// State of each origin on this link, indexed by [`PeerIndex`].
     of: Vec<LinkOriginState>,
@@ -36,10 +41,13 @@ pub(super) struct NeighbourLink {
     pub(super) control: Vec<Message>,
     /// Origins with changes to send (`pushes`), with a version to announce (`haves`) and with a heartbeat to forward
     /// (`beats`).
-    pub(super) pushes: VecDeque<PeerIndex>,
-    pub(super) haves: VecDeque<PeerIndex>,
-    pub(super) beats: VecDeque<PeerIndex>,
-    /// When the waiting announcements and heartbeats must be sent.
+    pub(super) pushes: OriginQueue,
+    pub(super) haves: OriginQueue,
+    pub(super) beats: OriginQueue,
+    /// Like `pushes` and `haves`, but for lazy changes.
+    pub(super) lazy_pushes: OriginQueue,
+    pub(super) lazy_haves: OriginQueue,
+    /// When `haves`, `beats` and `lazy_pushes` must be sent.
     pub(super) due: Option<Time>,
 
     /// Number of bytes that were handed to the driver but not yet written to the network.
@@ -90,9 +98,10 @@ pub(super) struct LinkOriginState {
     pub(super) is_cut: bool,
     /// Whether to announce the version even if the neighbour already holds it according to `held_version`.
     pub(super) must_tell: bool,
-    pub(super) in_pushes: bool,
-    pub(super) in_haves: bool,
-    pub(super) in_beats: bool,
+    /// Whether the neighbour waits for the next heartbeat.
+    pub(super) awaits_heartbeat: bool,
+    /// Urgency with which the neighbour announced `held_version`.
+    pub(super) urgency: Urgency,
 }
 
 /// A peer that a neighbour has announced.
@@ -125,13 +134,17 @@ impl NeighbourLink {
             keep_ours: true,
             keep_theirs: true,
             unwanted_since: None,
+            keep_alive: KeepAlive::new(now),
+            incoming_urgency: Urgency::Urgent,
             of: Vec::new(),
             named: Vec::new(),
             waiting: BTreeMap::new(),
             control: Vec::new(),
-            pushes: VecDeque::new(),
-            haves: VecDeque::new(),
-            beats: VecDeque::new(),
+            pushes: OriginQueue::default(),
+            haves: OriginQueue::default(),
+            beats: OriginQueue::default(),
+            lazy_pushes: OriginQueue::default(),
+            lazy_haves: OriginQueue::default(),
             due: None,
             in_flight: 0,
             window_bytes: WINDOW_BYTES_MAX,
@@ -177,6 +190,7 @@ impl NeighbourLink {
     }
 
     pub(super) fn hand_over(&mut self, now: Time, bytes: usize) {
+        self.keep_alive.on_frame_sent(now);
         self.in_flight += bytes;
         self.bytes_out += bytes as u64;
         self.busy.get_or_insert((now, 0));
@@ -237,8 +251,7 @@ impl NeighbourLink {
     /// Resets the state of an origin on this link, because another peer now uses its row in the peer table. The previous peer
     /// of the row, `id`, must wait until there is room again. `heard` is the time of its last sign of life.
     pub(super) fn forget(&mut self, ix: PeerIndex, id: PeerId, heard: Time) {
-        let LinkOriginState { in_pushes, in_haves, in_beats, held_version: version, .. } = self.origin_state(ix);
-        *self.origin_state_mut(ix) = LinkOriginState { in_pushes, in_haves, in_beats, ..LinkOriginState::default() };
+        let version = std::mem::take(self.origin_state_mut(ix)).held_version;
         self.paused.remove(&ix);
         for (handle, named) in (0..).map(OriginHandle).zip(&mut self.named) {
             if matches!(named, Some(HandleTarget::Row(row, _)) if *row == ix) {
@@ -248,30 +261,9 @@ impl NeighbourLink {
         }
     }
 
-    pub(super) fn queue_push(&mut self, ix: PeerIndex) {
-        if !std::mem::replace(&mut self.origin_state_mut(ix).in_pushes, true) {
-            self.pushes.push_back(ix);
-        }
-    }
-
-    /// Queues an announcement. It is sent at `due`, or earlier together with other messages. If `due` is earlier than the
-    /// previous due time of the link, returns `true`, and the caller must schedule a timer.
-    pub(super) fn queue_have(&mut self, ix: PeerIndex, due: Time) -> bool {
-        if !std::mem::replace(&mut self.origin_state_mut(ix).in_haves, true) {
-            self.haves.push_back(ix);
-        }
-        self.hasten(due)
-    }
-
-    /// Like [`NeighbourLink::queue_have`], but for a heartbeat.
-    pub(super) fn queue_beat(&mut self, ix: PeerIndex, due: Time) -> bool {
-        if !std::mem::replace(&mut self.origin_state_mut(ix).in_beats, true) {
-            self.beats.push_back(ix);
-        }
-        self.hasten(due)
-    }
-
-    fn hasten(&mut self, due: Time) -> bool {
+    /// Sends the queued messages at `due`, or earlier. If `due` is earlier than the previous due time of the link, returns
+    /// `true`, and the caller must schedule a timer.
+    pub(super) fn send_by(&mut self, due: Time) -> bool {
         let is_sooner = self.due.is_none_or(|before| due < before);
         if is_sooner {
             self.due = Some(due);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use rand::seq::IteratorRandom as _;
 
-use super::liveness::PeerLiveness;
+use super::liveness::{FailureDetector, PeerLiveness};
 use super::neighbour_link::NeighbourLink;
 use super::peer_index::PeerIndex;
 use super::peer_table::PeerEntry;
@@ -79,6 +79,10 @@ const HINT_FOR: Duration = Duration::from_secs(900);
 const HINT_PAUSE_MAX: Duration = Duration::from_secs(30);
 const HINT_TRIES: u32 = 8;
 
+/// Like [`HINT_TRIES`], but for a peer without links. If a thousand peers join through one address, the last of them must try
+/// for about ten seconds.
+const HINT_TRIES_ALONE: u32 = 32;
+
 /// Pause before the next dial of a discovered address that belongs to this peer itself.
 const HINT_KNOWN_PAUSE: Duration = Duration::from_secs(300);
 
@@ -110,6 +114,10 @@ impl DialState {
 
     pub(super) fn has_answered(&mut self) {
         self.failures = 0;
+    }
+
+    pub(super) fn is_failing(&self) -> bool {
+        self.failures > 0
     }
 
     fn is_free(&self, now: Time) -> bool {
@@ -156,24 +164,25 @@ impl Mesh {
     }
 
     pub(super) fn dial_failed(&mut self, now: Time, peer: Option<PeerId>, addresses: &[SocketAddr], itself: bool) {
+        let tries = if self.links.is_empty() { HINT_TRIES_ALONE } else { HINT_TRIES };
         for address in addresses {
             let Some(hint) = self.hints.get_mut(address) else { continue };
             hint.under_way_until = None;
             hint.failures += 1;
             let pause = match itself {
                 true => HINT_KNOWN_PAUSE,
-                false => backoff::pause(hint.failures.saturating_sub(HINT_TRIES), PAUSE_MIN, HINT_PAUSE_MAX),
+                false => backoff::pause(hint.failures.saturating_sub(tries), PAUSE_MIN, HINT_PAUSE_MAX),
             };
             hint.next = now + jittered(&mut self.rng, pause);
             let next = hint.next;
             self.look_after_neighbours_by(next);
         }
         if let Some(ix) = peer.and_then(|peer| self.peers.find(peer)) {
-            let silence = now.saturating_sub(self.peers[ix].last_heard_at);
+            let silence = self.silence_of(now, ix);
             let peer = &mut self.peers[ix];
             peer.dial.under_way_until = None;
             peer.dial.failures += 1;
-            let longest = match peer.life {
+            let longest = match self.detector.life(ix) {
                 PeerLiveness::Live => PAUSE_MAX,
                 _ if silence < LONG => PAUSE_GONE,
                 _ => PAUSE_LONG_GONE,
@@ -207,12 +216,15 @@ impl Mesh {
         let wanted = self.rings.neighbours(self.origin.peer, &self.peers[super::LOCAL_PEER].places);
         self.drop_the_silent(now);
         self.update_wanted_links(now, &wanted);
+        self.choose_watchers();
         let missing: Vec<PeerIndex> = wanted.into_iter().filter(|ix| !self.links.contains_key(ix)).collect();
         for ix in missing {
             let since = *self.peers[ix].dial.missing_since.get_or_insert(now);
             let is_our_turn = self.origin.peer < self.peers[ix].id || since + THEIR_TURN <= now;
             if is_our_turn {
                 self.dial(now, ix);
+            } else {
+                self.look_after_neighbours_by(since + THEIR_TURN);
             }
         }
         self.dial_the_silent(now);
@@ -302,7 +314,7 @@ impl Mesh {
 
     fn dial_the_silent(&mut self, now: Time) {
         let silent = self.peers.others().filter(|(ix, peer)| {
-            peer.life != PeerLiveness::Live && peer.dial.is_free(now) && !self.links.contains_key(ix)
+            self.detector.life(*ix) != PeerLiveness::Live && peer.dial.is_free(now) && !self.links.contains_key(ix)
         });
         let silent: Vec<PeerIndex> = silent.map(|(ix, _)| ix).sample(&mut self.rng, GONE_DIALS);
         for ix in silent {
@@ -340,13 +352,11 @@ impl Mesh {
         let mut room = DIALS_MAX.saturating_sub(self.dials_under_way(now));
         for (&address, hint) in &mut self.hints {
             let is_free = hint.next <= now && hint.under_way_until.is_none_or(|until| until <= now);
-            let known = hint.leads_to.map(|ix| &self.peers[ix]);
-            let is_needless =
-                known.is_some_and(|peer| peer.forgotten_version.is_none() && peer.life == PeerLiveness::Live);
+            let is_needless = hint.leads_to.is_some_and(|ix| self.detector.life(ix) == PeerLiveness::Live);
             if room == 0 || !is_free {
                 continue;
             }
-            if is_needless || is_in_a_roster(&self.peers, address) {
+            if is_needless || is_in_a_roster(&self.peers, &self.detector, address) {
                 hint.next = now + HINT_PAUSE_MAX;
                 continue;
             }
@@ -358,9 +368,9 @@ impl Mesh {
 }
 
 /// Whether the peer record of a live peer or of the local peer contains this address.
-fn is_in_a_roster(peers: &super::PeerTable, address: SocketAddr) -> bool {
+fn is_in_a_roster(peers: &super::PeerTable, detector: &FailureDetector, address: SocketAddr) -> bool {
     let of = |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|roster| roster.addresses.contains(&address));
-    of(super::LOCAL_PEER) || peers.others().any(|(ix, peer)| peer.life == PeerLiveness::Live && of(ix))
+    of(super::LOCAL_PEER) || peers.others().any(|(ix, _)| detector.life(ix) == PeerLiveness::Live && of(ix))
 }
 
 /// A random duration between half of `pause` and `pause`.

@@ -3,16 +3,14 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::{Index, IndexMut};
-use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::liveness::{self, PeerLiveness};
 use super::neighbours::DialState;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::{Time, rings};
 use crate::peer_record::PeerRecord;
-use crate::signing::{Heartbeat, HeartbeatVerifier, SignedStateHash};
+use crate::signing::SignedStateHash;
 use crate::{Epoch, Interval, PartialInterval, PartialIntervalError, PeerId, Version, VersionRange};
 
 /// A version, together with the run that wrote it. Every version of a newer run is newer than all versions of an older run.
@@ -87,29 +85,18 @@ pub(super) struct PeerEntry {
     /// Whether the peer itself has proven that it exists, by a signed state or a link.
     pub(super) is_proven: bool,
     pub(super) parent: Option<PeerIndex>,
+    /// Whether the parent was chosen at random and has delivered nothing yet. It may get its changes from this peer, over
+    /// several hops. Then it will never deliver.
+    pub(super) is_parent_untried: bool,
     /// Number of versions in a row that the parent delivered late.
     pub(super) misses: u8,
     pub(super) pull: Option<PendingPull>,
     pub(super) waits_until: Option<Time>,
     pub(super) announced_by: Option<PeerIndex>,
 
-    pub(super) life: PeerLiveness,
-    pub(super) last_heard_at: Time,
     /// The latest time at which a neighbour got a sign of life from the peer, according to the messages of the neighbours.
     /// These reports are not verified.
     pub(super) last_heard_by_neighbours: Time,
-    /// Whether neighbours were asked for a heartbeat since the last sign of life.
-    pub(super) asked: bool,
-    /// When the peer was reported lost, and its last heartbeat at that time (chain and count).
-    pub(super) lost: Option<(Time, (u32, u32))>,
-    /// When the link to the peer broke. `None` after `Mesh::settle_loss` has checked whether the peer must be reported as
-    /// lost again.
-    pub(super) link_lost: Option<Time>,
-    pub(super) beat: Option<Heartbeat>,
-    pub(super) check: Option<HeartbeatVerifier>,
-    /// The run to which `check` and `beat` belong.
-    pub(super) beat_of: Epoch,
-    pub(super) beat_every: Duration,
     pub(super) roster: Option<Box<PeerRecord>>,
     /// The version held when the peer was forgotten. `None` if the peer is not forgotten.
     pub(super) forgotten_version: Option<OriginVersion>,
@@ -122,8 +109,7 @@ pub(super) struct PeerEntry {
 }
 
 impl PeerEntry {
-    /// `heard` is the time of the peer's last sign of life.
-    pub(super) fn new(id: PeerId, now: Time, heard: Time, learned_from: IpAddr) -> PeerEntry {
+    pub(super) fn new(id: PeerId, now: Time, learned_from: IpAddr) -> PeerEntry {
         PeerEntry {
             id,
             held_version: OriginVersion::default(),
@@ -137,20 +123,12 @@ impl PeerEntry {
             known_since: now,
             is_proven: false,
             parent: None,
+            is_parent_untried: false,
             misses: 0,
             pull: None,
             waits_until: None,
             announced_by: None,
-            life: PeerLiveness::Live,
-            last_heard_at: heard,
             last_heard_by_neighbours: Time::ZERO,
-            asked: false,
-            lost: None,
-            link_lost: None,
-            beat: None,
-            check: None,
-            beat_of: Epoch(0),
-            beat_every: liveness::BEAT_MAX,
             roster: None,
             forgotten_version: None,
             places: rings::ring_positions(id),
@@ -177,7 +155,7 @@ pub(super) struct PeerTable {
 impl PeerTable {
     /// Creates a table that contains only the local peer, in row [`LOCAL_PEER`].
     pub(super) fn new(local: PeerId, rows_max: usize, now: Time) -> PeerTable {
-        let me = PeerEntry::new(local, now, now, Ipv4Addr::LOCALHOST.into());
+        let me = PeerEntry::new(local, now, Ipv4Addr::LOCALHOST.into());
         PeerTable { rows: vec![me], index: HashMap::from([(local, LOCAL_PEER)]), rows_max }
     }
 
@@ -199,12 +177,16 @@ impl PeerTable {
 
     /// A row that a new peer can use: there is no link to the peer in this row, and the peer was forgotten or has not
     /// proven its existence.
-    pub(super) fn unused(&self, is_linked: impl Fn(PeerIndex) -> bool) -> Option<PeerIndex> {
+    pub(super) fn unused(
+        &self,
+        is_linked: impl Fn(PeerIndex) -> bool,
+        heard_at: impl Fn(PeerIndex) -> Time,
+    ) -> Option<PeerIndex> {
         let is_unused = |(ix, peer): &(PeerIndex, &PeerEntry)| {
             (peer.forgotten_version.is_some() || !peer.is_proven) && !is_linked(*ix)
         };
         let unused = self.named().filter(is_unused);
-        unused.min_by_key(|(_, peer)| (peer.is_proven, peer.last_heard_at)).map(|(ix, _)| ix)
+        unused.min_by_key(|(ix, peer)| (peer.is_proven, heard_at(*ix))).map(|(ix, _)| ix)
     }
 
     /// Gives a row to another peer.

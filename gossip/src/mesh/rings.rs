@@ -67,6 +67,12 @@ impl NeighbourRings {
         self.rings[0].len()
     }
 
+    /// The peer after the local one on the first ring. `None` if the local peer is alone.
+    pub(super) fn successor(&self, local: PeerId, places: &RingPositions) -> Option<PeerIndex> {
+        let ring = &self.rings[0];
+        ring.range((places[0], local)..).chain(ring).map(|(_, ix)| *ix).find(|ix| *ix != LOCAL_PEER)
+    }
+
     /// The neighbours that the local peer should have.
     pub(super) fn neighbours(&self, local: PeerId, places: &RingPositions) -> BTreeSet<PeerIndex> {
         let mut wanted = BTreeSet::new();

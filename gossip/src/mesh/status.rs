@@ -104,17 +104,17 @@ impl Mesh {
     /// Liveness of a peer. An unknown peer counts as gone.
     #[must_use]
     pub fn life(&self, peer: crate::PeerId) -> PeerLiveness {
-        self.peers.find(peer).map_or(PeerLiveness::Gone, |ix| self.peers[ix].life)
+        self.peers.find(peer).map_or(PeerLiveness::Gone, |ix| self.life_of(ix))
+    }
+
+    fn life_of(&self, ix: super::PeerIndex) -> PeerLiveness {
+        if ix == LOCAL_PEER { PeerLiveness::Live } else { self.detector.life(ix) }
     }
 
     /// Time since the last sign of life of a peer. An unknown peer counts as silent since the start of [`Time`].
     #[must_use]
     pub fn silence(&self, now: Time, peer: crate::PeerId) -> Duration {
-        let heard = self
-            .peers
-            .find(peer)
-            .map_or(Time::ZERO, |ix| if ix == LOCAL_PEER { now } else { self.peers[ix].last_heard_at });
-        now.saturating_sub(heard)
+        self.peers.find(peer).map_or(now, |ix| self.silence_of(now, ix))
     }
 
     /// Status of all known peers, except forgotten ones. The local peer is first.
@@ -130,8 +130,8 @@ impl Mesh {
                 origin: OriginId { peer: peer.id, epoch: peer.held_version.epoch },
                 version: peer.held_version.version,
                 lag: if is_ahead { lag } else { 0 },
-                life: peer.life,
-                silent: if ix == LOCAL_PEER { Duration::ZERO } else { now.saturating_sub(peer.last_heard_at) },
+                life: self.life_of(ix),
+                silent: self.silence_of(now, ix),
                 agent: peer.roster.as_ref().map(|roster| roster.agent.clone()).unwrap_or_default(),
                 addresses: peer.roster.as_ref().map(|roster| roster.addresses.clone()).unwrap_or_default(),
                 link: self.links.get(&ix).map(|link| LinkStatus {

@@ -5,7 +5,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::OriginId;
 
-/// Heartbeats per chain. With one heartbeat every three seconds, a chain lasts almost three and a half hours. A peer that
+/// Heartbeats per chain. With one heartbeat every 45 seconds, a chain lasts two days. A peer that
 /// has missed all heartbeats except the last one computes this many hashes to verify the last heartbeat. These hashes
 /// take a quarter of a millisecond.
 pub const BEATS_PER_CHAIN: u32 = 4096;
@@ -20,7 +20,7 @@ const ELEMENT_DOMAIN: &[u8; 20] = b"scope beat chain 1\0\0";
 const SECRET_DOMAIN: &[u8; 20] = b"scope beat seed 1\0\0\0";
 
 /// An element of a chain. To make a dead host look alive, an attacker must find the next element: a value whose hash is
-/// the last known element. This takes about 2⁶⁴ attempts, but a chain lasts only a few hours.
+/// the last known element. This takes about 2⁶⁴ attempts, but a chain is valid only for one run of one peer.
 type Element = [u8; 8];
 
 /// Proof that an origin is alive: the next element of its hash chain.

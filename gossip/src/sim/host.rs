@@ -57,12 +57,14 @@ pub(super) struct HostRun {
     pub(super) number: u32,
 }
 
-/// Bytes that a host sent and received, with the overhead of frames.
+/// Bytes that a host sent and received, with all headers, acknowledgements and pings.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct HostTraffic {
     pub(super) sent_bytes: u64,
     pub(super) received_bytes: u64,
     pub(super) frames: u64,
+    /// The part of `sent_bytes` that TCP and IP headers, acknowledgements and pings take.
+    pub(super) transport_bytes: u64,
 }
 
 /// Counters of a host's mesh, summed over all runs.

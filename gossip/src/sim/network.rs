@@ -10,16 +10,39 @@ use std::time::Duration;
 use crate::mesh::Time;
 
 /// Bytes on the wire for each frame besides its content: a length prefix (4), a Yamux header (12), and the length and tag
-/// of a Noise message (18). TCP and IP headers are not counted.
+/// of a Noise message (18).
 pub const FRAME_OVERHEAD_BYTES: usize = 34;
+
+/// Bytes of the IPv4 header (20) and the TCP header with timestamps (32). An acknowledgement has only these bytes.
+const PACKET_HEADER_BYTES: usize = 52;
+
+/// Largest content of a packet, with an MTU of 1,500 bytes.
+const SEGMENT_BYTES: usize = 1448;
+
+/// The packets that carry one write to a TCP connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Packets {
+    /// Bytes of the headers of all data packets.
+    pub(super) header_bytes: usize,
+    /// Bytes of the acknowledgements in the other direction: one for every two packets. Real hosts sometimes save an
+    /// acknowledgement, because it travels with other data.
+    pub(super) ack_bytes: usize,
+}
+
+impl Packets {
+    pub(super) fn carrying(bytes: usize) -> Packets {
+        let count = bytes.div_ceil(SEGMENT_BYTES);
+        Packets { header_bytes: count * PACKET_HEADER_BYTES, ack_bytes: count.div_ceil(2) * PACKET_HEADER_BYTES }
+    }
+}
 
 /// Bytes that Yamux and the kernel accept before the sender has to wait. So on a slow line, a frame counts as sent long
 /// before the line has transmitted it.
 pub const BUFFER_BYTES: usize = 256 * 1024;
 
-/// Time until both ends of a link notice that the link has fallen silent. The real driver notices this by pings that get no
-/// answer.
-pub const DETECT_AFTER: Duration = Duration::from_secs(10);
+/// Time until both ends of a link notice that the link has fallen silent. The real driver notices this because the
+/// keep-alives stop.
+pub const DETECT_AFTER: Duration = Duration::from_secs(15);
 
 /// Timeout of a dial to an address that does not answer.
 pub const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -110,12 +133,20 @@ pub(super) struct SimulatedLinkEnd {
     pub(super) busy_until: Time,
     /// Total length of the frames that this side has sent, but that its buffers have not accepted yet.
     pub(super) unsent_bytes: usize,
+    /// Bytes that the buffers have accepted, but that the mesh does not know of yet.
+    pub(super) unreported_bytes: usize,
 }
 
 impl SimulatedLink {
     pub(super) fn between(a: u32, b: u32, latency: Duration) -> SimulatedLink {
-        let end =
-            |host| SimulatedLinkEnd { host, open: true, closed_at: None, busy_until: Time::ZERO, unsent_bytes: 0 };
+        let end = |host| SimulatedLinkEnd {
+            host,
+            open: true,
+            closed_at: None,
+            busy_until: Time::ZERO,
+            unsent_bytes: 0,
+            unreported_bytes: 0,
+        };
         SimulatedLink { ends: [end(a), end(b)], latency, silent_since: None }
     }
 

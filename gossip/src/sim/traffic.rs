@@ -14,6 +14,7 @@ pub(super) struct TrafficSnapshot {
     bytes: Vec<u64>,
     sent_bytes: u64,
     frames: u64,
+    transport_bytes: u64,
 }
 
 /// Traffic between two snapshots.
@@ -22,6 +23,8 @@ pub(super) struct TrafficUsage {
     pub(super) tally: MeshTrafficTotals,
     pub(super) sent_bytes: u64,
     pub(super) frames: u64,
+    /// The part of `sent_bytes` that TCP and IP headers, acknowledgements and pings take.
+    pub(super) transport_bytes: u64,
     /// Bytes per second of each host, sent and received, in rising order.
     pub(super) rates: Vec<f64>,
     pub(super) seconds: f64,
@@ -29,12 +32,13 @@ pub(super) struct TrafficUsage {
 
 impl TrafficUsage {
     /// Sent bytes that are not payload, by purpose. The names must not change, because the baseline file contains them.
-    pub(super) fn classes(&self) -> [(&'static str, f64); 4] {
+    pub(super) fn classes(&self) -> [(&'static str, f64); 5] {
         [
             ("of it heads", self.tally.heads as f64),
             ("of it control", self.tally.control as f64),
             ("of it beats", self.tally.beats as f64),
             ("of it frame overhead", self.frames as f64 * FRAME_OVERHEAD_BYTES as f64),
+            ("of it TCP/IP and pings", self.transport_bytes as f64),
         ]
     }
 }
@@ -54,6 +58,7 @@ impl Simulation {
             tally,
             bytes: traffic.clone().map(|traffic| traffic.sent_bytes + traffic.received_bytes).collect(),
             sent_bytes: traffic.clone().map(|traffic| traffic.sent_bytes).sum(),
+            transport_bytes: traffic.clone().map(|traffic| traffic.transport_bytes).sum(),
             frames: traffic.map(|traffic| traffic.frames).sum(),
         }
     }
@@ -68,6 +73,7 @@ impl Simulation {
             tally: now.tally - before.tally,
             sent_bytes: now.sent_bytes - before.sent_bytes,
             frames: now.frames - before.frames,
+            transport_bytes: now.transport_bytes - before.transport_bytes,
             rates,
             seconds,
         }

@@ -8,17 +8,21 @@ use bytes::Bytes;
 use super::event_queue::{SimulatedDialOutcome, SimulatedEvent};
 use super::host::HostRun;
 use super::network::{
-    BUFFER_BYTES, DETECT_AFTER, DIAL_TIMEOUT, FRAME_OVERHEAD_BYTES, LINKS_MAX, LinkEndId, SimulatedLink, address,
-    host_at, transmission,
+    BUFFER_BYTES, DETECT_AFTER, DIAL_TIMEOUT, FRAME_OVERHEAD_BYTES, LINKS_MAX, LinkEndId, Packets, SimulatedLink,
+    address, host_at, transmission,
 };
 use super::replication_monitor::host_of;
 use super::simulation::Simulation;
 use crate::PeerId;
 use crate::mesh::{self, Input, Time};
 
-/// Interval at which a host measures the round trip time to each neighbour. The bytes of these pings are not counted. The
-/// pings do not detect silent links: hosts notice a silent link after [`DETECT_AFTER`].
-const PING_EVERY: Duration = Duration::from_secs(15);
+/// Interval at which a host measures the round trip time to each neighbour. The pings do not detect silent links: hosts notice
+/// a silent link after [`DETECT_AFTER`].
+const PING_EVERY: Duration = Duration::from_secs(60);
+
+/// Lengths of the pings that each side of a link sends in [`PING_EVERY`]: one of libp2p, and one of Yamux every 10 s. Each
+/// answer has the same length as its ping.
+const PING_BYTES: [usize; 7] = [62, 30, 30, 30, 30, 30, 30];
 
 /// When the sender's buffers have accepted a frame (`taken`), and when the frame is completely transmitted (`departed`).
 #[derive(Debug, Clone, Copy)]
@@ -35,16 +39,44 @@ impl Simulation {
         if !link.delivers(at.end, departed, self.now) {
             return;
         }
-        let receiver = link.host(at.end);
+        let (receiver, sender) = (link.host(at.end), link.host(1 - at.end));
         let bytes = frame.len() + FRAME_OVERHEAD_BYTES;
         let model = &self.settings.model;
         let work = model.processing + transmission(bytes, model.bits_per_second);
         let now = self.now;
+        self.count_received(sender, receiver, bytes);
         let host = self.host(receiver);
-        host.traffic.received_bytes += bytes as u64;
         host.busy_until = host.busy_until.max(now) + work;
         let done = host.busy_until;
         self.queue.add(done, SimulatedEvent::Process { at, frame });
+    }
+
+    /// Counts the packets that carry this many bytes.
+    fn count_sent(&mut self, sender: u32, bytes: usize) {
+        let header_bytes = Packets::carrying(bytes).header_bytes;
+        let traffic = &mut self.host(sender).traffic;
+        traffic.sent_bytes += (bytes + header_bytes) as u64;
+        traffic.transport_bytes += header_bytes as u64;
+    }
+
+    /// Counts the arrival of the packets that carry this many bytes, and their acknowledgements.
+    fn count_received(&mut self, sender: u32, receiver: u32, bytes: usize) {
+        let Packets { header_bytes, ack_bytes } = Packets::carrying(bytes);
+        let traffic = &mut self.host(receiver).traffic;
+        traffic.received_bytes += (bytes + header_bytes) as u64;
+        traffic.sent_bytes += ack_bytes as u64;
+        traffic.transport_bytes += ack_bytes as u64;
+        self.host(sender).traffic.received_bytes += ack_bytes as u64;
+    }
+
+    fn count_pings(&mut self, a: u32, b: u32) {
+        for bytes in PING_BYTES {
+            for (sender, receiver) in [(a, b), (b, a)] {
+                self.count_sent(sender, bytes);
+                self.count_received(sender, receiver, bytes);
+                self.host(sender).traffic.transport_bytes += bytes as u64;
+            }
+        }
     }
 
     pub(super) fn process(&mut self, at: LinkEndId, frame: Bytes) {
@@ -60,6 +92,11 @@ impl Simulation {
         let bytes = bytes as usize;
         let end = link.end(from.end);
         end.unsent_bytes -= bytes;
+        end.unreported_bytes += bytes;
+        if end.unreported_bytes <= mesh::UNREPORTED_BYTES_MAX {
+            return;
+        }
+        let bytes = std::mem::take(&mut end.unreported_bytes);
         if end.open && link.silent_since.is_none_or(|since| self.now < since) {
             let (host, other) = (link.host(from.end), link.host(1 - from.end));
             let to = self.hosts[other as usize].peer;
@@ -74,7 +111,6 @@ impl Simulation {
             return;
         };
         let bytes = frame.len() + FRAME_OVERHEAD_BYTES;
-        host.traffic.sent_bytes += bytes as u64;
         host.traffic.frames += 1;
         let end = self.links[at.link as usize].end(at.end);
         let unsent = end.unsent_bytes;
@@ -87,6 +123,7 @@ impl Simulation {
             Some(relay) => relay.pass_on(host.peer, frame),
             None => Some(frame),
         };
+        self.count_sent(from, bytes);
         let FrameTiming { taken, departed } = self.trip(at, bytes);
         self.queue.add(taken, SimulatedEvent::Left { from: at, bytes: left });
         if let Some(frame) = passed {
@@ -216,6 +253,7 @@ impl Simulation {
             let (host, other) = (link.host(at.end), link.host(1 - at.end));
             let rtt = link.latency * 2 + self.queues_between(host, other);
             let peer = self.hosts[other as usize].peer;
+            self.count_pings(host, other);
             self.handle_input(host, Input::Rtt { peer, rtt });
             self.queue.add(self.now + PING_EVERY, SimulatedEvent::Pong { at });
         }

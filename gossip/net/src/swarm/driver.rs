@@ -64,6 +64,7 @@ pub(super) struct Driver {
     addresses: watch::Sender<Vec<SocketAddr>>,
     silence_max: Duration,
     unused_max: Duration,
+    unreported_bytes_max: usize,
     neighbours: BTreeMap<PeerId, Neighbour>,
     /// Tasks of the running links.
     links: JoinSet<(PeerId, LinkDownReason)>,
@@ -90,6 +91,7 @@ impl Driver {
             addresses: watch::channel(Vec::new()).0,
             silence_max: config.silence_max,
             unused_max: config.silence_max.saturating_mul(UNUSED_FACTOR),
+            unreported_bytes_max: config.unreported_bytes_max,
             neighbours: BTreeMap::new(),
             links: JoinSet::new(),
             attempts: HashMap::new(),
@@ -125,7 +127,7 @@ impl Driver {
         events: mpsc::Sender<NetworkEvent>,
         shutdown: CancellationToken,
     ) {
-        let period = (self.silence_max / 10).clamp(Duration::from_millis(10), Duration::from_secs(1));
+        let period = (self.silence_max / 5).max(Duration::from_millis(10));
         let mut ticker = tokio::time::interval(period);
         loop {
             tokio::select! {
@@ -280,7 +282,10 @@ impl Driver {
             reason: None,
             received_bytes_before: 0,
         });
-        self.links.spawn(link::LinkTask { peer, inbound, outbound, frames, events, received_bytes, end }.run());
+        let unreported_bytes_max = self.unreported_bytes_max;
+        let task =
+            link::LinkTask { peer, inbound, outbound, frames, events, unreported_bytes_max, received_bytes, end };
+        self.links.spawn(task.run());
     }
 
     /// Ends the link to a peer, if there is one, and closes its connection. When the link's task has ended,

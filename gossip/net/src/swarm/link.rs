@@ -77,6 +77,8 @@ pub(super) struct LinkTask {
     pub(super) outbound: Stream,
     pub(super) frames: FrameReceiver,
     pub(super) events: mpsc::Sender<NetworkEvent>,
+    /// See [`Config::unreported_bytes_max`](super::Config::unreported_bytes_max).
+    pub(super) unreported_bytes_max: usize,
     /// Number of bytes received, with length prefixes.
     pub(super) received_bytes: Arc<AtomicU64>,
     pub(super) end: CancellationToken,
@@ -86,11 +88,11 @@ impl LinkTask {
     /// Reads and writes frames until reading or writing fails, or until `end` is cancelled. After this function returns, the
     /// link sends no more events.
     pub(super) async fn run(self) -> (PeerId, LinkDownReason) {
-        let LinkTask { peer, inbound, outbound, frames, events, received_bytes, end } = self;
+        let LinkTask { peer, inbound, outbound, frames, events, unreported_bytes_max, received_bytes, end } = self;
         let reason = tokio::select! {
             () = end.cancelled() => LinkDownReason::Closed,
             Err(reason) = read(peer, inbound, &events, &received_bytes) => reason,
-            Err(reason) = write(peer, outbound, frames, &events) => reason,
+            Err(reason) = write(peer, outbound, frames, &events, unreported_bytes_max) => reason,
             else => LinkDownReason::Closed,
         };
         (peer, reason)
@@ -124,10 +126,12 @@ async fn write(
     mut outbound: Stream,
     mut frames: FrameReceiver,
     events: &mpsc::Sender<NetworkEvent>,
+    unreported_bytes_max: usize,
 ) -> Result<(), LinkDownReason> {
     let mut batch = Vec::new();
+    let mut bytes = 0;
     while let Some(frame) = frames.next().await {
-        let mut bytes = append(&mut batch, &frame);
+        bytes += append(&mut batch, &frame);
         while batch.len() < BATCH_BYTES
             && let Some(frame) = frames.try_next()
         {
@@ -137,7 +141,10 @@ async fn write(
         outbound.flush().await.map_err(|error| broken(&error))?;
         batch.clear();
         batch.shrink_to(BATCH_BYTES);
-        events.send(NetworkEvent::Sent { to, bytes }).await.map_err(|_| LinkDownReason::Closed)?;
+        if bytes > unreported_bytes_max {
+            let event = NetworkEvent::Sent { to, bytes: std::mem::take(&mut bytes) };
+            events.send(event).await.map_err(|_| LinkDownReason::Closed)?;
+        }
     }
     Ok(())
 }

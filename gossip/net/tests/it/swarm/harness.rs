@@ -26,6 +26,7 @@ pub(super) fn config() -> Config {
     Config {
         listen: vec!["127.0.0.1:0".parse().unwrap()],
         ping_interval: Duration::from_millis(20),
+        unreported_bytes_max: 0,
         ..Config::new(Keypair::generate_ed25519())
     }
 }

@@ -1,0 +1,366 @@
+//! Derives the liveness of each other peer from its signs of life and from reports that it is lost.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::roll_calls::RollCalls;
+use super::{BEAT_EVERY, PeerLiveness};
+use crate::OriginId;
+use crate::mesh::peer_index::PeerIndex;
+use crate::mesh::{Time, next_multiple};
+use crate::peer_record::PeerRecord;
+use crate::signing::{ForgedHeartbeat, Heartbeat, HeartbeatVerdict, HeartbeatVerifier};
+
+/// Longest time that a version or a regular heartbeat needs to reach all peers.
+const TRANSIT_MAX: Duration = Duration::from_secs(5);
+
+/// Time that a peer has to answer a report. It can be short, because reports and answers travel on all links at once.
+const SUSPECT_AFTER: Duration = Duration::from_secs(1);
+
+/// Time without an answer after which the neighbour of a lost peer starts a roll call.
+const ROLL_CALL_AFTER: Duration = Duration::from_millis(500);
+
+/// Time without an answer after which a lost peer counts as gone.
+const GONE_AFTER: Duration = Duration::from_secs(30);
+
+/// Deadlines are rounded up to a multiple of this time, because each check visits all peers.
+const CHECK_STEP: Duration = Duration::from_millis(25);
+
+/// Something that the rest of the mesh must handle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::mesh) enum LivenessEvent {
+    /// The liveness of a peer has changed, or the peer is new.
+    Changed(PeerIndex, PeerLiveness),
+    /// All neighbours must get a report that this peer is lost.
+    Lost(PeerIndex),
+    /// The local peer must start a roll call.
+    RollCallNeeded,
+    /// The peer has been silent for so long that it can be forgotten.
+    Expired(PeerIndex),
+}
+
+/// The meaning of a heartbeat that is not forged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::mesh) enum HeartbeatOutcome {
+    /// The heartbeat is known, or cannot be verified yet.
+    Useless,
+    /// The heartbeat is new.
+    New,
+    /// The heartbeat is new, and did not arrive in time on its usual path.
+    Overdue,
+}
+
+/// The meaning of a report that is not forged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::mesh) enum ReportOutcome {
+    /// The sender lacks the last heartbeat.
+    Outdated,
+    /// The sender waits for the next heartbeat.
+    Current,
+}
+
+/// Why a peer counts as lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum LossCause {
+    /// The link to the peer broke or fell silent, and no roll call has followed yet.
+    Link,
+    /// A heartbeat did not arrive.
+    Overdue,
+    /// Other peers know the cause.
+    Report,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Loss {
+    since: Time,
+    cause: LossCause,
+}
+
+#[derive(Debug, Clone)]
+struct Row {
+    /// `None` if the peer is forgotten, or has not proven that it exists.
+    life: Option<PeerLiveness>,
+    heard_at: Time,
+    beat_every: Duration,
+    /// The run and the anchor in the peer record, and the verifier for this chain.
+    chain: Option<(OriginId, [u8; 8], HeartbeatVerifier)>,
+    loss: Option<Loss>,
+    /// When to report the peer again, unless its link works by then. The first report may get a heartbeat as its answer
+    /// that the peer sent just before it stopped.
+    report_again_at: Option<Time>,
+}
+
+impl Row {
+    fn new(heard_at: Time) -> Row {
+        Row { life: None, heard_at, beat_every: BEAT_EVERY, chain: None, loss: None, report_again_at: None }
+    }
+
+    fn overdue_at(&self) -> Time {
+        self.heard_at + self.beat_every + TRANSIT_MAX
+    }
+
+    fn missing_since(&self) -> Time {
+        self.loss.map_or(Time::MAX, |loss| loss.since).min(self.overdue_at())
+    }
+
+    fn life_at(&self, now: Time) -> PeerLiveness {
+        match now.saturating_sub(self.missing_since()) {
+            missing if missing < SUSPECT_AFTER => PeerLiveness::Live,
+            missing if missing < GONE_AFTER => PeerLiveness::Suspect,
+            _ => PeerLiveness::Gone,
+        }
+    }
+}
+
+/// The liveness of all other peers, by their rows in the peer table.
+#[derive(Debug)]
+pub(in crate::mesh) struct FailureDetector {
+    rows: Vec<Row>,
+    roll_calls: RollCalls,
+    forget_after: Duration,
+    next_check: Time,
+    events: VecDeque<LivenessEvent>,
+}
+
+impl FailureDetector {
+    pub(in crate::mesh) fn new(forget_after: Duration) -> FailureDetector {
+        let (rows, events) = (vec![Row::new(Time::ZERO)], VecDeque::new());
+        FailureDetector { rows, roll_calls: RollCalls::default(), forget_after, next_check: Time::MAX, events }
+    }
+
+    /// Gives a row to a new peer, whose last sign of life was at `heard_at`.
+    pub(in crate::mesh) fn assign(&mut self, ix: PeerIndex, heard_at: Time) {
+        self.rows.resize(self.rows.len().max(ix.0 as usize + 1), Row::new(heard_at));
+        *self.row_mut(ix) = Row::new(heard_at);
+    }
+
+    /// Starts to report the liveness of a peer.
+    pub(in crate::mesh) fn track(&mut self, now: Time, ix: PeerIndex) {
+        let life = self.row(ix).life_at(now);
+        self.row_mut(ix).life = Some(life);
+        self.events.push_back(LivenessEvent::Changed(ix, life));
+    }
+
+    /// Stops to report the liveness of a peer. Its heartbeats can still be verified.
+    pub(in crate::mesh) fn forget(&mut self, ix: PeerIndex) {
+        let row = self.row_mut(ix);
+        (row.life, row.loss, row.report_again_at) = (None, None, None);
+    }
+
+    /// A peer that is not tracked counts as gone.
+    pub(in crate::mesh) fn life(&self, ix: PeerIndex) -> PeerLiveness {
+        self.row(ix).life.unwrap_or(PeerLiveness::Gone)
+    }
+
+    pub(in crate::mesh) fn heard_at(&self, ix: PeerIndex) -> Time {
+        self.row(ix).heard_at
+    }
+
+    pub(in crate::mesh) fn is_lost(&self, ix: PeerIndex) -> bool {
+        self.row(ix).loss.is_some()
+    }
+
+    /// The last heartbeat of a peer, or the anchor of its chain. `None` if its peer record is unknown.
+    pub(in crate::mesh) fn last_heartbeat(&self, ix: PeerIndex) -> Option<Heartbeat> {
+        self.row(ix).chain.map(|(.., verifier)| verifier.last())
+    }
+
+    pub(in crate::mesh) fn is_roll_call_open(&self) -> bool {
+        self.roll_calls.deadline().is_some()
+    }
+
+    /// Takes the chain of a peer from its record. A new chain answers a report, as a heartbeat does.
+    pub(in crate::mesh) fn on_peer_record(&mut self, ix: PeerIndex, origin: OriginId, record: &PeerRecord) {
+        let row = self.row_mut(ix);
+        let known = row.chain.map(|(origin, anchor, verifier)| (origin, anchor, verifier.last().chain));
+        if known != Some((origin, record.anchor, record.chain)) {
+            row.chain = Some((origin, record.anchor, HeartbeatVerifier::new(record.chain, record.anchor)));
+            row.loss = None;
+        }
+        // Without the upper limit, a peer could stay live for ever by announcing a very long interval.
+        row.beat_every = Duration::from_millis(record.beat_ms.into()).min(2 * BEAT_EVERY);
+    }
+
+    /// Records a sign of life at the time `at`. It answers a report only if it is too new to have been on its way when the
+    /// peer stopped.
+    pub(in crate::mesh) fn on_sign_of_life(&mut self, now: Time, ix: PeerIndex, at: Time) {
+        let row = self.row_mut(ix);
+        row.heard_at = row.heard_at.max(at);
+        row.loss.take_if(|loss| loss.since + TRANSIT_MAX < at);
+        self.update_life(now, ix);
+    }
+
+    /// Records a frame from the peer itself.
+    pub(in crate::mesh) fn on_frame(&mut self, now: Time, ix: PeerIndex) {
+        let row = self.row_mut(ix);
+        row.report_again_at = None;
+        row.loss.take_if(|loss| loss.cause == LossCause::Link);
+        self.on_sign_of_life(now, ix, now);
+    }
+
+    /// Records a new link. A connected peer is alive, even if other peers have reported it as lost.
+    pub(in crate::mesh) fn on_connected(&mut self, now: Time, ix: PeerIndex) {
+        self.row_mut(ix).loss = None;
+        self.on_frame(now, ix);
+    }
+
+    /// The link to a peer broke, or its keep-alive is late.
+    pub(in crate::mesh) fn on_link_failed(&mut self, now: Time, ix: PeerIndex) {
+        if self.life(ix) == PeerLiveness::Live {
+            self.mark_lost(now, ix, LossCause::Link);
+            let row = self.row_mut(ix);
+            row.loss = row.loss.map(|loss| Loss { cause: LossCause::Link, ..loss });
+            row.report_again_at = Some(now + SUSPECT_AFTER);
+        }
+    }
+
+    /// Verifies a heartbeat of a run. A new heartbeat of a tracked peer is a sign of life, and answers a report.
+    pub(in crate::mesh) fn on_heartbeat(
+        &mut self,
+        now: Time,
+        ix: PeerIndex,
+        origin: OriginId,
+        beat: Heartbeat,
+    ) -> Result<HeartbeatOutcome, ForgedHeartbeat> {
+        if self.verify(ix, origin, beat)? != Some(HeartbeatVerdict::Newer) {
+            return Ok(HeartbeatOutcome::Useless);
+        }
+        let was_overdue = self.row_mut(ix).loss.take().is_some_and(|loss| loss.cause == LossCause::Overdue);
+        if self.row(ix).life.is_some() {
+            self.on_sign_of_life(now, ix, now);
+        }
+        Ok(if was_overdue { HeartbeatOutcome::Overdue } else { HeartbeatOutcome::New })
+    }
+
+    /// Handles a report that a peer is lost, and that `beat` is its last heartbeat.
+    pub(in crate::mesh) fn on_report(
+        &mut self,
+        now: Time,
+        ix: PeerIndex,
+        origin: OriginId,
+        beat: Heartbeat,
+    ) -> Result<ReportOutcome, ForgedHeartbeat> {
+        match self.verify(ix, origin, beat)? {
+            None => {}
+            Some(HeartbeatVerdict::Known) if self.last_heartbeat(ix) != Some(beat) => {
+                return Ok(ReportOutcome::Outdated);
+            }
+            // The neighbours must learn that this heartbeat does not answer their reports.
+            Some(HeartbeatVerdict::Newer) if self.is_lost(ix) => self.events.push_back(LivenessEvent::Lost(ix)),
+            Some(_) => self.mark_lost(now, ix, LossCause::Report),
+        }
+        Ok(ReportOutcome::Current)
+    }
+
+    /// Takes part in a roll call. If it is new, returns `true`, and the caller must forward it and send a heartbeat.
+    pub(in crate::mesh) fn on_roll_call(&mut self, now: Time, id: u64) -> bool {
+        let is_new = self.roll_calls.join(now, id);
+        if let Some(deadline) = self.roll_calls.deadline() {
+            self.check_by(deadline);
+        }
+        is_new
+    }
+
+    /// When [`FailureDetector::check`] is due because of a report or a roll call. For the longer time limits, the caller
+    /// must also check every few seconds.
+    pub(in crate::mesh) fn next_check(&self) -> Time {
+        self.next_check
+    }
+
+    /// Applies all time limits.
+    pub(in crate::mesh) fn check(&mut self, now: Time) {
+        self.next_check = Time::MAX;
+        let called_at = self.roll_calls.close(now);
+        let mut needs_roll_call = false;
+        for ix in (0..).map(PeerIndex).take(self.rows.len()) {
+            if self.row(ix).life.is_some() {
+                self.check_peer(now, ix, called_at);
+                needs_roll_call |= self.needs_roll_call(now, ix);
+            }
+        }
+        if needs_roll_call {
+            self.events.push_back(LivenessEvent::RollCallNeeded);
+        }
+        if let Some(deadline) = self.roll_calls.deadline() {
+            self.check_by(deadline);
+        }
+    }
+
+    pub(in crate::mesh) fn poll_event(&mut self) -> Option<LivenessEvent> {
+        self.events.pop_front()
+    }
+
+    /// `called_at` is the start of a roll call that has just ended.
+    fn check_peer(&mut self, now: Time, ix: PeerIndex, called_at: Option<Time>) {
+        if self.row_mut(ix).report_again_at.take_if(|at| *at <= now).is_some() {
+            self.mark_lost(now, ix, LossCause::Link);
+        }
+        let row = self.row(ix);
+        if row.overdue_at() <= now || called_at.is_some_and(|at| row.heard_at < at) {
+            self.mark_lost(now, ix, LossCause::Overdue);
+        }
+        self.update_life(now, ix);
+        let row = self.row(ix);
+        let deadlines = [row.loss.map(|loss| loss.since + SUSPECT_AFTER), row.report_again_at];
+        if now.saturating_sub(row.heard_at) > self.forget_after {
+            self.events.push_back(LivenessEvent::Expired(ix));
+        }
+        deadlines.into_iter().flatten().filter(|at| *at > now).for_each(|at| self.check_by(at));
+    }
+
+    fn needs_roll_call(&mut self, now: Time, ix: PeerIndex) -> bool {
+        let Some(Loss { since, cause: LossCause::Link }) = self.row(ix).loss else { return false };
+        let is_done = self.roll_calls.has_started_since(since);
+        let due = (since + ROLL_CALL_AFTER).max(self.roll_calls.allowed_at());
+        if is_done || due <= now {
+            self.row_mut(ix).loss = Some(Loss { since, cause: LossCause::Report });
+        } else {
+            self.check_by(due);
+        }
+        !is_done && due <= now
+    }
+
+    fn mark_lost(&mut self, now: Time, ix: PeerIndex, cause: LossCause) {
+        let row = self.row_mut(ix);
+        if row.life.is_some() && row.loss.is_none() {
+            row.loss = Some(Loss { since: now, cause });
+            self.events.push_back(LivenessEvent::Lost(ix));
+            self.check_by(now + ROLL_CALL_AFTER);
+        }
+    }
+
+    fn update_life(&mut self, now: Time, ix: PeerIndex) {
+        let row = self.row_mut(ix);
+        let life = row.life_at(now);
+        if row.life.is_some_and(|before| before != life) {
+            row.life = Some(life);
+            self.events.push_back(LivenessEvent::Changed(ix, life));
+        }
+    }
+
+    /// `None` if the peer record of this run is unknown.
+    fn verify(
+        &mut self,
+        ix: PeerIndex,
+        origin: OriginId,
+        beat: Heartbeat,
+    ) -> Result<Option<HeartbeatVerdict>, ForgedHeartbeat> {
+        let chain = self.row_mut(ix).chain.as_mut().filter(|(known, ..)| *known == origin);
+        chain.map(|(.., verifier)| verifier.check(origin, &beat)).transpose()
+    }
+
+    fn check_by(&mut self, at: Time) {
+        self.next_check = self.next_check.min(next_multiple(at, CHECK_STEP));
+    }
+
+    fn row(&self, ix: PeerIndex) -> &Row {
+        &self.rows[ix.0 as usize]
+    }
+
+    fn row_mut(&mut self, ix: PeerIndex) -> &mut Row {
+        &mut self.rows[ix.0 as usize]
+    }
+}
+
+#[cfg(test)]
+mod tests;

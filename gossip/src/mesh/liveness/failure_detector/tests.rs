@@ -1,0 +1,101 @@
+use super::LivenessEvent::{Changed, Lost, RollCallNeeded};
+use super::PeerLiveness::{Gone, Live, Suspect};
+use super::*;
+use crate::signing::HeartbeatChain;
+use crate::{Epoch, PeerId};
+
+const A: PeerIndex = PeerIndex(1);
+const B: PeerIndex = PeerIndex(2);
+const ORIGIN: OriginId = OriginId { peer: PeerId::from_bytes([1; 32]), epoch: Epoch(1) };
+
+fn ms(ms: u64) -> Time {
+    Time::from_millis(ms)
+}
+
+fn chain() -> HeartbeatChain {
+    HeartbeatChain::new(&[5; 32], ORIGIN, 0)
+}
+
+fn beat(count: u32) -> Heartbeat {
+    chain().beat(count).unwrap()
+}
+
+/// A detector that has heard of `peers` at time 0. All of them use the same chain.
+fn detector(peers: &[PeerIndex]) -> FailureDetector {
+    let record =
+        PeerRecord { agent: String::new(), addresses: Vec::new(), chain: 0, anchor: chain().anchor(), beat_ms: 45_000 };
+    let mut detector = FailureDetector::new(Duration::from_secs(600));
+    for &ix in peers {
+        detector.assign(ix, Time::ZERO);
+        detector.on_peer_record(ix, ORIGIN, &record);
+        detector.track(Time::ZERO, ix);
+        assert_eq!(detector.poll_event(), Some(Changed(ix, Live)));
+    }
+    detector
+}
+
+/// Runs the checks that the detector asks for up to a time, and one at this time. Returns all events.
+fn events_until(detector: &mut FailureDetector, until_ms: u64) -> Vec<LivenessEvent> {
+    while detector.next_check() < ms(until_ms) {
+        detector.check(detector.next_check());
+    }
+    detector.check(ms(until_ms));
+    std::iter::from_fn(|| detector.poll_event()).collect()
+}
+
+#[test]
+fn a_peer_whose_link_failed_causes_a_roll_call_and_becomes_suspect_and_gone() {
+    let mut detector = detector(&[A]);
+    detector.on_link_failed(ms(1000), A);
+    assert_eq!(events_until(&mut detector, 1400), [Lost(A)]);
+    assert_eq!(events_until(&mut detector, 1900), [RollCallNeeded]);
+    assert_eq!(events_until(&mut detector, 2100), [Changed(A, Suspect)]);
+    assert_eq!(events_until(&mut detector, 31_000), [Changed(A, Gone)]);
+}
+
+#[test]
+fn only_a_heartbeat_after_the_reported_one_answers_a_report() {
+    for (answer, want) in [(2, Suspect), (3, Suspect), (4, Live)] {
+        let mut detector = detector(&[A]);
+        assert_eq!(detector.on_report(ms(1000), A, ORIGIN, beat(3)), Ok(ReportOutcome::Current));
+        detector.on_sign_of_life(ms(1100), A, ms(1100)); // a version that was on its way
+        detector.on_heartbeat(ms(1200), A, ORIGIN, beat(answer)).unwrap();
+        assert!(!events_until(&mut detector, 3000).contains(&RollCallNeeded), "only a neighbour starts a roll call");
+        assert_eq!(detector.life(A), want, "answer {answer}");
+    }
+}
+
+#[test]
+fn outdated_and_forged_reports_have_no_effect() {
+    let mut detector = detector(&[A]);
+    detector.on_heartbeat(ms(500), A, ORIGIN, beat(3)).unwrap();
+    assert_eq!(detector.on_report(ms(1000), A, ORIGIN, beat(2)), Ok(ReportOutcome::Outdated));
+    assert!(detector.on_report(ms(1000), A, ORIGIN, Heartbeat { count: 4000, ..beat(3) }).is_err());
+    assert_eq!(events_until(&mut detector, 5000), []);
+}
+
+#[test]
+fn a_peer_that_misses_a_roll_call_is_reported() {
+    let mut detector = detector(&[A, B]);
+    assert!(detector.on_roll_call(ms(1000), 7));
+    assert_eq!(detector.on_heartbeat(ms(1100), A, ORIGIN, beat(1)), Ok(HeartbeatOutcome::New));
+    assert_eq!(events_until(&mut detector, 2000), [Lost(B)]);
+    assert_eq!(detector.on_heartbeat(ms(2000), B, ORIGIN, beat(1)), Ok(HeartbeatOutcome::Overdue));
+    assert_eq!(events_until(&mut detector, 5000), []);
+}
+
+#[test]
+fn a_peer_is_reported_again_if_only_its_last_heartbeat_answered() {
+    let mut detector = detector(&[A]);
+    detector.on_link_failed(ms(1000), A);
+    detector.on_heartbeat(ms(1010), A, ORIGIN, beat(1)).unwrap();
+    assert_eq!(events_until(&mut detector, 3200), [Lost(A), Lost(A), RollCallNeeded, Changed(A, Suspect)]);
+}
+
+#[test]
+fn a_silent_peer_is_noticed_without_any_report() {
+    let mut detector = detector(&[A]);
+    assert_eq!(events_until(&mut detector, 49_000), []);
+    assert_eq!(events_until(&mut detector, 50_000), [Lost(A)]);
+    assert_eq!(events_until(&mut detector, 51_000), [Changed(A, Suspect)]);
+}

@@ -1,0 +1,84 @@
+//! The keep-alives of one link. Every frame counts as a keep-alive.
+
+use std::time::Duration;
+
+use crate::mesh::{LINK_IDLE_MAX, Time};
+
+/// Interval of the keep-alives to the watcher.
+pub(in crate::mesh) const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(2);
+
+/// Tolerance for a late keep-alive. TCP needs 200 ms to repeat a lost packet.
+const TOLERANCE: Duration = Duration::from_millis(500);
+
+/// Decides when to send a keep-alive on a link, and when the keep-alive of the neighbour is late.
+#[derive(Debug)]
+pub(in crate::mesh) struct KeepAlive {
+    /// Whether the neighbour watches this peer.
+    pub(in crate::mesh) is_watcher: bool,
+    /// Whether this peer watches the neighbour.
+    pub(in crate::mesh) is_watched: bool,
+    sent_at: Time,
+    /// When the last frame arrived. `None` after the following silence was reported.
+    received_at: Option<Time>,
+}
+
+impl KeepAlive {
+    pub(in crate::mesh) fn new(now: Time) -> KeepAlive {
+        KeepAlive { is_watcher: false, is_watched: false, sent_at: now, received_at: Some(now) }
+    }
+
+    pub(in crate::mesh) fn on_frame_sent(&mut self, now: Time) {
+        self.sent_at = now;
+    }
+
+    pub(in crate::mesh) fn on_frame_received(&mut self, now: Time) {
+        self.received_at = Some(now);
+    }
+
+    /// Whether to send a keep-alive now. The caller asks every [`KEEP_ALIVE_EVERY`].
+    pub(in crate::mesh) fn is_due(&self, now: Time) -> bool {
+        self.is_watcher || now + KEEP_ALIVE_EVERY > self.sent_at + LINK_IDLE_MAX + TOLERANCE
+    }
+
+    /// When the neighbour's next frame is late. `None` if this peer expects no frame.
+    pub(in crate::mesh) fn deadline(&self) -> Option<Time> {
+        self.received_at.filter(|_| self.is_watched).map(|at| at + KEEP_ALIVE_EVERY + TOLERANCE)
+    }
+
+    /// Whether the neighbour's frame is late. Returns `true` only once for each silence.
+    pub(in crate::mesh) fn take_late(&mut self, now: Time) -> bool {
+        self.deadline().is_some_and(|deadline| deadline <= now) && self.received_at.take().is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_watcher_gets_frequent_keep_alives() {
+        for (is_watcher, want) in [(true, vec![2, 4, 6, 8, 10, 12, 14, 16, 18, 20]), (false, vec![10, 20])] {
+            let mut link = KeepAlive { is_watcher, ..KeepAlive::new(Time::ZERO) };
+            let mut sent = Vec::new();
+            for now in (1..=10).map(|round| KEEP_ALIVE_EVERY * round) {
+                if link.is_due(now) {
+                    link.on_frame_sent(now);
+                    sent.push(now.as_secs());
+                }
+            }
+            assert_eq!(sent, want);
+        }
+    }
+
+    #[test]
+    fn each_silence_of_a_watched_neighbour_is_reported_once() {
+        let seconds = Time::from_secs;
+        let mut link = KeepAlive::new(Time::ZERO);
+        assert!(!link.take_late(seconds(9)), "the neighbour is not watched");
+        link.is_watched = true;
+        for start in [10, 20] {
+            link.on_frame_received(seconds(start));
+            assert_eq!([2, 3, 4].map(|after| link.take_late(seconds(start + after))), [false, true, false]);
+        }
+    }
+}
