@@ -51,7 +51,10 @@ fn frames() -> Vec<Vec<u8>> {
         Message::Push { handle, head, span, payload },
         Message::Beat { handle, beat: Heartbeat { chain: 1, count: 300, proof: [5; 8] } },
         Message::AskBeat { handle, chain: 1, count: 300 },
-        Message::Lost { handle, chain: 1, count: 300 },
+        Message::Lost { handle, beat: Heartbeat { chain: 1, count: 300, proof: [5; 8] } },
+        Message::RollCall { id: 7 },
+        Message::KeepAlive { watch: true },
+        Message::Lazy,
         Message::Digest([6; 16]),
     ];
     let mut frames: Vec<_> = messages.iter().map(|message| frame(std::slice::from_ref(message))).collect();
@@ -125,7 +128,7 @@ fn meshes() -> Vec<Vec<u8>> {
         push(handle, origin, span, &changes),
         Message::Beat { handle, beat: chain.beat(1).expect("the chain has this heartbeat") },
         Message::AskBeat { handle, chain: 1, count: 1 },
-        Message::Lost { handle, chain: 1, count: 1 },
+        Message::Lost { handle, beat: chain.beat(1).expect("the chain has this heartbeat") },
         Message::Beat { handle, beat: chain.beat(9).expect("the chain has this heartbeat") },
         Message::Graft { handle, from: nothing() },
         Message::Want {

@@ -55,6 +55,15 @@
 //!   six peers, all peers are neighbours.
 //! - **Partitions** heal because silent peers are dialled repeatedly until they are forgotten.
 //!
+//! # The parts of [`Mesh`]
+//!
+//! | part | state and rules, with unit tests | messages and outputs |
+//! | --- | --- | --- |
+//! | replication | `replication.rs` | `apply.rs`, `frames.rs` |
+//! | trees | `tree_position.rs` | `dissemination.rs` |
+//! | liveness | `liveness.rs` | `heartbeats.rs` |
+//! | dialling | `dialler.rs`, `rings.rs` | `neighbours.rs` |
+//!
 //! The tables of peers and links have at most [`ReplicaLimits::origins_max`] rows each.
 //!
 //! # Strangers
@@ -80,6 +89,8 @@ mod neighbour_link;
 mod origin_queue;
 mod peer_index;
 mod peer_table;
+mod replication;
+mod tree_position;
 
 // Messages, requests and changes.
 mod apply;
@@ -92,6 +103,7 @@ mod reached_limits;
 mod sender_budget;
 
 // Liveness, and the choice of neighbours.
+mod dialler;
 mod heartbeats;
 mod liveness;
 mod neighbours;
@@ -120,12 +132,13 @@ pub use liveness::PeerLiveness;
 pub use reached_limits::ReachedLimit;
 pub use status::{LinkStatus, MeshCounters, MessageByteCounts, PeerStatus};
 
+use dialler::Dialler;
 use liveness::{BEAT_EVERY, FailureDetector, KEEP_ALIVE_EVERY, OwnHeartbeats};
 use neighbour_link::NeighbourLink;
-use neighbours::DiscoveredAddress;
 use peer_index::{LOCAL_PEER, PeerIndex};
-use peer_table::{EncodedInterval, OriginVersion, PeerTable};
+use peer_table::{OriginVersion, PeerTable};
 use reached_limits::ReachedLimits;
+use replication::EncodedInterval;
 use rings::NeighbourRings;
 use sender_budget::SenderBudgets;
 
@@ -366,7 +379,7 @@ pub struct Mesh {
     peers: PeerTable,
     links: BTreeMap<PeerIndex, NeighbourLink>,
     rings: NeighbourRings,
-    hints: BTreeMap<SocketAddr, DiscoveredAddress>,
+    dialler: Dialler,
     /// Origins whose next request must wait, because the neighbour to ask already has [`PULLS_MAX`] open requests.
     backlog: BTreeSet<PeerIndex>,
     budgets: SenderBudgets,
@@ -412,7 +425,7 @@ impl Mesh {
             peers: PeerTable::new(origin.peer, limits.origins_max, now),
             links: BTreeMap::new(),
             rings: NeighbourRings::new(origin.peer),
-            hints: BTreeMap::new(),
+            dialler: Dialler::default(),
             backlog: BTreeSet::new(),
             budgets: SenderBudgets::new(limits.origins_max),
             reached_limits: ReachedLimits::default(),
@@ -561,9 +574,7 @@ impl Mesh {
         });
         let me = &mut self.peers[LOCAL_PEER];
         me.held_version = OriginVersion { epoch: self.origin.epoch, version };
-        me.head = Some(head);
-        me.encoded_intervals.clear();
-        me.encoded_intervals.extend(made);
+        me.replication.on_new_version(head, made);
         self.heartbeats.on_version_published(now);
         self.announce_version(now, LOCAL_PEER, urgency);
         Ok(Some(interval))
@@ -654,7 +665,7 @@ impl Mesh {
     /// Whether the maintenance has nothing to repair.
     fn is_at_rest(&self) -> bool {
         let is_well = |(ix, peer): (PeerIndex, &peer_table::PeerEntry)| {
-            self.detector.life(ix) == PeerLiveness::Live && peer.parent.is_some() && !peer.dial.is_failing()
+            self.detector.life(ix) == PeerLiveness::Live && peer.tree.parent().is_some() && !self.dialler.is_failing(ix)
         };
         self.backlog.is_empty()
             && self.links.values().all(|link| link.faults == 0 && link.waiting.is_empty())
@@ -664,7 +675,7 @@ impl Mesh {
     /// Drops the tombstones that already existed at the previous call.
     fn collect_tombstones(&mut self) {
         for peer in self.peers.iter_mut() {
-            let up_to = std::mem::replace(&mut peer.collect_next, peer.held_version.version);
+            let up_to = std::mem::replace(&mut peer.replication.collect_next, peer.held_version.version);
             self.replica.collect(peer.id, up_to);
         }
     }
@@ -672,9 +683,8 @@ impl Mesh {
     /// Disconnects a neighbour that violated the protocol.
     fn disconnect_violator(&mut self, now: Time, ix: PeerIndex, offence: ProtocolViolation) {
         self.counters.count(offence);
-        let peer = &mut self.peers[ix];
-        tracing::warn!(peer = %peer.id, ?offence, "disconnected a neighbour that violated the protocol");
-        peer.dial.banned_until = now + neighbours::BAN;
+        tracing::warn!(peer = %self.peers[ix].id, ?offence, "disconnected a neighbour that violated the protocol");
+        self.dialler.ban(now, ix);
         self.hang_up(now, ix, DisconnectReason::Misbehaved(offence));
     }
 
@@ -686,9 +696,9 @@ impl Mesh {
     /// The position from which to request changes of a peer.
     fn position(&self, ix: PeerIndex) -> ResumePosition {
         let peer = &self.peers[ix];
-        let position = match &peer.parts {
+        let position = match &peer.replication.parts {
             Some(collected) => collected.parts.position(),
-            None if peer.needs_snapshot => crate::OriginPosition::nothing(peer.id),
+            None if peer.replication.needs_snapshot() => crate::OriginPosition::nothing(peer.id),
             None => self.replica.position(peer.id),
         };
         ResumePosition::of(&position)

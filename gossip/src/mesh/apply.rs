@@ -4,8 +4,9 @@ use super::eviction::Droppable;
 use super::frames::FORWARD_BYTES_MAX;
 use super::neighbour_link::NeighbourLink;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
-use super::peer_table::{EncodedInterval, OriginVersion, ReceivedParts};
+use super::peer_table::OriginVersion;
 use super::reached_limits::ReachedLimit;
+use super::replication::{EncodedInterval, ReceivedParts};
 use super::{FAULTS_STEP, Mesh, Output, ProtocolViolation, Time, USELESS_STEP};
 use crate::limits::change_bytes;
 use crate::message::Message;
@@ -17,9 +18,6 @@ use crate::{
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
-
-/// Number of late versions in a row after which the parent is replaced.
-const MISSES_MAX: u8 = 2;
 
 /// Pause before an origin that exceeded a limit is requested again.
 const REFUSED_FOR: Time = Time::from_secs(10);
@@ -69,7 +67,8 @@ impl Mesh {
             self.drop_push(now, via, ix, offered);
             return Ok(());
         }
-        let is_verified = ix != LOCAL_PEER && epoch == peer.held_version.epoch && peer.head.as_ref() == Some(&head);
+        let is_verified =
+            ix != LOCAL_PEER && epoch == peer.held_version.epoch && peer.replication.head.as_ref() == Some(&head);
         if !is_verified && !head.verify(&*self.signatures, self.config.cluster, origin) {
             return Err(ProtocolViolation::Forged);
         }
@@ -126,10 +125,8 @@ impl Mesh {
 
     /// Ends the open request for an origin, if it was sent to this neighbour. The neighbour is also no longer the parent.
     fn leave_source(&mut self, now: Time, via: PeerIndex, ix: PeerIndex) {
-        if self.peers[ix].parent == Some(via) {
-            self.peers[ix].parent = None;
-        }
-        if self.peers[ix].pull.is_some_and(|pull| pull.via == via) {
+        self.peers[ix].tree.leave(via);
+        if self.peers[ix].replication.pull.is_some_and(|pull| pull.via == via) {
             self.finish_pull(now, ix);
         }
     }
@@ -139,10 +136,10 @@ impl Mesh {
         link.useless += 1;
         link.origin_state_mut(ix).held_version = link.origin_state(ix).held_version.max(reached);
         let peer = &self.peers[ix];
-        let is_answer = peer.pull.is_some_and(|pull| pull.via == via);
+        let is_answer = peer.replication.pull.is_some_and(|pull| pull.via == via);
         if is_answer {
             self.finish_pull(now, ix);
-        } else if peer.parent != Some(via) {
+        } else if peer.tree.parent() != Some(via) {
             self.queue_origin_message(now, via, ix, |handle| Message::Prune { handle });
         }
     }
@@ -159,7 +156,7 @@ impl Mesh {
         let (origin, span) = (interval.origin(), interval.span());
         let bytes_max = self.config.limits.bytes_per_origin_max;
         let host = self.link(via).host;
-        let is_answer = self.peers[ix].pull.is_some_and(|pull| pull.via == via);
+        let is_answer = self.peers[ix].replication.pull.is_some_and(|pull| pull.via == via);
         if !span.is_whole() && !is_answer {
             // This part was not requested, so it is not collected. Request the missing changes instead.
             let link = self.link(via);
@@ -175,10 +172,12 @@ impl Mesh {
             position.origin == origin && position.version == span.since
         };
         // Only the answer to the open request can complete the collected parts. Otherwise, any neighbour could spoil them.
-        if span.is_whole() && !(is_answer && peer.parts.as_ref().is_some_and(|collected| goes_on(collected))) {
+        if span.is_whole()
+            && !(is_answer && peer.replication.parts.as_ref().is_some_and(|collected| goes_on(collected)))
+        {
             return Some((interval, Some(via)));
         }
-        let collected = peer.parts.take().filter(|collected| goes_on(collected));
+        let collected = peer.replication.parts.take().filter(|collected| goes_on(collected));
         let mut collected = collected.unwrap_or_else(|| {
             let parts = PartialInterval::new(origin, span.since, bytes_max);
             Box::new(ReceivedParts { parts, by: Some(via), bytes_from: BTreeMap::new(), at: now })
@@ -196,10 +195,10 @@ impl Mesh {
             let by = collected.by;
             return collected.parts.into_interval().ok().map(|whole| (whole, by));
         } else {
-            peer.parts = Some(collected);
+            peer.replication.parts = Some(collected);
             self.link(via).was_useful();
             if !self.evict_for_memory(now, host, 0, Droppable::Parts(ix)) {
-                self.peers[ix].parts = None;
+                self.peers[ix].replication.parts = None;
                 self.pause_requests(now, via, ix);
                 return None;
             }
@@ -217,7 +216,7 @@ impl Mesh {
         link.useless += USELESS_STEP;
         let peer = &mut self.peers[ix];
         if peer.is_source(via) {
-            peer.needs_snapshot = std::mem::replace(&mut peer.was_misled, true);
+            peer.replication.on_mismatch();
         }
         self.leave_source(now, via, ix);
         self.queue_origin_message(now, via, ix, |handle| Message::Prune { handle });
@@ -228,8 +227,8 @@ impl Mesh {
     /// changes of their origin from any neighbour.
     fn refuse(&mut self, now: Time, ix: PeerIndex) {
         self.counters.refused += 1;
-        self.peers[ix].refused_until = Some(now + REFUSED_FOR);
-        if let Some(parent) = self.peers[ix].parent.take() {
+        self.peers[ix].replication.refused_until = Some(now + REFUSED_FOR);
+        if let Some(parent) = self.peers[ix].tree.take_parent() {
             self.queue_origin_message(now, parent, ix, |handle| Message::Prune { handle });
         }
         self.finish_pull(now, ix);
@@ -265,7 +264,7 @@ impl Mesh {
             }
             Err(ApplyError::Gap { .. }) => {
                 self.link(via).useless += USELESS_STEP;
-                if self.peers[ix].pull.is_none_or(|pull| pull.via == via) {
+                if self.peers[ix].replication.pull.is_none_or(|pull| pull.via == via) {
                     self.want(now, via, ix);
                 }
                 return Ok(());
@@ -308,15 +307,10 @@ impl Mesh {
         let at = OriginVersion { epoch: interval.origin().epoch, version: interval.span().until };
         let peer = &mut self.peers[ix];
         if peer.held_version.epoch != at.epoch {
-            peer.collect_next = Version::ZERO;
+            peer.replication.collect_next = Version::ZERO;
         }
         peer.held_version = at;
-        peer.head = Some(head);
-        peer.needs_snapshot = false;
-        peer.was_misled = false;
-        peer.parts = None;
-        peer.encoded_intervals.clear();
-        peer.encoded_intervals.extend(forward);
+        peer.replication.on_new_version(head, forward);
         let link = self.link(via);
         link.was_useful();
         let of = link.origin_state_mut(ix);
@@ -325,33 +319,17 @@ impl Mesh {
 
     /// A new version was applied. Checks whether the parent is still the best one, and announces the version.
     fn on_new_version(&mut self, now: Time, via: PeerIndex, ix: PeerIndex) {
-        let is_answer = self.peers[ix].pull.is_some_and(|pull| pull.via == via);
+        let is_answer = self.peers[ix].replication.pull.is_some_and(|pull| pull.via == via);
         self.finish_pull(now, ix);
         // A requested version may be old, so it does not prove that the peer is alive now.
         let alive = if is_answer { self.peers[ix].last_heard_by_neighbours } else { now };
         self.detector.on_sign_of_life(now, ix, alive);
-        let peer = &mut self.peers[ix];
-        peer.waits_until = None;
-        let announced_by = peer.announced_by.take();
-        match peer.parent {
-            Some(parent) if parent == via => {
-                peer.misses = 0;
-                peer.is_parent_untried = false;
-                self.replace_slow_parent(now, ix, announced_by);
-            }
-            // The version was fetched from another neighbour, because the parent was late.
-            Some(parent) if is_answer => {
-                peer.misses = peer.misses.saturating_add(1);
-                let is_enough = peer.misses >= MISSES_MAX;
-                if let Some(link) = self.links.get_mut(&parent) {
-                    link.faults += FAULTS_STEP;
-                }
-                if is_enough {
-                    self.graft(now, via, ix);
-                }
-            }
-            Some(_) => {}
-            None => self.graft(now, via, ix),
+        let outcome = self.peers[ix].tree.on_delivery(via, is_answer);
+        if let Some(link) = outcome.late_parent.and_then(|parent| self.links.get_mut(&parent)) {
+            link.faults += FAULTS_STEP;
+        }
+        if let Some(better) = outcome.graft {
+            self.graft(now, better, ix);
         }
         let urgency = self.link(via).incoming_urgency;
         self.announce_version(now, ix, urgency);
@@ -366,15 +344,6 @@ impl Mesh {
         };
         if let Some(via) = self.links.iter().find(is_ahead).map(|(via, _)| *via) {
             self.fetch_newer_version(now, via, ix);
-        }
-    }
-
-    /// Replaces the parent if another neighbour (`announced_by`) announced the version before the parent delivered it.
-    /// A neighbour sends changes to its children at once, and announces the version to other peers a little later. So
-    /// if `announced_by` were the parent, it would have delivered the version earlier than the current parent.
-    fn replace_slow_parent(&mut self, now: Time, ix: PeerIndex, announced_by: Option<PeerIndex>) {
-        if let Some(better) = announced_by {
-            self.graft(now, better, ix);
         }
     }
 }

@@ -4,19 +4,18 @@ use super::apply::PushedInterval;
 use super::eviction::PeerSource;
 use super::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
 use super::peer_index::{LOCAL_PEER, PeerIndex};
-use super::peer_table::{OriginVersion, PendingPull};
+use super::peer_table::OriginVersion;
 use super::reached_limits::ReachedLimit;
+use super::replication::PendingPull;
+use super::tree_position::AnnouncementOutcome;
 use super::{
-    DIGEST_EVERY, FAULTS_STEP, LAZY_PARENT_DELAY_MAX, MUTE_AFTER, Mesh, PARENT_DELAY_MAX, PULL_RTTS, PULL_TIMEOUT,
-    PULLS_MAX, ProtocolViolation, Time, Timer, USELESS_STEP, Urgency, neighbours,
+    DIGEST_EVERY, FAULTS_STEP, MUTE_AFTER, Mesh, PULL_RTTS, PULL_TIMEOUT, PULLS_MAX, ProtocolViolation, Time, Timer,
+    USELESS_STEP, Urgency,
 };
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::{Epoch, OriginId, PeerId, Version, wire};
 use bytes::Bytes;
 use std::collections::BTreeSet;
-
-/// Time for which an encoded interval is kept, to send it to further children.
-const MADE_FOR: Time = Time::from_secs(1);
 
 /// Maximum number of useless messages per second from a neighbour, for example announcements of known versions. Even a
 /// busy mesh causes fewer.
@@ -25,9 +24,6 @@ const USELESS_MAX: u32 = 20_000;
 /// Announced peers must wait if there is no room for them. Each second, at most this number of them is added for each
 /// neighbour.
 const WAITING_ADDED_MAX: usize = 64;
-
-/// Time after which the collected parts of an interval are dropped if no further part arrives.
-const PARTS_FOR: Time = Time::from_secs(60);
 
 /// Maximum number of control messages that wait for a neighbour: a few for each possible origin.
 const CONTROL_MAX: usize = 16 * 1024;
@@ -42,6 +38,7 @@ impl Mesh {
         if link.greeted.is_some() {
             self.detector.on_frame(now, ix); // any message proves that the peer is alive
         }
+        self.links.values_mut().for_each(|link| link.keep_alive.on_traffic(now, frame.len()));
         self.counters.frames_received += 1;
         for message in wire::decode(frame.clone()) {
             self.handle_liveness_events(now);
@@ -162,7 +159,7 @@ impl Mesh {
         link.keep_theirs = keep;
         self.mark_proven(now, via, now);
         self.detector.on_connected(now, via);
-        self.peers[via].dial.has_answered();
+        self.dialler.on_hello(via);
         Ok(())
     }
 
@@ -247,16 +244,16 @@ impl Mesh {
         link.origin_state_mut(ix).urgency = link.incoming_urgency;
         link.origin_state_mut(ix).held_version = link.origin_state(ix).held_version.max(at);
         let peer = &mut self.peers[ix];
-        if peer.pull.is_some_and(|pull| pull.via == via) && at <= peer.held_version {
+        if peer.replication.pull.is_some_and(|pull| pull.via == via) && at <= peer.held_version {
             // This answers our request: the neighbour has nothing newer.
             self.finish_pull(now, ix);
         }
         let peer = &mut self.peers[ix];
         if ix == LOCAL_PEER {
-            if at > peer.held_version && peer.waits_until.is_none_or(|until| until <= now) {
+            if at > peer.held_version && peer.tree.waits_until.is_none_or(|until| until <= now) {
                 // This run did not write that version. Request it, because its signature shows whether another run uses the
                 // private key of this peer.
-                peer.waits_until = Some(now + PULL_TIMEOUT);
+                peer.tree.waits_until = Some(now + PULL_TIMEOUT);
                 self.want(now, via, ix);
             }
             return;
@@ -267,8 +264,8 @@ impl Mesh {
         {
             // The neighbour has no newer version. But the peer may be alive without having published changes, so
             // request a heartbeat.
-            if at == grave && peer.waits_until.is_none_or(|until| until <= now) {
-                peer.waits_until = Some(now + PULL_TIMEOUT);
+            if at == grave && peer.tree.waits_until.is_none_or(|until| until <= now) {
+                peer.tree.waits_until = Some(now + PULL_TIMEOUT);
                 self.request_heartbeat(now, via, ix);
             }
             return;
@@ -278,11 +275,11 @@ impl Mesh {
             self.fetch_newer_version(now, via, ix);
         } else if at == peer.held_version
             && at.version > Version::ZERO
-            && (via == ix || (peer.parent.is_none() && !is_child))
+            && (via == ix || (peer.tree.parent().is_none() && !is_child))
         {
             // Choose this neighbour as the parent if there is no parent yet, or if the neighbour is the origin itself. The
             // origin is the best parent, because it always has its newest version first.
-            if peer.parent != Some(via) {
+            if peer.tree.parent() != Some(via) {
                 self.try_parent(now, via, ix);
             }
         } else {
@@ -291,7 +288,7 @@ impl Mesh {
     }
 
     /// Requests a newer version that a neighbour holds. If another neighbour is the parent, first gives the parent
-    /// [`PARENT_DELAY_MAX`] to deliver the version, unless `via` is the origin itself or the parent is untried.
+    /// some time to deliver the version, unless `via` is the origin itself or the parent is untried.
     pub(super) fn fetch_newer_version(&mut self, now: Time, via: PeerIndex, ix: PeerIndex) {
         if !self.may_request(now, via, ix) {
             return;
@@ -299,29 +296,21 @@ impl Mesh {
         if via == ix {
             // The origin itself is the best source. Cancel the request to another neighbour.
             self.drop_pull(ix);
+            return self.graft(now, via, ix);
         }
-        let peer = &mut self.peers[ix];
-        if peer.pull.is_some() {
+        if self.peers[ix].replication.pull.is_some() {
             return;
         }
-        match peer.parent {
-            Some(parent) if parent != via && via != ix && !peer.is_parent_untried => {
-                let is_urgent = self.links[&via].origin_state(ix).urgency == Urgency::Urgent;
-                let until = now + if is_urgent { PARENT_DELAY_MAX } else { LAZY_PARENT_DELAY_MAX };
-                if peer.waits_until.is_none_or(|before| until < before) {
-                    peer.waits_until = Some(until);
-                    // The order in which lazy messages arrive says little about the speed of their paths.
-                    peer.announced_by = is_urgent.then_some(via);
-                    self.arm_peer(until, ix);
-                }
-            }
-            _ => self.graft(now, via, ix),
+        let urgency = self.link(via).origin_state(ix).urgency;
+        match self.peers[ix].tree.on_announcement(now, via, urgency) {
+            AnnouncementOutcome::Graft => self.graft(now, via, ix),
+            AnnouncementOutcome::WaitUntil(until) => self.arm_peer(until, ix),
         }
     }
 
     /// Whether changes of an origin may be requested from a neighbour now. No request is sent without this check.
     pub(super) fn may_request(&self, now: Time, via: PeerIndex, ix: PeerIndex) -> bool {
-        self.peers[ix].refused_until.is_none_or(|until| until <= now)
+        self.peers[ix].replication.refused_until.is_none_or(|until| until <= now)
             && self.links.get(&via).is_some_and(|link| !link.is_paused(now, ix))
     }
 
@@ -340,10 +329,7 @@ impl Mesh {
             return;
         }
         link.origin_state_mut(ix).is_child = false;
-        let old = self.peers[ix].parent.replace(via);
-        self.peers[ix].misses = 0;
-        self.peers[ix].is_parent_untried = false;
-        if let Some(old) = old.filter(|old| *old != via) {
+        if let Some(old) = self.peers[ix].tree.set_parent(via) {
             self.queue_origin_message(now, old, ix, |handle| Message::Prune { handle });
         }
         if has_more {
@@ -381,14 +367,14 @@ impl Mesh {
         let (useful, rtt) = self.links.get(&via).map_or((0, None), |link| (link.useful, link.rtt));
         let until = now + PULL_TIMEOUT + PULL_RTTS * rtt.unwrap_or_default();
         let peer = &mut self.peers[ix];
-        peer.waits_until = None;
-        peer.pull = Some(PendingPull { via, asked: now, until, useful });
+        peer.tree.waits_until = None;
+        peer.replication.pull = Some(PendingPull { via, asked: now, until, useful });
         self.backlog.remove(&ix);
         self.arm_peer(until, ix);
     }
 
     pub(super) fn drop_pull(&mut self, ix: PeerIndex) -> Option<PendingPull> {
-        let pull = self.peers[ix].pull.take()?;
+        let pull = self.peers[ix].replication.pull.take()?;
         if let Some(link) = self.links.get_mut(&pull.via) {
             link.pulls = link.pulls.saturating_sub(1);
         }
@@ -446,7 +432,7 @@ impl Mesh {
     /// those with few open requests.
     pub(super) fn catch_up(&mut self, now: Time, ix: PeerIndex) {
         let peer = &self.peers[ix];
-        if ix == LOCAL_PEER || peer.pull.is_some() {
+        if ix == LOCAL_PEER || peer.replication.pull.is_some() {
             return;
         }
         let at = peer.forgotten_version.unwrap_or(peer.held_version);
@@ -456,7 +442,7 @@ impl Mesh {
             .filter(|(via, link)| link.origin_state(ix).held_version > at && self.may_request(now, **via, ix));
         let best = has_more.min_by_key(|(via, link)| (link.faults / FAULTS_STEP, link.pulls, **via));
         let Some(via) = best.map(|(via, _)| *via) else { return };
-        match peer.parent {
+        match peer.tree.parent() {
             Some(parent) if parent != via && self.links.contains_key(&parent) => self.want(now, via, ix),
             _ => self.graft(now, via, ix),
         }
@@ -468,7 +454,7 @@ impl Mesh {
     pub(super) fn find_parent(&mut self, now: Time, ix: PeerIndex) {
         use rand::seq::IndexedRandom as _;
         let peer = &self.peers[ix];
-        if ix == LOCAL_PEER || peer.parent.is_some() || peer.forgotten_version.is_some() {
+        if ix == LOCAL_PEER || peer.tree.parent().is_some() || peer.forgotten_version.is_some() {
             return;
         }
         let fits = |via: PeerIndex, link: &NeighbourLink| {
@@ -495,22 +481,23 @@ impl Mesh {
     /// Makes a neighbour the parent, although it has not shown that it gets new versions before this peer.
     fn try_parent(&mut self, now: Time, via: PeerIndex, ix: PeerIndex) {
         self.graft(now, via, ix);
-        self.peers[ix].is_parent_untried = via != ix;
+        if via != ix {
+            self.peers[ix].tree.mark_untried();
+        }
     }
 
     /// Chooses parents for origins that have none, and drops old encoded intervals and parts.
     pub(super) fn look_after_parents(&mut self, now: Time) {
-        let orphans =
-            self.peers.others().filter(|(_, peer)| peer.parent.is_none() && peer.held_version.version > Version::ZERO);
+        let orphans = self
+            .peers
+            .others()
+            .filter(|(_, peer)| peer.tree.parent().is_none() && peer.held_version.version > Version::ZERO);
         let orphans: Vec<PeerIndex> = orphans.map(|(ix, _)| ix).collect();
         for ix in orphans {
             self.find_parent(now, ix);
         }
         for peer in self.peers.iter_mut() {
-            peer.encoded_intervals.retain(|made| made.at + MADE_FOR > now);
-            if peer.parts.as_ref().is_some_and(|collected| collected.at + PARTS_FOR <= now) {
-                peer.parts = None;
-            }
+            peer.replication.drop_old(now);
         }
         self.work_backlog(now);
     }
@@ -519,7 +506,7 @@ impl Mesh {
     pub(super) fn end_pauses(&mut self, now: Time) {
         let mut ended: BTreeSet<PeerIndex> = self.links.values_mut().flat_map(|link| link.end_pauses(now)).collect();
         for ix in self.peers.all() {
-            if self.peers[ix].refused_until.take_if(|until| *until <= now).is_some() {
+            if self.peers[ix].replication.refused_until.take_if(|until| *until <= now).is_some() {
                 ended.insert(ix);
             }
         }
@@ -561,8 +548,7 @@ impl Mesh {
             self.ready.insert(via);
         }
         // If two peers were each other's parent, each would wait for changes from the other.
-        if self.peers[ix].parent == Some(via) {
-            self.peers[ix].parent = None;
+        if self.peers[ix].tree.leave(via) {
             self.find_parent(now, ix);
         }
     }
@@ -602,14 +588,14 @@ impl Mesh {
             return;
         }
         self.peers[ix].armed = Time::MAX;
-        if let Some(pull) = self.peers[ix].pull.filter(|pull| pull.until <= now) {
+        if let Some(pull) = self.peers[ix].replication.pull.filter(|pull| pull.until <= now) {
             self.on_pull_timeout(now, ix, pull);
         }
-        if self.peers[ix].waits_until.is_some_and(|until| until <= now) {
+        if self.peers[ix].tree.waits_until.is_some_and(|until| until <= now) {
             self.parent_is_late(now, ix);
         }
         let peer = &self.peers[ix];
-        let next = [peer.pull.map(|pull| pull.until), peer.waits_until].into_iter().flatten().min();
+        let next = [peer.replication.pull.map(|pull| pull.until), peer.tree.waits_until].into_iter().flatten().min();
         if let Some(next) = next {
             self.arm_peer(next, ix);
         }
@@ -624,16 +610,14 @@ impl Mesh {
             // connection is slow. A request to another neighbour would transfer the same changes twice.
             let asked = pull.asked;
             self.start_pull(now, pull.via, ix);
-            if let Some(pull) = &mut self.peers[ix].pull {
+            if let Some(pull) = &mut self.peers[ix].replication.pull {
                 pull.asked = asked;
             }
             return;
         }
         self.drop_pull(ix);
         let peer = &mut self.peers[ix];
-        if peer.parent == Some(pull.via) {
-            peer.parent = None;
-        }
+        peer.tree.leave(pull.via);
         let at = peer.held_version;
         if let Some(link) = self.links.get_mut(&pull.via) {
             // The neighbour announced the version but did not send it. Request it from another neighbour.
@@ -648,7 +632,7 @@ impl Mesh {
     }
 
     fn parent_is_late(&mut self, now: Time, ix: PeerIndex) {
-        self.peers[ix].waits_until = None;
+        self.peers[ix].tree.waits_until = None;
         self.catch_up(now, ix);
     }
 
@@ -659,25 +643,12 @@ impl Mesh {
         let was_forgotten = peer.forgotten_version.take().is_some();
         let was_proven = std::mem::replace(&mut peer.is_proven, true);
         if was_forgotten {
-            peer.waits_until = None;
+            peer.tree.waits_until = None;
             self.detector.on_sign_of_life(now, ix, alive);
         }
         if was_forgotten || !was_proven {
             self.detector.track(now, ix);
             self.handle_liveness_events(now);
-        }
-    }
-
-    pub(super) fn record_dialled_address(
-        &mut self,
-        now: Time,
-        ix: PeerIndex,
-        address: std::net::SocketAddr,
-        dialed: bool,
-    ) {
-        self.peers[ix].dial.reached(now, dialed.then_some(address));
-        if let Some(hint) = self.hints.get_mut(&address) {
-            *hint = neighbours::DiscoveredAddress::of(now, ix);
         }
     }
 }

@@ -121,7 +121,11 @@ impl Mesh {
 
     /// Memory of all collected parts of intervals.
     fn collected_bytes(&self) -> usize {
-        self.peers.named().filter_map(|(_, peer)| peer.parts.as_ref()).map(|collected| collected.parts.bytes()).sum()
+        self.peers
+            .named()
+            .filter_map(|(_, peer)| peer.replication.parts.as_ref())
+            .map(|collected| collected.parts.bytes())
+            .sum()
     }
 
     fn held_bytes(&self, peer: &PeerEntry) -> usize {
@@ -134,7 +138,7 @@ impl Mesh {
         let mut shares = Shares::default();
         for (ix, peer) in self.peers.named() {
             shares.add(Droppable::Peer(ix), peer.learned_from, self.held_bytes(peer));
-            for (host, bytes) in peer.parts.iter().flat_map(|collected| &collected.bytes_from) {
+            for (host, bytes) in peer.replication.parts.iter().flat_map(|collected| &collected.bytes_from) {
                 shares.add(Droppable::Parts(ix), *host, *bytes);
             }
         }
@@ -174,14 +178,14 @@ impl Mesh {
     fn evict(&mut self, now: Time, what: Droppable) {
         match what {
             Droppable::Peer(ix) => {
-                if let Some(parent) = self.peers[ix].parent {
+                if let Some(parent) = self.peers[ix].tree.parent() {
                     self.queue_origin_message(now, parent, ix, |handle| Message::Prune { handle });
                 }
                 self.forget(now, ix);
             }
             Droppable::Parts(ix) => {
-                self.peers[ix].parts = None;
-                if let Some(pull) = self.peers[ix].pull {
+                self.peers[ix].replication.parts = None;
+                if let Some(pull) = self.peers[ix].replication.pull {
                     self.pause_requests(now, pull.via, ix);
                 }
             }

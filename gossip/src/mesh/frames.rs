@@ -3,7 +3,8 @@
 
 use super::neighbour_link::NeighbourLink;
 use super::peer_index::PeerIndex;
-use super::peer_table::{EncodedInterval, OriginVersion};
+use super::peer_table::OriginVersion;
+use super::replication::EncodedInterval;
 use super::{HAVE_DELAY, INTERVAL_BYTES, LAZY_TICK, Mesh, Output, Time, Timer, Urgency, next_multiple};
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::{OriginId, ReplicaAnswer, Version, VersionRange, wire};
@@ -183,7 +184,7 @@ impl Mesh {
             Some((span, payload)) => {
                 let handle = self.handle_of(now, link, ix, frame);
                 let peer = &self.peers[ix];
-                let head = peer.head.expect("every held state is signed");
+                let head = peer.replication.head.expect("every held state is signed");
                 let of = link.origin_state_mut(ix);
                 of.is_cut = !span.is_whole();
                 if span.is_whole() {
@@ -207,8 +208,9 @@ impl Mesh {
     /// The encoded changes after a position, or the first part of them.
     fn interval_since(&mut self, now: Time, ix: PeerIndex, from: ResumePosition) -> Option<(VersionRange, Bytes)> {
         let peer = &self.peers[ix];
-        peer.head?;
-        if let Some(made) = peer.encoded_intervals.iter().find(|made| made.answers(from, peer.held_version)) {
+        peer.replication.head?;
+        if let Some(made) = peer.replication.encoded_intervals.iter().find(|made| made.answers(from, peer.held_version))
+        {
             return Some((made.span, made.payload.clone()));
         }
         let ReplicaAnswer::Interval(interval) = self.replica.answer(&from.position(peer.id), INTERVAL_BYTES) else {
@@ -216,7 +218,7 @@ impl Mesh {
         };
         let (span, payload) = (interval.span(), wire::encode_payload(interval.changes()));
         if span.is_whole() && payload.len() <= FORWARD_BYTES_MAX {
-            let made = &mut self.peers[ix].encoded_intervals;
+            let made = &mut self.peers[ix].replication.encoded_intervals;
             made.truncate(MADE_MAX - 1);
             made.push(EncodedInterval { span, payload: payload.clone(), at: now });
         }

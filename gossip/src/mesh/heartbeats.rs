@@ -133,7 +133,7 @@ impl Mesh {
                 self.graft(now, via, ix);
             }
             Ok(outcome) => {
-                if outcome == HeartbeatOutcome::Overdue && peer.parent != Some(via) {
+                if outcome == HeartbeatOutcome::Overdue && peer.tree.parent() != Some(via) {
                     self.graft(now, via, ix);
                 }
                 self.link(via).origin_state_mut(ix).awaits_heartbeat = false;
@@ -192,8 +192,7 @@ impl Mesh {
         if link.forged.len() > FORGED_MAX {
             return Err(ProtocolViolation::Forged);
         }
-        if self.peers[ix].parent == Some(via) {
-            self.peers[ix].parent = None;
+        if self.peers[ix].tree.leave(via) {
             self.queue_origin_message(now, via, ix, |handle| Message::Prune { handle });
             self.find_parent(now, ix);
         }

@@ -16,7 +16,7 @@ impl Mesh {
             self.outputs.push_back(Output::Disconnect { peer, why: DisconnectReason::Unwanted });
             return;
         };
-        if ix == LOCAL_PEER || self.peers[ix].dial.banned_until > now {
+        if ix == LOCAL_PEER || self.dialler.is_banned(now, ix) {
             let why = if ix == LOCAL_PEER {
                 DisconnectReason::Unwanted
             } else {
@@ -26,7 +26,7 @@ impl Mesh {
             return;
         }
         self.peers[ix].learned_from = source.host();
-        self.record_dialled_address(now, ix, address, dialed);
+        self.dialler.on_link_up(now, ix, address, dialed);
         self.on_link_down(now, ix);
         if self.links.is_empty() {
             // Other peers may have forgotten this peer. They accept it again only with a proof that it is alive, and a new
@@ -63,6 +63,7 @@ impl Mesh {
             self.peers.add(entry)
         };
         self.detector.assign(ix, heard);
+        self.dialler.reset(ix);
         Some(ix)
     }
 
@@ -73,11 +74,9 @@ impl Mesh {
         let peer = &mut self.peers[ix];
         let id = peer.id;
         peer.forgotten_version = Some(std::mem::take(&mut peer.held_version));
-        peer.head = None;
-        peer.encoded_intervals.clear();
-        peer.parts = None;
+        peer.replication.clear();
         peer.roster = None;
-        peer.parent = None;
+        peer.tree.take_parent();
         self.rings.remove(id, &peer.places);
         self.replica.forget(id);
         for link in self.links.values_mut() {
@@ -92,11 +91,10 @@ impl Mesh {
     /// Removes all references to a row, because another peer uses it now.
     fn forget_row(&mut self, ix: PeerIndex) {
         self.backlog.remove(&ix);
-        self.hints.retain(|_, hint| !hint.is_of(ix));
         let (id, last_heard_at) = (self.peers[ix].id, self.detector.heard_at(ix));
         self.links.values_mut().for_each(|link| link.forget(ix, id, last_heard_at));
         for peer in self.peers.iter_mut() {
-            peer.announced_by = peer.announced_by.filter(|link| *link != ix);
+            peer.tree.drop_announcement(ix);
         }
     }
 
@@ -104,16 +102,13 @@ impl Mesh {
     pub(super) fn on_link_down(&mut self, now: Time, gone: PeerIndex) {
         let Some(link) = self.links.remove(&gone) else { return };
         self.ready.remove(&gone);
-        let concerned: Vec<PeerIndex> =
-            self.peers.named().filter(|(_, peer)| peer.depends_on(gone)).map(|(ix, _)| ix).collect();
-        for ix in concerned {
+        for ix in self.peers.all() {
             let peer = &mut self.peers[ix];
-            peer.announced_by = peer.announced_by.filter(|link| *link != gone);
-            peer.pull = peer.pull.filter(|pull| pull.via != gone);
-            if peer.parent == Some(gone) {
-                peer.parent = None;
+            let had_announced = peer.tree.drop_announcement(gone);
+            let was_asked = peer.replication.pull.take_if(|pull| pull.via == gone).is_some();
+            if peer.tree.leave(gone) {
                 self.find_parent(now, ix);
-            } else {
+            } else if had_announced || was_asked {
                 self.catch_up(now, ix);
             }
         }
@@ -134,11 +129,5 @@ impl Mesh {
         if self.links.get(&ix).is_some_and(|link| link.due == Some(at) && at <= now) {
             self.ready.insert(ix);
         }
-    }
-}
-
-impl super::peer_table::PeerEntry {
-    fn depends_on(&self, link: PeerIndex) -> bool {
-        self.is_source(link) || self.announced_by == Some(link)
     }
 }

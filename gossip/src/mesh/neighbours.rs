@@ -5,19 +5,15 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use rand::RngExt as _;
 use rand::seq::IteratorRandom as _;
 
-use super::liveness::{FailureDetector, PeerLiveness};
+use super::dialler::HintFailure;
+use super::liveness::PeerLiveness;
 use super::neighbour_link::NeighbourLink;
-use super::peer_index::PeerIndex;
-use super::peer_table::PeerEntry;
+use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::{DisconnectReason, Mesh, Output, ProtocolViolation, Time, Timer};
+use crate::PeerId;
 use crate::message::Message;
-use crate::{PeerId, backoff};
-
-/// Time for which connections to a peer are refused after it violated the protocol.
-pub(super) const BAN: Duration = Duration::from_secs(60);
 
 /// Time limit for the hello message of a new neighbour.
 const HELLO_FOR: Duration = Duration::from_secs(10);
@@ -46,9 +42,6 @@ const UNREACHABLE_AFTER: Duration = Duration::from_millis(250);
 /// handled together.
 const SETTLE: Duration = Duration::from_millis(50);
 
-/// Maximum number of dials at the same time. More dials would look like a port scan.
-const DIALS_MAX: usize = 16;
-
 /// Number of silent peers that are dialled at each check of the neighbours.
 const GONE_DIALS: usize = 2;
 
@@ -56,139 +49,27 @@ const GONE_DIALS: usize = 2;
 /// other peer dials too.
 const THEIR_TURN: Duration = Duration::from_millis(1500);
 
-/// Pauses between dials of one peer. They double from the first value up to a maximum: `PAUSE_MAX` for live peers,
-/// `PAUSE_GONE` for silent ones, and `PAUSE_LONG_GONE` after a silence of [`LONG`].
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
-const PAUSE_GONE: Duration = Duration::from_secs(1);
-const PAUSE_LONG_GONE: Duration = Duration::from_secs(10);
-
-/// Silence after which a peer is dialled less often.
-const LONG: Duration = Duration::from_secs(180);
-
-/// A dial counts as failed after this time, even if the driver has not reported a result.
-const DIAL_TIMEOUT: Duration = Duration::from_secs(15);
-
-/// `HINTS_MAX` is the maximum number of addresses from discovery. `HINT_FOR` is the time for which an address is kept
-/// after it was last found.
-const HINTS_MAX: usize = 1024;
-const HINT_FOR: Duration = Duration::from_secs(900);
-
-/// Maximum pause between dials of a discovered address. The first [`HINT_TRIES`] failures do not make the pause longer,
-/// because they may only mean that many other peers connect to this address at the same time.
-const HINT_PAUSE_MAX: Duration = Duration::from_secs(30);
-const HINT_TRIES: u32 = 8;
-
-/// Like [`HINT_TRIES`], but for a peer without links. If a thousand peers join through one address, the last of them must try
-/// for about ten seconds.
-const HINT_TRIES_ALONE: u32 = 32;
-
-/// Pause before the next dial of a discovered address that belongs to this peer itself.
-const HINT_KNOWN_PAUSE: Duration = Duration::from_secs(300);
-
-/// State of the dials of one peer.
-#[derive(Debug, Default)]
-pub(super) struct DialState {
-    /// Time at which the current dial counts as failed. `None` if there is no dial.
-    under_way_until: Option<Time>,
-    next: Time,
-    failures: u32,
-    /// Whether there was ever a link to the peer.
-    was_reached: bool,
-    /// Last address at which a dial succeeded.
-    good: Option<SocketAddr>,
-    /// When the peer was first missing: it should be a neighbour, but there was no link to it. `None` after a link opens.
-    missing_since: Option<Time>,
-    pub(super) banned_until: Time,
-}
-
-impl DialState {
-    /// A link to the peer is open. `dialled` is its address if this side dialled.
-    pub(super) fn reached(&mut self, now: Time, dialled: Option<SocketAddr>) {
-        self.under_way_until = None;
-        self.was_reached = true;
-        self.missing_since = None;
-        self.next = now + PAUSE_MIN;
-        self.good = dialled.or(self.good);
-    }
-
-    pub(super) fn has_answered(&mut self) {
-        self.failures = 0;
-    }
-
-    pub(super) fn is_failing(&self) -> bool {
-        self.failures > 0
-    }
-
-    fn is_free(&self, now: Time) -> bool {
-        self.under_way_until.is_none_or(|until| until <= now) && self.next <= now && self.banned_until <= now
-    }
-}
-
-/// An address from discovery. There may be a peer at this address.
-#[derive(Debug)]
-pub(super) struct DiscoveredAddress {
-    found: Time,
-    next: Time,
-    failures: u32,
-    under_way_until: Option<Time>,
-    /// The peer that was found at this address.
-    leads_to: Option<PeerIndex>,
-}
-
-impl DiscoveredAddress {
-    /// Whether the given peer was found at this address.
-    pub(super) fn is_of(&self, ix: PeerIndex) -> bool {
-        self.leads_to == Some(ix)
-    }
-
-    /// An address at which a peer was found.
-    pub(super) fn of(now: Time, ix: PeerIndex) -> DiscoveredAddress {
-        DiscoveredAddress { found: now, next: now, failures: 0, under_way_until: None, leads_to: Some(ix) }
-    }
-}
-
 impl Mesh {
     /// Adds addresses from discovery and dials them.
     pub(super) fn found(&mut self, now: Time, addresses: Vec<SocketAddr>) {
-        for address in addresses {
-            if let Some(hint) = self.hints.get_mut(&address) {
-                hint.found = now;
-            } else if self.hints.len() < HINTS_MAX {
-                let hint =
-                    DiscoveredAddress { found: now, next: now, failures: 0, under_way_until: None, leads_to: None };
-                self.hints.insert(address, hint);
-            }
-        }
+        self.dialler.add_hints(now, addresses);
         self.dial_hints(now);
     }
 
     pub(super) fn dial_failed(&mut self, now: Time, peer: Option<PeerId>, addresses: &[SocketAddr], itself: bool) {
-        let tries = if self.links.is_empty() { HINT_TRIES_ALONE } else { HINT_TRIES };
-        for address in addresses {
-            let Some(hint) = self.hints.get_mut(address) else { continue };
-            hint.under_way_until = None;
-            hint.failures += 1;
-            let pause = match itself {
-                true => HINT_KNOWN_PAUSE,
-                false => backoff::pause(hint.failures.saturating_sub(tries), PAUSE_MIN, HINT_PAUSE_MAX),
-            };
-            hint.next = now + jittered(&mut self.rng, pause);
-            let next = hint.next;
-            self.look_after_neighbours_by(next);
+        let failure = match (itself, self.links.is_empty()) {
+            (true, _) => HintFailure::Itself,
+            (false, true) => HintFailure::WithoutLinks,
+            (false, false) => HintFailure::WithLinks,
+        };
+        for &address in addresses {
+            if let Some(next) = self.dialler.on_hint_failed(now, &mut self.rng, address, failure) {
+                self.look_after_neighbours_by(next);
+            }
         }
         if let Some(ix) = peer.and_then(|peer| self.peers.find(peer)) {
-            let silence = self.silence_of(now, ix);
-            let peer = &mut self.peers[ix];
-            peer.dial.under_way_until = None;
-            peer.dial.failures += 1;
-            let longest = match self.detector.life(ix) {
-                PeerLiveness::Live => PAUSE_MAX,
-                _ if silence < LONG => PAUSE_GONE,
-                _ => PAUSE_LONG_GONE,
-            };
-            let pause = backoff::pause(peer.dial.failures, PAUSE_MIN, longest);
-            peer.dial.next = now + jittered(&mut self.rng, pause);
+            let (life, silence) = (self.detector.life(ix), self.silence_of(now, ix));
+            self.dialler.on_dial_failed(now, &mut self.rng, ix, life, silence);
         }
     }
 
@@ -213,13 +94,13 @@ impl Mesh {
 
     /// Dials missing neighbours, closes unnecessary links, and tries silent peers again.
     pub(super) fn look_after_neighbours(&mut self, now: Time) {
-        let wanted = self.rings.neighbours(self.origin.peer, &self.peers[super::LOCAL_PEER].places);
+        let wanted = self.rings.neighbours(self.origin.peer, &self.peers[LOCAL_PEER].places);
         self.drop_the_silent(now);
         self.update_wanted_links(now, &wanted);
         self.choose_watchers();
         let missing: Vec<PeerIndex> = wanted.into_iter().filter(|ix| !self.links.contains_key(ix)).collect();
         for ix in missing {
-            let since = *self.peers[ix].dial.missing_since.get_or_insert(now);
+            let since = self.dialler.mark_missing(now, ix);
             let is_our_turn = self.origin.peer < self.peers[ix].id || since + THEIR_TURN <= now;
             if is_our_turn {
                 self.dial(now, ix);
@@ -228,7 +109,6 @@ impl Mesh {
             }
         }
         self.dial_the_silent(now);
-        self.hints.retain(|_, hint| hint.found + HINT_FOR > now);
         self.dial_hints(now);
     }
 
@@ -305,16 +185,18 @@ impl Mesh {
     /// because it can probably be reached again. But for each host, only one such neighbour is left out of the count,
     /// because a malicious host can connect with many keys.
     fn are_unreachable(&self, now: Time, wanted: &BTreeSet<PeerIndex>) -> bool {
-        let missing = wanted.iter().filter(|ix| !self.links.contains_key(ix)).map(|ix| &self.peers[*ix]);
-        let is_late = |peer: &&PeerEntry| peer.dial.missing_since.is_some_and(|since| since + UNREACHABLE_AFTER <= now);
-        let (reached, never): (Vec<_>, Vec<_>) = missing.filter(is_late).partition(|peer| peer.dial.was_reached);
-        let hosts: BTreeSet<IpAddr> = reached.iter().map(|peer| peer.learned_from).collect();
+        let missing = wanted.iter().copied().filter(|ix| !self.links.contains_key(ix));
+        let late = missing.filter(|ix| self.dialler.missing_since(*ix).is_some_and(|at| at + UNREACHABLE_AFTER <= now));
+        let (reached, never): (Vec<_>, Vec<_>) = late.partition(|ix| self.dialler.was_reached(*ix));
+        let hosts: BTreeSet<IpAddr> = reached.iter().map(|ix| self.peers[*ix].learned_from).collect();
         never.len() + reached.len() - hosts.len() >= LINKS_MIN
     }
 
     fn dial_the_silent(&mut self, now: Time) {
-        let silent = self.peers.others().filter(|(ix, peer)| {
-            self.detector.life(*ix) != PeerLiveness::Live && peer.dial.is_free(now) && !self.links.contains_key(ix)
+        let silent = self.peers.others().filter(|(ix, _)| {
+            self.detector.life(*ix) != PeerLiveness::Live
+                && self.dialler.is_free(now, *ix)
+                && !self.links.contains_key(ix)
         });
         let silent: Vec<PeerIndex> = silent.map(|(ix, _)| ix).sample(&mut self.rng, GONE_DIALS);
         for ix in silent {
@@ -322,58 +204,24 @@ impl Mesh {
         }
     }
 
-    fn dials_under_way(&self, now: Time) -> usize {
-        let is_under_way = |until: Option<Time>| until.is_some_and(|until| until > now);
-        let peers = self.peers.others().filter(|(_, peer)| is_under_way(peer.dial.under_way_until)).count();
-        peers + self.hints.values().filter(|hint| is_under_way(hint.under_way_until)).count()
-    }
-
     fn dial(&mut self, now: Time, ix: PeerIndex) {
-        if !self.peers[ix].dial.is_free(now) || self.dials_under_way(now) >= DIALS_MAX {
-            return;
+        let peer = &self.peers[ix];
+        let published = peer.roster.as_ref().map_or(&[][..], |roster| &roster.addresses);
+        if let Some(addresses) = self.dialler.start_dial(now, ix, published) {
+            self.outputs.push_back(Output::Dial { peer: Some(peer.id), addresses });
         }
-        let peer = &mut self.peers[ix];
-        let said = peer.roster.iter().flat_map(|roster| roster.addresses.iter().copied());
-        let mut addresses: Vec<SocketAddr> = peer.dial.good.into_iter().collect();
-        for address in said {
-            if !addresses.contains(&address) {
-                addresses.push(address);
-            }
-        }
-        if addresses.is_empty() {
-            return;
-        }
-        peer.dial.under_way_until = Some(now + DIAL_TIMEOUT);
-        self.outputs.push_back(Output::Dial { peer: Some(peer.id), addresses });
     }
 
     /// Dials discovered addresses, except those of this peer and of known live peers.
     fn dial_hints(&mut self, now: Time) {
-        let mut room = DIALS_MAX.saturating_sub(self.dials_under_way(now));
-        for (&address, hint) in &mut self.hints {
-            let is_free = hint.next <= now && hint.under_way_until.is_none_or(|until| until <= now);
-            let is_needless = hint.leads_to.is_some_and(|ix| self.detector.life(ix) == PeerLiveness::Live);
-            if room == 0 || !is_free {
-                continue;
-            }
-            if is_needless || is_in_a_roster(&self.peers, &self.detector, address) {
-                hint.next = now + HINT_PAUSE_MAX;
-                continue;
-            }
-            room -= 1;
-            hint.under_way_until = Some(now + DIAL_TIMEOUT);
+        let (peers, detector) = (&self.peers, &self.detector);
+        let is_live = |ix: PeerIndex| ix == LOCAL_PEER || detector.life(ix) == PeerLiveness::Live;
+        let is_known = |address: SocketAddr, found_there: Option<PeerIndex>| {
+            let has_it = |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|it| it.addresses.contains(&address));
+            found_there.is_some_and(is_live) || peers.all().any(|ix| is_live(ix) && has_it(ix))
+        };
+        for address in self.dialler.start_hint_dials(now, is_known) {
             self.outputs.push_back(Output::Dial { peer: None, addresses: vec![address] });
         }
     }
-}
-
-/// Whether the peer record of a live peer or of the local peer contains this address.
-fn is_in_a_roster(peers: &super::PeerTable, detector: &FailureDetector, address: SocketAddr) -> bool {
-    let of = |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|roster| roster.addresses.contains(&address));
-    of(super::LOCAL_PEER) || peers.others().any(|(ix, _)| detector.life(ix) == PeerLiveness::Live && of(ix))
-}
-
-/// A random duration between half of `pause` and `pause`.
-fn jittered(rng: &mut rand::rngs::ChaCha8Rng, pause: Duration) -> Duration {
-    pause.mul_f64(rng.random_range(0.5..=1.0))
 }

@@ -1,17 +1,15 @@
 //! The table of all known peers, including forgotten ones.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::{Index, IndexMut};
 
-use bytes::Bytes;
-
-use super::neighbours::DialState;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
+use super::replication::Replication;
+use super::tree_position::TreePosition;
 use super::{Time, rings};
 use crate::peer_record::PeerRecord;
-use crate::signing::SignedStateHash;
-use crate::{Epoch, Interval, PartialInterval, PartialIntervalError, PeerId, Version, VersionRange};
+use crate::{Epoch, PeerId, Version};
 
 /// A version, together with the run that wrote it. Every version of a newer run is newer than all versions of an older run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,80 +18,19 @@ pub(super) struct OriginVersion {
     pub(super) version: Version,
 }
 
-/// An encoded interval that ends at the held version.
-#[derive(Debug)]
-pub(super) struct EncodedInterval {
-    pub(super) span: VersionRange,
-    pub(super) payload: Bytes,
-    pub(super) at: Time,
-}
-
-/// An open request for changes.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct PendingPull {
-    pub(super) via: PeerIndex,
-    pub(super) asked: Time,
-    pub(super) until: Time,
-    /// Value of `NeighbourLink::useful` when the request was sent, or when its time limit was last extended.
-    pub(super) useful: u64,
-}
-
-/// Collected parts of an interval. `by` is the neighbour that sent them, or `None` if they are from several neighbours.
-#[derive(Debug)]
-pub(super) struct ReceivedParts {
-    pub(super) parts: PartialInterval,
-    pub(super) by: Option<PeerIndex>,
-    /// Memory of the parts that each host has sent, by its [`network`](crate::network::network).
-    pub(super) bytes_from: BTreeMap<IpAddr, usize>,
-    /// When the last part arrived.
-    pub(super) at: Time,
-}
-
-impl ReceivedParts {
-    /// Adds a part that a neighbour at `host` sent.
-    pub(super) fn push(&mut self, host: IpAddr, part: Interval) -> Result<(), PartialIntervalError> {
-        let is_snapshot = part.is_snapshot();
-        let before = if is_snapshot { 0 } else { self.parts.bytes() };
-        self.parts.push(part)?;
-        if is_snapshot {
-            self.bytes_from.clear(); // the start of a snapshot replaces all earlier parts
-        }
-        *self.bytes_from.entry(host).or_default() += self.parts.bytes() - before;
-        Ok(())
-    }
-}
-
+/// One row of the table. The failure detector and the dialler have their own rows with the same [`PeerIndex`].
 #[derive(Debug)]
 pub(super) struct PeerEntry {
     pub(super) id: PeerId,
     pub(super) held_version: OriginVersion,
-    /// The signature for `held_version`.
-    pub(super) head: Option<SignedStateHash>,
-    pub(super) encoded_intervals: Vec<EncodedInterval>,
-    pub(super) parts: Option<Box<ReceivedParts>>,
-    /// Whether the last interval did not lead to the signed state.
-    pub(super) was_misled: bool,
-    /// Whether the last two intervals did not lead to the signed state. The next request is then for a snapshot.
-    pub(super) needs_snapshot: bool,
-    /// Until this time, the origin is not requested from any neighbour, because its changes exceeded a limit. `None` if
-    /// no limit was exceeded.
-    pub(super) refused_until: Option<Time>,
+    pub(super) replication: Replication,
+    pub(super) tree: TreePosition,
 
     /// The host that the peer was learned from, see [`PeerSource`](super::eviction::PeerSource).
     pub(super) learned_from: IpAddr,
     pub(super) known_since: Time,
     /// Whether the peer itself has proven that it exists, by a signed state or a link.
     pub(super) is_proven: bool,
-    pub(super) parent: Option<PeerIndex>,
-    /// Whether the parent was chosen at random and has delivered nothing yet. It may get its changes from this peer, over
-    /// several hops. Then it will never deliver.
-    pub(super) is_parent_untried: bool,
-    /// Number of versions in a row that the parent delivered late.
-    pub(super) misses: u8,
-    pub(super) pull: Option<PendingPull>,
-    pub(super) waits_until: Option<Time>,
-    pub(super) announced_by: Option<PeerIndex>,
-
     /// The latest time at which a neighbour got a sign of life from the peer, according to the messages of the neighbours.
     /// These reports are not verified.
     pub(super) last_heard_by_neighbours: Time,
@@ -102,10 +39,8 @@ pub(super) struct PeerEntry {
     pub(super) forgotten_version: Option<OriginVersion>,
 
     pub(super) places: rings::RingPositions,
-    pub(super) dial: DialState,
     /// Time of the earliest scheduled timer of this peer. `Time::MAX` if there is none.
     pub(super) armed: Time,
-    pub(super) collect_next: Version,
 }
 
 impl PeerEntry {
@@ -113,34 +48,22 @@ impl PeerEntry {
         PeerEntry {
             id,
             held_version: OriginVersion::default(),
-            head: None,
-            encoded_intervals: Vec::new(),
-            parts: None,
-            was_misled: false,
-            needs_snapshot: false,
-            refused_until: None,
+            replication: Replication::default(),
+            tree: TreePosition::default(),
             learned_from,
             known_since: now,
             is_proven: false,
-            parent: None,
-            is_parent_untried: false,
-            misses: 0,
-            pull: None,
-            waits_until: None,
-            announced_by: None,
             last_heard_by_neighbours: Time::ZERO,
             roster: None,
             forgotten_version: None,
             places: rings::ring_positions(id),
-            dial: DialState::default(),
             armed: Time::MAX,
-            collect_next: Version::ZERO,
         }
     }
 
     /// Whether changes of the origin were requested from a neighbour: it is the parent, or there is an open request to it.
     pub(super) fn is_source(&self, via: PeerIndex) -> bool {
-        self.parent == Some(via) || self.pull.is_some_and(|pull| pull.via == via)
+        self.tree.parent() == Some(via) || self.replication.pull.is_some_and(|pull| pull.via == via)
     }
 }
 

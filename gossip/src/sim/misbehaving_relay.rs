@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use crate::message::{Message, OriginHandle};
-use crate::{PeerId, Version, wire};
+use crate::{Version, wire};
+
+/// The handle that each mesh uses for its own origin.
+const OWN: OriginHandle = OriginHandle(0);
 
 /// The way in which a host misbehaves when it relays messages of other origins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,24 +38,18 @@ pub(super) struct MisbehavingRelay {
     misdeed: RelayMisbehaviour,
     /// The first push of each origin, for replays.
     first: BTreeMap<OriginHandle, Message>,
-    own: Option<OriginHandle>,
 }
 
 impl MisbehavingRelay {
     pub(super) fn new(misdeed: RelayMisbehaviour) -> MisbehavingRelay {
-        MisbehavingRelay { misdeed, first: BTreeMap::new(), own: None }
+        MisbehavingRelay { misdeed, first: BTreeMap::new() }
     }
 
     /// Returns the frame to send instead of `frame`. `None` if no message is left.
-    pub(super) fn pass_on(&mut self, own: PeerId, frame: Bytes) -> Option<Bytes> {
+    pub(super) fn pass_on(&mut self, frame: Bytes) -> Option<Bytes> {
         let mut changed = Vec::with_capacity(frame.len());
         for message in wire::decode(frame) {
             let message = message.expect("the mesh encodes valid messages");
-            if let Message::Name { handle, origin, .. } = &message
-                && origin.peer == own
-            {
-                self.own = Some(*handle);
-            }
             for message in self.change(message) {
                 wire::encode(&message, &mut changed);
             }
@@ -62,7 +59,7 @@ impl MisbehavingRelay {
 
     fn change(&mut self, message: Message) -> Vec<Message> {
         match (self.misdeed, message) {
-            (_, Message::Push { handle, head, span, payload }) if Some(handle) == self.own => {
+            (_, Message::Push { handle, head, span, payload }) if handle == OWN => {
                 vec![Message::Push { handle, head, span, payload }]
             }
             (RelayMisbehaviour::Drop, Message::Push { .. } | Message::Beat { .. }) => Vec::new(),
@@ -84,7 +81,7 @@ impl MisbehavingRelay {
                 let first = self.first.entry(handle).or_insert_with(|| message.clone()).clone();
                 vec![first, message]
             }
-            (RelayMisbehaviour::Invent, Message::Have { handle, version }) if Some(handle) != self.own => {
+            (RelayMisbehaviour::Invent, Message::Have { handle, version }) if handle != OWN => {
                 vec![Message::Have { handle, version: Version(version.0 + 1000) }]
             }
             (_, message) => vec![message],

@@ -120,7 +120,7 @@ impl Simulation {
         }
         let left = u32::try_from(frame.len()).expect("a frame is below 4 GB");
         let passed = match &mut host.relay {
-            Some(relay) => relay.pass_on(host.peer, frame),
+            Some(relay) => relay.pass_on(frame),
             None => Some(frame),
         };
         self.count_sent(from, bytes);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip::mesh::{Config, DisconnectReason, Input, Mesh, Output, PeerLiveness, ProtocolViolation, Time};
+use gossip::mesh::{Config, DisconnectReason, Input, LAZY_TICK, Mesh, Output, PeerLiveness, ProtocolViolation, Time};
 use gossip::message::{Message, OriginHandle};
 use gossip::signing::{ClusterId, Ed25519};
 use gossip::{EntryKey, Epoch, OriginId, PeerId, ReplicaLimits, wire};
@@ -168,6 +168,76 @@ fn all_peers_hold_what_one_peer_has_published() {
         assert_eq!(world.held(at, 0, "a").as_deref(), Some(&b"3"[..]), "at {at}");
         assert_eq!(world.held(at, 0, "b").as_deref(), Some(&b"2"[..]), "at {at}");
     }
+}
+
+/// Three peers in a row: the middle one relays.
+fn chain_of_three() -> World {
+    let mut world = World::new(2);
+    world.add_peer();
+    world.connect(1, 2);
+    world.pass(Duration::from_secs(3));
+    world
+}
+
+#[test]
+fn lazy_changes_wait_for_a_tick_at_each_hop_and_travel_together() {
+    let mut world = chain_of_three();
+    let frames = |world: &World| world.peers[0].mesh.counters().frames_sent;
+    let before = frames(&world);
+    for value in [b"1", b"2", b"3"] {
+        let change = (EntryKey::try_from("a").unwrap(), Some(Bytes::from_static(value)));
+        world.peers[0].mesh.publish_lazily(world.now, [change]).unwrap();
+        world.pass(Duration::from_millis(10));
+    }
+    let held = |world: &World| [1, 2].map(|at| world.held(at, 0, "a"));
+    assert_eq!(held(&world), [None, None]);
+    world.pass(LAZY_TICK);
+    assert_eq!(held(&world), [Some(b"3".to_vec()), None]);
+    world.pass(LAZY_TICK);
+    assert_eq!(held(&world), [Some(b"3".to_vec()), Some(b"3".to_vec())]);
+    assert_eq!(frames(&world) - before, 1);
+}
+
+#[test]
+fn an_urgent_change_arrives_at_once_and_takes_lazy_changes_with_it() {
+    let mut world = chain_of_three();
+    let change = (EntryKey::try_from("lazy").unwrap(), Some(Bytes::from_static(b"1")));
+    world.peers[0].mesh.publish_lazily(world.now, [change]).unwrap();
+    world.publish(0, "urgent", b"2");
+    assert_eq!(["lazy", "urgent"].map(|key| world.held(2, 0, key)), [Some(b"1".to_vec()), Some(b"2".to_vec())]);
+}
+
+#[test]
+fn a_peer_at_rest_sends_less_than_a_frame_per_second() {
+    let mut world = World::new(4);
+    world.pass(Duration::from_secs(3));
+    let before = world.peers[0].mesh.counters().frames_sent;
+    world.pass(Duration::from_secs(100));
+    let frames = world.peers[0].mesh.counters().frames_sent - before;
+    assert!(frames < 90, "{frames} frames");
+    assert_eq!(world.peers[0].mesh.live_peers(), 4);
+}
+
+#[test]
+fn peers_that_fall_silent_together_are_suspect_within_five_seconds() {
+    let mut world = World::new(6);
+    world.pass(Duration::from_millis(4010));
+    // The links stay open. At least two of the silent peers have a watcher that is silent too.
+    world.peers.truncate(2);
+    world.pass(Duration::from_secs(5));
+    assert_eq!([0, 1].map(|at| world.peers[at].mesh.live_peers()), [2, 2]);
+}
+
+#[test]
+fn a_new_peer_learns_that_another_peer_is_suspect() {
+    let mut world = World::new(3);
+    world.pass(Duration::from_secs(3));
+    let dead = peer_of(&world.peers.pop().unwrap().key);
+    world.pass(Duration::from_secs(5));
+    let new = world.add_peer();
+    world.connect(0, new);
+    world.pass(Duration::from_secs(2));
+    assert_eq!(world.peers[new].mesh.life(dead), PeerLiveness::Suspect);
 }
 
 #[test]

@@ -39,7 +39,8 @@ fn frequent_messages_are_short() {
         (Message::Beat { handle, beat }, 16),
         (Message::Beat { handle: OriginHandle(999), beat }, 18),
         (Message::AskBeat { handle, chain: 7, count: 4096 }, 7),
-        (Message::Lost { handle, chain: 7, count: 4096 }, 7),
+        (Message::Lost { handle, beat }, 16),
+        (Message::KeepAlive { watch: true }, 3),
         (Message::Digest([1; 16]), 19),
         (Message::Hello { origin, keep: true }, 38),
         (Message::Name { handle, origin, version, silent_ms: 3000 }, 44),
@@ -103,7 +104,10 @@ fn the_encoding_of_messages_stays_the_same() {
         ),
         (Message::Beat { handle, beat }, &[&[0x85, 8, 5, 1, 2, 0x48], &[8; 8]]),
         (Message::AskBeat { handle, chain: 1, count: 2 }, &[&[0x84, 9, 5, 1, 2]]),
-        (Message::Lost { handle, chain: 1, count: 2 }, &[&[0x84, 11, 5, 1, 2]]),
+        (Message::Lost { handle, beat }, &[&[0x85, 11, 5, 1, 2, 0x48], &[8; 8]]),
+        (Message::RollCall { id: 7 }, &[&[0x82, 12, 7]]),
+        (Message::KeepAlive { watch: true }, &[&[0x82, 13, 0xf5]]),
+        (Message::Lazy, &[&[0x81, 14]]),
         (Message::Digest([4; 16]), &[&[0x82, 10, 0x50], &[4; 16]]),
     ];
     for (message, want) in cases {
@@ -167,7 +171,12 @@ pub(crate) fn message() -> impl Strategy<Value = Message> {
             Message::Beat { handle, beat: Heartbeat { chain, count, proof } }
         }),
         (handle(), any::<(u32, u32)>()).prop_map(|(handle, (chain, count))| Message::AskBeat { handle, chain, count }),
-        (handle(), any::<(u32, u32)>()).prop_map(|(handle, (chain, count))| Message::Lost { handle, chain, count }),
+        (handle(), any::<(u32, u32, [u8; 8])>()).prop_map(|(handle, (chain, count, proof))| {
+            Message::Lost { handle, beat: Heartbeat { chain, count, proof } }
+        }),
+        any::<u64>().prop_map(|id| Message::RollCall { id }),
+        any::<bool>().prop_map(|watch| Message::KeepAlive { watch }),
+        Just(Message::Lazy),
         any::<[u8; 16]>().prop_map(Message::Digest),
     ]
 }

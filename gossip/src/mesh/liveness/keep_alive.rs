@@ -10,6 +10,9 @@ pub(in crate::mesh) const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(2);
 /// Tolerance for a late keep-alive. TCP needs 200 ms to repeat a lost packet.
 const TOLERANCE: Duration = Duration::from_millis(500);
 
+/// A frame of this length shows that data queues up on the way to this peer. Keep-alives on other links may then be late too.
+const CONGESTED_FRAME_BYTES: usize = 32 * 1024;
+
 /// Decides when to send a keep-alive on a link, and when the keep-alive of the neighbour is late.
 #[derive(Debug)]
 pub(in crate::mesh) struct KeepAlive {
@@ -33,6 +36,13 @@ impl KeepAlive {
 
     pub(in crate::mesh) fn on_frame_received(&mut self, now: Time) {
         self.received_at = Some(now);
+    }
+
+    /// A frame has arrived on any link of this peer. A large frame gives the watched neighbour more time.
+    pub(in crate::mesh) fn on_traffic(&mut self, now: Time, frame_bytes: usize) {
+        if frame_bytes >= CONGESTED_FRAME_BYTES {
+            self.received_at = self.received_at.map(|_| now);
+        }
     }
 
     /// Whether to send a keep-alive now. The caller asks every [`KEEP_ALIVE_EVERY`].
@@ -67,6 +77,15 @@ mod tests {
                 }
             }
             assert_eq!(sent, want);
+        }
+    }
+
+    #[test]
+    fn a_keep_alive_may_wait_behind_large_frames() {
+        for (frame_bytes, is_late) in [(1000, true), (CONGESTED_FRAME_BYTES, false)] {
+            let mut link = KeepAlive { is_watched: true, ..KeepAlive::new(Time::ZERO) };
+            link.on_traffic(Time::from_secs(2), frame_bytes);
+            assert_eq!(link.take_late(Time::from_secs(3)), is_late);
         }
     }
 
