@@ -41,8 +41,9 @@
 //!   differences that are caused by bugs or malicious peers.
 //! - **Trust.** A peer applies an interval only if it leads to the state that the origin signed. So a relay can delay
 //!   changes, but not forge them. A neighbour that violates the protocol is disconnected.
-//! - **Lazy changes** ([`Mesh::publish_lazily`]) wait at each hop for the next tick. All links of a peer share this tick, so
-//!   the peer wakes up once and sends few, large frames. The *have* of a lazy change causes no frame: it waits for the next one.
+//! - **Lazy changes** ([`Mesh::publish_lazily`]) cause at most one frame per link and tick. On a quiet link they go at once.
+//!   Otherwise they wait for the next tick. All links of a peer share this tick, so a busy peer wakes up once and sends few,
+//!   large frames. The *have* of a lazy change causes no frame: it waits for the next one.
 //! - **Liveness.** Each peer sends keep-alives to one neighbour. If they stop or a link breaks, the neighbour reports the peer
 //!   as lost to all peers. A living peer answers with a **heartbeat**: the next element of a hash chain
 //!   ([`Heartbeat`](crate::signing::Heartbeat)). `mesh/liveness.rs` has the details. A peer that does not answer becomes
@@ -167,7 +168,7 @@ pub const LINK_IDLE_MAX: Duration = Duration::from_secs(10);
 /// The *have* of an urgent change is delayed by up to this time, so that several can be sent together.
 const HAVE_DELAY: Duration = Duration::from_millis(20);
 
-/// Interval of the ticks at which lazy changes are sent.
+/// Interval of the ticks. Lazy changes cause at most one frame per link between two ticks.
 pub const LAZY_TICK: Duration = Duration::from_millis(250);
 
 /// Time that the parent has to deliver a version after another neighbour has announced it. After this time, the version is
@@ -362,7 +363,7 @@ enum Urgency {
     /// Each hop sends the change at once.
     #[default]
     Urgent,
-    /// Each hop sends the change with its next tick, or earlier together with other messages.
+    /// The change waits for the next tick on each link that has sent a frame since the last tick.
     Lazy,
 }
 
@@ -484,8 +485,8 @@ impl Mesh {
         self.publish_with(now, Urgency::Urgent, changes)
     }
 
-    /// Like [`Mesh::publish`], but the changes wait up to [`LAZY_TICK`] at each hop. This needs far fewer frames. A later
-    /// urgent publication takes the waiting changes with it.
+    /// Like [`Mesh::publish`], but the changes wait up to [`LAZY_TICK`] on each busy link. This needs far fewer frames. A
+    /// later urgent publication takes the waiting changes with it.
     ///
     /// # Errors
     /// [`PublishError`]; nothing is written.
@@ -505,6 +506,7 @@ impl Mesh {
     ) -> Result<Option<Interval>, PublishError> {
         let roster = |key: &EntryKey| key.as_bytes() == PEER_RECORD_KEY;
         let interval = self.write(now, urgency, changes.into_iter().filter(|(key, _)| !roster(key)))?;
+        self.run_timers(now);
         self.flush(now);
         Ok(interval)
     }

@@ -5,7 +5,7 @@ use super::neighbour_link::NeighbourLink;
 use super::peer_index::PeerIndex;
 use super::peer_table::OriginVersion;
 use super::replication::EncodedInterval;
-use super::{HAVE_DELAY, INTERVAL_BYTES, LAZY_TICK, Mesh, Output, Time, Timer, Urgency, next_multiple};
+use super::{HAVE_DELAY, INTERVAL_BYTES, Mesh, Output, Time, Timer, Urgency};
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::{OriginId, ReplicaAnswer, Version, VersionRange, wire};
 use bytes::Bytes;
@@ -30,12 +30,13 @@ impl Mesh {
             if of.held_version >= at {
                 continue;
             }
+            let lazy_due = link.lazy_due(now);
             let (queue, due) = match (of.is_child && !of.is_cut, urgency) {
                 (true, Urgency::Urgent) => {
                     self.ready.insert(to);
                     (&mut link.pushes, None)
                 }
-                (true, Urgency::Lazy) => (&mut link.lazy_pushes, Some(next_multiple(now, LAZY_TICK))),
+                (true, Urgency::Lazy) => (&mut link.lazy_pushes, Some(lazy_due)),
                 (false, Urgency::Urgent) => (&mut link.haves, Some(now + HAVE_DELAY)),
                 (false, Urgency::Lazy) => (&mut link.lazy_haves, None),
             };

@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use super::liveness::{HeartbeatOutcome, LivenessEvent, OwnHeartbeats, PeerLiveness, ReportOutcome};
 use super::neighbour_link::NeighbourLink;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
-use super::{FAULTS_STEP, LAZY_TICK, Mesh, Output, ProtocolViolation, Time, Timer, USELESS_STEP, next_multiple};
+use super::{FAULTS_STEP, Mesh, Output, ProtocolViolation, Time, Timer, USELESS_STEP};
 use crate::message::Message;
 use crate::peer_record::{PEER_RECORD_KEY, PeerRecord};
 use crate::signing::Heartbeat;
@@ -207,7 +207,8 @@ impl Mesh {
             if std::mem::take(&mut of.awaits_heartbeat) || (of.is_child && is_roll_call) {
                 self.queue_heartbeat(to, ix, now + URGENT_DELAY);
             } else if of.is_child {
-                self.queue_heartbeat(to, ix, next_multiple(now, LAZY_TICK));
+                let due = self.link(to).lazy_due(now);
+                self.queue_heartbeat(to, ix, due);
             }
         }
     }

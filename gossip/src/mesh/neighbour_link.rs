@@ -8,7 +8,7 @@ use super::liveness::KeepAlive;
 use super::origin_queue::OriginQueue;
 use super::peer_index::PeerIndex;
 use super::peer_table::OriginVersion;
-use super::{Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN, WINDOW_FOR};
+use super::{LAZY_TICK, Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN, WINDOW_FOR, next_multiple};
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::network::network;
 use crate::{Epoch, PeerId};
@@ -259,6 +259,11 @@ impl NeighbourLink {
                 self.waiting.insert(handle, AnnouncedPeer { id, version, heard });
             }
         }
+    }
+
+    /// When lazy messages may be sent: at the first tick after the last frame. On a quiet link, this is now.
+    pub(super) fn lazy_due(&self, now: Time) -> Time {
+        next_multiple(self.keep_alive.sent_at(), LAZY_TICK).max(now)
     }
 
     /// Sends the queued messages at `due`, or earlier. If `due` is earlier than the previous due time of the link, returns

@@ -28,7 +28,7 @@ const UNWANTED_FOR: Duration = Duration::from_secs(1);
 
 /// Like [`UNWANTED_FOR`], but for a peer with more than [`CROWD`] links. This time is shorter, because other peers are
 /// waiting to connect.
-const UNWANTED_IN_CROWD_FOR: Duration = Duration::from_millis(250);
+const UNWANTED_IN_CROWD_FOR: Duration = Duration::from_millis(50);
 const CROWD: usize = 24;
 
 /// Number of links to other peers that stay open while several wanted neighbours cannot be reached. This is also the

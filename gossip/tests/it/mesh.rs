@@ -180,27 +180,37 @@ fn chain_of_three() -> World {
 }
 
 #[test]
-fn lazy_changes_wait_for_a_tick_at_each_hop_and_travel_together() {
+fn lazy_changes_cause_at_most_one_frame_per_link_and_tick() {
     let mut world = chain_of_three();
     let frames = |world: &World| world.peers[0].mesh.counters().frames_sent;
     let before = frames(&world);
-    for value in [b"1", b"2", b"3"] {
-        let change = (EntryKey::try_from("a").unwrap(), Some(Bytes::from_static(value)));
+    for value in 0..20 {
+        let change = (EntryKey::try_from("a").unwrap(), Some(Bytes::from(vec![value])));
         world.peers[0].mesh.publish_lazily(world.now, [change]).unwrap();
         world.pass(Duration::from_millis(10));
+        assert_eq!(world.held(2, 0, "a"), Some(vec![0]), "only the first change goes at once");
     }
-    let held = |world: &World| [1, 2].map(|at| world.held(at, 0, "a"));
-    assert_eq!(held(&world), [None, None]);
+    world.pass(2 * LAZY_TICK);
+    assert_eq!(world.held(2, 0, "a"), Some(vec![19]));
+    assert_eq!(frames(&world) - before, 2);
+}
+
+#[test]
+fn a_relay_keeps_lazy_changes_lazy() {
+    let mut world = chain_of_three();
+    world.publish(1, "b", b"1"); // now the link from the relay to peer 2 is busy
+    let change = (EntryKey::try_from("a").unwrap(), Some(Bytes::from_static(b"1")));
+    world.peers[0].mesh.publish_lazily(world.now, [change]).unwrap();
+    world.deliver();
+    assert_eq!([1, 2].map(|at| world.held(at, 0, "a").is_some()), [true, false]);
     world.pass(LAZY_TICK);
-    assert_eq!(held(&world), [Some(b"3".to_vec()), None]);
-    world.pass(LAZY_TICK);
-    assert_eq!(held(&world), [Some(b"3".to_vec()), Some(b"3".to_vec())]);
-    assert_eq!(frames(&world) - before, 1);
+    assert!(world.held(2, 0, "a").is_some());
 }
 
 #[test]
 fn an_urgent_change_arrives_at_once_and_takes_lazy_changes_with_it() {
     let mut world = chain_of_three();
+    world.publish(0, "urgent", b"1"); // now the links are busy
     let change = (EntryKey::try_from("lazy").unwrap(), Some(Bytes::from_static(b"1")));
     world.peers[0].mesh.publish_lazily(world.now, [change]).unwrap();
     world.publish(0, "urgent", b"2");

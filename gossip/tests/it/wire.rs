@@ -87,7 +87,7 @@ fn the_encoding_of_messages_stays_the_same() {
     let head = SignedStateHash { version: Version(302), state: StateHash::from_bytes(hash), signature: [2; 64] };
     let beat = Heartbeat { chain: 1, count: 2, proof: [8; 8] };
     let payload = Bytes::from_static(&[0, 0x80]);
-    let cases: [(Message, &[&[u8]]); 12] = [
+    let cases: [(Message, &[&[u8]]); 15] = [
         (Message::Hello { origin, keep: true }, &[&[0x84, 0, 0x58, 32], &peer, &[0x19, 1, 44, 0xf5]]),
         (Message::Keep(false), &[&[0x82, 1, 0xf4]]),
         (

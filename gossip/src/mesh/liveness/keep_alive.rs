@@ -30,6 +30,10 @@ impl KeepAlive {
         KeepAlive { is_watcher: false, is_watched: false, sent_at: now, received_at: Some(now) }
     }
 
+    pub(in crate::mesh) fn sent_at(&self) -> Time {
+        self.sent_at
+    }
+
     pub(in crate::mesh) fn on_frame_sent(&mut self, now: Time) {
         self.sent_at = now;
     }
