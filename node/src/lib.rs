@@ -196,8 +196,13 @@ pub async fn run(
         }));
     }
     let (runtime_containers, known_containers) = watch::channel(probe::RuntimeContainers::default());
-    let threads =
-        if config.probe { start_probes(&config, updates, runtime_containers, &stop, &mut tasks)? } else { Vec::new() };
+    let (addresses, summed_addresses) = watch::channel(Arc::default());
+    let sums = connections::SumChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
+    let threads = if config.probe {
+        start_probes(&config, updates, runtime_containers, sums, &stop, &mut tasks)?
+    } else {
+        Vec::new()
+    };
     let this_peer = ui::PeerAbout { id: peer.to_string(), hostname: hostname(&config), version: config.version };
     let host_controls = config.probe.then(|| host_controls(&config, known_containers, &stop, &mut tasks));
     let (to_web_server, from_peers) = mpsc::channel(REQUEST_STREAMS_MAX);
@@ -209,7 +214,7 @@ pub async fn run(
         None => (cluster, peers),
     };
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);
-    tasks.spawn(ui::serve(listeners, app, stop.clone()));
+    tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
     ready(&peer);
     let result = until_stopped(&mut tasks, &stop).await;
     stop.cancel();
@@ -315,6 +320,7 @@ fn start_probes(
     config: &Config,
     updates: probe::UpdateSender,
     runtime_containers: watch::Sender<probe::RuntimeContainers>,
+    sums: connections::SumChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> Result<Vec<thread::JoinHandle<()>>, RunError> {
@@ -326,12 +332,14 @@ fn start_probes(
 
     let host =
         host::Config { proc_root: root.clone(), name: config.hostname.clone(), services: config.services.clone() };
+    let names = names::Config { received: sums.names.clone(), ..names::Config::new(root.clone()) };
     let channels = connections::ConnectionProbeChannels {
         updates: updates.clone(),
         processes: processes.clone(),
         nudge: connection_trigger.clone(),
         nudge_processes: process_trigger.clone(),
         remotes,
+        sums,
     };
     let joins = [
         host::spawn(host, updates.clone(), stop.clone()),
@@ -353,9 +361,7 @@ fn start_probes(
     }
     tasks.spawn(nudge_on_new_processes(processes, connection_trigger, stop.clone()).map(Ok));
     if config.names {
-        tasks.spawn(
-            names::spawn(names::Config::new(root.clone()), updates.clone(), wanted, stop.clone()).map(|_| Ok(())),
-        );
+        tasks.spawn(names::spawn(names, updates.clone(), wanted, stop.clone()).map(|_| Ok(())));
     } else {
         let reason = "switched off by --no-names: addresses outside the cluster have no names, and services are \
                       recognised only by their networks";

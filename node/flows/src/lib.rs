@@ -26,6 +26,10 @@
 //! | closed | its end is reported | – | the final byte counts replace the last known ones |
 //!
 //! If no source reports the ends of connections, the tracker counts only what the scans list.
+//!
+//! # Many Internet addresses
+//! If a port has more than 32 remote addresses in the Internet, the further flows are published only as sums. See
+//! [`topology::sums`], and `tracker/flow_table/review.rs` for the choice of the 32 addresses.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod input;
@@ -41,5 +45,5 @@ pub use input::{
 pub use process::{ClockReading, ProcessRow, ProcessTable};
 pub use spare_room::free_spare_room;
 pub use totals::{TcpInfo, TrafficTotals};
-pub use tracker::{FLOWS_MAX, Tracker};
+pub use tracker::{FLOWS_MAX, InternetTest, Tracker};
 pub use translation::{AddressTranslation, LikelyTranslation, NoTranslations, TranslationLookup};

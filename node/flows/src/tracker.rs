@@ -15,6 +15,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use topology::fact::{Direction, Fact, FlowKey, FlowOwner, Namespace, Protocol};
 use topology::gauges::FlowGauges;
+use topology::sums::{SummedAddresses, is_sum};
 use topology::{FactKey, Netns};
 
 use crate::translation::RemoteEnd;
@@ -26,7 +27,7 @@ use flow_table::{CountedConnection, FlowTable, OwnerlessFlowKey, relation};
 use namespace::{NamespaceSockets, SocketKey};
 use open::ScannedNamespace;
 
-pub use flow_table::FLOWS_MAX;
+pub use flow_table::{FLOWS_MAX, InternetTest};
 
 /// The flows of this host. See the crate's documentation for how connections are counted.
 #[derive(Default)]
@@ -74,7 +75,17 @@ impl Tracker {
         self.waiting.retain(|waiting| waiting.ended.netns != netns);
     }
 
-    /// Number of flows.
+    /// Sets the test for flows that can be summed. Call it again when the test has new results for known addresses.
+    pub fn set_internet_test(&mut self, test: InternetTest) {
+        self.flows.set_internet_test(test);
+    }
+
+    /// The most important addresses in each sum. Returns a new list every few seconds, and `None` in between.
+    pub fn summed_addresses_if_due(&mut self, now: ClockReading) -> Option<SummedAddresses> {
+        self.flows.summed_addresses_if_due(now)
+    }
+
+    /// Number of published flows.
     #[must_use]
     pub fn len(&self) -> usize {
         self.flows.len()
@@ -110,11 +121,12 @@ impl Tracker {
         self.flows.take_activity()
     }
 
-    /// The remote addresses of all flows, except addresses of this host. Each address is mapped to the network namespaces
+    /// The remote addresses of all published flows, except addresses of this host. Each address is mapped to the network namespaces
     /// of its flows.
     pub fn external_addresses(&mut self) -> BTreeMap<IpAddr, BTreeSet<Netns>> {
         let networks = self.namespaces.values().flat_map(|namespace| namespace.networks.iter());
-        let external = self.external_addresses.select(self.flows.keys().map(|key| key.remote).collect(), networks);
+        let remotes = self.flows.keys().map(|key| key.remote).filter(|remote| !is_sum(*remote));
+        let external = self.external_addresses.select(remotes.collect(), networks);
         let mut namespaces: BTreeMap<IpAddr, BTreeSet<Netns>> = BTreeMap::new();
         for flow in self.flows.flows().filter(|flow| external.contains(&flow.key.remote)) {
             namespaces.entry(flow.key.remote).or_default().insert(flow.netns);

@@ -21,6 +21,7 @@ pub mod netns;
 mod snapshot;
 pub mod sock_diag;
 pub mod socket_owners;
+mod sums;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -44,6 +45,8 @@ use ebpf_source::EbpfSource;
 use netns::{NetnsProcesses, NetnsScan, NetnsScanner, NetnsScans, SocketDifference};
 use snapshot::{LISTENERS_MAX, NetnsClassifiers};
 use socket_owners::SocketOwners;
+pub use sums::SumChannels;
+use sums::Sums;
 
 /// Interval between two scans. The interval grows if the scans take more CPU time than [`BUDGET`] allows.
 const SOCKET_SCAN_INTERVAL: Duration = Duration::from_secs(1);
@@ -93,6 +96,8 @@ pub struct ConnectionProbeChannels {
     /// Receives all remote addresses of flows, except those of this host. The names probe finds the names of these
     /// addresses.
     pub remotes: watch::Sender<Arc<RemoteAddresses>>,
+    /// The channels for sums of Internet addresses.
+    pub sums: SumChannels,
 }
 
 /// Remote addresses of the host's flows, without the host's own addresses.
@@ -143,6 +148,7 @@ struct ConnectionProbe {
     destroyed: DestroyedSocketSource,
     conntrack: ConntrackSource,
     tracker: Tracker,
+    sums: Sums,
     table: Arc<ProcessTable>,
     table_version: u64,
     /// The processes of the table, by network namespace.
@@ -172,6 +178,7 @@ impl ConnectionProbe {
             destroyed: DestroyedSocketSource::new(proc_root),
             conntrack: ConntrackSource::new(proc_root, sources.conntrack, stop),
             tracker: Tracker::default(),
+            sums: Sums::default(),
             table: Arc::default(),
             table_version: 0,
             namespaces: NetnsProcesses::new(),
@@ -216,7 +223,9 @@ impl ConnectionProbe {
         let has_new_owners = walked.is_from_kernel || walked.processes > 0;
         let (namespaces, is_cut) = self.snapshots(&scans, has_new_owners, now.clock);
         self.conntrack.poll_source(now.clock, &mut updates);
+        self.sums.before_round(&self.channels.sums, &mut self.tracker);
         self.track(now, &scans, namespaces, ended);
+        self.channels.sums.send_addresses(&mut self.tracker, now);
         if self.tracker.waits_for_processes() || self.owners.found_unlisted_process() {
             self.channels.nudge_processes.trigger_early_round();
         }

@@ -29,6 +29,7 @@ mod dns_message;
 mod open_questions;
 mod packet_socket;
 mod published;
+mod received;
 mod recent_map;
 mod reverse_lookup;
 mod snoop;
@@ -70,6 +71,7 @@ const NAMES_PER_ASKER_MAX: usize = 4;
 const QUIET_ROUNDS_MAX: u32 = 60;
 
 pub use super::connections::RemoteAddresses;
+pub use received::ReceivedNames;
 
 /// The DNS servers for reverse lookups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,13 +91,15 @@ pub struct Config {
     pub netns_pid: u32,
     /// The DNS servers for reverse lookups.
     pub resolver: DnsResolver,
+    /// Stores the names from DNS answers. Other probes can read a clone of it.
+    pub received: ReceivedNames,
 }
 
 impl Config {
     /// Reads the host's DNS answers and uses the system's resolver.
     #[must_use]
     pub fn new(proc_root: PathBuf) -> Self {
-        Self { proc_root, netns_pid: 1, resolver: DnsResolver::System }
+        Self { proc_root, netns_pid: 1, resolver: DnsResolver::System, received: ReceivedNames::default() }
     }
 }
 
@@ -111,7 +115,7 @@ pub fn spawn(
 ) -> JoinHandle<()> {
     tokio::spawn(async move {
         let stop = stop.child_token();
-        let (shared, nudge) = (Arc::new(NameWorkerState::new()), EarlyRoundTrigger::default());
+        let (shared, nudge) = (Arc::clone(&config.received.0), EarlyRoundTrigger::default());
         let (proc_root, door) = (config.proc_root.clone(), config.netns_pid);
         let working = tokio::spawn(worker::run_restarting(config, Arc::clone(&shared), stop.clone()));
         let schedule =

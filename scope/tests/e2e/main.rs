@@ -25,6 +25,7 @@ mod partition;
 mod peer_container;
 mod pod_controls;
 mod pods;
+mod public_server;
 mod remote_controls;
 mod reverse_proxy;
 mod runtimes;

@@ -1,7 +1,9 @@
 //! The flows of this host with their totals and rates. A flow keeps its serial number for as long as it is in the table.
 //! After its last connection, it stays in the table for a while, so that its edge on the map fades before it disappears.
 
-use std::collections::hash_map::Entry;
+mod review;
+mod sums;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -9,9 +11,14 @@ use std::time::{Duration, Instant};
 use topology::Netns;
 use topology::fact::{Direction, Evidence, Flow, FlowKey, FlowOwner, Protocol};
 use topology::gauges::FlowGauges;
+use topology::sums::is_sum;
 
 use crate::translation::RemoteEnd;
 use crate::{ClockReading, TcpInfo, TrafficTotals, free_spare_room};
+#[cfg(test)]
+pub(super) use review::{NAMED_MAX, REGULAR_AFTER, SUMMED_KEPT};
+use review::{PortAddresses, SUMMED_MAX, ServicePort};
+pub use sums::InternetTest;
 
 /// Maximum number of flows of a host. Further flows are left out, and the status of the source reports this.
 pub const FLOWS_MAX: usize = 20_000;
@@ -51,9 +58,13 @@ impl CountedConnection {
 }
 
 /// A flow, its totals and its rates.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct FlowEntry {
     flow: Flow,
+    /// Whether the remote address belongs to the Internet. False for a sum.
+    is_internet: bool,
+    /// When the flow began.
+    since: Instant,
     open: TrafficTotals,
     ended: TrafficTotals,
     rtt_micros: u32,
@@ -72,6 +83,8 @@ impl FlowEntry {
     fn new(flow: Flow, now: Instant, rated_at: Instant) -> Self {
         Self {
             flow,
+            is_internet: false,
+            since: now,
             open: TrafficTotals::default(),
             ended: TrafficTotals::default(),
             rtt_micros: 0,
@@ -93,6 +106,29 @@ impl FlowEntry {
         if connection.is_open { &mut self.open } else { &mut self.ended }
     }
 
+    /// Notes what a source found out about the flow. Returns whether its fact changed.
+    fn observe(&mut self, remote: &RemoteEnd, evidence: Evidence, now: Instant) -> bool {
+        self.active_at = self.active_at.max(now);
+        let flow = &mut self.flow;
+        let before = (flow.via, flow.masquerade, flow.evidence);
+        let described = (remote.via.or(flow.via), remote.masquerade.or(flow.masquerade), flow.evidence | evidence);
+        (flow.via, flow.masquerade, flow.evidence) = described;
+        described != before
+    }
+
+    fn idle(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.active_at)
+    }
+
+    /// Marks the flow as open or fading. Returns whether the mark changed.
+    fn update_open(&mut self, now: Instant) -> bool {
+        if self.open.count > 0 {
+            self.active_at = now;
+        }
+        let is_open = self.idle(now) < FADES_AFTER;
+        std::mem::replace(&mut self.flow.open, is_open) != is_open
+    }
+
     fn set_rtt(&mut self, micros: u32) {
         if micros > 0 {
             self.rtt_micros = micros;
@@ -100,7 +136,7 @@ impl FlowEntry {
     }
 
     /// Computes rates from the traffic between the last two readings. The tracker gets no reading while the byte counts
-    /// stay the same. So two intervals without a reading mean that there was no traffic.
+    /// stay the same. So two intervals without a reading mean that the open connections had no traffic.
     fn compute_rates(&mut self, now: Instant) {
         let elapsed = self.read_at.saturating_duration_since(self.rated_at);
         let total = self.total();
@@ -109,12 +145,15 @@ impl FlowEntry {
             self.received_rate = per_second(total.received.saturating_sub(self.rated.received), elapsed);
             (self.rated, self.rated_at) = (total, self.read_at);
         } else if self.open.count == 0 || now.saturating_duration_since(self.read_at) >= 2 * RATE_INTERVAL {
-            (self.sent_rate, self.received_rate) = (0, 0);
+            // Short connections can have ended beside the idle ones. This is usual in a sum.
+            let new = if self.open.count == 0 { TrafficTotals::default() } else { total.minus(self.rated) };
+            let elapsed = now.saturating_duration_since(self.rated_at);
+            (self.sent_rate, self.received_rate) = (per_second(new.sent, elapsed), per_second(new.received, elapsed));
             (self.rated, self.rated_at, self.read_at) = (total, now, now);
         }
     }
 
-    /// Adds `other`, the flow of a process that ended, to this flow of its successor.
+    /// Adds the connections of `other` to this flow, which is its sum or the flow of its successor.
     fn absorb(&mut self, other: &Self) {
         self.open = self.open.plus(other.open);
         self.ended = self.ended.plus(other.ended);
@@ -134,9 +173,18 @@ fn per_second(bytes: u64, elapsed: Duration) -> u64 {
 }
 
 /// The flows of this host.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct FlowTable {
+    /// The published flows, including sums.
     flows: HashMap<FlowKey, FlowEntry>,
+    /// The flows that are published only as a part of their sum.
+    summed: BTreeMap<FlowKey, Box<FlowEntry>>,
+    ports: BTreeMap<ServicePort, PortAddresses>,
+    /// Without a test, no flow is summed.
+    internet_test: Option<InternetTest>,
+    is_test_new: bool,
+    /// Whether there was a review since the summed addresses were last listed.
+    is_list_due: bool,
     last_serial: u32,
     rated_at: Option<Instant>,
     /// Whether a flow changed since the last [`FlowTable::take_changed`].
@@ -157,55 +205,83 @@ impl FlowTable {
         evidence: Evidence,
         now: ClockReading,
     ) -> bool {
-        let is_full = self.flows.len() >= FLOWS_MAX;
+        if is_sum(key.remote) {
+            return true; // Only a forged packet has such an address. It is not counted.
+        }
+        if let Some(entry) = self.flows.get_mut(&key) {
+            self.has_changed |= entry.observe(remote, evidence, now.clock);
+            return true;
+        }
+        // A new translation can move a summed flow to another sum.
+        if let Some(mut entry) = self.take_from_sum(&key) {
+            entry.observe(remote, evidence, now.clock);
+            self.add_to_sum(entry);
+            return true;
+        }
         // All traffic of a new flow is newer than the last computation of the rates.
         let rated_at = self.rated_at.unwrap_or(now.clock);
-        let entry = match self.flows.entry(key) {
-            Entry::Occupied(existing) => existing.into_mut(),
-            Entry::Vacant(_) if is_full => return false,
-            Entry::Vacant(new) => {
-                self.last_serial = self.last_serial.wrapping_add(1);
-                self.has_changed = true;
-                new.insert(FlowEntry::new(Flow::new(key, self.last_serial, netns, now.at), now.clock, rated_at))
-            }
-        };
-        entry.active_at = entry.active_at.max(now.clock);
-        let flow = &mut entry.flow;
-        let described = (remote.via.or(flow.via), remote.masquerade.or(flow.masquerade), flow.evidence | evidence);
-        if described != (flow.via, flow.masquerade, flow.evidence) {
-            (flow.via, flow.masquerade, flow.evidence) = described;
-            self.has_changed = true;
+        let mut entry = FlowEntry::new(Flow::new(key, 0, netns, now.at), now.clock, rated_at);
+        entry.observe(remote, evidence, now.clock);
+        self.insert_new(entry, now.clock)
+    }
+
+    /// Publishes a new flow, or adds it to its sum. Returns false if there is no room.
+    fn insert_new(&mut self, mut entry: FlowEntry, now: Instant) -> bool {
+        if self.flows.len() >= FLOWS_MAX {
+            return false;
+        }
+        let Flow { key, via, .. } = entry.flow;
+        // A sum has room for the address of a published port, but not for the addresses that each server was reached by.
+        let is_redirected = key.direction == Direction::Outgoing && via.is_some();
+        entry.is_internet = !is_redirected && self.internet_test.as_ref().is_some_and(|test| test(&key, now));
+        if !entry.is_internet || self.ports.entry(entry.port()).or_default().admit(key.remote) {
+            self.publish(entry);
+        } else if self.summed.len() < SUMMED_MAX {
+            self.add_to_sum(Box::new(entry));
+        } else {
+            return false;
         }
         true
+    }
+
+    /// Gives a flow the next serial number, and stores it as published.
+    fn publish(&mut self, mut entry: FlowEntry) {
+        self.last_serial = self.last_serial.wrapping_add(1);
+        entry.flow.serial = self.last_serial;
+        self.has_changed = true;
+        self.flows.insert(entry.flow.key, entry);
     }
 
     /// Counts a connection. `read_at` is when its byte counts were read, `None` if they are not new. `is_new` says whether
     /// its traffic so far counts for the rates. This traffic must not count if it is older than the last computation of the
     /// rates, or if it was counted in another flow before.
     pub(super) fn add(&mut self, connection: &CountedConnection, is_new: bool, read_at: Option<Instant>) {
-        let Some(entry) = self.flows.get_mut(&connection.flow) else { return };
-        self.had_activity = true;
         let totals = connection.totals();
-        let counting = entry.counting(connection);
-        *counting = counting.plus(totals);
-        if !is_new {
-            entry.rated = entry.rated.plus(totals.without_count());
-        }
-        entry.set_rtt(connection.info.rtt_micros);
-        entry.read_at = entry.read_at.max(read_at.unwrap_or(entry.read_at));
+        self.had_activity |= self.update(&connection.flow, |entry| {
+            let counting = entry.counting(connection);
+            *counting = counting.plus(totals);
+            if !is_new {
+                entry.rated = entry.rated.plus(totals.without_count());
+            }
+            entry.set_rtt(connection.info.rtt_micros);
+            entry.read_at = entry.read_at.max(read_at.unwrap_or(entry.read_at));
+        });
     }
 
     /// Removes a connection from its flow, as if it had never been counted there. If the flow has no other connections, open
     /// or ended, the flow is removed too.
     pub(super) fn remove(&mut self, connection: &CountedConnection) {
-        let Some(entry) = self.flows.get_mut(&connection.flow) else { return };
-        let totals = connection.totals();
-        let counting = entry.counting(connection);
-        *counting = counting.minus(totals);
-        entry.rated = entry.rated.minus(totals.without_count());
-        if entry.total().count == 0 {
-            self.flows.remove(&connection.flow);
+        let (key, totals) = (&connection.flow, connection.totals());
+        self.update(key, |entry| {
+            let counting = entry.counting(connection);
+            *counting = counting.minus(totals);
+            entry.rated = entry.rated.minus(totals.without_count());
+        });
+        if self.flows.get(key).is_some_and(|entry| entry.total().count == 0) && !is_sum(key.remote) {
+            self.flows.remove(key);
             self.has_changed = true;
+        } else if self.summed.get(key).is_some_and(|entry| entry.total().count == 0) {
+            self.summed.remove(key);
         }
     }
 
@@ -217,18 +293,19 @@ impl FlowTable {
             self.add(after, false, read_at);
             return;
         }
-        let Some(entry) = self.flows.get_mut(&after.flow) else { return };
-        self.had_activity |= before.is_open != after.is_open;
-        let counting = entry.counting(before);
-        *counting = counting.minus(before.totals());
-        let counting = entry.counting(after);
-        *counting = counting.plus(after.totals());
-        entry.set_rtt(after.info.rtt_micros);
-        // A rate covers the time between two readings of the open connections. So the end of a connection counts as a
-        // reading only if no other connection is open.
-        if after.is_open || entry.open.count == 0 {
-            entry.read_at = entry.read_at.max(read_at.unwrap_or(entry.read_at));
-        }
+        let is_counted = self.update(&after.flow, |entry| {
+            let counting = entry.counting(before);
+            *counting = counting.minus(before.totals());
+            let counting = entry.counting(after);
+            *counting = counting.plus(after.totals());
+            entry.set_rtt(after.info.rtt_micros);
+            // A rate covers the time between two readings of the open connections. So the end of a connection counts as a
+            // reading only if no other connection is open.
+            if after.is_open || entry.open.count == 0 {
+                entry.read_at = entry.read_at.max(read_at.unwrap_or(entry.read_at));
+            }
+        });
+        self.had_activity |= is_counted && before.is_open != after.is_open;
     }
 
     /// Counts an open connection as ended.
@@ -247,21 +324,21 @@ impl FlowTable {
         rtt_micros: u32,
         now: Instant,
     ) {
-        let Some(entry) = self.flows.get_mut(key) else { return };
-        self.had_activity = true;
-        entry.ended = entry.ended.plus(totals);
-        entry.rated = entry.rated.plus(rated.without_count());
-        entry.set_rtt(rtt_micros);
-        entry.active_at = entry.active_at.max(now);
-        // As in `replace`: the end counts as a reading only if no other connection is open.
-        if entry.open.count == 0 {
-            entry.read_at = entry.read_at.max(now);
-        }
+        self.had_activity |= self.update(key, |entry| {
+            entry.ended = entry.ended.plus(totals);
+            entry.rated = entry.rated.plus(rated.without_count());
+            entry.set_rtt(rtt_micros);
+            entry.active_at = entry.active_at.max(now);
+            // As in `replace`: the end counts as a reading only if no other connection is open.
+            if entry.open.count == 0 {
+                entry.read_at = entry.read_at.max(now);
+            }
+        });
     }
 
-    /// Whether the table has [`FLOWS_MAX`] flows.
+    /// Whether the table has no room for another published or summed flow.
     pub(super) fn is_full(&self) -> bool {
-        self.flows.len() >= FLOWS_MAX
+        self.flows.len() >= FLOWS_MAX || self.summed.len() >= SUMMED_MAX
     }
 
     pub(super) fn len(&self) -> usize {
@@ -290,56 +367,83 @@ impl FlowTable {
     /// Removes the flows of the namespaces in `gone`. `elsewhere` has the flows that still have an open connection,
     /// each with the namespace of that connection. These flows stay, and now belong to that namespace.
     pub(super) fn leave(&mut self, gone: &BTreeSet<Netns>, elsewhere: &HashMap<FlowKey, Netns>) {
-        self.flows.retain(|key, entry| {
-            if !gone.contains(&entry.flow.netns) {
-                return true;
+        let stays = |entry: &mut FlowEntry| {
+            !gone.contains(&entry.flow.netns)
+                || elsewhere.get(&entry.flow.key).inspect(|netns| entry.flow.netns = **netns).is_some()
+        };
+        let is_affected = |entry: &FlowEntry| gone.contains(&entry.flow.netns);
+        let summed =
+            self.summed.values().filter(|it| is_affected(it) || self.flows.get(&it.sum_key()).is_some_and(is_affected));
+        let summed: Vec<FlowKey> = summed.map(|entry| entry.flow.key).collect();
+        let summed: Vec<_> = summed.iter().filter_map(|key| self.take_from_sum(key)).collect();
+        self.has_changed |= self.flows.values().any(is_affected);
+        self.flows.retain(|_, entry| stays(entry));
+        for mut entry in summed {
+            if stays(&mut entry) {
+                self.add_to_sum(entry);
             }
-            self.has_changed = true;
-            let other = elsewhere.get(key);
-            other.inspect(|netns| entry.flow.netns = **netns).is_some()
-        });
+        }
     }
 
-    /// Gives each flow the owner that `owner` returns. Returns the old and the new key of each flow that changed.
+    /// Gives each flow the owner that `owner` returns. A summed flow gets the owner of its sum. Returns the old and the new
+    /// key of each flow that changed.
     pub(super) fn reassign(&mut self, owner: impl Fn(&Flow) -> FlowOwner) -> BTreeMap<FlowKey, FlowKey> {
-        let moved: BTreeMap<FlowKey, FlowKey> = self
+        let mut moved: BTreeMap<FlowKey, FlowKey> = self
             .flows
             .iter()
             .map(|(key, entry)| (*key, FlowKey { owner: owner(&entry.flow), ..*key }))
             .filter(|(old, new)| old != new)
             .collect();
+        let members = moved
+            .iter()
+            .flat_map(|(old, new)| self.members(*old).map(|key| (key, FlowKey { owner: new.owner, ..key })));
+        let members: Vec<(FlowKey, FlowKey)> = members.collect();
+        let summed: Vec<_> = members.iter().filter_map(|(old, new)| Some((self.take_from_sum(old)?, *new))).collect();
         for (old, new) in &moved {
             let Some(mut entry) = self.flows.remove(old) else { continue };
             self.has_changed = true;
-            match self.flows.get_mut(new) {
+            self.rename(&mut entry, *new);
+            self.flows.entry(*new).and_modify(|successor| successor.absorb(&entry)).or_insert(entry);
+        }
+        for (mut entry, new) in summed {
+            self.rename(&mut entry, new);
+            match self.flows.get_mut(&new) {
                 Some(successor) => successor.absorb(&entry),
-                None => {
-                    entry.flow.key = *new;
-                    self.flows.insert(*new, entry);
-                }
+                None => self.add_to_sum(entry),
             }
         }
+        moved.extend(members);
         moved
     }
 
-    /// Ends a round: marks flows as open or fading, removes old ones, and computes the rates once per [`RATE_INTERVAL`].
+    /// Gives a flow a new key. If a summed flow has this key, the two flows become one.
+    fn rename(&mut self, entry: &mut FlowEntry, key: FlowKey) {
+        entry.flow.key = key;
+        if let Some(summed) = self.take_from_sum(&key) {
+            entry.absorb(&summed);
+            entry.since = entry.since.min(summed.since);
+        }
+    }
+
+    /// Ends a round: marks flows as open or fading, and removes old ones. Once per [`RATE_INTERVAL`], it also computes the
+    /// rates and reviews the summed flows.
     pub(super) fn finish_round(&mut self, now: Instant) {
         for entry in self.flows.values_mut() {
-            if entry.open.count > 0 {
-                entry.active_at = now;
-            }
-            let is_open = now.saturating_duration_since(entry.active_at) < FADES_AFTER;
-            self.has_changed |= entry.flow.open != is_open;
-            entry.flow.open = is_open;
+            self.has_changed |= entry.update_open(now);
         }
         let before = self.flows.len();
-        self.flows.retain(|_, entry| now.saturating_duration_since(entry.active_at) < REMOVED_AFTER);
+        // The review removes a sum together with its last flow.
+        self.flows.retain(|key, entry| entry.idle(now) < REMOVED_AFTER || is_sum(key.remote));
         free_spare_room(&mut self.flows);
         self.has_changed |= before != self.flows.len();
-        let age = self.rated_at.map(|at| now.saturating_duration_since(at));
-        if age.is_none_or(|age| age >= RATE_INTERVAL) {
+        let is_due = self.rated_at.is_none_or(|at| now.saturating_duration_since(at) >= RATE_INTERVAL);
+        if is_due {
             self.flows.values_mut().for_each(|entry| entry.compute_rates(now));
+            self.summed.values_mut().for_each(|entry| entry.compute_rates(now));
             self.rated_at = Some(now);
+        }
+        if is_due || self.is_test_new {
+            self.review(now);
         }
     }
 

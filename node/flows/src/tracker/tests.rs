@@ -10,6 +10,7 @@ use topology::{ProcessId, Timestamp};
 
 mod late;
 mod model;
+mod sums;
 
 use super::ended::{WAIT_MAX, WAITING_MAX};
 use super::flow_table::{FADES_AFTER, REMOVED_AFTER};

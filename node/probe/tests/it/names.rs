@@ -74,7 +74,8 @@ impl Probe {
         let (sender, updates) = mpsc::channel(64);
         let (wanted, receiver) = watch::channel(Arc::default());
         let stop = CancellationToken::new();
-        let config = Config { proc_root: PathBuf::from("/proc"), netns_pid: door, resolver: DnsResolver::At(resolver) };
+        let config =
+            Config { netns_pid: door, resolver: DnsResolver::At(resolver), ..Config::new(PathBuf::from("/proc")) };
         let ended = names::spawn(config, sender, receiver, stop.clone());
         Self { updates, wanted, stop, ended }
     }
