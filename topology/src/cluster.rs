@@ -16,6 +16,7 @@ use crate::resolve::{
     self, AddressIndex, ClusterLookup, DependentHosts, Edge, HostEdges, Relation, ResolutionDependencies,
 };
 use crate::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
+use crate::sums::InternetAddresses;
 
 /// The facts of one host, and the claims and edges derived from them.
 #[derive(Clone, Debug)]
@@ -75,6 +76,7 @@ pub struct Cluster {
     version: u64,
     /// Service rules that are not used, by host. Most hosts have none.
     refused: Arc<BTreeMap<HostId, RejectedHostRules>>,
+    internet: Arc<InternetAddresses>,
     /// The relations, computed on first use. All versions of the cluster with the same hosts, facts and edges share
     /// them.
     relations: Arc<OnceLock<Arc<Vec<Relation>>>>,
@@ -112,6 +114,13 @@ impl Cluster {
         self.refused.get(peer)
     }
 
+    /// The addresses that belong to the Internet. The pointer changes only if the public addresses of a host or the
+    /// service rules change.
+    #[must_use]
+    pub fn internet(&self) -> &Arc<InternetAddresses> {
+        &self.internet
+    }
+
     /// Grows with every change, gauges included.
     #[must_use]
     pub fn version(&self) -> u64 {
@@ -128,10 +137,9 @@ pub struct ClusterWriter {
     cluster: Cluster,
     index: AddressIndex,
     dependent_hosts: DependentHosts,
-    /// Service rules by host. `rules_in_use` is a selection from these rules, and `services` is the compiled selection.
+    /// Service rules by host. `rules_in_use` is a selection from these rules. The cluster has the compiled selection.
     rules: BTreeMap<HostId, Arc<Vec<ServiceRule>>>,
     rules_in_use: Vec<ServiceRule>,
-    services: ServiceCatalog,
     /// Errors in `rules_in_use`. Their numbers are positions in that list, from 1.
     problems: Vec<RejectedRule>,
     /// Whether `rules` changed.
@@ -271,7 +279,9 @@ impl ClusterWriter {
         let rules = services::select_rules(&hosts);
         // Usually the selection stays the same, because most new hosts have the same rules as the known hosts.
         if !rules.iter().copied().eq(&self.rules_in_use) {
-            (self.services, self.problems) = ServiceCatalog::with(rules.iter().copied());
+            let (services, problems) = ServiceCatalog::with(rules.iter().copied());
+            Arc::make_mut(&mut self.cluster.internet).services = Arc::new(services);
+            self.problems = problems;
             self.rules_in_use = rules.iter().map(|rule| (*rule).clone()).collect();
             self.outdated_edges.extend(self.cluster.hosts.keys().cloned());
         }
@@ -286,6 +296,7 @@ impl ClusterWriter {
         if differences.is_empty() {
             return;
         }
+        InternetAddresses::replace_claims(&mut self.cluster.internet, old, new);
         if self.index.update(peer, old, new) {
             // The networks of all hosts decide which addresses belong to the Internet. These networks have changed, so
             // the edges of every host can change.
@@ -304,7 +315,7 @@ impl ClusterWriter {
     fn resolve(&mut self, peer: &HostId) {
         let Some(entry) = self.cluster.hosts.get(peer) else { return };
         let claims_of = |peer: &HostId| self.cluster.hosts.get(peer).map(|entry| entry.claims.clone());
-        let around = ClusterLookup { index: &self.index, services: &self.services, claims_of };
+        let around = ClusterLookup { index: &self.index, services: &self.cluster.internet.services, claims_of };
         let (edges, asked) = resolve::resolve(&entry.graph, &entry.claims, &around);
         self.dependent_hosts.update(peer, &entry.resolution_dependencies, &asked);
         let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };

@@ -9,16 +9,18 @@ mod edge;
 mod edges;
 mod ports;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::Serialize;
 
 use crate::cluster::Cluster;
-use crate::id::Timestamp;
+use crate::id::{HostId, Timestamp};
 use crate::metadata;
 use crate::metric::SampleSelection;
 use crate::node::{Node, NodeId, NodeSubject};
 use crate::summary::{self, Summary};
+use crate::sums::FetchedAddresses;
 use crate::view::{View, ViewKind, ViewOptions};
 
 pub use connection_metrics::{ConnectionMetrics, ConnectionTraffic};
@@ -41,6 +43,9 @@ pub struct Detail {
     pub connections: Vec<ConnectionTable>,
     /// Its open ports.
     pub ports: Vec<OpenPort>,
+    /// The live hosts that report [sums](crate::sums) among its connections. They know the single addresses.
+    #[serde(skip)]
+    pub summing_hosts: BTreeSet<HostId>,
 }
 
 /// A table of nodes that are inside another node. All of them belong to the same view.
@@ -88,7 +93,8 @@ pub struct ConnectionTable {
     pub columns: Vec<TableColumn>,
     /// One row for each port and node at the other end, at most 1,000.
     pub connections: Vec<ConnectionRow>,
-    /// Number of rows that were left out. These are the rows with the fewest connections.
+    /// Number of rows that were left out. These are the rows with the fewest connections, and the addresses in
+    /// the rest of a sum.
     #[serde(skip_serializing_if = "is_zero")]
     pub more: usize,
 }
@@ -137,13 +143,19 @@ impl Detail {
     /// The details of a node at `now`. `None` if the cluster has no such node. Renders a whole view to find the node.
     #[must_use]
     pub fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, now: Timestamp) -> Option<Self> {
-        Self::of_view(&View::of(cluster, kind, ViewOptions::default()), cluster, id, now)
+        Self::of_view(&View::of(cluster, kind, ViewOptions::default()), cluster, id, now, &FetchedAddresses::new())
     }
 
     /// Like [`Detail::of`], with an existing view of the cluster. That view must filter nothing: use
-    /// [`ViewOptions::default`].
+    /// [`ViewOptions::default`]. The addresses in `fetched` get rows of their own.
     #[must_use]
-    pub fn of_view(drawn: &View, cluster: &Cluster, id: &NodeId, now: Timestamp) -> Option<Self> {
+    pub fn of_view(
+        drawn: &View,
+        cluster: &Cluster,
+        id: &NodeId,
+        now: Timestamp,
+        fetched: &FetchedAddresses,
+    ) -> Option<Self> {
         let kind = drawn.kind();
         let node = drawn.node(id).cloned().or_else(|| unconnected(cluster, id))?;
         let mut summary = Summary::with(&node, cluster, now, SampleSelection::All);
@@ -154,12 +166,14 @@ impl Detail {
         if let NodeSubject::Host { peer, .. } = &node.subject {
             summary.tables.extend(cluster.host(peer).and_then(metadata::sources_table));
         }
+        let (connections, summing_hosts) = connections::of(cluster, kind, id, drawn, fetched);
         Some(Self {
             summary,
             controls: controls::of(&node),
             children: children::of(cluster, kind, &node.id, now),
-            connections: connections::of(cluster, kind, id, drawn),
+            connections,
             ports: ports::of(cluster, kind, id),
+            summing_hosts,
         })
     }
 }

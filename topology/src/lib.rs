@@ -60,6 +60,7 @@ pub mod resolve;
 pub mod search;
 pub mod services;
 pub mod summary;
+pub mod sums;
 pub mod synthetic;
 pub mod view;
 

@@ -20,6 +20,7 @@ use crate::liveness::HostLiveness;
 use crate::metadata;
 use crate::metric::{self, SampleSelection};
 use crate::node::{Node, NodeId, NodeSubject};
+use crate::sums;
 
 /// The fixed description of a topology.
 struct ReportTopology {
@@ -264,13 +265,15 @@ fn flow_rows(peer: &HostId, entry: &HostEntry, flow: &Flow) -> Vec<(String, Stri
         Direction::Incoming => "incoming",
         Direction::Outgoing => "outgoing",
     };
+    let remote = flow.key.remote;
+    let remote = if sums::is_sum(remote) { sums::OTHER_ADDRESSES.to_owned() } else { remote.to_string() };
     let told = ConnectionMetrics::of_flow(entry, flow);
     let rows = [
         ("pid", text(pid)),
         ("host_node_id", host_id(peer)),
         ("direction", direction.to_owned()),
         ("protocol", flow.key.protocol.as_str().to_owned()),
-        ("remote", flow.key.remote.to_string()),
+        ("remote", remote),
         ("port", flow.key.port.to_string()),
         ("via", text(flow.via)),
         ("masquerade", text(flow.masquerade)),

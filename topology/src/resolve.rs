@@ -7,6 +7,8 @@
 //! - outside the cluster: a known service (by DNS name or network), an unknown machine in a known or private network,
 //!   or the Internet
 //!
+//! A [sum](crate::sums) of flows always leads to the Internet.
+//!
 //! A server's flow has the address of the client. If the client's host reports the connections too, there are two edges
 //! for the same connections. A [`Relation`] joins them.
 //!
@@ -49,7 +51,7 @@ use std::sync::Arc;
 
 use foldhash::HashMap;
 
-pub(crate) use address_index::AddressIndex;
+pub(crate) use address_index::{AddressIndex, NetworkCounts};
 pub(crate) use dependencies::{DependentHosts, ResolutionDependencies};
 pub use relation::{FlowRef, Relation};
 pub(crate) use relation::{HostEdges, relations};
@@ -60,6 +62,7 @@ use crate::fact::{Direction, Flow, Protocol};
 use crate::graph::HostGraph;
 use crate::id::{ContainerId, HostId, Netns, ProcessId};
 use crate::services::ServiceCatalog;
+use crate::sums;
 use address_index::AddressHolder;
 
 /// An edge between two parties, as one flow reports it.
@@ -190,6 +193,9 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
     /// The server of a flow, and the value for [`Edge::servers`].
     fn server(&mut self, flow: &Flow, client: &Party) -> Option<(ResolvedServer, Box<[Party]>)> {
         let (to, protocol, port) = (flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port);
+        if sums::is_sum(to) {
+            return Some((ResolvedServer { party: Party::Internet, netns: None, port }, Box::default()));
+        }
         let own = self.own;
         if to.is_loopback() && !own.is_host_netns(flow.netns) {
             let party = own.server_at_port((flow.netns, protocol, port), to, &|remote| remote.is_loopback())?;
@@ -268,6 +274,9 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
 
     /// The party that connects to the namespace `netns` of this host from the address `from`.
     fn client_at_address(&mut self, netns: Netns, from: IpAddr) -> Option<Party> {
+        if sums::is_sum(from) {
+            return Some(Party::Internet);
+        }
         if self.own.has(from) {
             if !self.own.knows_for(netns, from) {
                 return None;

@@ -1,7 +1,7 @@
 //! Handlers of the API. They read the parameters, get the answer from [`topology`] and convert it.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -24,6 +24,7 @@ use topology::detail::Detail;
 use topology::fact::SourceState;
 use topology::search::Search;
 use topology::services::RejectedHostRules;
+use topology::sums::FetchedAddresses;
 use topology::{HostId, NodeId, ViewKind, ViewOptions};
 use tracing::debug;
 
@@ -39,6 +40,7 @@ use crate::metrics::{CurrentCounts, MEDIA_TYPE};
 use crate::peers::MeshReport;
 use crate::server_state::ServerState;
 use crate::shared_json::SharedJson;
+use crate::summed_addresses;
 use crate::topologies::{TopologyEntry, topologies};
 
 type ApiResult = Result<Response, ApiError>;
@@ -162,11 +164,21 @@ pub(crate) async fn edge(
         None => kind_of(&source, &target)?,
     };
     let missing = || ApiError::NoEdge { kind, from: quoted(&source), to: quoted(&target) };
-    let edge = || {
-        let (version, edge) = server.views.edge(kind, &source, &target).ok_or_else(missing)?;
+    let mut summing_hosts = BTreeSet::new();
+    let without_addresses = || {
+        let (version, edge) =
+            server.views.edge(kind, &source, &target, &FetchedAddresses::new()).ok_or_else(missing)?;
+        summing_hosts.clone_from(&edge.summing_hosts);
         Ok((version, SharedJson::new(&edge)))
     };
-    conditional(&server, &headers, edge).await
+    let answer = conditional(&server, &headers, without_addresses).await?;
+    if summing_hosts.is_empty() {
+        return Ok(answer);
+    }
+    // The addresses in sums change without a new version of the cluster.
+    let fetched = summed_addresses::fetch(&server, summing_hosts).await;
+    let with_addresses = || server.views.edge(kind, &source, &target, &fetched).map(|(_, edge)| SharedJson::new(&edge));
+    Ok(if_changed(&server, &headers, server.renders.run(with_addresses).await.ok_or_else(missing)?))
 }
 
 /// Derives the topology from the IDs of an edge's ends.
@@ -226,9 +238,16 @@ struct NodeAnswer {
 }
 
 async fn detail(server: &ServerState, kind: ViewKind, id: &str) -> ApiResult {
-    let detail =
-        server.renders.run(|| Some(SharedJson::new(&NodeAnswer { node: server.views.detail(kind, id, now())? }))).await;
-    let detail = detail.ok_or_else(|| ApiError::NoNode { kind, id: quoted(id) })?;
+    let render = |fetched: &FetchedAddresses| {
+        let node = server.views.detail(kind, id, now(), fetched);
+        let node = node.ok_or_else(|| ApiError::NoNode { kind, id: quoted(id) })?;
+        Ok::<_, ApiError>((node.summing_hosts.clone(), SharedJson::new(&NodeAnswer { node })))
+    };
+    let (summing_hosts, mut detail) = server.renders.run(|| render(&FetchedAddresses::new())).await?;
+    let fetched = summed_addresses::fetch(server, summing_hosts).await;
+    if !fetched.is_empty() {
+        (_, detail) = server.renders.run(|| render(&fetched)).await?;
+    }
     Ok(detail.into_response())
 }
 

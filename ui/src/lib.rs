@@ -64,6 +64,7 @@ mod server;
 mod server_state;
 mod shared_json;
 mod source;
+mod summed_addresses;
 mod terminal;
 mod topologies;
 mod view_cache;
@@ -76,6 +77,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use tokio::sync::watch;
 use topology::Cluster;
+use topology::sums::SummedAddresses;
 
 pub use assets::has_page;
 pub use audit::AuditLog;
@@ -118,6 +120,7 @@ pub struct App {
     registry: Registry,
     access: Access,
     controls: Controls,
+    summed_addresses: watch::Receiver<Arc<SummedAddresses>>,
 }
 
 impl App {
@@ -132,7 +135,13 @@ impl App {
         access: Access,
     ) -> Self {
         let controls = Controls::none(&about);
-        Self { about, cluster, peers, registry, access, controls }
+        Self { about, cluster, peers, registry, access, controls, summed_addresses: watch::channel(Arc::default()).1 }
+    }
+
+    /// Lets details show the single addresses in the sums of this host.
+    #[must_use]
+    pub fn with_summed_addresses(self, summed_addresses: watch::Receiver<Arc<SummedAddresses>>) -> Self {
+        Self { summed_addresses, ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

@@ -22,7 +22,7 @@ use crate::forward::forward_to_host;
 use crate::host_check::check_host;
 use crate::logins::{RequiredLevel, require};
 use crate::server_state::ServerState;
-use crate::{api, assets, host_api, login_api, metrics, terminal, weave_scope};
+use crate::{api, assets, host_api, login_api, metrics, summed_addresses, terminal, weave_scope};
 
 /// Time limit until an answer begins, including the wait for a render permit. A WebSocket counts as answered when it opens.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
@@ -98,6 +98,7 @@ fn host_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
     let view = Router::new()
         .route("/api/hosts/{host}/access", get(host_api::access))
         .route("/api/hosts/{host}/nonce", get(host_api::nonce))
+        .route("/api/hosts/{host}/summed-addresses", get(summed_addresses::of_this_host))
         .route("/api/hosts/{host}/actions", get(host_api::of_host))
         .route("/api/hosts/{host}/processes/{pid}/actions", get(host_api::of_process))
         .route("/api/hosts/{host}/containers/{id}/actions", get(host_api::of_container))

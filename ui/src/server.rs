@@ -111,6 +111,7 @@ async fn sweep(server: &ServerState) {
     loop {
         beat.tick().await;
         server.views.sweep();
+        server.summed_addresses.sweep();
     }
 }
 

@@ -27,6 +27,7 @@ use crate::metrics::HttpMetrics;
 use crate::remote::PeerStreams;
 use crate::render_limiter::RenderLimiter;
 use crate::server::Https;
+use crate::summed_addresses::SummedAddressLists;
 use crate::terminal::TerminalPlaces;
 use crate::view_cache::ViewCache;
 use crate::weave_scope::Pipes;
@@ -52,6 +53,7 @@ pub(crate) struct ServerState {
     pub(crate) peers: watch::Receiver<Arc<MeshReport>>,
     pub(crate) started: Timestamp,
     pub(crate) views: ViewCache,
+    pub(crate) summed_addresses: SummedAddressLists,
     pub(crate) live: Arc<LiveViews>,
     pub(crate) metrics: Arc<HttpMetrics>,
     pub(crate) renders: RenderLimiter,
@@ -87,7 +89,7 @@ pub(crate) struct ServerState {
 
 impl ServerState {
     pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
-        let App { about, cluster, peers, registry, access, controls } = app;
+        let App { about, cluster, peers, registry, access, controls, summed_addresses } = app;
         let Controls { host, peers: peer_streams, operator, audit, .. } = controls;
         let logins = Logins {
             verifier: controls.verifier,
@@ -107,6 +109,7 @@ impl ServerState {
             started: now(),
             views: ViewCache::new(cluster.clone(), metrics.clone()),
             live: Arc::new(LiveViews::new(cluster.clone(), tasks.clone(), metrics.clone())),
+            summed_addresses: SummedAddressLists::new(summed_addresses),
             cluster,
             peers,
             metrics,

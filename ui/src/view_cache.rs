@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use topology::detail::{Detail, EdgeDetail, ViewEdges};
 use topology::search::{FieldCompletion, Search, SearchResult, completions};
 use topology::summary::Summary;
+use topology::sums::FetchedAddresses;
 use topology::view::ViewStats;
 use topology::{Cluster, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
@@ -140,12 +141,18 @@ impl ViewCache {
     }
 
     /// Details of a node, even if the options hide it. `None` if the node does not exist.
-    pub(crate) fn detail(&self, kind: ViewKind, id: &str, now: Timestamp) -> Option<Detail> {
+    pub(crate) fn detail(
+        &self,
+        kind: ViewKind,
+        id: &str,
+        now: Timestamp,
+        fetched: &FetchedAddresses,
+    ) -> Option<Detail> {
         let kept = self.slot(kind, ViewOptions::default());
         let mut kept = lock(&kept);
         let cluster = self.follow(&mut kept);
         let id = kept.view.find(id)?;
-        Detail::of_view(&kept.view, &cluster, &id, now)
+        Detail::of_view(&kept.view, &cluster, &id, now, fetched)
     }
 
     /// The edges of the view with their traffic, and the cluster version that they show. With a search, only the edges between
@@ -176,12 +183,18 @@ impl ViewCache {
 
     /// Details of an edge, and the cluster version. Works even if the options of a view hide the edge. `None` if the
     /// edge does not exist.
-    pub(crate) fn edge(&self, kind: ViewKind, source: &str, target: &str) -> Option<(u64, EdgeDetail)> {
+    pub(crate) fn edge(
+        &self,
+        kind: ViewKind,
+        source: &str,
+        target: &str,
+        fetched: &FetchedAddresses,
+    ) -> Option<(u64, EdgeDetail)> {
         let kept = self.slot(kind, ViewOptions::default());
         let mut kept = lock(&kept);
         let cluster = self.follow(&mut kept);
         let (source, target) = (kept.view.find(source)?, kept.view.find(target)?);
-        Some((cluster.version(), EdgeDetail::of_view(&kept.view, &cluster, &source, &target)?))
+        Some((cluster.version(), EdgeDetail::of_view(&kept.view, &cluster, &source, &target, fetched)?))
     }
 
     /// Removes views that have not been used for [`VIEW_IDLE_MAX`], and the report if it is old.

@@ -9,6 +9,7 @@
 //! - Round trip time: the client's value is taken, because the client waits for the server.
 //! - Retransmitted segments: both values are added, because each end counts only its own.
 
+mod relation_parts;
 mod shared_flows;
 
 use std::cmp::Reverse;
@@ -21,6 +22,7 @@ use crate::fact::{Direction, Evidence, Flow, ProbeStatus, Protocol};
 use crate::id::{HostId, Timestamp};
 use crate::liveness::{HostLiveness, StaleSince};
 use crate::resolve::{FlowRef, Relation};
+pub(super) use relation_parts::{RelationPart, RelationParts};
 use shared_flows::{BothEndsMetrics, SharedFlowGroups};
 
 /// Metrics of connections, from the client's side. A value is unknown if no live host reports it.

@@ -2,16 +2,18 @@
 //! the other end is outside the cluster, each remote address has its own row.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::connection_metrics::{ConnectionMetrics, FlowIndex, TrafficAggregate};
+use super::connection_metrics::{ConnectionMetrics, FlowIndex, RelationParts, TrafficAggregate};
 use super::{ConnectionRow, ConnectionTable, TableCell, TableColumn, column};
 use crate::cluster::Cluster;
 use crate::fact::Protocol;
+use crate::id::HostId;
 use crate::node::NodeId;
 use crate::resolve::Relation;
 use crate::summary;
+use crate::sums::{self, FetchedAddresses};
 use crate::view::part;
 use crate::view::{View, ViewKind};
 
@@ -51,10 +53,21 @@ struct Row {
 
 /// Rows of one direction.
 #[derive(Default)]
-struct Rows(BTreeMap<ConnectionRowKey, Row>);
+struct Rows {
+    rows: BTreeMap<ConnectionRowKey, Row>,
+    /// Number of addresses in sums that have no row of their own.
+    unlisted: usize,
+    summing_hosts: BTreeSet<HostId>,
+}
 
-/// The tables of a node's connections, from the reports of all hosts.
-pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, drawn: &View) -> Vec<ConnectionTable> {
+/// The tables of a node's connections, from the reports of all hosts. Also returns the hosts that report sums among them.
+pub(super) fn of(
+    cluster: &Cluster,
+    kind: ViewKind,
+    id: &NodeId,
+    drawn: &View,
+    fetched: &FetchedAddresses,
+) -> (Vec<ConnectionTable>, BTreeSet<HostId>) {
     let relations = cluster.relations();
     let tellers = FlowIndex::new(cluster, &relations);
     let (mut inbound, mut outbound) = (Rows::default(), Rows::default());
@@ -63,28 +76,40 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, drawn: &View) -
         let (Some(client), Some(server)) = ends else { continue };
         let by_address = client.is_outside() || server.is_outside();
         if server == *id {
-            inbound.take(client.clone(), by_address, relation, &tellers);
+            inbound.take(&client, by_address, relation, &tellers, fetched);
         }
         if client == *id {
-            outbound.take(server, by_address, relation, &tellers);
+            outbound.take(&server, by_address, relation, &tellers, fetched);
         }
     }
-    [
+    let summing_hosts = &inbound.summing_hosts | &outbound.summing_hosts;
+    let tables = [
         inbound.table("incoming-connections", "Inbound", id, drawn, ConnectionMetrics::mirrored),
         outbound.table("outgoing-connections", "Outbound", id, drawn, |figures| figures),
-    ]
-    .into_iter()
-    .filter(|table| !table.connections.is_empty())
-    .collect()
+    ];
+    (tables.into_iter().filter(|table| !table.connections.is_empty()).collect(), summing_hosts)
 }
 
 impl Rows {
-    fn take(&mut self, other: NodeId, by_address: bool, relation: &Relation, tellers: &FlowIndex<'_>) {
-        let address = by_address.then_some(relation.remote);
-        let row = self.0.entry((other, relation.port, relation.protocol, address)).or_default();
-        row.tally.take(relation, tellers);
-        if by_address && row.name.is_none() {
-            row.name = tellers.name(relation);
+    fn take(
+        &mut self,
+        other: &NodeId,
+        by_address: bool,
+        relation: &Relation,
+        tellers: &FlowIndex<'_>,
+        fetched: &FetchedAddresses,
+    ) {
+        let mut divided = RelationParts::default();
+        divided.take(relation, tellers, fetched);
+        self.unlisted = self.unlisted.saturating_add(divided.unlisted);
+        self.summing_hosts.extend(divided.summing_hosts);
+        for part in &divided.parts {
+            let address = by_address.then_some(part.remote);
+            let row = self.rows.entry((other.clone(), relation.port, relation.protocol, address)).or_default();
+            row.tally.take_part(part, tellers);
+            if by_address && row.name.is_none() {
+                row.name = part.name(tellers);
+            }
         }
     }
 
@@ -97,7 +122,7 @@ impl Rows {
         drawn: &View,
         turned: impl Fn(ConnectionMetrics) -> ConnectionMetrics,
     ) -> ConnectionTable {
-        let mut rows: Vec<(ConnectionRowKey, Row)> = self.0.into_iter().collect();
+        let mut rows: Vec<(ConnectionRowKey, Row)> = self.rows.into_iter().collect();
         let more = rows.len().saturating_sub(ROWS_MAX);
         if more > 0 {
             rows.sort_by_cached_key(|(_, row)| Reverse(row.tally.figures().weight()));
@@ -109,6 +134,7 @@ impl Rows {
             connection(drawn, own, key, metadata)
         };
         let connections: Vec<ConnectionRow> = rows.into_iter().map(connection).collect();
+        let more = more.saturating_add(self.unlisted);
         ConnectionTable { id, topology_id: drawn.kind().id(), label, columns: columns(&connections), connections, more }
     }
 }
@@ -137,7 +163,7 @@ fn cells(
         ("received", figures.received.map(|bytes| bytes.to_string())),
         ("rtt", figures.rtt_micros.map(|micros| (f64::from(micros) / 1000.0).to_string())),
         ("retransmits", figures.retransmits.map(|count| count.to_string())),
-        ("remote", address.map(|address| address.to_string())),
+        ("remote", address.filter(|address| !sums::is_sum(*address)).map(|address| address.to_string())),
         ("name", row.name.clone()),
         ("confirmed", Some(ends.to_owned())),
         ("first_seen", traffic.first_seen.map(|at| at.to_string())),

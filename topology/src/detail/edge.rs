@@ -1,11 +1,12 @@
 //! Details of one edge of a view: its ends, the metrics of all its connections, and each relation that it consists of.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use serde::Serialize;
 
-use super::connection_metrics::{ConnectionTraffic, FlowIndex, TrafficAggregate};
+use super::connection_metrics::{ConnectionTraffic, FlowIndex, RelationPart, RelationParts, TrafficAggregate};
 use super::connections::ROWS_MAX;
 use super::is_zero;
 use crate::claims::Party;
@@ -16,6 +17,7 @@ use crate::id::HostId;
 use crate::node::NodeId;
 use crate::resolve::Relation;
 use crate::summary;
+use crate::sums::{self, FetchedAddresses};
 use crate::view::part;
 use crate::view::{View, ViewKind};
 
@@ -33,9 +35,13 @@ pub struct EdgeDetail {
     pub traffic: ConnectionTraffic,
     /// The relations that the edge consists of, ordered by the labels of their ends. At most 1,000.
     pub relations: Vec<RelationDetail>,
-    /// Number of relations that were left out. These are the relations with the fewest connections.
+    /// Number of relations that were left out. These are the relations with the fewest connections, and the
+    /// addresses in the rest of a sum.
     #[serde(skip_serializing_if = "is_zero")]
     pub more: usize,
+    /// The live hosts that report [sums](crate::sums) among its relations. They know the single addresses.
+    #[serde(skip)]
+    pub summing_hosts: BTreeSet<HostId>,
 }
 
 /// A node at an end of an edge.
@@ -64,15 +70,16 @@ pub struct RelationDetail {
     /// The server.
     pub server: RelationEnd,
     /// The server's address as the client's host sees it. If only the server's host reports the relation, this is the
-    /// client's address as the server sees it.
-    pub address: IpAddr,
+    /// client's address as the server sees it. `None` for a sum of several addresses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address: Option<IpAddr>,
     /// The address and port that the client connected to, if address translation replaced them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub via: Option<SocketAddr>,
     /// The client's address as the server sees it, if the client's host translates it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub masquerade: Option<IpAddr>,
-    /// DNS name of `address`.
+    /// DNS name of `address`. For a sum, the text `other addresses`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Metrics of the connections.
@@ -98,9 +105,16 @@ pub struct RelationEnd {
 }
 
 impl EdgeDetail {
-    /// The details of an edge in a view of the cluster. `None` if the view has no such edge.
+    /// The details of an edge in a view of the cluster. `None` if the view has no such edge. The addresses
+    /// in `fetched` are relations of their own.
     #[must_use]
-    pub fn of_view(drawn: &View, cluster: &Cluster, source: &NodeId, target: &NodeId) -> Option<Self> {
+    pub fn of_view(
+        drawn: &View,
+        cluster: &Cluster,
+        source: &NodeId,
+        target: &NodeId,
+        fetched: &FetchedAddresses,
+    ) -> Option<Self> {
         let kind = drawn.kind();
         let (from, to) = (vertex(drawn, source)?, vertex(drawn, target)?);
         let all = cluster.relations();
@@ -114,10 +128,23 @@ impl EdgeDetail {
             return None;
         }
         let mut total = TrafficAggregate::default();
-        relations.iter().for_each(|relation| total.take(relation, &tellers));
-        let more = relations.len().saturating_sub(ROWS_MAX);
-        let relations = links(relations, cluster, kind, &tellers);
-        Some(Self { topology: kind.id(), source: from, target: to, traffic: total.traffic(), relations, more })
+        let mut divided = RelationParts::default();
+        for relation in relations {
+            total.take(relation, &tellers);
+            divided.take(relation, &tellers, fetched);
+        }
+        let RelationParts { parts, unlisted, summing_hosts } = divided;
+        let more = parts.len().saturating_sub(ROWS_MAX).saturating_add(unlisted);
+        let relations = links(&parts, cluster, kind, &tellers);
+        Some(Self {
+            topology: kind.id(),
+            source: from,
+            target: to,
+            traffic: total.traffic(),
+            relations,
+            more,
+            summing_hosts,
+        })
     }
 }
 
@@ -127,19 +154,24 @@ fn vertex(drawn: &View, id: &NodeId) -> Option<EdgeNode> {
 }
 
 /// The relations with the most connections, ordered by their ends.
-fn links(relations: Vec<&Relation>, cluster: &Cluster, kind: ViewKind, tellers: &FlowIndex<'_>) -> Vec<RelationDetail> {
-    let tally = |relation| {
+fn links(
+    parts: &[RelationPart<'_>],
+    cluster: &Cluster,
+    kind: ViewKind,
+    tellers: &FlowIndex<'_>,
+) -> Vec<RelationDetail> {
+    let tally = |part| {
         let mut tally = TrafficAggregate::default();
-        tally.take(relation, tellers);
-        (relation, tally)
+        tally.take_part(part, tellers);
+        (part, tally)
     };
-    let mut tallied: Vec<(&Relation, TrafficAggregate)> = relations.into_iter().map(tally).collect();
+    let mut tallied: Vec<(&RelationPart<'_>, TrafficAggregate)> = parts.iter().map(tally).collect();
     if tallied.len() > ROWS_MAX {
         tallied.sort_by_cached_key(|(_, tally)| Reverse(tally.figures().weight()));
         tallied.truncate(ROWS_MAX);
     }
-    let link = |(relation, tally): (&Relation, TrafficAggregate)| {
-        RelationDetail::of(relation, tally.traffic(), cluster, kind, tellers)
+    let link = |(part, tally): (&RelationPart<'_>, TrafficAggregate)| {
+        RelationDetail::of(part, tally.traffic(), cluster, kind, tellers)
     };
     let mut links: Vec<RelationDetail> = tallied.into_iter().map(link).collect();
     links.sort_by(|a, b| a.order().cmp(&b.order()));
@@ -148,12 +180,13 @@ fn links(relations: Vec<&Relation>, cluster: &Cluster, kind: ViewKind, tellers: 
 
 impl RelationDetail {
     fn of(
-        relation: &Relation,
+        part: &RelationPart<'_>,
         traffic: ConnectionTraffic,
         cluster: &Cluster,
         kind: ViewKind,
         tellers: &FlowIndex<'_>,
     ) -> Self {
+        let relation = part.relation;
         let accounts = tellers.in_order(relation);
         let flows = || accounts.iter().map(|account| account.flow);
         let mut hosts: Vec<&HostGraph> = Vec::new();
@@ -167,12 +200,12 @@ impl RelationDetail {
             port: relation.port,
             client: RelationEnd::of(&relation.client, NodeId::InternetIn, cluster, kind),
             server: RelationEnd::of(&relation.server, NodeId::InternetOut, cluster, kind),
-            address: relation.remote,
+            address: Some(part.remote).filter(|remote| !sums::is_sum(*remote)),
             via: flows().find_map(|flow| flow.via),
             masquerade: flows()
                 .filter(|flow| flow.key.direction == Direction::Outgoing)
                 .find_map(|flow| flow.masquerade),
-            name: tellers.name(relation),
+            name: part.name(tellers),
             traffic,
             told_by: hosts.into_iter().map(|graph| graph.name().to_owned()).collect(),
         }

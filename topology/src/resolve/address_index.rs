@@ -151,7 +151,7 @@ impl AddressIndex {
 
 /// Counts how many hosts have each network.
 #[derive(Clone, Debug, Default)]
-struct NetworkCounts {
+pub(crate) struct NetworkCounts {
     counts: HashMap<IpNetwork, usize>,
     /// Number of networks by address family and prefix length. A search for an address needs one lookup for each entry.
     shapes: BTreeMap<(bool, u8), usize>,
@@ -159,7 +159,7 @@ struct NetworkCounts {
 
 impl NetworkCounts {
     /// Replaces the networks of a host. Returns whether the set of networks changed.
-    fn update(&mut self, old: &BTreeSet<IpNetwork>, new: &BTreeSet<IpNetwork>) -> bool {
+    pub(crate) fn update(&mut self, old: &BTreeSet<IpNetwork>, new: &BTreeSet<IpNetwork>) -> bool {
         let mut differs = false;
         for net in new.difference(old) {
             let count = self.counts.entry(*net).or_default();
@@ -181,7 +181,7 @@ impl NetworkCounts {
         differs
     }
 
-    fn have(&self, address: IpAddr) -> bool {
+    pub(crate) fn have(&self, address: IpAddr) -> bool {
         self.of(address).is_some()
     }
 

@@ -9,6 +9,7 @@ use topology::fact::{Evidence, Fact, Flow, ProbeStatus, Protocol, RemoteName, So
 use topology::gauges::{FlowGauges, Gauges, HostGauges};
 use topology::graph::FactChange;
 use topology::services::{RulePattern, ServiceRule};
+use topology::sums::FetchedAddresses;
 use topology::{Cluster, HostLiveness, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, container_id, peer, write};
@@ -89,7 +90,13 @@ fn container(name: &str) -> NodeId {
 }
 
 fn edge(cluster: &Cluster, kind: ViewKind, source: &NodeId, target: &NodeId) -> Option<EdgeDetail> {
-    EdgeDetail::of_view(&View::of(cluster, kind, ViewOptions::default()), cluster, source, target)
+    EdgeDetail::of_view(
+        &View::of(cluster, kind, ViewOptions::default()),
+        cluster,
+        source,
+        target,
+        &FetchedAddresses::new(),
+    )
 }
 
 /// Metrics as `open/opened sent/received rtt retransmits`; `-` means unknown.

@@ -13,4 +13,5 @@ mod relations;
 mod report;
 mod resolution;
 mod search;
+mod sums;
 mod views;

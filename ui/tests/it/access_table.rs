@@ -65,7 +65,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 61] = [
+const ROWS: [Row; 62] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -88,6 +88,7 @@ const ROWS: [Row; 61] = [
     row("POST", "/api/logins/revoked", Kind::LoginId),
     get("/api/hosts/{host}/access"),
     get("/api/hosts/{host}/nonce"),
+    get("/api/hosts/{host}/summed-addresses"),
     get("/api/hosts/{host}/actions"),
     get("/api/hosts/{host}/containers/{id}/actions"),
     get("/api/hosts/{host}/processes/{pid}/actions"),

@@ -13,4 +13,5 @@ mod page;
 mod peers;
 mod shutdown;
 mod sockets;
+mod summed_addresses;
 mod terminals;
