@@ -172,6 +172,7 @@ pub async fn run(
     let network::StartedNetwork { mut links, listen, request_opener, incoming_requests, tasks: network } =
         network::start(network, config.mesh.discovery.clone(), &stop).await?;
     let (mesh, started) = mesh(&config, &identity, agent, links.addresses());
+    let mesh_addresses = listen.clone();
     let mesh_status = hub::LocalMeshStatus {
         open: config.mesh.secret.is_none(),
         listen,
@@ -199,7 +200,7 @@ pub async fn run(
     let (addresses, summed_addresses) = watch::channel(Arc::default());
     let sums = connections::SumChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
     let threads = if config.probe {
-        start_probes(&config, updates, runtime_containers, sums, &stop, &mut tasks)?
+        start_probes(&config, mesh_addresses, updates, runtime_containers, sums, &stop, &mut tasks)?
     } else {
         Vec::new()
     };
@@ -318,6 +319,7 @@ fn host_controls(
 /// Starts the configured probes. A probe that fails later does not end the peer.
 fn start_probes(
     config: &Config,
+    mesh_addresses: Vec<SocketAddr>,
     updates: probe::UpdateSender,
     runtime_containers: watch::Sender<probe::RuntimeContainers>,
     sums: connections::SumChannels,
@@ -354,7 +356,7 @@ fn start_probes(
             process_trigger.clone(),
             stop.clone(),
         ),
-        connections::spawn(root, config.sources, channels, stop.clone()),
+        connections::spawn(root, config.sources, mesh_addresses, channels, stop.clone()),
     ];
     for join in joins {
         tasks.spawn(join.map(|_| Ok(())));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use topology::fact::{Direction, Evidence, InterfaceAddress, Listener, Protocol};
 use topology::{Netns, ProcessId};
@@ -86,6 +86,13 @@ pub struct Task {
     pub name: String,
 }
 
+impl Task {
+    /// The process and its ancestors, up to the first one that is in `processes`, and without that one.
+    pub fn missing_in<'a>(&'a self, processes: &'a ProcessTable) -> impl Iterator<Item = ProcessId> + 'a {
+        std::iter::once(self.id).chain(self.ancestors.iter().copied()).take_while(|id| !processes.contains(*id))
+    }
+}
+
 /// Ended TCP connections: either a single connection with its cookie, or the sum of all connections with the same process,
 /// addresses and service port.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -155,12 +162,17 @@ pub struct RoundInput<'a> {
     pub host: Option<Netns>,
     /// The processes of the last scan.
     pub processes: &'a ProcessTable,
+    /// Processes that run, but are too new for `processes`. Of the processes in `ended` and in
+    /// [`Tracker::awaited_tasks`](crate::Tracker::awaited_tasks), all others have ended.
+    pub unlisted: &'a BTreeSet<ProcessId>,
     /// The number of this process table. It grows with each new table.
     pub processes_version: u64,
     /// Every namespace that exists.
     pub alive: &'a BTreeSet<Netns>,
     /// The namespaces that could be read.
     pub namespaces: Vec<NamespaceReport>,
+    /// Maximum time between two readings of the byte counts of an open connection.
+    pub reading_interval: Duration,
     /// The source that reports ended connections in the host's own namespace.
     pub end_source: EndSource,
     /// The source that reports ended connections in all other namespaces.

@@ -19,7 +19,7 @@ use topology::sums::{SummedAddresses, is_sum};
 use topology::{FactKey, Netns};
 
 use crate::translation::RemoteEnd;
-use crate::{ClockReading, RoundInput, SocketCookie};
+use crate::{ClockReading, RoundInput, SocketCookie, Task};
 use ancestry::Ancestry;
 use ended::WaitingEnd;
 use external_addresses::ExternalAddresses;
@@ -65,7 +65,7 @@ impl Tracker {
         self.count_waiting(&round);
         self.take_udp_flows(&mut round);
         self.give_to_successors(&round);
-        self.flows.finish_round(round.now.clock);
+        self.flows.finish_round(round.now.clock, round.reading_interval);
     }
 
     /// Forgets a namespace with all its flows. Needed when the kernel has given the number of an ended namespace to a new
@@ -107,6 +107,11 @@ impl Tracker {
     #[must_use]
     pub fn waits_for_processes(&self) -> bool {
         !self.waiting.is_empty()
+    }
+
+    /// The processes of the ended connections that wait.
+    pub fn awaited_tasks(&self) -> impl Iterator<Item = &Task> {
+        self.waiting.iter().filter_map(|waiting| waiting.ended.task.as_deref())
     }
 
     /// Namespaces with new connections whose address translation may be known in the next round. So the next round must

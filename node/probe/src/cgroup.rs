@@ -19,7 +19,7 @@ use topology::ContainerId;
 
 pub use mounts::CgroupMounts;
 pub use plain::{PlainContainer, parse as parse_plain};
-pub use usage::{CgroupDirs, CgroupUsageReader};
+pub use usage::{CgroupDirs, CgroupMemory, CgroupUsageReader};
 
 /// Runtime of the containers of the host's own Docker daemon. Containers of other Docker daemons do not get this runtime. So
 /// if the host's daemon does not know a container with this runtime, the container has been removed.

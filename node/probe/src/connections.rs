@@ -8,6 +8,7 @@
 //! conntrack ─▶ address translation, UDP flows ──────────────────────────────┘
 //! ```
 
+pub(crate) mod address_changes;
 pub mod conntrack;
 mod conntrack_source;
 mod destroyed_source;
@@ -16,16 +17,18 @@ pub mod ebpf;
 mod ebpf_source;
 pub(crate) mod links;
 mod loss;
+mod mesh_connections;
 pub mod netlink;
 pub mod netns;
 mod snapshot;
 pub mod sock_diag;
 pub mod socket_owners;
 mod sums;
+mod unlisted_processes;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
-use std::path::Path;
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -37,11 +40,13 @@ use topology::fact::{SourceState, SourceStatus};
 use topology::gauges::Gauges;
 use topology::{Netns, ProcessId};
 
+use super::process::SHORT_PROCESS;
 use super::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use super::{ProbeUpdate, ProcessTable, SourceId, UpdateSender};
 use conntrack_source::ConntrackSource;
 use destroyed_source::DestroyedSocketSource;
 use ebpf_source::EbpfSource;
+use mesh_connections::MeshConnections;
 use netns::{NetnsProcesses, NetnsScan, NetnsScanner, NetnsScans, SocketDifference};
 use snapshot::{LISTENERS_MAX, NetnsClassifiers};
 use socket_owners::SocketOwners;
@@ -66,6 +71,15 @@ const GAUGES_GAP_MAX: Duration = Duration::from_secs(2);
 /// The first scan waits at most this long for the first process table. Without that table, the process of a connection
 /// cannot be found.
 const PROCESSES_WAIT: Duration = Duration::from_secs(3);
+
+/// Delay of the scan of the processes that this probe requests for an unknown process. Afterwards that process has ended, or
+/// it is old enough for the process table. Start times are rounded to 10 ms.
+const PROCESS_SCAN_DELAY: Duration = SHORT_PROCESS.saturating_add(Duration::from_millis(20));
+
+/// Delay of the second round after eBPF has reported something new. The first round misses a connection that ends during that
+/// round, and cannot know yet whether a new process is a short one. If the requested scan of the processes finds a new
+/// process, both cause only one round.
+const SECOND_ROUND_DELAY: Duration = PROCESS_SCAN_DELAY.saturating_add(Duration::from_millis(30));
 
 /// Which sources are used besides the socket tables.
 #[derive(Clone, Copy, Debug)]
@@ -114,13 +128,15 @@ pub struct RemoteAddresses {
 /// process of a container lives as long as the container.
 const REMOTES_PROCESSES_MAX: usize = 4;
 
-/// Starts the probe for the host that `proc_root` belongs to, usually `/proc`.
+/// Starts the probe for the host that `proc_root` belongs to, usually `/proc`. The mesh listens on `mesh_addresses`. Its
+/// own connections are left out.
 ///
 /// # Panics
 /// Outside a tokio runtime.
 pub fn spawn(
     proc_root: &Path,
     sources: ConnectionSources,
+    mesh_addresses: Vec<SocketAddr>,
     channels: ConnectionProbeChannels,
     stop: CancellationToken,
 ) -> JoinHandle<()> {
@@ -131,15 +147,17 @@ pub fn spawn(
         budget: BUDGET,
     };
     let (updates, nudge, probe_stop) = (channels.updates.clone(), channels.nudge.clone(), stop.clone());
-    let proc_root = proc_root.to_owned();
+    let (proc_root, mesh) = (proc_root.to_owned(), MeshConnections::new(proc_root, mesh_addresses));
     schedule::spawn(schedule, updates, nudge, stop, move || {
-        let mut probe = ConnectionProbe::new(&proc_root, sources, channels.clone(), &probe_stop);
+        let mut probe = ConnectionProbe::new(&proc_root, sources, mesh.clone(), channels.clone(), &probe_stop);
         move |now| probe.round(now)
     })
 }
 
 /// The state of the probe between two rounds.
 struct ConnectionProbe {
+    proc_root: PathBuf,
+    mesh: MeshConnections,
     channels: ConnectionProbeChannels,
     scanner: NetnsScanner,
     owners: SocketOwners,
@@ -154,6 +172,8 @@ struct ConnectionProbe {
     /// The processes of the table, by network namespace.
     namespaces: NetnsProcesses,
     generation: u64,
+    /// Whether the last round searched for the holders of sockets.
+    has_searched: bool,
     started_at: Option<Instant>,
     gauges_at: Option<Instant>,
     /// Whether flows were published since the last gauges. New flows have no gauges yet.
@@ -167,10 +187,13 @@ impl ConnectionProbe {
     fn new(
         proc_root: &Path,
         sources: ConnectionSources,
+        mesh: MeshConnections,
         channels: ConnectionProbeChannels,
         stop: &CancellationToken,
     ) -> Self {
         Self {
+            proc_root: proc_root.to_owned(),
+            mesh,
             scanner: NetnsScanner::new(proc_root),
             owners: SocketOwners::new(proc_root),
             classifiers: NetnsClassifiers::default(),
@@ -183,6 +206,7 @@ impl ConnectionProbe {
             table_version: 0,
             namespaces: NetnsProcesses::new(),
             generation: 0,
+            has_searched: false,
             started_at: None,
             gauges_at: None,
             needs_gauges: false,
@@ -193,7 +217,8 @@ impl ConnectionProbe {
     }
 
     fn round(&mut self, now: ClockReading) -> RoundReport {
-        if self.take_processes() {
+        let has_new_table = self.take_processes();
+        if has_new_table {
             self.send_remotes();
         }
         let mut updates = Vec::new();
@@ -213,24 +238,34 @@ impl ConnectionProbe {
         // although its end is reported in the same round.
         let mut ended = self.ebpf.take(now.clock, &self.channels.nudge, &mut updates);
         let has_ebpf = self.ebpf.is_active();
-        self.scanner.set_focus(self.ebpf.scan_focus());
+        let (focus, is_triggered) = self.ebpf.scan_focus();
+        if is_triggered {
+            self.channels.nudge.trigger_round_after(SECOND_ROUND_DELAY);
+        }
+        self.scanner.set_focus(focus);
         self.scanner.include_closed(!has_ebpf && !self.destroyed.is_active());
         let scans = self.scanner.scan(&self.namespaces, now.clock);
         let walked = self.owners.update_with(&scans.namespaces, &self.namespaces, || self.ebpf.holders());
         let (destroyed, listener_cpu_time) =
             self.destroyed.take(now.clock, !has_ebpf, &self.namespaces, &scans, &self.classifiers, &mut updates);
         ended.extend(destroyed);
-        let has_new_owners = walked.is_from_kernel || walked.processes > 0;
+        ended.retain(|ended| Some(ended.netns) != scans.own || !self.mesh.has_ended(ended));
+        let has_searched = walked.is_from_kernel || walked.processes > 0;
+        // A holder that the last round found may have been too new for the old table.
+        let has_new_owners = std::mem::replace(&mut self.has_searched, has_searched) && has_new_table || has_searched;
         let (namespaces, is_cut) = self.snapshots(&scans, has_new_owners, now.clock);
         self.conntrack.poll_source(now.clock, &mut updates);
         self.sums.before_round(&self.channels.sums, &mut self.tracker);
-        self.track(now, &scans, namespaces, ended);
+        let tasks = ended.iter().filter_map(|ended| ended.task.as_deref()).chain(self.tracker.awaited_tasks());
+        let unlisted = unlisted_processes::find(&self.proc_root, &self.table, tasks);
+        self.track(now, &scans, namespaces, ended, &unlisted);
         self.channels.sums.send_addresses(&mut self.tracker, now);
         if self.tracker.waits_for_processes() || self.owners.found_unlisted_process() {
-            self.channels.nudge_processes.trigger_early_round();
+            self.channels.nudge_processes.trigger_round_after(PROCESS_SCAN_DELAY);
         }
         updates.extend(self.publish(scans.own, now));
-        let has_orphans = self.has_orphans(&scans);
+        // If we are root, only the kernel's own sockets have no known process. That is no problem to report.
+        let has_orphans = !rustix::process::geteuid().is_root() && self.has_orphans(&scans);
         let status = self.status(now.clock, &scans, is_cut || self.tracker.is_cut(), has_orphans);
         RoundReport { updates, status, other_threads_cpu_time: scans.cpu_time + listener_cpu_time }
     }
@@ -242,6 +277,7 @@ impl ConnectionProbe {
         scans: &NetnsScans,
         namespaces: Vec<NamespaceReport>,
         ended: Vec<EndedConnections>,
+        unlisted: &BTreeSet<ProcessId>,
     ) {
         let end_source = |is_notified: bool| match (self.ebpf.is_active(), is_notified) {
             (true, _) => EndSource::Ebpf,
@@ -258,9 +294,11 @@ impl ConnectionProbe {
                 now,
                 host: scans.own,
                 processes: &self.table,
+                unlisted,
                 processes_version: self.table_version,
                 alive: &alive,
                 namespaces,
+                reading_interval: scans.reading_interval,
                 end_source: end_source_here,
                 end_source_elsewhere,
                 ended,
@@ -301,7 +339,10 @@ impl ConnectionProbe {
             let may_have_changed = is_due
                 || scan.freshness != SocketDifference::Unchanged
                 || self.tracker.awaiting_translation().contains(&scan.netns);
-            let snapshot = may_have_changed.then(|| self.classifiers.snapshot(scan, &self.owners, room));
+            let mut snapshot = may_have_changed.then(|| self.classifiers.snapshot(scan, &self.owners, room));
+            if let Some(snapshot) = snapshot.as_mut().filter(|_| Some(scan.netns) == scans.own) {
+                snapshot.sockets.retain(|socket| !self.mesh.has_socket(socket));
+            }
             let listeners = self.classifiers.listeners(scan.netns);
             is_cut |= listeners > room;
             room = room.saturating_sub(listeners);
@@ -372,8 +413,7 @@ impl ConnectionProbe {
             reasons
                 .push(format!("too many connections: only {FLOWS_MAX} flows and {LISTENERS_MAX} listeners are kept"));
         }
-        // If we are root, only the kernel's own sockets have no known process. That is no problem to report.
-        if has_orphans && !rustix::process::geteuid().is_root() {
+        if has_orphans {
             reasons.push("not root: connections of other users' processes are missing; run as root".to_owned());
         }
         let state = match (scans.namespaces.is_empty(), reasons.is_empty()) {

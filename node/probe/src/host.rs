@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::Netns;
-use topology::fact::{Fact, Host, InterfaceAddress, SourceState, SourceStatus};
+use topology::fact::{Fact, Host, SourceState, SourceStatus};
 use topology::gauges::{Gauges, HostGauges};
 use topology::services::ServiceRule;
 
@@ -20,11 +20,12 @@ pub(crate) use own_container::{host_path, lasting_path, path_on_host};
 pub use own_container::{is_in_container, join_host_cgroups};
 pub use resources::{CpuTimes, HostMemory, HostResources, load1_hundredths};
 
+use crate::connections::address_changes::AddressChanges;
 use crate::connections::netns;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::{ProbeUpdate, SourceId, UpdateSender};
+use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
 
-/// Normal interval of the rounds. Each round reads the gauges and the networks.
+/// Normal interval of the rounds. Each round reads the gauges.
 const HOST_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// CPU budget of the probe, as a share of one CPU.
@@ -81,6 +82,8 @@ pub struct HostProbe {
     published: Option<Host>,
     cpu: Option<CpuTimes>,
     rounds: u32,
+    /// Reports changes of the networks in `host`. `None` if the next round must read the networks.
+    address_changes: Option<AddressChanges>,
     /// See [`own_container::problem`].
     container_problem: Option<String>,
 }
@@ -94,20 +97,32 @@ impl HostProbe {
         if let Some(problem) = &container_problem {
             tracing::warn!("{problem}");
         }
-        Self { config, kernel, host: Host::default(), published: None, cpu: None, rounds: 0, container_problem }
+        Self {
+            config,
+            kernel,
+            host: Host::default(),
+            published: None,
+            cpu: None,
+            rounds: 0,
+            address_changes: None,
+            container_problem,
+        }
     }
 
-    /// Runs one round. Each round reads the gauges and the networks. The other values are read about once a minute.
+    /// Runs one round. Each round reads the gauges, and the networks if they changed. All values are read about once a minute.
     pub fn round(&mut self, now: ClockReading) -> RoundReport {
         if self.rounds.is_multiple_of(RELEASE_ROUNDS) {
             self.refresh_release();
+            self.address_changes = None;
         }
         self.rounds = self.rounds.wrapping_add(1);
         let mut reasons: Vec<String> = self.container_problem.iter().cloned().collect();
         let mut elsewhere = Duration::ZERO;
-        match self.networks() {
-            Ok((networks, cpu_time)) => (self.host.networks, elsewhere) = (networks, cpu_time),
-            Err(reason) => reasons.push(format!("cannot read networks: {reason}")),
+        if self.address_changes.as_mut().is_none_or(AddressChanges::take) {
+            match self.read_networks() {
+                Ok(cpu_time) => elsewhere = cpu_time,
+                Err(reason) => reasons.push(format!("cannot read networks: {reason}")),
+            }
         }
         let mut updates = Vec::new();
         if self.published.as_ref() != Some(&self.host) {
@@ -128,18 +143,23 @@ impl HostProbe {
         }
     }
 
-    /// The host's networks, and the CPU time that another thread spent to read them. A peer in a container with its own
-    /// network reads the host's networks instead of the container's, because other hosts use the host's addresses.
-    fn networks(&self) -> Result<(Vec<InterfaceAddress>, Duration), String> {
+    /// Reads the host's networks and listens for their changes. Returns the CPU time that another thread spent on this. A
+    /// peer in a container with its own network reads the host's networks instead of the container's, because other hosts
+    /// use the host's addresses.
+    fn read_networks(&mut self) -> Result<Duration, String> {
         let proc_root = &self.config.proc_root;
-        match self.host.netns {
+        // The listener starts first, so that it reports a change during the reading.
+        let read = || (AddressChanges::listen().ok(), networks::read());
+        self.address_changes = None;
+        let ((changes, networks), cpu_time) = match self.host.netns {
             Some(netns) if netns_by(proc_root, "self").is_some_and(|own| own != netns) => {
-                let read = netns::run_in_netns(proc_root, netns, INIT, networks::read);
-                let (networks, cpu_time) = read.map_err(|problem| problem.to_string())?;
-                Ok((networks.map_err(|error| error.to_string())?, cpu_time))
+                netns::run_in_netns(proc_root, netns, INIT, read).map_err(|problem| problem.to_string())?
             }
-            _ => Ok((networks::read().map_err(|error| error.to_string())?, Duration::ZERO)),
-        }
+            _ => (read(), Duration::ZERO),
+        };
+        self.host.networks = networks.map_err(|error| error.to_string())?;
+        self.address_changes = changes;
+        Ok(cpu_time)
     }
 
     fn refresh_release(&mut self) {
@@ -160,7 +180,7 @@ impl HostProbe {
 
     /// CPU, memory and load; `None` if one of these values cannot be read.
     fn gauges(&mut self, now: ClockReading) -> Option<HostGauges> {
-        let read = |file: &str| fs::read_to_string(self.config.proc_root.join(file)).ok();
+        let read = |file: &str| kernel_file::read(&self.config.proc_root.join(file)).ok();
         let cpu = CpuTimes::parse(&read("stat")?)?;
         let memory = HostMemory::parse(&read("meminfo")?)?;
         let load1 = load1_hundredths(&read("loadavg")?)?;

@@ -10,6 +10,7 @@ pub mod connections;
 pub mod cri;
 pub mod docker;
 pub mod host;
+mod kernel_file;
 pub mod names;
 #[cfg(test)]
 mod new_netns;

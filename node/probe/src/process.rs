@@ -1,12 +1,14 @@
 //! The process probe. It scans `/proc` at a regular interval, and earlier if another probe notices that processes have
-//! started or ended. Each scan reads one small file per process. Details that rarely change are read when a process is new
-//! or has called exec. After that, they are read once a minute: each regular scan reads the details of a few processes.
+//! started or ended. A regular scan reads one small file of each process that has run since the last scan. An early scan reads
+//! only new processes. Details that rarely change are read when a process is new or has called exec. After that, they are
+//! read once a minute: each regular scan reads the details of a few processes.
 //!
 //! The probe publishes the processes and containers of the host, and their CPU and memory use. It finds containers by the
 //! names of cgroups, so it needs no container runtime.
 
 mod containers;
 mod coverage;
+mod cpu_clock;
 mod details;
 mod display_name;
 mod procfs;
@@ -41,6 +43,11 @@ pub const PROCESSES_MAX: usize = 20_000;
 
 /// Interval of regular scans, and of the gauges.
 pub const PROCESS_SCAN_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Scans leave out processes that are younger than this, unless a container has just started or ended. Most commands of
+/// scripts and health checks end sooner. They would cause two changes of facts each, and nobody could see them on the map.
+/// Their connections count for their ancestors. `SHORT_PROCESS_NS` in `tracer.bpf.c` has the same value.
+pub const SHORT_PROCESS: Duration = Duration::from_millis(300);
 
 /// CPU budget of the probe, as a share of one CPU. Scans of 110 processes need about a twentieth of the budget, so scans of
 /// up to two thousand processes are not delayed.

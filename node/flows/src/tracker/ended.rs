@@ -30,7 +30,6 @@ pub(super) struct WaitingEnd {
     /// Where the connection led, and how it is counted until its process is known. `None` if no scan listed the connection.
     pub(super) listed: Option<ListedEnd>,
     since: Instant,
-    processes_version: u64,
 }
 
 /// An ended connection that a scan listed.
@@ -84,8 +83,7 @@ impl Tracker {
     }
 
     fn wait(&mut self, ended: EndedConnections, listed: Option<ListedEnd>, round: &RoundInput<'_>) {
-        let (since, processes_version) = (round.now.clock, round.processes_version);
-        self.waiting.push(WaitingEnd { ended, listed, since, processes_version });
+        self.waiting.push(WaitingEnd { ended, listed, since: round.now.clock });
     }
 
     /// Counts the waiting connections whose process and namespace are known by now. After [`WAIT_MAX`], a connection is
@@ -100,9 +98,11 @@ impl Tracker {
         for (number, waiting) in std::mem::take(&mut self.waiting).into_iter().enumerate() {
             let is_late = number < too_many || round.now.clock.saturating_duration_since(waiting.since) >= WAIT_MAX;
             let is_namespace_known = self.namespaces.contains_key(&waiting.ended.netns);
-            let is_process_known = waiting.ended.task.as_ref().is_none_or(|task| {
-                round.processes.contains(task.id) || round.processes_version != waiting.processes_version
-            });
+            let is_process_known = waiting
+                .ended
+                .task
+                .as_ref()
+                .is_none_or(|task| !task.missing_in(round.processes).any(|id| round.unlisted.contains(&id)));
             let is_complete = is_namespace_known && is_process_known;
             if !(is_late || is_complete) {
                 self.waiting.push(waiting);

@@ -30,7 +30,7 @@ pub(super) const FADES_AFTER: Duration = Duration::from_secs(12);
 /// Time after the last connection until a flow is removed from the table.
 pub(super) const REMOVED_AFTER: Duration = Duration::from_secs(45);
 
-/// Interval at which rates are computed. The byte counts of quiet connections are read at the same interval.
+/// Interval at which rates are computed.
 const RATE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Everything that identifies a flow except its owner: namespace, direction, protocol, remote address and port. This
@@ -137,14 +137,14 @@ impl FlowEntry {
 
     /// Computes rates from the traffic between the last two readings. The tracker gets no reading while the byte counts
     /// stay the same. So two intervals without a reading mean that the open connections had no traffic.
-    fn compute_rates(&mut self, now: Instant) {
+    fn compute_rates(&mut self, now: Instant, reading_interval: Duration) {
         let elapsed = self.read_at.saturating_duration_since(self.rated_at);
         let total = self.total();
         if !elapsed.is_zero() {
             self.sent_rate = per_second(total.sent.saturating_sub(self.rated.sent), elapsed);
             self.received_rate = per_second(total.received.saturating_sub(self.rated.received), elapsed);
             (self.rated, self.rated_at) = (total, self.read_at);
-        } else if self.open.count == 0 || now.saturating_duration_since(self.read_at) >= 2 * RATE_INTERVAL {
+        } else if self.open.count == 0 || now.saturating_duration_since(self.read_at) >= 2 * reading_interval {
             // Short connections can have ended beside the idle ones. This is usual in a sum.
             let new = if self.open.count == 0 { TrafficTotals::default() } else { total.minus(self.rated) };
             let elapsed = now.saturating_duration_since(self.rated_at);
@@ -427,7 +427,7 @@ impl FlowTable {
 
     /// Ends a round: marks flows as open or fading, and removes old ones. Once per [`RATE_INTERVAL`], it also computes the
     /// rates and reviews the summed flows.
-    pub(super) fn finish_round(&mut self, now: Instant) {
+    pub(super) fn finish_round(&mut self, now: Instant, reading_interval: Duration) {
         for entry in self.flows.values_mut() {
             self.has_changed |= entry.update_open(now);
         }
@@ -438,8 +438,8 @@ impl FlowTable {
         self.has_changed |= before != self.flows.len();
         let is_due = self.rated_at.is_none_or(|at| now.saturating_duration_since(at) >= RATE_INTERVAL);
         if is_due {
-            self.flows.values_mut().for_each(|entry| entry.compute_rates(now));
-            self.summed.values_mut().for_each(|entry| entry.compute_rates(now));
+            self.flows.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
+            self.summed.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
             self.rated_at = Some(now);
         }
         if is_due || self.is_test_new {

@@ -30,6 +30,8 @@ struct World {
     seconds: f64,
     table: ProcessTable,
     table_version: u64,
+    /// Processes that run, but are not in the table.
+    unlisted: BTreeSet<ProcessId>,
     namespaces: Vec<(Netns, &'static str)>,
     unreadable: Vec<Netns>,
     /// When the byte counts were read, in seconds after the start. `None`: in the round itself.
@@ -161,6 +163,7 @@ impl World {
             seconds: 0.0,
             table: ProcessTable::default(),
             table_version: 0,
+            unlisted: BTreeSet::new(),
             namespaces: vec![(HOST, "10.0.0.1"), (WEB, "172.17.0.2")],
             unreadable: Vec::new(),
             read_at: None,
@@ -240,6 +243,8 @@ impl World {
             now,
             host: Some(HOST),
             processes: &self.table,
+            unlisted: &self.unlisted,
+            reading_interval: Duration::from_secs(5),
             processes_version: self.table_version,
             alive: &alive,
             namespaces,
@@ -369,6 +374,7 @@ fn the_report_of_an_end_names_a_process_that_the_scans_did_not_find() {
     // The edge stays while the tracker waits for a process that may be too new for the process table.
     let mut world = World::new(EndSource::Ebpf);
     world.round(0.0, &[(WEB, &without_process)], Vec::new());
+    world.unlisted.insert(id(60));
     world.round(1.0, &[(WEB, "")], vec![ended(WEB, &[60, 8], ENDED, 1)]);
     world.expect("net.2/to/10.9.9.9/80 0/1");
     world.start(60, 8, WEB);
@@ -622,26 +628,26 @@ fn the_nearest_ancestor_in_the_namespace_is_the_successor_of_an_ended_process() 
     let connection = "172.17.0.2:0 > 10.9.9.9:80";
     let on_host = "10.0.0.1:0 > 10.9.9.9:80";
     let cases = [
-        // namespace, addresses, process and its ancestors, whether processes were scanned since, flow
-        (WEB, connection, vec![8], true, "8.80/to/10.9.9.9/80 0/1"),
-        (WEB, connection, vec![99, 8, 7], true, "8.80/to/10.9.9.9/80 0/1"),
-        (WEB, connection, vec![99, 98, 7], true, "7.70/to/10.9.9.9/80 0/1"),
-        (WEB, connection, vec![99, 50, 1], true, "net.2/to/10.9.9.9/80 0/1"), // a container runtime on the host
-        (HOST, on_host, vec![99, 9], true, "9.90/to/10.9.9.9/80 0/1"),
-        (HOST, on_host, vec![99, 1], true, "net.1/to/10.9.9.9/80 0/1"), // init is the parent of all orphans
-        (WEB, connection, vec![99, 8], false, ""),                      // the process may be too new for the table
+        // namespace, addresses, process and its ancestors (60 runs, but is too new for the table), flow
+        (WEB, connection, vec![8], "8.80/to/10.9.9.9/80 0/1"),
+        (WEB, connection, vec![99, 8, 7], "8.80/to/10.9.9.9/80 0/1"),
+        (WEB, connection, vec![99, 98, 7], "7.70/to/10.9.9.9/80 0/1"),
+        (WEB, connection, vec![99, 50, 1], "net.2/to/10.9.9.9/80 0/1"), // a container runtime on the host
+        (HOST, on_host, vec![99, 9], "9.90/to/10.9.9.9/80 0/1"),
+        (HOST, on_host, vec![99, 1], "net.1/to/10.9.9.9/80 0/1"), // init is the parent of all orphans
+        (WEB, connection, vec![60, 8], ""),
+        (WEB, connection, vec![99, 60, 8], ""),
+        (WEB, connection, vec![99, 8, 60], "8.80/to/10.9.9.9/80 0/1"),
     ];
-    for (netns, connection, pids, is_scanned, want) in cases {
+    for (netns, connection, pids, want) in cases {
         let mut world = World::new(EndSource::Ebpf);
+        world.unlisted.insert(id(60));
         world.round(0.0, &[], vec![ended(netns, &pids, connection, 1)]);
-        if is_scanned {
-            world.table_version += 1;
-        }
-        world.round(1.0, &[], Vec::new());
         world.expect(want);
     }
     // The tracker waits for a process only for a limited time. A process that appears in time gets the connection.
     let mut world = World::new(EndSource::Ebpf);
+    world.unlisted.extend([id(60), id(99)]);
     world.round(0.0, &[], vec![ended(WEB, &[99, 8], connection, 1), ended(WEB, &[60, 8], connection, 1)]);
     assert!(world.tracker.waits_for_processes());
     world.start(60, 8, WEB);
@@ -922,6 +928,7 @@ fn the_numbers_of_flows_and_of_waiting_reports_are_limited() {
     assert_eq!((world.tracker.flows.keys().count(), world.tracker.is_cut()), (FLOWS_MAX, true));
     let mut waiting = World::new(EndSource::Ebpf);
     let waiting_max = u32::try_from(WAITING_MAX).expect("fits");
+    waiting.unlisted.insert(id(99));
     waiting.round(0.0, &[], many(waiting_max + 5, &[99, 7]));
     assert_eq!((waiting.tracker.waiting.len(), waiting.tracker.flows.keys().count()), (WAITING_MAX, 5));
     let none = NoTranslations;

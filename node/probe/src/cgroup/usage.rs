@@ -46,6 +46,23 @@ impl CgroupDirs {
     }
 }
 
+/// The memory use of a cgroup, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CgroupMemory {
+    current: u64,
+    inactive_files: u64,
+    /// The value of `current` when `inactive_files` was read.
+    current_then: u64,
+}
+
+impl CgroupMemory {
+    /// The memory in use without inactive file pages, which the kernel reclaims first.
+    #[must_use]
+    pub fn working_set(self) -> u64 {
+        self.current.saturating_sub(self.inactive_files)
+    }
+}
+
 /// Reads usage files. All reads share one buffer.
 #[derive(Debug, Default)]
 pub struct CgroupUsageReader {
@@ -62,16 +79,19 @@ impl CgroupUsageReader {
         }
     }
 
-    /// The working set in bytes: memory in use without inactive file pages, which the kernel reclaims first. `None` if
-    /// it cannot be read.
-    pub fn memory(&mut self, dirs: &CgroupDirs) -> Option<u64> {
+    /// The memory use; `None` if it cannot be read. The inactive file pages are expensive to read. So their number is taken
+    /// from `before` if the memory in use has changed by less than a hundredth of the working set.
+    pub fn memory(&mut self, dirs: &CgroupDirs, before: Option<CgroupMemory>) -> Option<CgroupMemory> {
         let (dir, current, inactive) = match dirs.memory.as_ref()? {
             VersionedCgroupDir::V1(dir) => (dir, "memory.usage_in_bytes", "total_inactive_file"),
             VersionedCgroupDir::V2(dir) => (dir, "memory.current", "inactive_file"),
         };
         let current = parse_number(self.read(dir, current)?)?;
-        let inactive = self.read(dir, "memory.stat").and_then(|text| field(text, inactive)).unwrap_or(0);
-        Some(current.saturating_sub(inactive))
+        if let Some(before) = before.filter(|it| it.current_then.abs_diff(current) <= it.working_set() / 100) {
+            return Some(CgroupMemory { current, ..before });
+        }
+        let inactive_files = self.read(dir, "memory.stat").and_then(|text| field(text, inactive)).unwrap_or(0);
+        Some(CgroupMemory { current, inactive_files, current_then: current })
     }
 
     /// Memory limit in bytes; `None` if there is no limit or the file cannot be read. In version 1, a missing limit appears
@@ -168,7 +188,23 @@ mod tests {
         for (what, paths, cpu_ms, memory, max) in cases {
             let dirs = CgroupDirs::resolve(&mounts(tree.path()), &paths);
             assert_eq!(reader.cpu(&dirs), cpu_ms.map(Duration::from_millis), "cpu, {what}");
-            assert_eq!((reader.memory(&dirs), reader.memory_max(&dirs)), (memory, max), "memory, {what}");
+            let working_set = reader.memory(&dirs, None).map(CgroupMemory::working_set);
+            assert_eq!((working_set, reader.memory_max(&dirs)), (memory, max), "memory, {what}");
+        }
+    }
+
+    #[test]
+    fn inactive_files_are_read_again_when_the_memory_use_has_changed_noticeably() {
+        let tree = tree(&[("two/d/memory.current", "")]);
+        let dirs = CgroupDirs::resolve(&mounts(tree.path()), &paths(Some("/d"), None));
+        let (mut reader, mut memory) = (CgroupUsageReader::default(), None);
+        // columns: memory in use, inactive files, expected working set
+        for (current, inactive, want) in [(1100, 100, 1000), (1106, 106, 1006), (1112, 112, 1000)] {
+            std::fs::write(tree.path().join("two/d/memory.current"), format!("{current}\n")).expect("written");
+            std::fs::write(tree.path().join("two/d/memory.stat"), format!("inactive_file {inactive}\n"))
+                .expect("written");
+            memory = reader.memory(&dirs, memory);
+            assert_eq!(memory.map(CgroupMemory::working_set), Some(want), "{current}");
         }
     }
 }

@@ -73,11 +73,15 @@ impl EbpfSource {
 
     /// The namespaces that the next scan must read: those in which the tracer found something new, in this round or in the
     /// previous round. Two scans are needed, because a new connection appears in the kernel's socket tables a moment after
-    /// the tracer reports it.
-    pub(super) fn scan_focus(&mut self) -> NetnsScanFocus {
-        let changed = std::mem::take(&mut *self.changed_namespaces.lock().unwrap_or_else(PoisonError::into_inner));
+    /// the tracer reports it. The second value says whether the tracer has triggered this round.
+    pub(super) fn scan_focus(&mut self) -> (NetnsScanFocus, bool) {
+        let mut changed = std::mem::take(&mut *self.changed_namespaces.lock().unwrap_or_else(PoisonError::into_inner));
+        let is_triggered = !changed.is_empty();
+        changed.extend(self.tracer.iter_mut().flat_map(|(tracer, _)| tracer.take_series()));
         let before = std::mem::replace(&mut self.changed_before, changed.clone());
-        if self.is_active() { NetnsScanFocus::Only(&changed | &before) } else { NetnsScanFocus::Everywhere }
+        let focus =
+            if self.is_active() { NetnsScanFocus::Only(&changed | &before) } else { NetnsScanFocus::Everywhere };
+        (focus, is_triggered)
     }
 
     /// The inode and the process of each open socket of this host. `None` if the program does not run or the list failed.

@@ -1,13 +1,14 @@
 //! Reads the sockets and addresses of each network namespace in use.
 //!
-//! A scan runs on its own thread, which ends with the scan. `setns` moves only the calling thread. So all other threads stay
-//! in their namespace, and the scanning thread does not have to return to its first namespace.
+//! A scan enters other namespaces on its own thread, which ends with the scan. `setns` moves only the calling thread. So all
+//! other threads stay in their namespace, and the scanning thread does not have to return to its first namespace. No socket or
+//! file of a namespace stays open after a scan, because it would keep the namespace and its interfaces alive.
 //!
 //! The dump of connections is the expensive part of a scan (see [`sock_diag`](super::sock_diag)), and most namespaces are
 //! quiet most of the time. So the kernel's [`counters`] are read first, and connections are dumped only if the counters have
 //! changed. Traffic changes no counter. Figures such as byte counts are therefore read at an interval,
 //! [`TCP_INFO_INTERVAL`]. If another source reports the namespaces with new connections ([`NetnsScanFocus`]), all other
-//! namespaces are entered only once per interval.
+//! namespaces are read only once per interval, and idle ones twice a minute.
 
 mod addresses;
 mod cache;
@@ -30,9 +31,10 @@ use topology::{Netns, ProcessId};
 
 use super::netlink::{DumpExtent, NetlinkError};
 use super::sock_diag::{self, InetSocket, SocketQuery, SocketState};
+use crate::kernel_file;
 use cache::{NetnsCache, NetnsReadContext};
 use enter::{enter, on_a_thread};
-use tcp_info_schedule::TcpInfoSchedule;
+use tcp_info_schedule::{TcpInfoSchedule, intervals_per_reading};
 
 pub use cache::LOOK_UPS_MAX;
 pub use enter::run_in_netns;
@@ -179,13 +181,15 @@ pub struct NetnsScans {
     pub own: Option<Netns>,
     /// Why the result is incomplete, and how often each problem occurred.
     pub problems: Vec<(NetnsProblem, usize)>,
-    /// Number of namespaces that the scan entered, including our own. A scan does not enter quiet namespaces.
+    /// Number of namespaces that the scan read, including our own. A scan does not read quiet namespaces.
     pub visited: usize,
     /// Number of namespaces whose connections were dumped. All other namespaces have no connections, or their connections
     /// did not change.
     pub dumped: usize,
-    /// CPU time of the scanning thread.
+    /// CPU time of the thread that entered other namespaces.
     pub cpu_time: Duration,
+    /// Maximum time between two readings of the figures of a connection.
+    pub reading_interval: Duration,
 }
 
 impl NetnsScans {
@@ -257,49 +261,64 @@ impl NetnsScanner {
     }
 
     /// Reads the sockets of our own network namespace and of `namespaces`. `now` decides which figures and addresses must be
-    /// read again. Our own namespace is read in every scan, because the thread is already in it.
+    /// read again.
     ///
     /// Blocks for about a millisecond, plus a millisecond for each namespace whose connections changed. Do not call this
     /// function on the thread of an async task.
     pub fn scan(&mut self, namespaces: &NetnsProcesses, now: Instant) -> NetnsScans {
-        match on_a_thread(|| self.scan_on_this_thread(namespaces, now)) {
-            Ok((scans, cpu_time)) => NetnsScans { cpu_time, ..scans },
-            Err(problem) => {
-                let mut scans = NetnsScans::default();
-                scans.add_problem(problem);
-                scans
+        let own = std::fs::metadata("/proc/thread-self/ns/net").map(|link| Netns(link.ino())).ok();
+        let every = intervals_per_reading(self.known.values().map(|known| known.connections.sockets.len()).sum());
+        let mut scans = NetnsScans { own, reading_interval: TCP_INFO_INTERVAL * every, ..NetnsScans::default() };
+        if let Some(netns) = own {
+            let processes = namespaces.get(&netns).map_or(&[][..], Vec::as_slice);
+            if !self.take_unchanged(netns, processes, every, now, &mut scans) {
+                self.scan_here(netns, None, now, &mut scans);
             }
         }
-    }
-
-    /// Scans on the calling thread. Afterwards, the thread is in the namespace that it entered last.
-    fn scan_on_this_thread(&mut self, namespaces: &NetnsProcesses, now: Instant) -> NetnsScans {
-        let mut scans = NetnsScans::default();
-        let own = std::fs::metadata("/proc/thread-self/ns/net").map(|link| Netns(link.ino())).ok();
-        scans.own = own;
-        if let Some(netns) = own {
-            self.scan_here(netns, None, now, &mut scans);
-        }
         let mut others = namespaces.iter().filter(|(netns, _)| Some(**netns) != own);
-        for (netns, processes) in others.by_ref().take(NAMESPACES_MAX) {
-            self.scan_there(*netns, processes, now, &mut scans);
+        let mut due: Vec<_> = others.by_ref().take(NAMESPACES_MAX).collect();
+        due.retain(|(netns, processes)| !self.take_unchanged(**netns, processes, every, now, &mut scans));
+        if !due.is_empty() {
+            let scan_due = || {
+                for (netns, processes) in due {
+                    self.scan_there(*netns, processes, now, &mut scans);
+                }
+            };
+            match on_a_thread(scan_due) {
+                Ok(((), cpu_time)) => scans.cpu_time = cpu_time,
+                Err(problem) => scans.add_problem(problem),
+            }
         }
-        let left_out = others.count();
-        if left_out > 0 {
+        if others.next().is_some() {
             scans.add_problem(NetnsProblem::TooManyNamespaces);
         }
+        // A fixed order decides which listeners are left out if there are too many.
+        scans.namespaces.sort_by_key(|scan| (Some(scan.netns) != own, scan.netns));
         self.known.retain(|netns, _| Some(*netns) == own || namespaces.contains_key(netns));
         scans
     }
 
-    fn scan_there(&mut self, netns: Netns, processes: &[ProcessId], now: Instant, scans: &mut NetnsScans) {
+    /// Adds the remembered sockets of `netns` to `scans`, if this scan need not read the namespace. Returns whether it did.
+    fn take_unchanged(
+        &mut self,
+        netns: Netns,
+        processes: &[ProcessId],
+        every: u32,
+        now: Instant,
+        scans: &mut NetnsScans,
+    ) -> bool {
         let interval = self.tcp_info_schedule.count(netns, now);
-        if self.focus.is_calm(netns)
-            && let Some(known) = self.known.get(&netns).filter(|known| known.can_wait(interval, now))
-        {
+        let Some(known) = self.known.get_mut(&netns) else { return false };
+        known.take_processes(processes, interval);
+        let can_wait = self.focus.is_calm(netns) && known.can_wait(netns, interval, every, now);
+        if can_wait {
             scans.take(known, netns, SocketDifference::Unchanged);
-            return;
         }
+        can_wait
+    }
+
+    /// Enters `netns` through one of its `processes` and scans it. The thread stays there.
+    fn scan_there(&mut self, netns: Netns, processes: &[ProcessId], now: Instant, scans: &mut NetnsScans) {
         let mut candidates = processes.iter().take(ENTRY_PROCESSES_MAX);
         match candidates.find_map(|process| enter(&self.proc_root, netns, process.pid).map(|result| (process, result)))
         {
@@ -337,8 +356,6 @@ impl NetnsScanner {
         scans: &mut NetnsScans,
     ) -> Result<SocketDifference, NetlinkError> {
         let limit = scans.room();
-        let mut listeners = Vec::new();
-        known.listed = sock_diag::dump(SocketQuery::Listeners, limit, &mut listeners)?;
         let (counters, datagrams) = counters::read(&self.proc_root);
         let interval = self.tcp_info_schedule.count(netns, now);
         let is_calm = self.focus.is_calm(netns);
@@ -354,11 +371,21 @@ impl NetnsScanner {
             includes_closed,
             is_calm,
         };
-        let of_listeners = cache::replace(&mut known.listeners, listeners);
+        // The other source also reports changed listeners.
+        let mut of_listeners = SocketDifference::Unchanged;
+        if !(is_calm && known.connections.holds(&here)) {
+            let mut listeners = Vec::new();
+            known.listed = sock_diag::dump(SocketQuery::Listeners, limit, &mut listeners)?;
+            of_listeners = cache::replace(&mut known.listeners, listeners);
+        }
         let of_connections = known.connections.update(here, &known.listeners, &mut scans.dumped)?;
         let of_datagrams = known.datagrams.update(here);
         known.addresses.update(now, known.connections.sockets.iter().chain(known.listeners.iter()));
-        Ok(of_listeners.max(of_connections).max(of_datagrams))
+        let difference = of_listeners.max(of_connections).max(of_datagrams);
+        if difference != SocketDifference::Unchanged {
+            known.active_in = interval;
+        }
+        Ok(difference)
     }
 
     fn scan_by_proc(&self, netns: Netns, pid: Option<u32>, ephemeral: RangeInclusive<u16>, scans: &mut NetnsScans) {
@@ -398,7 +425,7 @@ impl NetnsScanner {
 /// namespace.
 fn ephemeral(proc_root: &Path) -> RangeInclusive<u16> {
     let path = proc_root.join("sys/net/ipv4/ip_local_port_range");
-    std::fs::read_to_string(path).ok().and_then(|text| port_range(&text)).unwrap_or(EPHEMERAL_DEFAULT)
+    kernel_file::read(&path).ok().and_then(|text| port_range(&text)).unwrap_or(EPHEMERAL_DEFAULT)
 }
 
 fn port_range(text: &str) -> Option<RangeInclusive<u16>> {

@@ -31,7 +31,9 @@ struct ProtocolClassifiers {
 impl NetnsClassifiers {
     /// Forgets all namespaces that are not in `scans`.
     pub(super) fn retain(&mut self, scans: &[NetnsScan]) {
-        self.0.retain(|netns, _| scans.iter().any(|scan| scan.netns == *netns));
+        let mut scanned: Vec<Netns> = scans.iter().map(|scan| scan.netns).collect();
+        scanned.sort_unstable();
+        self.0.retain(|netns, _| scanned.binary_search(netns).is_ok());
     }
 
     /// Number of listeners that a namespace had in its last snapshot.

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use flows::free_spare_room;
 use topology::{Netns, ProcessId};
 
-use super::netns::{NetnsProcesses, NetnsScan};
+use super::netns::{NetnsProcesses, NetnsScan, SocketDifference};
 use super::sock_diag::{InetSocket, SocketState};
 use walk::FdWalk;
 
@@ -65,6 +65,8 @@ pub struct SocketOwners {
     asked_at: u64,
     /// Whether the last update found a socket whose process may be too new for the process list.
     met_newcomer: bool,
+    /// Before the scan with this number, no socket needs a search, unless the sockets or the processes change.
+    settled_until: u64,
 }
 
 #[derive(Debug)]
@@ -135,6 +137,7 @@ impl SocketOwners {
             askings: 0,
             asked_at: 0,
             met_newcomer: false,
+            settled_until: 0,
         }
     }
 
@@ -168,9 +171,15 @@ impl SocketOwners {
     ) -> FdWalkSummary {
         self.scan += 1;
         self.met_newcomer = false;
+        let is_asking = self.is_asking();
+        let is_same =
+            |scan: &NetnsScan| scan.freshness != SocketDifference::Sockets && !self.is_rewalk_due(scan, false);
+        if self.scan < self.settled_until && !is_asking && scans.iter().all(is_same) {
+            return FdWalkSummary::default();
+        }
+        self.settled_until = u64::MAX;
         let mut holders = KernelSocketHolders::NotAsked(holders);
         let alive = std::mem::take(&mut self.alive);
-        let is_asking = self.is_asking();
         let mut walk = FdWalk::new(Arc::clone(&self.proc_root), self.resume_at.take(), FDS_MAX);
         let mut lost = HashMap::new();
         if let Some(own) = scans.first().filter(|_| self.was_told) {
@@ -221,6 +230,7 @@ impl SocketOwners {
             self.askings = HOLDER_QUERIES_PER_PROCESS;
         }
         self.alive = alive;
+        self.settled_until = 0;
     }
 
     /// Whether the last update found, for the first time, a socket whose holder is unknown or not in the list of processes.
@@ -269,7 +279,10 @@ impl SocketOwners {
         let Some(entry) = self.entries.get_mut(&inode) else { return OwnerSearch::Netns };
         entry.seen = self.scan;
         match &entry.holder {
-            SocketHolder::Nobody { retry_at, .. } if *retry_at > self.scan => OwnerSearch::Nothing,
+            SocketHolder::Nobody { retry_at, .. } if *retry_at > self.scan => {
+                self.settled_until = self.settled_until.min(*retry_at);
+                OwnerSearch::Nothing
+            }
             // The second search is in the socket's own namespace again, because during the first search the holder may have
             // been too new for the process list.
             SocketHolder::Nobody { attempts: 1, .. } => OwnerSearch::Netns,
@@ -286,6 +299,7 @@ impl SocketOwners {
         wanted: &HashMap<u64, OwnedSocketKind>,
         alive: &HashSet<ProcessId>,
     ) {
+        self.settled_until = 0;
         for (inode, kind) in wanted {
             let holder = match found.remove(inode) {
                 Some(processes) => SocketHolder::new(*kind, processes),

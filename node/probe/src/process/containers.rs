@@ -11,7 +11,8 @@ use topology::{ContainerId, ProcessId, Timestamp};
 
 use super::rate;
 use crate::cgroup::{
-    self, CgroupCreator, CgroupDirs, CgroupMembership, CgroupMounts, CgroupPaths, CgroupUsageReader, PlainContainer,
+    self, CgroupCreator, CgroupDirs, CgroupMembership, CgroupMemory, CgroupMounts, CgroupPaths, CgroupUsageReader,
+    PlainContainer,
 };
 
 /// Maximum number of containers. A host runs at most a few hundred. Processes of further containers are shown without a
@@ -22,9 +23,9 @@ pub(super) const CONTAINERS_MAX: usize = 4096;
 /// The remaining places are reserved for containers that the host created.
 const CONTAINERS_OF_OTHERS_MAX: usize = CONTAINERS_MAX / 2;
 
-/// Number of measurements after which a memory limit is read again. Limits hardly ever change, and reading one costs as much as
-/// reading the usage.
-const LIMIT_MEASUREMENTS: u32 = 10;
+/// Number of measurements after which the memory limit is read again, and the memory use of an idle container. Limits hardly
+/// ever change. An idle container can only lose memory to the kernel.
+const MEMORY_MEASUREMENTS: u32 = 10;
 
 /// Containers that were found by the names of their cgroups.
 #[derive(Debug)]
@@ -50,8 +51,12 @@ struct CgroupContainer {
     dirs: CgroupDirs,
     /// Time and result of the last CPU measurement.
     cpu: Option<(Instant, Duration)>,
-    /// Memory limit in bytes, and the number of measurements until it is read again.
-    memory_max: (Option<u64>, u32),
+    /// The last known memory use.
+    memory: Option<CgroupMemory>,
+    /// Memory limit in bytes.
+    memory_max: Option<u64>,
+    /// Number of measurements so far.
+    measurements: u32,
     /// The process that started first.
     init: Option<ProcessId>,
 }
@@ -153,7 +158,9 @@ impl CgroupContainers {
                 paths: paths.clone(),
                 dirs: CgroupDirs::resolve(&self.mounts, paths),
                 cpu: None,
-                memory_max: (None, 0),
+                memory: None,
+                memory_max: None,
+                measurements: 0,
                 init: None,
             };
             self.tracked.insert(id.clone(), tracked);
@@ -266,23 +273,20 @@ impl CgroupContainer {
         capacity: HostCapacity,
     ) -> Option<ContainerUsage> {
         let used = reader.cpu(&self.dirs)?;
+        let before = self.cpu.replace((now, used));
+        if self.measurements.is_multiple_of(MEMORY_MEASUREMENTS) {
+            (self.memory, self.memory_max) = (reader.memory(&self.dirs, None), reader.memory_max(&self.dirs));
+        } else if before.is_none_or(|(_, before)| before != used) {
+            self.memory = reader.memory(&self.dirs, self.memory);
+        }
+        self.measurements = self.measurements.wrapping_add(1);
         // Some kernels have no memory controller, and Raspberry Pi OS disables it. Then the container daemon cannot read the
         // memory use either, so the container still counts as measured.
-        let memory = reader.memory(&self.dirs).unwrap_or(0);
-        let before = self.cpu.replace((now, used));
+        let memory = self.memory.map_or(0, CgroupMemory::working_set);
         let cpu = before.map_or(0, |(then, before)| {
             rate(used.saturating_sub(before), now.saturating_duration_since(then), capacity.cpus)
         });
-        let max = self.memory_max(reader).map_or(capacity.memory_bytes, |max| max.min(capacity.memory_bytes));
+        let max = self.memory_max.map_or(capacity.memory_bytes, |max| max.min(capacity.memory_bytes));
         Some(ContainerUsage { cpu, memory_kib: memory / 1024, memory_max_kib: max / 1024 })
-    }
-
-    fn memory_max(&mut self, reader: &mut CgroupUsageReader) -> Option<u64> {
-        let (max, left) = &mut self.memory_max;
-        match left.checked_sub(1) {
-            Some(fewer) => *left = fewer,
-            None => (*max, *left) = (reader.memory_max(&self.dirs), LIMIT_MEASUREMENTS - 1),
-        }
-        *max
     }
 }

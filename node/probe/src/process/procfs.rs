@@ -3,10 +3,13 @@
 use std::fmt::Write as _;
 use std::mem::MaybeUninit;
 use std::path::Path;
+use std::time::Duration;
 
 use rustix::fd::OwnedFd;
-use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawDir, fstatfs, openat, readlinkat_raw, statat};
+use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawDir, fstatfs, openat, readlinkat, readlinkat_raw, statat};
 use rustix::io::Errno;
+
+use super::cpu_clock::{self, CpuClockReading};
 
 /// `PROC_SUPER_MAGIC` of the kernel's `magic.h`.
 const PROC_MAGIC: u64 = 0x9fa0;
@@ -41,6 +44,8 @@ pub(super) struct Procfs {
     dir: OwnedFd,
     /// Whether the size of the directory `PID/fd` is the number of its entries. This is the case since Linux 6.2.
     fd_size_counts: bool,
+    /// Whether the tree belongs to our own pid namespace, so that system calls understand its pids.
+    has_our_pids: bool,
     path: String,
 }
 
@@ -51,7 +56,23 @@ impl Procfs {
         let is_procfs = fstatfs(&dir).is_ok_and(|stat| u64::try_from(stat.f_type) == Ok(PROC_MAGIC));
         let own = statat(&dir, "self/fd", AtFlags::empty());
         let fd_size_counts = is_procfs && own.is_ok_and(|stat| stat.st_size > 0);
-        Ok(Self { dir, fd_size_counts, path: String::new() })
+        let link = readlinkat(&dir, "self", Vec::new());
+        let has_our_pids =
+            is_procfs && link.is_ok_and(|pid| pid.as_bytes() == std::process::id().to_string().as_bytes());
+        Ok(Self { dir, fd_size_counts, has_our_pids, path: String::new() })
+    }
+
+    /// The CPU clock of a process. `None` if the process has ended, or if the tree belongs to another pid namespace.
+    pub(super) fn cpu_clock(&self, pid: u32) -> Option<CpuClockReading> {
+        self.has_our_pids.then(|| cpu_clock::read(pid)).flatten()
+    }
+
+    /// The time since the boot, which is the clock of the start times of processes.
+    pub(super) fn uptime(&self) -> Option<Duration> {
+        let mut buffer = [0; 64];
+        let length = rustix::io::read(openat(&self.dir, "uptime", OPEN, Mode::empty()).ok()?, &mut buffer).ok()?;
+        let seconds = std::str::from_utf8(&buffer[..length]).ok()?.split(' ').next()?;
+        Duration::try_from_secs_f64(seconds.parse().ok()?).ok()
     }
 
     /// Whether one cheap system call counts the open files of a process.

@@ -16,7 +16,7 @@ use super::procfs::Procfs;
 use super::scanned_process::ScannedProcess;
 use super::stat::ProcessStat;
 use super::users::UserNames;
-use super::{PROCESS_SCAN_INTERVAL, PROCESSES_MAX, rate};
+use super::{PROCESS_SCAN_INTERVAL, PROCESSES_MAX, SHORT_PROCESS, rate};
 use crate::cgroup::{CgroupCreator, CgroupMembership, UnmeasuredContainers};
 use crate::host::HostResources;
 use crate::schedule::ClockReading;
@@ -82,6 +82,17 @@ pub struct ProcessScanResult {
     pub status: SourceStatus,
 }
 
+/// What a scan reads.
+#[derive(Clone, Copy, Debug)]
+struct ScanPlan {
+    /// Whether the scan measures the processes.
+    is_regular: bool,
+    /// Whether the containers of the runtimes have changed.
+    runtime_changed: bool,
+    /// The time since the boot. `None` if the scan takes even the youngest processes.
+    uptime: Option<Duration>,
+}
+
 /// Scans one `/proc` and remembers its processes.
 #[derive(Debug)]
 pub struct ProcessScanner {
@@ -141,7 +152,8 @@ impl ProcessScanner {
         let is_regular = elapsed.is_none_or(|elapsed| elapsed >= REGULAR_SCAN_INTERVAL_MIN);
         let users_changed = is_regular && self.begin_regular_scan();
         let runtime_changed = self.take_runtime_containers(runtime_containers);
-        let mut changed = self.visit_all(&mut procfs, is_regular, runtime_changed);
+        let uptime = (self.scans > 0 && !runtime_changed).then(|| procfs.uptime()).flatten();
+        let mut changed = self.visit_all(&mut procfs, ScanPlan { is_regular, runtime_changed, uptime });
         self.procfs = Some(procfs);
         if changed || users_changed || runtime_changed || self.scans == 1 {
             changed |= self.assign_containers_and_users() | (self.scans == 1);
@@ -183,19 +195,20 @@ impl ProcessScanner {
         has_changed
     }
 
-    /// Reads every process. Returns whether a fact changed.
-    fn visit_all(&mut self, procfs: &mut Procfs, is_regular: bool, runtime_changed: bool) -> bool {
+    /// Visits every process. Returns whether a fact changed.
+    fn visit_all(&mut self, procfs: &mut Procfs, plan: ScanPlan) -> bool {
         self.scans += 1;
         let mut changed = false;
         for at in 0..self.pids.len() {
-            changed |= self.visit(procfs, self.pids[at], is_regular);
+            changed |= self.visit(procfs, self.pids[at], plan);
         }
         let (before, scans) = (self.known.len(), self.scans);
         self.known.retain(|_, known| known.seen == scans);
         changed |= before != self.known.len();
-        if changed || runtime_changed {
-            self.find_cgroup_containers();
+        if !changed && !plan.runtime_changed {
+            return false;
         }
+        self.find_cgroup_containers();
         let members = self.known.values().filter_map(|known| {
             let container = known.cgroup.as_ref().or(known.plain.as_ref())?;
             Some((container.clone(), known.fact.id))
@@ -251,35 +264,69 @@ impl ProcessScanner {
         self.too_many_containers = containers.take_is_full();
     }
 
-    /// Reads one process. Returns whether its fact changed. A process that has ended is not marked as seen, so
-    /// [`Self::visit_all`] removes it.
-    fn visit(&mut self, procfs: &mut Procfs, pid: u32, is_regular: bool) -> bool {
+    /// Visits one process, and reads it if it may have changed. Returns whether its fact changed.
+    fn visit(&mut self, procfs: &mut Procfs, pid: u32, plan: ScanPlan) -> bool {
+        let is_young = self.known.get(&pid).is_some_and(ScannedProcess::is_young);
+        let is_due = plan.is_regular && (is_young || is_turn_of(pid, self.regular_scans, DETAIL_SCANS));
+        let is_old = !is_young && self.known.contains_key(&pid);
+        let can_skip = is_old && !is_due && (!plan.is_regular && !plan.runtime_changed || self.is_idle(procfs, pid));
+        let changed = !can_skip && self.read(procfs, pid, is_due, plan);
+        // A process that has ended is not marked as seen, so `visit_all` removes it.
+        let Some(known) = self.known.get_mut(&pid).filter(|known| can_skip || known.seen == self.scans) else {
+            return changed;
+        };
+        known.seen = self.scans;
+        if plan.is_regular && (is_young || is_old) {
+            known.count_regular_scan();
+            let interval = OPEN_FILES_SCANS[usize::from(!procfs.counts_open_files_cheaply())];
+            if is_turn_of(pid, self.regular_scans, interval) {
+                known.count_open_files(procfs);
+            }
+        }
+        changed
+    }
+
+    /// Whether the stat of a known process is still the same. A process that has not run can only have got a new parent, or
+    /// have lost memory to the kernel. The latter is noticed within a minute.
+    fn is_idle(&self, procfs: &Procfs, pid: u32) -> bool {
+        let has_parent = |parent: u32| {
+            // The pids are visited in ascending order, so a parent with a lower pid is already marked if it still runs.
+            parent == 0 || self.known.get(&parent).is_some_and(|it| parent > pid || it.seen == self.scans)
+        };
+        self.known.get(&pid).is_some_and(|known| {
+            has_parent(known.fact.parent) && known.cpu_clock.is_some() && known.cpu_clock == procfs.cpu_clock(pid)
+        })
+    }
+
+    /// Reads the stat of one process, and its details if they are due. Marks the process as seen if it still runs. Returns
+    /// whether its fact changed.
+    fn read(&mut self, procfs: &mut Procfs, pid: u32, is_due: bool, plan: ScanPlan) -> bool {
+        let cpu_clock = procfs.cpu_clock(pid);
         let mut buffer = [0; STAT_BYTES_MAX];
         let Ok(line) = procfs.read(pid, "stat", &mut buffer) else { return false };
         let Some(stat) = ProcessStat::parse(line).filter(|stat| !stat.has_ended()) else { return false };
         let known = match self.known.get_mut(&pid) {
             Some(known) if known.fact.id.start == stat.start => known,
-            _ => return self.add_process(procfs, pid, &stat),
+            _ => return !self.is_too_young(&stat, plan) && self.add_process(procfs, pid, &stat),
         };
-        known.seen = self.scans;
-        let is_due = is_regular && (known.note_regular_scan() | is_turn_of(pid, self.regular_scans, DETAIL_SCANS));
+        (known.seen, known.cpu_clock) = (self.scans, cpu_clock);
         let is_due = known.note_exec(&stat) | is_due;
-        let mut changed = known.take(&stat, is_due);
-        if is_due {
-            let refreshed = known.refresh_details(procfs, &self.containers);
-            changed |= refreshed.unwrap_or(false);
-        }
-        let interval = OPEN_FILES_SCANS[usize::from(!procfs.counts_open_files_cheaply())];
-        if is_regular && is_turn_of(pid, self.regular_scans, interval) {
-            known.count_open_files(procfs);
-        }
-        changed
+        let changed = known.take(&stat, is_due);
+        changed | (is_due && known.refresh_details(procfs, &self.containers).unwrap_or(false))
+    }
+
+    /// Whether the scan leaves out a new process, because it may be a [`SHORT_PROCESS`].
+    fn is_too_young(&self, stat: &ProcessStat<'_>, plan: ScanPlan) -> bool {
+        let started = Duration::from_millis(stat.start.saturating_mul(1000) / self.config.ticks_per_second.max(1));
+        // A process can start after the scan has read the uptime. A much later start means that the uptime is wrong, as with
+        // LXCFS.
+        plan.uptime.is_some_and(|uptime| uptime.abs_diff(started) < SHORT_PROCESS)
     }
 
     /// Adds a new process. Returns false if it has already ended.
     fn add_process(&mut self, procfs: &mut Procfs, pid: u32, stat: &ProcessStat<'_>) -> bool {
-        // After the first scan, a new process has started since the previous scan, so it has used all its CPU time since
-        // then. The first scan also finds old processes. It is unknown when these have used their CPU time.
+        // After the first scan, a new process has started at about the time of the previous scan or later, so it has used its
+        // CPU time since then. The first scan also finds old processes. It is unknown when these have used their CPU time.
         let used_before = (self.scans > 1).then_some(0);
         let Some(mut known) = ScannedProcess::first_seen(pid, stat, used_before, procfs, &self.containers) else {
             return false;

@@ -6,6 +6,7 @@ use topology::fact::Process;
 use topology::{ContainerId, ProcessId};
 
 use super::containers::CgroupContainers;
+use super::cpu_clock::CpuClockReading;
 use super::details::ProcessDetails;
 use super::display_name;
 use super::procfs::Procfs;
@@ -16,6 +17,9 @@ use crate::cgroup::{CgroupCreator, CgroupMembership, PlainContainer};
 /// After a process has started or called exec, this number of regular scans read its details again. A process that was just
 /// forked still has the arguments of its parent. A daemon may replace its arguments with a title shortly after its start.
 const YOUNG_SCANS: u8 = 2;
+
+/// A small change of the number of threads is published only if it has lasted for this number of regular scans.
+const THREADS_SCANS: u8 = 5;
 
 /// A process, as the last scan found it.
 #[derive(Debug)]
@@ -49,6 +53,14 @@ pub(super) struct ScannedProcess {
     pub(super) open_files: u32,
     /// Number of the last scan that found the process.
     pub(super) seen: u64,
+    /// The CPU clock just before the last stat was read.
+    pub(super) cpu_clock: Option<CpuClockReading>,
+    /// Whether the process may have run since its open files were counted.
+    may_have_other_files: bool,
+    /// Number of threads in the last stat.
+    threads: u32,
+    /// Number of regular scans in a row in which `threads` differed from the published number.
+    other_threads_scans: u8,
     is_kernel_thread: bool,
     young_scans: u8,
     comm: Vec<u8>,
@@ -80,6 +92,10 @@ impl ScannedProcess {
             resident_pages: 0,
             open_files: 0,
             seen: 0,
+            cpu_clock: None,
+            may_have_other_files: true,
+            threads: stat.threads,
+            other_threads_scans: 0,
             is_kernel_thread: stat.is_kernel_thread,
             young_scans: if stat.is_kernel_thread { 0 } else { YOUNG_SCANS },
             comm: stat.comm.to_vec(),
@@ -93,6 +109,7 @@ impl ScannedProcess {
             known.refresh_details(procfs, containers)?;
             known.count_open_files(procfs);
         }
+        known.fact.threads = stat.threads;
         known.take(stat, true);
         Some(known)
     }
@@ -100,10 +117,14 @@ impl ScannedProcess {
     /// Applies a newer stat of the same process. Returns whether the fact changed.
     ///
     /// If the number of threads changed by more than half, it is updated at once. A smaller change is ignored until
-    /// `are_due` is true. Without this rule, a thread pool that grows and shrinks would cause a new fact in every scan.
+    /// `are_due` is true, and until it has lasted for [`THREADS_SCANS`] or the process is young. Without this rule, a thread
+    /// pool that grows and shrinks would cause a new fact in every scan.
     pub(super) fn take(&mut self, stat: &ProcessStat<'_>, are_due: bool) -> bool {
         self.cpu_ticks = stat.cpu_ticks;
         self.resident_pages = stat.resident_pages;
+        self.threads = stat.threads;
+        self.may_have_other_files = true;
+        let are_due = are_due && (self.is_young() || self.other_threads_scans >= THREADS_SCANS);
         let is_other_number =
             stat.threads.abs_diff(self.fact.threads) > if are_due { 0 } else { self.fact.threads / 2 };
         let threads = if is_other_number { stat.threads } else { self.fact.threads };
@@ -124,11 +145,16 @@ impl ScannedProcess {
         true
     }
 
-    /// Counts a regular scan. Returns whether the process is so new that its details must be read again.
-    pub(super) fn note_regular_scan(&mut self) -> bool {
-        let is_young = self.young_scans > 0;
+    /// Whether the process has started or called exec so recently that its details must be read again.
+    pub(super) fn is_young(&self) -> bool {
+        self.young_scans > 0
+    }
+
+    /// Counts a regular scan that has visited the process.
+    pub(super) fn count_regular_scan(&mut self) {
         self.young_scans = self.young_scans.saturating_sub(1);
-        is_young
+        let has_other_threads = self.threads != self.fact.threads;
+        self.other_threads_scans = if has_other_threads { self.other_threads_scans.saturating_add(1) } else { 0 };
     }
 
     /// Reads the details again. Returns whether they changed; `None` if the process has ended.
@@ -160,9 +186,9 @@ impl ScannedProcess {
         Some(changed)
     }
 
-    /// Counts the open files, if permitted.
+    /// Counts the open files, if permitted and if their number may have changed.
     pub(super) fn count_open_files(&mut self, procfs: &mut Procfs) {
-        if self.is_kernel_thread {
+        if self.is_kernel_thread || !std::mem::take(&mut self.may_have_other_files) {
             return;
         }
         if let Ok(count) = procfs.open_files(self.fact.id.pid) {

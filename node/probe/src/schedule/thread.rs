@@ -34,8 +34,33 @@ pub struct EarlyRoundTrigger(Arc<RoundSignal>);
 
 #[derive(Debug, Default)]
 struct RoundSignal {
-    signal: Mutex<RoundRequest>,
+    requests: Mutex<RoundRequests>,
     changed: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct RoundRequests {
+    now: RoundRequest,
+    /// The first and the last time for which a later round was requested. The last round serves all requests in between.
+    later: Option<(Instant, Instant)>,
+}
+
+impl RoundRequests {
+    fn add_later(&mut self, at: Instant) {
+        self.later = Some(self.later.map_or((at, at), |(first, last)| (first.min(at), last.max(at))));
+    }
+
+    /// Returns the request that is due at `now`, and clears it unless it stops the probe.
+    fn take(&mut self, now: Instant) -> RoundRequest {
+        if self.now == RoundRequest::Stopped {
+            return RoundRequest::Stopped;
+        }
+        if let Some((_, last)) = self.later.filter(|(first, _)| *first <= now) {
+            self.later = (last > now).then_some((last, last));
+            self.now = RoundRequest::Nudged;
+        }
+        std::mem::take(&mut self.now)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,14 +77,20 @@ impl EarlyRoundTrigger {
         self.raise(RoundRequest::Nudged);
     }
 
+    /// Requests an early round that begins after `delay`, even if other rounds run before.
+    pub fn trigger_round_after(&self, delay: Duration) {
+        self.lock().add_later(Instant::now() + delay);
+        self.0.changed.notify_all();
+    }
+
     fn stop(&self) {
         self.raise(RoundRequest::Stopped);
     }
 
     fn raise(&self, signal: RoundRequest) {
         let mut current = self.lock();
-        if *current != RoundRequest::Stopped {
-            *current = signal;
+        if current.now != RoundRequest::Stopped {
+            current.now = signal;
         }
         drop(current);
         self.0.changed.notify_all();
@@ -80,21 +111,18 @@ impl EarlyRoundTrigger {
     fn wait_until(&self, due: Instant) -> RoundRequest {
         let mut current = self.lock();
         loop {
-            let left = due.saturating_duration_since(Instant::now());
-            if *current != RoundRequest::Quiet || left.is_zero() {
-                break;
+            let now = Instant::now();
+            let request = current.take(now);
+            if request != RoundRequest::Quiet || due <= now {
+                return request;
             }
+            let left = current.later.map_or(due, |(first, _)| first.min(due)).saturating_duration_since(now);
             current = self.0.changed.wait_timeout(current, left).unwrap_or_else(PoisonError::into_inner).0;
         }
-        let taken = *current;
-        if taken == RoundRequest::Nudged {
-            *current = RoundRequest::Quiet;
-        }
-        taken
     }
 
-    fn lock(&self) -> MutexGuard<'_, RoundRequest> {
-        self.0.signal.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, RoundRequests> {
+        self.0.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -341,6 +369,18 @@ mod tests {
         assert_eq!(received[4..], ["Cost(Host, 7)", "process Ok"]);
         stop.cancel();
         probe.await.expect("the task ends without a panic");
+    }
+
+    #[test]
+    fn many_requests_for_later_rounds_cause_two_rounds() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut requests = RoundRequests { now: RoundRequest::Nudged, later: None };
+        for seconds in [3, 2, 4, 5] {
+            requests.add_later(at(seconds));
+        }
+        let rounds: Vec<u64> = (0..9).filter(|seconds| requests.take(at(*seconds)) == RoundRequest::Nudged).collect();
+        assert_eq!(rounds, [0, 2, 5]);
     }
 
     #[test]

@@ -449,6 +449,54 @@ fn a_thread_pool_that_grows_and_shrinks_is_reported_once_a_minute() {
     assert_eq!(beat("100"), Some(100), "much more than before");
 }
 
+#[test]
+fn a_thread_that_exists_for_a_moment_changes_no_fact() {
+    let tree = Tree::of_debian();
+    let (mut scan, start) = (scan(tree.root()), read_clocks());
+    for beat in 0..70 {
+        // The extra thread exists in two of three scans, among them those that read the details of the process.
+        let threads = if beat < 3 || beat % 3 == 2 { " 20 0 42 0 " } else { " 20 0 43 0 " };
+        tree.edit("3100/stat", " 20 0 42 0 ", threads);
+        assert_eq!(scan.scan_once(later(start, BEAT * beat), &none()).facts.is_some(), beat == 0, "scan {beat}");
+        tree.edit("3100/stat", threads, " 20 0 42 0 ");
+    }
+}
+
+#[test]
+fn a_process_is_left_out_while_it_may_be_a_short_one() {
+    let cases = [
+        // columns: uptime, whether a container has started, whether the process that started at 509 s is published
+        ("509.29 1.00\n", false, false),
+        ("508.99 1.00\n", false, false), // it started during the scan
+        ("509.31 1.00\n", false, true),
+        ("509.00 1.00\n", true, true),
+        ("12.00 1.00\n", false, true), // the uptime of a system container
+        ("", false, true),
+    ];
+    for (uptime, has_started, want) in cases {
+        let tree = Tree::of_debian();
+        let (mut scan, now) = (scan(tree.root()), read_clocks());
+        scan.scan_once(now, &none());
+        tree.edit("4001/stat", " 40900 ", " 50900 ");
+        tree.write("uptime", uptime.as_bytes());
+        let runtime = if has_started { reported(SourceId::Docker, &[("new", Some(4001))]) } else { none() };
+        assert_eq!(processes(&scan.scan_once(later(now, BEAT), &runtime)).contains_key(&4001), want, "{uptime}");
+    }
+}
+
+#[test]
+fn an_early_scan_does_not_read_old_processes() {
+    let tree = Tree::of_debian();
+    let (mut scan, start) = (scan(tree.root()), read_clocks());
+    for beat in 0..=2 {
+        scan.scan_once(later(start, BEAT * beat), &none());
+    }
+    tree.edit("4001/stat", "(sleep)", "(date)");
+    tree.write("4001/cmdline", b"date\0");
+    assert!(scan.scan_once(later(start, BEAT * 2 + BEAT / 10), &none()).facts.is_none());
+    assert_eq!(processes(&scan.scan_once(later(start, BEAT * 3), &none()))[&4001].name, "date");
+}
+
 #[tokio::test]
 async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
     let (updates, mut hub) = mpsc::channel(16);
@@ -569,13 +617,21 @@ fn a_scan_finds_this_process() {
 
     let mut child = std::process::Command::new("sleep").arg("3600").spawn().expect("a child");
     let pid = child.id();
-    let found = (0..10_000).find_map(|_| {
+    let deadline = Instant::now() + Duration::from_secs(20);
+    let found = std::iter::repeat(()).take_while(|()| Instant::now() < deadline).find_map(|()| {
         let scanned = scan.scan_once(later(now, BEAT * 16), &none());
         // During an exec, a program already has its name but no arguments yet.
         processes(&scanned).get(&pid).filter(|it| it.name == "sleep" && !it.command_line.is_empty()).cloned()
     });
     child.kill().expect("ended");
+    // The scans skip a sleeping process. They must still notice its end, even before its parent has read the exit status.
+    let mut regular_scans = (17..).take_while(|_| Instant::now() < deadline);
+    let has_ended = regular_scans.any(|beat| {
+        let table = scan.scan_once(later(now, BEAT * beat), &none()).table;
+        table.is_some_and(|table| !table.rows.contains_key(&pid))
+    });
     child.wait().expect("reaped");
+    assert!(has_ended);
     let found = found.expect("the child");
     assert_eq!((found.parent, found.command_line.as_str()), (us.id.pid, "sleep 3600"));
 }

@@ -159,7 +159,8 @@ pub(super) fn container_edges(view: &View, world: &World) -> Edges {
     edges
 }
 
-/// The edges of the processes view, without those of the peers.
+/// The edges of the processes view, without those between a peer and another program. An edge between two peers stays and
+/// fails the test, because the mesh's own connections must not be on the map.
 fn process_edges(view: &View, world: &World) -> Edges {
     let name = |id: &str| match view.nodes.get(id) {
         None => id.to_owned(),
@@ -172,7 +173,7 @@ fn process_edges(view: &View, world: &World) -> Edges {
     };
     let is_peer = |end: &str| end.rsplit_once('/').is_some_and(|(_, name)| name == PEER);
     let mut edges = edges(view, name);
-    edges.retain(|(from, to)| !is_peer(from) && !is_peer(to));
+    edges.retain(|(from, to)| is_peer(from) == is_peer(to));
     edges
 }
 

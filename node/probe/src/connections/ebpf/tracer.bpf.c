@@ -21,6 +21,10 @@
  * if the socket's lock is owned (`sk_lock.owned`), the current task is the owner: it works on the socket, and packets wait
  * until it releases the lock. So the program stores the current task only if the lock is owned.
  *
+ * Two common loads consist of new relations only: short processes that connect to one server, and a server with many
+ * clients. Such relations form a series. Only the start of a series wakes user space. For its other relations, the next drain
+ * returns the network namespace.
+ *
  * The state TIME_WAIT never appears here: the kernel moves the connection to a smaller socket, and closes the original
  * socket at once.
  */
@@ -38,6 +42,12 @@ volatile const u32 PID_NAMESPACE = 0;
 #define ANCESTORS_MAX 3
 /* A new connection wakes user space only if its relation had no new connection for this number of drains. */
 #define QUIET_DRAINS 16
+/* A series ends after this number of drains without a new relation. */
+#define SERIES_DRAINS 3
+/* A process counts as short if it is younger than this when its connection ends. `SHORT_PROCESS` has the same value. */
+#define SHORT_PROCESS_NS 300000000ULL
+/* The age of a relation that has no slot. */
+#define NEVER 0xffffffff
 
 /*
  * Maximum number of stored sockets, 80 bytes each. Above this number, the socket that was unused for longest is removed.
@@ -103,7 +113,8 @@ enum counter {
 	LOST_SOCKETS, /* a socket could not be stored, so its process is unknown */
 	LOST_TASKS,   /* a process could not be stored, so its ancestors are unknown */
 	LOST_ENDED,   /* an ended connection was not counted */
-	LOST_REPORTS, /* the ring buffer was full: user space is awake already, and a later scan finds the connection */
+	LOST_REPORTS, /* a ring buffer was full: a later scan finds the connection */
+	ENDED,        /* connections that were added to `ended` */
 	COUNTERS,
 };
 
@@ -169,6 +180,12 @@ struct {
 	NUMBER(type, RINGBUF);
 	NUMBER(max_entries, RING_BYTES);
 } reports SECTION(".maps");
+
+/* The network namespaces in which a series has a new relation. Each drain reads them. */
+struct {
+	NUMBER(type, RINGBUF);
+	NUMBER(max_entries, RING_BYTES);
+} series_reports SECTION(".maps");
 
 struct {
 	NUMBER(type, PERCPU_ARRAY);
@@ -328,27 +345,55 @@ INLINE void report_change(u32 netns)
 		count(LOST_REPORTS);
 }
 
-/* Wakes user space if this is the first connection of its relation in a while. */
+/* Returns the number of drains since the relation was last marked, or NEVER. Marks it if `marks` is not 0. */
+INLINE u32 age_of(const struct relation *relation, int marks)
+{
+	u64 key = hash(relation);
+	u32 zero = 0;
+	u32 index = key % SLOTS_MAX;
+	u32 *drain = bpf_map_lookup_elem(&drains, &zero);
+	u64 *slot = bpf_map_lookup_elem(&slots, &index);
+
+	if (!drain || !slot)
+		return NEVER;
+	u64 last = *slot;
+	u64 tag = key >> 32 << 32;
+	u32 now = *drain;
+	if (marks)
+		*slot = tag | now;
+	return last && (last ^ tag) >> 32 == 0 ? now - (u32)last : NEVER;
+}
+
+/* Turns a relation into the key of its series: without the process, and for a server without the client's address. */
+INLINE void make_series(struct relation *relation)
+{
+	__builtin_memset(&relation->process, 0, sizeof(relation->process));
+	if (relation->direction == INCOMING)
+		__builtin_memset(relation->remote, 0, sizeof(relation->remote));
+	relation->cookie = 1; /* the key of a relation has no cookie, so the two keys differ */
+}
+
+/* Reports the first connection of a relation in a while. */
 INLINE void established(struct sock *sk)
 {
 	struct opened *opened = bpf_map_lookup_elem(&sockets, &sk);
 	struct relation relation = {};
-	u32 zero = 0;
-	u32 *drain = bpf_map_lookup_elem(&drains, &zero);
 
-	if (!opened || opened->foreign || !drain || !fill_relation(&relation, sk, opened))
+	if (!opened || opened->foreign || !fill_relation(&relation, sk, opened))
 		return;
-	u64 key = hash(&relation);
-	u32 index = key % SLOTS_MAX;
-	u64 *slot = bpf_map_lookup_elem(&slots, &index);
-	if (!slot)
+	if (age_of(&relation, 1) < QUIET_DRAINS)
 		return;
-	u64 last = *slot;
-	u64 tag = key >> 32 << 32;
-	*slot = tag | *drain;
-	if (last && (last ^ tag) >> 32 == 0 && *drain - (u32)last < QUIET_DRAINS)
+	make_series(&relation);
+	/* Each new client continues the series of a server. Only short processes continue a series of clients: see `closed`. */
+	if (age_of(&relation, relation.direction == INCOMING) >= SERIES_DRAINS) {
+		report_change(relation.netns);
 		return;
-	report_change(relation.netns);
+	}
+	/* One report for each series and drain is enough. */
+	relation.cookie = 2;
+	u32 netns = relation.netns;
+	if (age_of(&relation, 1) && bpf_ringbuf_output(&series_reports, &netns, sizeof(netns), BPF_RB_NO_WAKEUP))
+		count(LOST_REPORTS);
 }
 
 /* A process starts or stops listening. */
@@ -386,6 +431,7 @@ INLINE void add_ended(struct relation *relation, struct sock *sk)
 	__sync_fetch_and_add(&sum->retransmits, tcp->total_retrans);
 	if (tcp->srtt_us)
 		sum->rtt_us = tcp->srtt_us >> 3; /* the kernel stores eight times the value */
+	count(ENDED);
 }
 
 INLINE void closed(struct sock *sk, int state)
@@ -410,6 +456,10 @@ INLINE void closed(struct sock *sk, int state)
 		return;
 	relation.cookie = sk->__sk_common.skc_cookie.counter;
 	add_ended(&relation, sk);
+	if (opened.direction == OUTGOING && bpf_ktime_get_boot_ns() - opened.process.start_ns < SHORT_PROCESS_NS) {
+		make_series(&relation);
+		age_of(&relation, 1);
+	}
 }
 
 SECTION("tp_btf/inet_sock_set_state")

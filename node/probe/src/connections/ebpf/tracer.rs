@@ -35,6 +35,7 @@ const TRACEPOINT: &str = "inet_sock_set_state";
 /// reader. If the ring buffer is full, the reader is awake already.
 const EVENTS: u32 = 0;
 const LOSSES: RangeInclusive<u32> = 1..=3;
+const ENDED: u32 = 5;
 
 type EndedMap = BpfMap<MapData, decode::RelationBytes, decode::FiguresBytes>;
 
@@ -49,6 +50,10 @@ pub struct Tracer {
     /// Tells the program how often [`Tracer::drain`] was called.
     drains: Array<MapData, u32>,
     drain_count: u32,
+    /// The counter `ENDED` at the last exchange of the maps.
+    ended_count: u64,
+    /// The namespaces in which a series has new relations.
+    series: NewConnectionEvents,
     counters: PerCpuArray<MapData, u64>,
     tasks: BpfMap<MapData, decode::ProcessBytes, decode::TaskBytes>,
     ticks: Ticks,
@@ -99,6 +104,7 @@ impl Tracer {
         let mut active_map_slot: ArrayOfMaps<MapData, EndedMap> = take(&mut program, "ended")?;
         active_map_slot.set(0, &ended_maps[0], 0)?;
         let reports = NewConnectionEvents(take(&mut program, "reports")?);
+        let series = NewConnectionEvents(take(&mut program, "series_reports")?);
         let drains = take(&mut program, "drains")?;
         let counters = take(&mut program, "counters")?;
         let tasks = take(&mut program, "tasks")?;
@@ -110,6 +116,8 @@ impl Tracer {
             active_map_slot,
             drains,
             drain_count: 0,
+            ended_count: 0,
+            series,
             counters,
             tasks,
             ticks: Ticks { per_second: rustix::param::clock_ticks_per_second() },
@@ -121,8 +129,7 @@ impl Tracer {
     }
 
     /// Takes the connections that ended since the last call, and appends them to `ended` in no particular order. If there
-    /// were events, this waits some milliseconds until all running BPF programs have finished. Without events it costs
-    /// almost nothing.
+    /// are any, this waits some milliseconds until all running BPF programs have finished. Otherwise it costs almost nothing.
     ///
     /// # Errors
     /// [`ReadError`] if the kernel refuses. Connections that were not read can then be lost.
@@ -139,8 +146,11 @@ impl Tracer {
             return Ok(Drained { cpu_time: self.drained.cpu_time.map(|_| Duration::ZERO), ..self.drained });
         }
         self.drained.events = events;
-        let read = self.switch_maps()?;
-        self.move_out(read, ended)?;
+        let ended_count = self.sum(ENDED)?;
+        if std::mem::replace(&mut self.ended_count, ended_count) != ended_count {
+            let read = self.switch_maps()?;
+            self.move_out(read, ended)?;
+        }
         let spent = self.account.update(since);
         let mut losses = spent.missed;
         for counter in LOSSES {
@@ -148,6 +158,12 @@ impl Tracer {
         }
         self.drained = Drained { losses, events, cpu_time: spent.cpu_time };
         Ok(self.drained)
+    }
+
+    /// Takes the network namespaces with new connections that caused no [`NewConnectionEvents`], because they continue a
+    /// series: short processes that connect to one server, or new clients of a server. Call it after [`Tracer::drain`].
+    pub fn take_series(&mut self) -> Vec<Netns> {
+        self.series.clear()
     }
 
     /// Makes the program write to the other map. Returns the index of the map that it wrote to before. The kernel completes

@@ -5,11 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use topology::Netns;
 use topology::fact::Protocol;
+use topology::{Netns, ProcessId};
 
 use super::addresses::NetnsAddresses;
 use super::counters::NetnsTcpCounters;
+use super::tcp_info_schedule::had_turn;
 use super::{EPHEMERAL_DEFAULT, NetnsScan, SocketDifference, SocketSource, ephemeral, proc_net};
 use crate::connections::netlink::{DumpExtent, NetlinkError};
 use crate::connections::sock_diag::{self, InetSocket, SocketQuery};
@@ -21,6 +22,11 @@ pub(super) const REDUMP_INTERVALS: u64 = 60;
 /// UDP sockets are dumped again after this many intervals even if their number is the same, because one socket may have
 /// closed and another one opened.
 pub(super) const UDP_REDUMP_INTERVALS: u64 = 2;
+/// A namespace without TCP connections is idle after this many intervals without a new process or a changed socket.
+pub(super) const IDLE_AFTER_INTERVALS: u64 = 3;
+/// An idle namespace is read once in this many intervals, which is half a minute. No source reports its new UDP sockets and
+/// addresses, so it cannot be left out for ever.
+pub(super) const IDLE_INTERVALS: u32 = 6;
 /// Maximum number of open connections whose figures (byte counts and round-trip time) are read one by one, at 1 to 1.2 µs
 /// each. For more connections, one dump is cheaper. A dump walks the socket table of the whole machine (about 1 ms for
 /// 262,144 buckets) and takes 0.8 µs per connection. The costs are equal at about 3,000 connections, or fewer on a machine
@@ -36,14 +42,29 @@ pub(super) struct NetnsCache {
     pub(super) connections: CachedTcpConnections,
     pub(super) datagrams: CachedUdpSockets,
     pub(super) addresses: NetnsAddresses,
+    /// Number of the last interval with a new process or a changed socket.
+    pub(super) active_in: u64,
+    /// Start time of the youngest process so far.
+    youngest: u64,
 }
 
 impl NetnsCache {
-    /// Whether a scan in this `interval` can skip the namespace, if the namespace has no new connection.
-    pub(super) fn can_wait(&self, interval: u64, now: Instant) -> bool {
-        self.connections.interval == Some(interval)
-            && !self.connections.has_unaccepted
-            && !self.addresses.are_awaited(now)
+    /// Notes the processes of the namespace. A new process may open UDP sockets, so it ends the idle state.
+    pub(super) fn take_processes(&mut self, processes: &[ProcessId], interval: u64) {
+        let youngest = processes.iter().map(|process| process.start).max().unwrap_or(0);
+        if youngest > self.youngest {
+            (self.youngest, self.active_in) = (youngest, interval);
+        }
+    }
+
+    /// Whether a scan in this `interval` can skip `netns`, if the namespace has no new connection. A namespace that is not
+    /// idle is read once in `every` intervals.
+    pub(super) fn can_wait(&self, netns: Netns, interval: u64, every: u32, now: Instant) -> bool {
+        let Some(last) = self.connections.interval else { return false };
+        if self.connections.sockets.is_empty() && last.saturating_sub(self.active_in) >= IDLE_AFTER_INTERVALS {
+            return !had_turn(netns, last, interval, IDLE_INTERVALS);
+        }
+        !had_turn(netns, last, interval, every) && !self.connections.has_unaccepted && !self.addresses.are_awaited(now)
     }
 
     /// Whether sockets were left out because of a limit.
@@ -178,7 +199,8 @@ impl CachedTcpConnections {
         Ok(replace(&mut self.sockets, sockets))
     }
 
-    fn holds(&self, here: &NetnsReadContext<'_>) -> bool {
+    /// Whether the counters show that the sockets are the same as in the last dump.
+    pub(super) fn holds(&self, here: &NetnsReadContext<'_>) -> bool {
         self.is_settled && here.interval - self.dumped < REDUMP_INTERVALS && self.counters == here.counters
     }
 }

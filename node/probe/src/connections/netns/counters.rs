@@ -10,6 +10,7 @@
 use std::path::Path;
 
 use crate::connections::sock_diag::InetSocket;
+use crate::kernel_file;
 
 /// The kernel's counters of the TCP sockets in one namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +47,7 @@ pub(super) fn read(proc_root: &Path) -> (Option<NetnsTcpCounters>, Option<u64>) 
     let net = proc_root.join("thread-self/net");
     // Without IPv6 there is no sockstat6, and nothing to count.
     let [snmp, sockstat, sockstat6] =
-        ["snmp", "sockstat", "sockstat6"].map(|name| std::fs::read_to_string(net.join(name)).unwrap_or_default());
+        ["snmp", "sockstat", "sockstat6"].map(|name| kernel_file::read(&net.join(name)).unwrap_or_default());
     (parse(&snmp, &sockstat, &sockstat6), datagrams(&sockstat, &sockstat6))
 }
 

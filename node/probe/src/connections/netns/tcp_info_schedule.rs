@@ -9,6 +9,21 @@ use topology::Netns;
 /// not needed.
 pub const TCP_INFO_INTERVAL: Duration = Duration::from_secs(5);
 
+/// If a host has more TCP sockets than this, the figures are read in every second interval. Reading them costs about 5 µs per
+/// socket, and would be the largest cost of such a host.
+const MANY_SOCKETS: usize = 1000;
+
+/// The number of intervals between two readings of a namespace on a host with this number of TCP sockets.
+pub(super) fn intervals_per_reading(sockets: usize) -> u32 {
+    if sockets > MANY_SOCKETS { 2 } else { 1 }
+}
+
+/// Whether `netns` had its turn after interval `last`, up to interval `now`, if it has one turn in `every` intervals.
+pub(super) fn had_turn(netns: Netns, last: u64, now: u64, every: u32) -> bool {
+    let turn = |interval: u64| interval.saturating_add(u64::from(scatter(netns) >> 16)) / u64::from(every.max(1));
+    turn(last) != turn(now)
+}
+
 /// Counts the intervals of each namespace. The intervals of different namespaces start at different times, so that not all
 /// namespaces are read in the same scan.
 #[derive(Debug, Default)]

@@ -72,9 +72,10 @@ fn our_own_sockets_are_found_with_direction_and_owner() {
 }
 
 #[test]
-fn a_scan_returns_its_cpu_time() {
-    let scans = NetnsScanner::new(Path::new(PROC)).scan(&ourselves(), Instant::now());
-    assert!(!scans.cpu_time.is_zero());
+fn a_scan_needs_a_thread_only_for_other_namespaces() {
+    let cpu_time = |namespaces| NetnsScanner::new(Path::new(PROC)).scan(&namespaces, Instant::now()).cpu_time;
+    assert!(cpu_time(ourselves()).is_zero());
+    assert!(!cpu_time(NetnsProcesses::from([(Netns(1), Vec::new())])).is_zero());
 }
 
 #[test]

@@ -380,6 +380,27 @@ fn only_the_first_connection_of_a_relation_is_news() {
 }
 
 #[test]
+fn only_the_first_of_many_new_clients_wakes_the_reader() {
+    in_new_netns(|netns| {
+        let listener = listen(Ipv4Addr::LOCALHOST, 0);
+        // The tracer ignores the client's end of these connections, because the client is outside its pid namespace.
+        let proc = tempfile::tempdir().expect("a directory");
+        std::fs::create_dir_all(proc.path().join("1/ns")).expect("made");
+        std::fs::write(proc.path().join("1/ns/pid"), "").expect("written");
+        let (mut of_server, mut server_news) = Tracer::load(proc.path()).expect("loaded");
+        let mut connect_from = |last_byte| {
+            let socket = socket(AddressFamily::INET, SocketType::STREAM, None).expect("a socket");
+            bind(&socket, &SocketAddr::from(([127, 1, 0, last_byte], 0))).expect("all of 127/8 is local");
+            connect(&socket, &local(&listener)).expect("accepted");
+            drop(listener.accept().expect("connected"));
+            of_server.drain(&mut Vec::new()).expect("readable");
+            (server_news.clear().contains(&netns), of_server.take_series().contains(&netns))
+        };
+        assert_eq!([1, 2, 3].map(&mut connect_from), [(true, false), (false, true), (false, true)]);
+    });
+}
+
+#[test]
 fn a_listener_that_opens_or_closes_is_news() {
     in_new_netns(|netns| {
         let (_tracer, mut news) = load();

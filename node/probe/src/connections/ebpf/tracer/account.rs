@@ -9,6 +9,8 @@ use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::kernel_file;
+
 /// Number of calls of [`Account::update`] between two measurements. With one call per second, this is a minute.
 const MEASURE_EVERY: u32 = 60;
 
@@ -47,7 +49,7 @@ impl Account {
 
     /// Returns the CPU time of the program in the `runs` runs since the last call, and its missed runs.
     pub(super) fn update(&mut self, runs: u64) -> Spent {
-        let text = std::fs::read_to_string(&self.path).unwrap_or_default();
+        let text = kernel_file::read(&self.path).unwrap_or_default();
         let spent = self.meter.update(&text, runs);
         if self.meter.age == 0 {
             self.measurement = None;

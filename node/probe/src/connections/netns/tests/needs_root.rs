@@ -109,6 +109,29 @@ fn a_quiet_namespace_is_not_dumped_again_and_a_change_is_found_at_once() {
     );
 }
 
+/// A focus on `namespaces` and on our own namespace, so that every scan reads our own.
+fn with_own(namespaces: &[Netns]) -> NetnsScanFocus {
+    NetnsScanFocus::Only(namespaces.iter().copied().chain(ourselves().into_keys()).collect())
+}
+
+#[test]
+fn an_idle_namespace_is_read_twice_a_minute_until_it_has_a_new_process() {
+    with_new_netns(addresses_up, |thread, ()| {
+        let netns = of(Path::new(PROC), thread).unwrap();
+        let (mut scanner, start) = (NetnsScanner::new(Path::new(PROC)), Instant::now());
+        scanner.set_focus(with_own(&[]));
+        let mut visits = |seconds: std::ops::Range<u64>, processes: &[ProcessId]| -> usize {
+            let namespaces = NetnsProcesses::from([(netns, processes.to_vec())]);
+            seconds.map(|second| scanner.scan(&namespaces, start + Duration::from_secs(second)).visited - 1).sum()
+        };
+        let (old, new) = (process(thread), ProcessId { pid: u32::MAX, start: u64::MAX });
+        assert_eq!(visits(0..11, &[old]), 3, "the namespace is new");
+        visits(11..30, &[old]);
+        assert_eq!(visits(30..90, &[old]), 2);
+        assert!(visits(90..105, &[old, new]) >= 3);
+    });
+}
+
 #[test]
 fn a_namespace_without_reported_connections_is_read_once_per_interval() {
     with_new_netns(
@@ -121,10 +144,10 @@ fn a_namespace_without_reported_connections_is_read_once_per_interval() {
             let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
             let (mut scanner, start) = (NetnsScanner::new(Path::new(PROC)), Instant::now());
             let mut scan = |second: u64, news: &[Netns]| {
-                scanner.set_focus(NetnsScanFocus::Only(news.iter().copied().collect()));
+                scanner.set_focus(with_own(news));
                 let scans = scanner.scan(&namespaces, start + Duration::from_secs(second));
                 let there = scans.namespaces.into_iter().find(|scan| scan.netns == netns).expect("scanned");
-                (scans.visited - 1, there) // our own namespace is read in every scan
+                (scans.visited - 1, there)
             };
             let (visited, first) = scan(0, &[]);
             assert_eq!(visited, 1, "not known yet");
@@ -232,7 +255,7 @@ fn without_privileges_sockets_are_read_from_proc() {
             let scan_without_privileges = || {
                 set_capabilities(None, CapabilitySets { effective: none(), permitted: none(), inheritable: none() })
                     .unwrap();
-                scanner.scan_on_this_thread(&namespaces, Instant::now())
+                scanner.scan(&namespaces, Instant::now())
             };
             let scans = std::thread::scope(|scope| scope.spawn(scan_without_privileges).join().unwrap());
             assert_eq!(scans.problems, [(NetnsProblem::EnterDenied, 1)]);

@@ -1,0 +1,96 @@
+//! Recognizes the connections of the mesh itself, so that they are left out of the flows. Otherwise each new link and each
+//! request to another peer would change facts on two hosts, and these changes would be sent to all hosts.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+
+use flows::{EndedConnections, SocketEnd};
+use topology::ProcessId;
+use topology::fact::{Direction, Protocol};
+
+/// The mesh's TCP connections in the peer's own network namespace: all that use its port, and all that the peer opens.
+#[derive(Clone, Debug)]
+pub(super) struct MeshConnections {
+    /// The addresses on which the mesh listens.
+    listen: Vec<SocketAddr>,
+    /// The pid of this peer.
+    pid: Option<u32>,
+}
+
+impl MeshConnections {
+    pub(super) fn new(proc_root: &Path, listen: Vec<SocketAddr>) -> Self {
+        let link = std::fs::read_link(proc_root.join("self")).ok();
+        Self { listen, pid: link.and_then(|link| link.to_str()?.parse().ok()) }
+    }
+
+    pub(super) fn has_socket(&self, socket: &SocketEnd) -> bool {
+        // The peer may open connections from its own port. Their direction is then wrong, so it must not matter.
+        socket.protocol == Protocol::Tcp
+            && (self.listens_on(socket.local.ip(), socket.local.port())
+                || socket.direction == Direction::Outgoing && self.has_opened(socket.owner, socket.remote.port()))
+    }
+
+    pub(super) fn has_ended(&self, ended: &EndedConnections) -> bool {
+        match ended.direction {
+            Direction::Incoming => self.listens_on(ended.local, ended.port),
+            Direction::Outgoing => self.has_opened(ended.task.as_ref().map(|task| task.id), ended.port),
+        }
+    }
+
+    fn listens_on(&self, address: IpAddr, port: u16) -> bool {
+        self.listen.iter().any(|own| own.port() == port && (own.ip().is_unspecified() || own.ip() == address))
+    }
+
+    /// Whether the peer has opened a connection to `port`. If the process is unknown, the port decides, because the peers of a
+    /// mesh usually have the same port.
+    fn has_opened(&self, process: Option<ProcessId>, port: u16) -> bool {
+        match process {
+            Some(process) => Some(process.pid) == self.pid,
+            None => self.listen.iter().any(|own| own.port() == port),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use Direction::{Incoming, Outgoing};
+
+    use super::*;
+
+    #[test]
+    fn only_connections_of_the_mesh_are_recognized() {
+        let mesh = MeshConnections { listen: vec!["10.0.0.1:4030".parse().unwrap()], pid: Some(7) };
+        let cases = [
+            // columns: process, local address, direction, remote address, whether the connection belongs to the mesh
+            (Some(7), "10.0.0.1:4030", Incoming, "10.0.0.2:50000", true),
+            (None, "10.0.0.1:4030", Incoming, "10.0.0.2:50000", true),
+            (Some(7), "10.0.0.1:50000", Outgoing, "10.0.0.2:4031", true),
+            (None, "10.0.0.1:50000", Outgoing, "10.0.0.2:4030", true),
+            (Some(7), "10.0.0.1:4040", Incoming, "10.0.0.2:50000", false), // a browser
+            (Some(8), "10.0.0.1:50000", Outgoing, "10.0.0.2:4030", false), // a port scanner
+            (Some(8), "127.0.0.1:4030", Incoming, "127.0.0.1:50000", false),
+            (None, "10.0.0.1:50000", Outgoing, "10.0.0.2:80", false),
+        ];
+        for (pid, local, direction, remote, want) in cases {
+            let owner = pid.map(|pid| ProcessId { pid, start: 1 });
+            let [local, remote]: [SocketAddr; 2] = [local, remote].map(|address| address.parse().unwrap());
+            let protocol = Protocol::Tcp;
+            let socket =
+                SocketEnd { cookie: None, protocol, direction, local, remote, owner, is_open: true, info: None };
+            let ended = EndedConnections {
+                netns: topology::Netns(1),
+                cookie: None,
+                task: owner.map(|id| flows::Task { id, ancestors: Vec::new(), name: String::new() }.into()),
+                direction,
+                is_direction_guessed: false,
+                local: local.ip(),
+                remote: remote.ip(),
+                port: if direction == Incoming { local.port() } else { remote.port() },
+                client_port: 0,
+                totals: flows::TrafficTotals::default(),
+                rtt_micros: 0,
+            };
+            assert_eq!((mesh.has_socket(&socket), mesh.has_ended(&ended)), (want, want), "{socket:?}");
+        }
+    }
+}
