@@ -8,7 +8,6 @@ use benches::origins;
 use benches::randomized_facts::FactRandomizer;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use gossip::{EntryChange, Version, wire};
-use topology::Timestamp;
 use topology::fact::{Container, Fact, Host, Image, Process};
 use topology::graph::FactChange;
 use topology::synthetic::SyntheticHost;
@@ -36,17 +35,16 @@ fn plain(changes: impl IntoIterator<Item = FactChange>) -> Vec<u8> {
     zstd::bulk::decompress(&payload[1..], wire::PAYLOAD_BYTES_MAX).expect("long enough to be compressed")
 }
 
-/// Three payloads of a host: the changes when 5 % of its facts change, its gauges, and all its facts.
-fn payloads(number: u32) -> [(&'static str, Vec<u8>); 3] {
+/// Two payloads of a host: the changes when 5 % of its facts change, and all its facts.
+fn payloads(number: u32) -> [(&'static str, Vec<u8>); 2] {
     let host = SyntheticHost::new(number, 200);
     let put = |fact| FactChange::put(FactRandomizer(number.into()).of(fact));
     let churn = host.churn(3).into_iter().map(|change| match change {
         FactChange::Put(fact) => put(*fact),
         removal @ FactChange::Remove(_) => removal,
     });
-    let gauges = host.gauges(Timestamp(1_800_000_000_000)).into_iter().map(|block| put(Fact::Gauges(block)));
     let all = host.facts().into_iter().map(put);
-    [("delta", plain(churn)), ("gauges", plain(gauges)), ("snapshot", plain(all))]
+    [("delta", plain(churn)), ("snapshot", plain(all))]
 }
 
 /// A dictionary trained on other hosts. On real hosts, it would compress less, because they have less text in common
@@ -69,8 +67,7 @@ fn field_names() -> Vec<u8> {
     };
     let mut facts = host.facts();
     facts.dedup_by_key(|fact| std::mem::discriminant(fact));
-    let gauges = host.gauges(Timestamp(0)).into_iter().map(Fact::Gauges);
-    plain(facts.into_iter().map(blank).chain(gauges).map(FactChange::put))
+    plain(facts.into_iter().map(blank).map(FactChange::put))
 }
 
 type Transform = Box<dyn FnMut(&[u8]) -> Vec<u8>>;

@@ -5,7 +5,6 @@ pub mod randomized_facts;
 pub mod whole_state;
 
 use topology::cluster::ClusterWriter;
-use topology::graph::FactChange;
 use topology::synthetic::SyntheticHost;
 use topology::{Timestamp, View, ViewKind, ViewOptions};
 
@@ -18,8 +17,8 @@ pub fn writer(hosts: u32) -> ClusterWriter {
     let mut writer = ClusterWriter::default();
     for number in 0..hosts {
         let host = SyntheticHost::new(number, hosts);
-        let gauges = host.gauges(Timestamp(1_800_000_000_000)).into_iter().map(topology::fact::Fact::Gauges);
-        writer.apply(&host.peer(), host.changes().into_iter().chain(gauges.map(FactChange::put)));
+        writer.apply(&host.peer(), host.changes());
+        writer.add_gauges(&host.peer(), host.gauges(Timestamp(1_800_000_000_000)));
     }
     writer
 }

@@ -2,7 +2,6 @@
 //! ids, the facts would compress better than real facts.
 
 use topology::fact::{Fact, FlowOwner};
-use topology::gauges::Gauges;
 use topology::{ContainerId, ImageId, ProcessId, Timestamp};
 
 /// Scrambles a number (splitmix64).
@@ -53,10 +52,12 @@ impl FactRandomizer {
                 it.first_seen = self.moment(it.first_seen, u64::from(it.serial));
                 Fact::Flow(it)
             }
-            Fact::Gauges(it) => Fact::Gauges(self.gauges(it)),
-            same @ (Fact::Host(_) | Fact::Namespace(_) | Fact::RemoteName(_) | Fact::Services(_) | Fact::Status(_)) => {
-                same
-            }
+            same @ (Fact::Host(_)
+            | Fact::Namespace(_)
+            | Fact::RemoteName(_)
+            | Fact::Services(_)
+            | Fact::Summary(_)
+            | Fact::Status(_)) => same,
         }
     }
 
@@ -77,47 +78,6 @@ impl FactRandomizer {
 
     fn moment(self, at: Timestamp, of: u64) -> Timestamp {
         Timestamp(at.0 + self.mix(of) % 1_000_000_000)
-    }
-
-    /// Fills a column with random values of at most `bits` bits. Most of them are small.
-    fn spread(self, column: &mut [u64], of: u64, bits: u64) {
-        for (row, value) in column.iter_mut().enumerate() {
-            let random = self.mix(mix(of) ^ row as u64);
-            *value = (random >> (64 - bits)) >> (random % bits);
-        }
-    }
-
-    fn spread_u32(self, column: &mut [u32], of: u64, bits: u64) {
-        let mut wide = vec![0; column.len()];
-        self.spread(&mut wide, of, bits.min(31));
-        for (narrow, wide) in column.iter_mut().zip(wide) {
-            *narrow = u32::try_from(wide).expect("31 bits at most");
-        }
-    }
-
-    fn gauges(self, block: Gauges) -> Gauges {
-        match block {
-            Gauges::Host(it) => Gauges::Host(it),
-            Gauges::Containers(mut it) => {
-                it.containers.iter_mut().for_each(|prefix| *prefix = self.mix(*prefix));
-                it.containers.sort_unstable();
-                self.spread_u32(&mut it.cpu, it.at.0, 13);
-                self.spread(&mut it.memory_kib, it.at.0 + 1, 24);
-                Gauges::Containers(it)
-            }
-            Gauges::Processes(mut it) => {
-                it.pids = it.pids.iter().map(|pid| self.process(ProcessId { pid: *pid, start: 0 }).pid).collect();
-                it.pids.sort_unstable();
-                self.spread_u32(&mut it.cpu, it.at.0 + 2, 13);
-                self.spread(&mut it.memory_kib, it.at.0 + 3, 22);
-                self.spread_u32(&mut it.open_files, it.at.0 + 4, 10);
-                Gauges::Processes(it)
-            }
-            Gauges::Flows(mut it) => {
-                self.spread_u32(&mut it.open, it.at.0 + 5, 6);
-                Gauges::Flows(it)
-            }
-        }
     }
 }
 

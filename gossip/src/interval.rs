@@ -4,8 +4,7 @@ use bytes::Bytes;
 
 use crate::{EntryKey, OriginId, Version};
 
-/// Maximum length of a value. The largest values in practice, the gauges of a host with a few thousand processes, take
-/// less than 100 KB.
+/// Maximum length of a value. The largest values in practice, containers with many labels, are much smaller.
 pub const VALUE_BYTES_MAX: usize = 256 * 1024;
 
 /// One write.

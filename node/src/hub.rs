@@ -13,6 +13,7 @@
 //! The hub decodes frames and merges facts itself, so that the network task only has to transfer bytes.
 
 mod adaptive_batch;
+mod gauges;
 mod local_facts;
 mod mesh_report;
 mod publish;
@@ -34,6 +35,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::metrics::PeerMetrics;
 use crate::network::{self, NetworkChannels};
+use gauges::SummarySchedule;
 use local_facts::LocalFacts;
 pub(crate) use mesh_report::LocalMeshStatus;
 use probe::ProbeUpdate;
@@ -74,6 +76,7 @@ pub(crate) struct Hub {
     /// For each peer of the mesh, its host id in the cluster.
     host_ids: BTreeMap<gossip::PeerId, HostId>,
     local_facts: LocalFacts,
+    summaries: SummarySchedule,
     revoked_logins: RevokedLoginSync,
     metrics: PeerMetrics,
     writer: ClusterWriter,
@@ -85,12 +88,15 @@ pub(crate) struct Hub {
     cluster: watch::Sender<Cluster>,
     peers: watch::Sender<Arc<ui::MeshReport>>,
     updates: mpsc::Receiver<ProbeUpdate>,
+    fetched_gauges: mpsc::Receiver<ui::FetchedGauges>,
 }
 
 /// The ends of the hub's channels for the probes and the readers.
 pub(crate) struct HubChannels {
     /// Takes the updates of the probes.
     pub(crate) updates: mpsc::Sender<ProbeUpdate>,
+    /// Takes the gauges of other hosts.
+    pub(crate) gauges: mpsc::Sender<ui::FetchedGauges>,
     /// The current cluster.
     pub(crate) cluster: watch::Receiver<Cluster>,
     /// The current report of the mesh.
@@ -99,6 +105,7 @@ pub(crate) struct HubChannels {
 
 enum WakeReason {
     Updates(usize),
+    Gauges(ui::FetchedGauges),
     Network,
     RevokedLogins,
     Timer,
@@ -116,6 +123,7 @@ impl Hub {
         revoked_logins: RevokedLoginSync,
     ) -> (Self, HubChannels) {
         let (updates, received) = mpsc::channel(UPDATES_MAX);
+        let (gauges, fetched_gauges) = mpsc::channel(UPDATES_MAX);
         let (cluster, published) = watch::channel(Cluster::default());
         let (peers, reports) = watch::channel(Arc::default());
         let hub = Self {
@@ -126,6 +134,7 @@ impl Hub {
             epoch_raises: 0,
             host_ids: BTreeMap::new(),
             local_facts: LocalFacts::default(),
+            summaries: SummarySchedule::default(),
             revoked_logins,
             metrics,
             writer: ClusterWriter::default(),
@@ -135,8 +144,9 @@ impl Hub {
             cluster,
             peers,
             updates: received,
+            fetched_gauges,
         };
-        (hub, HubChannels { updates, cluster: published, peers: reports })
+        (hub, HubChannels { updates, gauges, cluster: published, peers: reports })
     }
 
     /// Runs until `stop` is cancelled.
@@ -153,8 +163,10 @@ impl Hub {
                         self.metrics.observe(&update);
                         self.local_facts.take(update);
                     }
+                    self.store_local_gauges();
                     self.publish();
                 }
+                WakeReason::Gauges(fetched) => self.store_fetched_gauges(fetched),
                 WakeReason::Network => self.take_events(),
                 WakeReason::RevokedLogins => self.publish_revoked_logins(),
                 WakeReason::Timer => self.mesh.handle(self.now(), Input::Tick),
@@ -179,6 +191,7 @@ impl Hub {
         };
         tokio::select! {
             count = self.updates.recv_many(updates, BATCH_MAX), if has_probes => WakeReason::Updates(count),
+            Some(fetched) = self.fetched_gauges.recv() => WakeReason::Gauges(fetched),
             () = self.links.readable() => WakeReason::Network,
             () = self.revoked_logins.changed() => WakeReason::RevokedLogins,
             () = timer => WakeReason::Timer,
@@ -239,10 +252,10 @@ impl Hub {
         if changes.is_empty() {
             return;
         }
-        let has_gauges =
-            changes.iter().any(|change| matches!(change, FactChange::Put(fact) if matches!(**fact, Fact::Gauges(_))));
+        let has_summary =
+            changes.iter().any(|change| matches!(change, FactChange::Put(fact) if matches!(**fact, Fact::Summary(_))));
         self.writer.apply(host, changes);
-        if has_gauges {
+        if has_summary {
             self.writer.observe_clock(host, wall_clock());
         }
         self.cluster_changed = true;

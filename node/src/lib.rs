@@ -180,7 +180,7 @@ pub async fn run(
         rejected_peer: None,
         reached_limits: Vec::new(),
     };
-    let (hub, HubChannels { updates, cluster, peers }) =
+    let (hub, HubChannels { updates, gauges, cluster, peers }) =
         Hub::new(mesh, started, links, mesh_status, metrics, epoch_raiser(identity), revoked_logins);
     let mut tasks = JoinSet::new();
     // The hub has its own thread, so that a burst of facts does not delay HTTP requests.
@@ -215,6 +215,8 @@ pub async fn run(
         None => (cluster, peers),
     };
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);
+    // The hosts of a demo have no peers that could send gauges.
+    let app = if config.demo.is_some() { app } else { app.fetching_gauges(gauges) };
     tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
     ready(&peer);
     let result = until_stopped(&mut tasks, &stop).await;

@@ -1,18 +1,17 @@
 //! The offset between the clock of another host and the clock of this peer ("our clock"). Times in facts and gauges
 //! come from the other host's clock, and either clock can be wrong. So these times are converted to our clock before
-//! people see them. The offset is estimated from gauges: they contain the time when they were read, and arrive a moment
-//! later.
+//! people see them. The offset is estimated from gauges, or from their summaries if nobody looks at the host. Both
+//! contain the time when they were read, and arrive a moment later.
 
 use crate::id::Timestamp;
 
 /// Maximum offset, in milliseconds, that counts as a delay in the transport of gauges and not as a wrong clock.
-/// Transport usually takes less time, because gauges are sent every two seconds and a slow peer gets only the newest
-/// gauges.
+/// Transport usually takes less time, because gauges are read every two seconds and sent within one second.
 const TOLERANCE_MS: i64 = 5000;
 
 /// Number of consecutive late gauges after which the estimated offset is decreased. If fewer gauges are late, the reason
-/// can be a delay in transport. The last gauges of a dead host can arrive late too, as part of a snapshot, but no more
-/// gauges follow.
+/// can be a delay in transport. An old summary can arrive as part of a snapshot too. The next summary is then in time, or
+/// the host is dead and none follows.
 const LATE_MAX: u8 = 3;
 
 /// Offset of a host's clock from ours.
@@ -90,7 +89,7 @@ mod tests {
             ("an hour ahead", &[HOUR], HOUR),
             ("an hour ahead, with delays", &[HOUR - 900, HOUR - 10, HOUR - 4000], HOUR - 900),
             ("an hour behind", &[-HOUR, -HOUR, -HOUR], -HOUR),
-            ("the last gauges of a dead host", &[-540_000], 0),
+            ("the last summary of a dead host", &[-540_000], 0),
             ("occasional delays", &[-20_000, -20_000, -10, -20_000, -20_000], 0),
             ("was ahead, then corrected", &[HOUR, 0, 0, 0], 0),
             ("was correct, then set back", &[0, 0, -HOUR, -HOUR, -HOUR + 7], -HOUR + 7),

@@ -8,9 +8,10 @@ use std::sync::{Arc, OnceLock};
 use crate::claims::{AddressClaims, ClaimDifferences};
 use crate::clock_offset::ClockOffset;
 use crate::fact::Fact;
-use crate::gauges::GaugeHistory;
+use crate::gauges::{GaugeHistory, GaugeSummary, Gauges, HostGauges};
 use crate::graph::{FactChange, HostGraph};
 use crate::id::{HostId, Timestamp};
+use crate::key::FactKey;
 use crate::liveness::HostLiveness;
 use crate::resolve::{
     self, AddressIndex, ClusterLookup, DependentHosts, Edge, HostEdges, Relation, ResolutionDependencies,
@@ -23,8 +24,10 @@ use crate::sums::InternetAddresses;
 pub struct HostEntry {
     /// Its facts.
     pub graph: Arc<HostGraph>,
-    /// Its newest metric values.
+    /// Its newest metric values. Those of another host are present only while somebody looks at them.
     pub gauges: Arc<GaugeHistory>,
+    /// Its main metric values, which are up to half a minute old.
+    pub summary: Option<GaugeSummary>,
     /// Edges that follow from the host's flows.
     pub edges: Arc<Vec<Edge>>,
     /// Whether the host still reports.
@@ -44,6 +47,7 @@ impl HostEntry {
         Self {
             graph: Arc::new(HostGraph::new(peer.clone())),
             gauges: Arc::default(),
+            summary: None,
             edges: Arc::default(),
             life,
             clock: ClockOffset::default(),
@@ -53,15 +57,32 @@ impl HostEntry {
         }
     }
 
+    /// Whether this peer has the gauges of the host, and not only their summary.
+    #[must_use]
+    pub fn has_gauges(&self) -> bool {
+        self.gauges.host().next().is_some()
+    }
+
+    /// CPU, memory and load of the host, oldest first. Without gauges, the summary is the only sample.
+    pub fn host_samples(&self) -> impl DoubleEndedIterator<Item = GaugeSummary> {
+        self.gauges.host().map(HostGauges::summary).chain(self.shown_summary())
+    }
+
+    /// The summary, if it is shown instead of gauges.
+    pub(crate) fn shown_summary(&self) -> Option<GaugeSummary> {
+        self.summary.filter(|_| !self.has_gauges())
+    }
+
     /// Applies changes. Returns whether they can change claims, edges or views.
     fn take(&mut self, changes: impl IntoIterator<Item = FactChange>) -> bool {
         let mut differs = false;
         for change in changes {
             match change {
                 FactChange::Put(fact) => match *fact {
-                    Fact::Gauges(gauges) => Arc::make_mut(&mut self.gauges).push(gauges),
+                    Fact::Summary(summary) => self.summary = Some(summary),
                     fact => differs |= Arc::make_mut(&mut self.graph).put(fact),
                 },
+                FactChange::Remove(FactKey::Summary) => self.summary = None,
                 FactChange::Remove(key) => differs |= Arc::make_mut(&mut self.graph).remove(&key),
             }
         }
@@ -179,6 +200,22 @@ impl ClusterWriter {
         self.changed(peer, is_new || differs);
     }
 
+    /// Adds blocks to the gauges of a host.
+    pub fn add_gauges(&mut self, peer: &HostId, blocks: impl IntoIterator<Item = Gauges>) {
+        let is_new = !self.cluster.hosts.contains_key(peer);
+        let history = Arc::make_mut(&mut self.entry(peer).gauges);
+        blocks.into_iter().for_each(|block| history.push(block));
+        self.changed(peer, is_new);
+    }
+
+    /// Replaces the gauges of a host. Does nothing if the host is unknown, so that late gauges do not bring back a host that
+    /// was forgotten.
+    pub fn set_gauges(&mut self, peer: &HostId, gauges: Arc<GaugeHistory>) {
+        let Some(entry) = self.cluster.hosts.get_mut(peer) else { return };
+        Arc::make_mut(entry).gauges = gauges;
+        self.changed(peer, false);
+    }
+
     /// Sets whether a host still reports. The facts of a silent host stay, and views mark its nodes as stale. If several
     /// hosts have the same address, their liveness decides which host the address leads to. So the flows of all hosts that
     /// use such an address are resolved again.
@@ -206,11 +243,11 @@ impl ClusterWriter {
         entry.version = self.last_version;
     }
 
-    /// Measures the offset of a host's clock. Call this each time after applying gauges of the host. `now` is the time
-    /// when they arrived, by the clock of this peer. Without such calls, the clocks are assumed to agree.
+    /// Measures the offset of a host's clock. Call this each time after gauges or a summary of the host have arrived. `now`
+    /// is the time of their arrival, by the clock of this peer. Without such calls, the clocks are assumed to agree.
     pub fn observe_clock(&mut self, peer: &HostId, now: Timestamp) {
         let Some(entry) = self.cluster.hosts.get_mut(peer) else { return };
-        let Some(read) = entry.gauges.host().next_back().map(|block| block.at) else { return };
+        let Some(read) = entry.host_samples().next_back().map(|sample| sample.at) else { return };
         let mut clock = entry.clock;
         clock.observe(read, now);
         if clock != entry.clock {

@@ -1,4 +1,4 @@
-//! Encodes facts as CBOR (RFC 8949) and decodes them. Structs are maps with text keys. Unknown fields of newer peers are
+//! Encodes facts and gauges as CBOR (RFC 8949) and decodes them. Structs are maps with text keys. Unknown fields of newer peers are
 //! skipped, and missing fields get defaults. A fact of an unknown kind is an error. The caller logs the error and skips the
 //! fact.
 //!
@@ -12,9 +12,11 @@
 use std::convert::Infallible;
 
 use cbor4ii::core::dec::{Read, Reference};
-use serde::Deserialize;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::fact::Fact;
+use crate::gauges::Gauges;
 use crate::key::FactKey;
 
 /// Maximum length of an encoded fact, in bytes. Even a container with all labels and environment variables that the
@@ -44,14 +46,9 @@ pub enum DecodeError {
 }
 
 /// Encodes a fact as CBOR.
-///
-/// # Panics
-/// Never: every fact can be encoded, and writing to memory does not fail.
 #[must_use]
 pub fn encode(fact: &Fact) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(256);
-    ciborium::into_writer(fact, &mut bytes).expect("facts are plain data, and writing to a Vec does not fail");
-    bytes
+    to_cbor(fact)
 }
 
 /// Decodes a fact that was stored under `key`.
@@ -59,17 +56,41 @@ pub fn encode(fact: &Fact) -> Vec<u8> {
 /// # Errors
 /// [`DecodeError`] if the bytes are too long, are not a fact, or are a fact with another key.
 pub fn decode(key: &FactKey, bytes: &[u8]) -> Result<Fact, DecodeError> {
+    let fact: Fact = from_cbor(bytes)?;
+    let own = fact.key();
+    if own == *key { Ok(fact) } else { Err(DecodeError::WrongKey { key: key.to_string(), value: own.to_string() }) }
+}
+
+/// Encodes a block of gauges as CBOR.
+#[must_use]
+pub fn encode_gauges(block: &Gauges) -> Vec<u8> {
+    to_cbor(block)
+}
+
+/// Decodes a block of gauges.
+///
+/// # Errors
+/// [`DecodeError`] if the bytes are too long, or are not a block of a known kind.
+pub fn decode_gauges(bytes: &[u8]) -> Result<Gauges, DecodeError> {
+    from_cbor(bytes)
+}
+
+fn to_cbor(value: &impl Serialize) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(256);
+    ciborium::into_writer(value, &mut bytes).expect("the value is plain data, and writing to a Vec does not fail");
+    bytes
+}
+
+fn from_cbor<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     if bytes.len() > VALUE_BYTES_MAX {
         return Err(DecodeError::TooLong(bytes.len()));
     }
     let mut deserializer = cbor4ii::serde::Deserializer::new(Bounded { rest: bytes, depth: 0 });
-    let fact = Fact::deserialize(&mut deserializer).map_err(|error| DecodeError::Malformed(error.to_string()))?;
-    let rest = deserializer.into_inner().rest.len();
-    if rest > 0 {
-        return Err(DecodeError::Malformed(format!("{rest} bytes after the end")));
+    let value = T::deserialize(&mut deserializer).map_err(|error| DecodeError::Malformed(error.to_string()))?;
+    match deserializer.into_inner().rest.len() {
+        0 => Ok(value),
+        rest => Err(DecodeError::Malformed(format!("{rest} bytes after the end"))),
     }
-    let own = fact.key();
-    if own == *key { Ok(fact) } else { Err(DecodeError::WrongKey { key: key.to_string(), value: own.to_string() }) }
 }
 
 /// Input of the decoder. Limits the nesting to [`DEPTH_MAX`].
@@ -110,6 +131,7 @@ mod tests {
 
     use super::*;
     use crate::fact::{Container, ContainerState, Port, ProbeStatus, Protocol, SourceState, SourceStatus};
+    use crate::gauges::GaugeSummary;
     use crate::id::{ContainerId, Timestamp};
     use crate::synthetic::SyntheticHost;
 
@@ -122,26 +144,20 @@ mod tests {
         Fact::Container(container)
     }
 
-    /// Facts of every kind.
+    /// Facts of every kind that is encoded as a map.
     fn facts() -> Vec<Fact> {
         let host = SyntheticHost::new(1, 2);
-        let gauges = host.gauges(Timestamp(1_800_000_000_000)).into_iter().map(Fact::Gauges);
         let source = SourceStatus { state: SourceState::Off, mode: String::new(), reason: "no daemon".into() };
         let status = Fact::Status(ProbeStatus { sources: [("docker".to_owned(), source)].into() });
-        let mut facts: Vec<Fact> = host.facts().into_iter().chain(gauges).chain([status, container()]).collect();
+        let mut facts: Vec<Fact> = host.facts().into_iter().chain([status, container()]).collect();
         facts.dedup_by_key(|fact| std::mem::discriminant(fact));
-        facts.extend(host.gauges(Timestamp(7)).into_iter().map(Fact::Gauges));
         facts
     }
 
     /// The fields of an encoded fact, so that a test can change them.
     fn fields(value: &mut Value) -> &mut Vec<(Value, Value)> {
         let kind = &mut value.as_map_mut().expect("a fact is a map of its kind")[0].1;
-        let fields = kind.as_map_mut().expect("a fact's value is a map");
-        if fields.len() == 1 && fields[0].1.is_map() && fields[0].0.as_text() != Some("sources") {
-            return fields[0].1.as_map_mut().expect("gauges are a map of their kind");
-        }
-        fields
+        kind.as_map_mut().expect("a fact's value is a map")
     }
 
     fn recode(fact: &Fact, change: impl Fn(&mut Vec<(Value, Value)>)) -> Vec<u8> {
@@ -157,6 +173,22 @@ mod tests {
         for fact in facts() {
             assert_eq!(decode(&fact.key(), &encode(&fact)), Ok(fact));
         }
+    }
+
+    #[test]
+    fn gauges_are_the_same_after_encoding_and_decoding() {
+        for block in SyntheticHost::new(1, 2).gauges(Timestamp(7)) {
+            assert_eq!(decode_gauges(&encode_gauges(&block)), Ok(block));
+        }
+    }
+
+    #[test]
+    fn the_summary_of_a_large_host_has_at_most_32_bytes() {
+        let at = Timestamp(1_800_000_000_000);
+        let fact = Fact::Summary(GaugeSummary { at, cpu: 10_000, memory_kib: u32::MAX.into(), load1: 500_000 });
+        let bytes = encode(&fact);
+        assert!(bytes.len() <= 32, "{} bytes", bytes.len());
+        assert_eq!(decode(&FactKey::Summary, &bytes), Ok(fact));
     }
 
     #[test]

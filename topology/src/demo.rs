@@ -142,8 +142,7 @@ impl Demo {
                 self.writer.apply(&host.peer, changes);
                 *container = next;
             }
-            let gauges = host.gauges(setup, step, now).map(Fact::Gauges);
-            self.writer.apply(&host.peer, gauges.map(FactChange::put));
+            self.writer.add_gauges(&host.peer, host.gauges(setup, step, now));
         }
     }
 

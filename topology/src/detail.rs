@@ -166,6 +166,9 @@ impl Detail {
         if let NodeSubject::Host { peer, .. } = &node.subject {
             summary.tables.extend(cluster.host(peer).and_then(metadata::sources_table));
         }
+        if let Some(entry) = node.subject.peer().and_then(|peer| cluster.host(peer)).filter(|it| it.life.is_live()) {
+            summary.metadata.splice(..0, metadata::missing_gauges(&node.subject, entry, now));
+        }
         let (connections, summing_hosts) = connections::of(cluster, kind, id, drawn, fetched);
         Some(Self {
             summary,

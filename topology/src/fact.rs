@@ -3,7 +3,7 @@
 //! are computed where they are shown.
 //!
 //! Metric values change all the time. So they are not in the fact of the host, container, process or flow, but in
-//! separate blocks: see [`crate::gauges`].
+//! separate blocks: see [`crate::gauges`]. Only a small summary of them is a fact.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -11,13 +11,14 @@ use std::net::{IpAddr, SocketAddr};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::address;
-use crate::gauges::Gauges;
+use crate::gauges::GaugeSummary;
 use crate::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::services::{NAME_BYTES_MAX, ServiceRule};
 
 /// One fact about a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[expect(clippy::large_enum_variant, reason = "a change boxes its fact, and graphs store the variants separately")]
 pub enum Fact {
     /// The machine itself.
     Host(Host),
@@ -37,8 +38,8 @@ pub enum Fact {
     RemoteName(RemoteName),
     /// Rules by which the host's operator names services outside the cluster.
     Services(Vec<ServiceRule>),
-    /// A block of current metric values.
-    Gauges(Gauges),
+    /// CPU, memory and load of the machine.
+    Summary(GaugeSummary),
     /// State of the probe's sources.
     Status(ProbeStatus),
 }

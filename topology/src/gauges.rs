@@ -1,10 +1,9 @@
-//! Gauges: all current metric values of a host, rounded, in a few blocks of columns. Gauges are published on their own
-//! schedule and separately from other facts. So a busy CPU never creates a new version of a container's fact.
+//! Gauges: all current metric values of a host, rounded, in a few blocks of columns. Gauges are not facts. A host sends
+//! them only to peers on which somebody looks at the map. All other peers have only its [`GaugeSummary`].
 //!
-//! A block always contains all values, and not only those that changed since the previous block. This is necessary
-//! because peers send each other only the newest value of each key, so a peer can miss blocks. A malformed block can
-//! have columns of different lengths. Missing values in such a block count as unknown. Only missing values of flows
-//! count as 0.
+//! A block always contains all values, and not only those that changed since the previous block. So a reader can start
+//! with any block. A malformed block can have columns of different lengths. Missing values in such a block count as
+//! unknown. Only missing values of flows count as 0.
 //!
 //! Columns of ascending numbers are encoded as differences. This saves a quarter of the compressed size on a busy host.
 
@@ -40,46 +39,32 @@ pub enum Gauges {
     Flows(FlowGauges),
 }
 
-/// The kind of a block.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum GaugesKind {
-    /// [`HostGauges`].
-    Host,
-    /// [`ContainerGauges`].
-    Containers,
-    /// [`ProcessGauges`].
-    Processes,
-    /// [`FlowGauges`].
-    Flows,
+/// The main values of a host. This is a fact, so all peers have it. It is encoded as an array, so that it needs at most 32
+/// bytes on a host with up to 4 TiB of memory.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "SummaryArray", into = "SummaryArray")]
+pub struct GaugeSummary {
+    /// When the values were read, by the host's clock.
+    pub at: Timestamp,
+    /// See [`HostGauges::cpu`].
+    pub cpu: u32,
+    /// See [`HostGauges::memory_kib`].
+    pub memory_kib: u64,
+    /// See [`HostGauges::load1`].
+    pub load1: u32,
 }
 
-impl GaugesKind {
-    const ALL: [Self; 4] = [Self::Host, Self::Containers, Self::Processes, Self::Flows];
+type SummaryArray = (Timestamp, u32, u64, u32);
 
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Host => "host",
-            Self::Containers => "containers",
-            Self::Processes => "processes",
-            Self::Flows => "flows",
-        }
-    }
-
-    pub(crate) fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.as_str() == name)
+impl From<SummaryArray> for GaugeSummary {
+    fn from((at, cpu, memory_kib, load1): SummaryArray) -> Self {
+        Self { at, cpu, memory_kib, load1 }
     }
 }
 
-impl Gauges {
-    /// The kind of this block.
-    #[must_use]
-    pub fn kind(&self) -> GaugesKind {
-        match self {
-            Self::Host(_) => GaugesKind::Host,
-            Self::Containers(_) => GaugesKind::Containers,
-            Self::Processes(_) => GaugesKind::Processes,
-            Self::Flows(_) => GaugesKind::Flows,
-        }
+impl From<GaugeSummary> for SummaryArray {
+    fn from(GaugeSummary { at, cpu, memory_kib, load1 }: GaugeSummary) -> Self {
+        (at, cpu, memory_kib, load1)
     }
 }
 
@@ -103,6 +88,12 @@ pub struct HostGauges {
 }
 
 impl HostGauges {
+    /// The main values of this block.
+    #[must_use]
+    pub fn summary(&self) -> GaugeSummary {
+        GaugeSummary { at: self.at, cpu: self.cpu, memory_kib: self.memory_kib, load1: self.load1 }
+    }
+
     /// CPU usage of a source of the probe, in percent of one CPU. `None` if it was not measured yet.
     #[must_use]
     pub fn cost(&self, source: &str) -> Option<f64> {
@@ -246,6 +237,7 @@ pub struct GaugeHistory {
     containers: Blocks<ContainerGauges>,
     processes: Blocks<ProcessGauges>,
     flows: Option<Arc<FlowGauges>>,
+    problem: Option<Arc<str>>,
 }
 
 /// A value with the time when it was read.
@@ -270,6 +262,12 @@ impl<T: Columns> Blocks<T> {
 
     fn iter(&self) -> impl DoubleEndedIterator<Item = &T> {
         self.blocks.iter().map(|block| &**block)
+    }
+
+    /// The blocks that were added since `earlier` was cloned from these blocks.
+    fn added_since(&self, earlier: &Self) -> impl Iterator<Item = &T> {
+        let last = earlier.blocks.back().and_then(|last| self.blocks.iter().rposition(|it| Arc::ptr_eq(it, last)));
+        self.iter().skip(last.map_or(0, |last| last + 1))
     }
 }
 
@@ -310,6 +308,28 @@ fn row<K: Ord, V: Copy>(keys: &[K], key: &K, column: &[V]) -> Option<V> {
 }
 
 impl GaugeHistory {
+    /// An empty history of a host whose gauges cannot be fetched. `problem` is the reason, as text for people.
+    #[must_use]
+    pub fn unavailable(problem: &str) -> Self {
+        Self { problem: Some(problem.into()), ..Self::default() }
+    }
+
+    /// Why the gauges cannot be fetched.
+    #[must_use]
+    pub fn problem(&self) -> Option<&str> {
+        self.problem.as_deref()
+    }
+
+    /// Copies of the blocks that were added since `earlier` was cloned from this history. The blocks of each kind are in
+    /// their order. If `earlier` is empty, these are all blocks.
+    pub fn added_since(&self, earlier: &Self) -> impl Iterator<Item = Gauges> {
+        let host = self.host.added_since(&earlier.host).cloned().map(Gauges::Host);
+        let containers = self.containers.added_since(&earlier.containers).cloned().map(Gauges::Containers);
+        let processes = self.processes.added_since(&earlier.processes).cloned().map(Gauges::Processes);
+        let flows = self.flows.as_ref().filter(|new| earlier.flows.as_ref().is_none_or(|old| !Arc::ptr_eq(old, new)));
+        host.chain(containers).chain(processes).chain(flows.map(|block| Gauges::Flows(FlowGauges::clone(block))))
+    }
+
     /// Adds a block. Removes the oldest blocks of the same kind that exceed [`SAMPLES_MAX`] or [`HISTORY_BYTES_MAX`]. A
     /// block of flows replaces the previous one.
     pub fn push(&mut self, gauges: Gauges) {
@@ -393,6 +413,23 @@ mod tests {
         assert_eq!((cpu.len(), cpu.last()), (SAMPLES_MAX, Some(&(Timestamp(99), 99))));
         assert_eq!(history.process(8, |block| &block.cpu).count(), 0, "unknown pid");
         assert_eq!(history.process(7, |block| &block.memory_kib).count(), 0, "column shorter than the keys");
+    }
+
+    #[test]
+    fn a_history_finds_the_blocks_that_an_earlier_clone_lacks() {
+        let host = |at| Gauges::Host(HostGauges { at: Timestamp(at), ..HostGauges::default() });
+        let flows = Gauges::Flows(FlowGauges::default());
+        let added = |new: &GaugeHistory, old: &GaugeHistory| new.added_since(old).collect::<Vec<_>>();
+        let mut history = GaugeHistory::default();
+        history.push(host(9));
+        history.push(flows.clone());
+        assert_eq!(added(&history, &GaugeHistory::default()), [host(9), flows]);
+        let earlier = history.clone();
+        assert_eq!(added(&history, &earlier), []);
+        history.push(host(2));
+        assert_eq!(added(&history, &earlier), [host(2)], "the clock was set back");
+        (0..100).for_each(|at| history.push(host(at)));
+        assert_eq!(added(&history, &earlier).len(), SAMPLES_MAX, "all earlier blocks were removed");
     }
 
     #[test]

@@ -92,8 +92,8 @@ impl HostGraph {
         }
     }
 
-    /// Stores a fact. Returns whether this can change claims, edges or views. Gauges are ignored, because they are not
-    /// part of the graph.
+    /// Stores a fact. Returns whether this can change claims, edges or views. The summary is ignored, because it is
+    /// not part of the graph.
     pub(crate) fn put(&mut self, fact: Fact) -> bool {
         match fact {
             Fact::Host(host) => set(&mut self.host, host),
@@ -112,7 +112,7 @@ impl HostGraph {
             Fact::Namespace(it) => put(&mut self.namespaces, it.netns, it),
             Fact::RemoteName(it) => put(&mut self.names, it.address, it.bounded()),
             Fact::Services(rules) => set(&mut self.services, rules),
-            Fact::Gauges(_) => false,
+            Fact::Summary(_) => false,
         }
     }
 
@@ -135,7 +135,7 @@ impl HostGraph {
             FactKey::Namespace(netns) => self.namespaces.remove(netns).is_some(),
             FactKey::RemoteName(address) => self.names.remove(address).is_some(),
             FactKey::Services => set(&mut self.services, Vec::new()),
-            FactKey::Gauges(_) => false,
+            FactKey::Summary => false,
         }
     }
 

@@ -6,7 +6,6 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use crate::fact::{Direction, Fact, FlowKey, FlowOwner, ListenerKey, Protocol};
-use crate::gauges;
 use crate::id::{ContainerId, ImageId, Netns, ProcessId};
 
 /// Identifies a fact within its origin.
@@ -30,8 +29,8 @@ pub enum FactKey {
     RemoteName(IpAddr),
     /// Rules that name services outside the cluster.
     Services,
-    /// A block of gauges.
-    Gauges(gauges::GaugesKind),
+    /// The summary of the gauges.
+    Summary,
     /// The probe's status.
     Status,
 }
@@ -50,7 +49,7 @@ impl Fact {
             Self::Namespace(namespace) => FactKey::Namespace(namespace.netns),
             Self::RemoteName(name) => FactKey::RemoteName(name.address),
             Self::Services(_) => FactKey::Services,
-            Self::Gauges(gauges) => FactKey::Gauges(gauges.kind()),
+            Self::Summary(_) => FactKey::Summary,
             Self::Status(_) => FactKey::Status,
         }
     }
@@ -67,7 +66,7 @@ impl fmt::Display for FactKey {
             Self::Container(id) => write!(f, "container/{id}"),
             Self::Image(id) => write!(f, "image/{id}"),
             Self::Process(id) => write!(f, "process/{id}"),
-            Self::Gauges(kind) => write!(f, "gauges/{}", kind.as_str()),
+            Self::Summary => f.write_str("summary"),
             Self::Listener(ListenerKey { netns, protocol, address, port }) => {
                 write!(f, "listener/{}/{}/{address}/{port}", netns.0, protocol.as_str())
             }
@@ -112,7 +111,7 @@ fn parse(text: &str) -> Option<FactKey> {
         "container" => FactKey::Container(ContainerId::new(rest).ok()?),
         "image" => FactKey::Image(ImageId::new(rest).ok()?),
         "process" => FactKey::Process(process(rest)?),
-        "gauges" => FactKey::Gauges(gauges::GaugesKind::from_name(rest)?),
+        "summary" if text == "summary" => FactKey::Summary,
         "listener" => {
             let [netns, protocol, address, port] = parts(rest)?;
             FactKey::Listener(ListenerKey {
@@ -180,7 +179,7 @@ mod tests {
             "container/4f5e",
             "image/77aa",
             "process/4711.88301",
-            "gauges/processes",
+            "summary",
             "listener/4026531840/tcp/0.0.0.0/80",
             "flow/4711.88301/outgoing/tcp/fe80::1/443",
             "flow/net.4026532000/incoming/udp/10.0.0.2/53",

@@ -285,6 +285,15 @@ pub(crate) fn image_table(image: &Image) -> Option<MetadataTable> {
     table("image_table", "Image", rows.into_iter().map(|(name, value)| (name.to_owned(), value)))
 }
 
+/// Rows for the details of a node whose host has sent no gauges: the reason, and for a host the age of its summary.
+pub(crate) fn missing_gauges(subject: &NodeSubject, entry: &HostEntry, now: Timestamp) -> Vec<MetadataRow> {
+    let summary = entry.shown_summary().filter(|_| matches!(subject, NodeSubject::Host { .. }));
+    let age = summary.map(|summary| entry.clock.ours(summary.at).seconds_until(now).to_string());
+    let age = age.map(|age| row("metrics_age", "Age of metrics", age, 0.1, DURATION));
+    let problem = entry.gauges.problem().map(|problem| row("metrics_problem", "No live metrics", problem, 0.2, TEXT));
+    age.into_iter().chain(problem).collect()
+}
+
 /// State of each source of the host's facts.
 pub(crate) fn sources_table(entry: &HostEntry) -> Option<MetadataTable> {
     let sources = entry.graph.status.sources.iter();

@@ -157,7 +157,7 @@ impl MetricRow {
 pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelection) -> Vec<MetricRow> {
     let Some(entry) = subject.peer().and_then(|peer| cluster.host(peer)) else { return Vec::new() };
     let rows = match subject {
-        NodeSubject::Host { host, .. } => of_host(host, &entry.gauges, keep),
+        NodeSubject::Host { host, .. } => of_host(host, entry, keep),
         NodeSubject::Container { container, .. } => of_container(container, entry, keep),
         NodeSubject::Process { process, host, .. } => of_process(process, host, &entry.gauges, keep),
         NodeSubject::Group { .. } | NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => Vec::new(),
@@ -165,10 +165,10 @@ pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelecti
     rows.into_iter().map(|row| row.adjusted_to_host(entry)).collect()
 }
 
-fn of_host(host: &Host, gauges: &GaugeHistory, keep: SampleSelection) -> Vec<MetricRow> {
-    let cpu = gauges.host().map(|block| hundredths((block.at, block.cpu)));
-    let memory = gauges.host().map(|block| kib((block.at, block.memory_kib)));
-    let load = gauges.host().map(|block| hundredths((block.at, block.load1)));
+fn of_host(host: &Host, entry: &HostEntry, keep: SampleSelection) -> Vec<MetricRow> {
+    let cpu = entry.host_samples().map(|block| hundredths((block.at, block.cpu)));
+    let memory = entry.host_samples().map(|block| kib((block.at, block.memory_kib)));
+    let load = entry.host_samples().map(|block| hundredths((block.at, block.load1)));
     vec![
         Series::new(keep, cpu).row(&HOST_CPU, Some(100.0)),
         Series::new(keep, memory).row(&HOST_MEMORY, Some(bytes(host.memory_bytes))),

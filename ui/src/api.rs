@@ -30,7 +30,6 @@ use tracing::debug;
 
 use crate::clock::now;
 use crate::error::{ApiError, quoted};
-use crate::etag;
 use crate::live::subscriber::ViewSubscriber;
 use crate::live::{LiveFormat, LiveViewKey, StatePosition, parse_metrics_interval};
 use crate::logins::Caller;
@@ -42,6 +41,7 @@ use crate::server_state::ServerState;
 use crate::shared_json::SharedJson;
 use crate::summed_addresses;
 use crate::topologies::{TopologyEntry, topologies};
+use crate::{etag, gauges};
 
 type ApiResult = Result<Response, ApiError>;
 
@@ -93,6 +93,10 @@ pub(crate) async fn list(
     Params(mut query): Params,
 ) -> Result<Json<Vec<TopologyEntry>>, ApiError> {
     let search = take_search(&mut query)?;
+    // The numbers of nodes depend on metrics only through a search.
+    if search.is_some() {
+        gauges::fetch_for_answer(&server, &[]).await;
+    }
     let stats = |kind| server.views.stats(kind, ViewOptions::from_query(kind, &query), search.as_ref(), now());
     Ok(Json(server.renders.run(|| topologies(stats)).await))
 }
@@ -107,6 +111,7 @@ pub(crate) async fn topology(
     let kind = kind(&path_parameters(path)?)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
+    gauges::fetch_for_answer(&server, &[]).await;
     conditional(&server, &headers, || Ok(server.views.nodes(kind, options, search.as_ref(), now()))).await
 }
 
@@ -120,6 +125,7 @@ pub(crate) async fn search(
     let kind = kind(&path_parameters(path)?)?;
     let search = Search::parse(&query.remove("q").unwrap_or_default())?;
     let options = ViewOptions::from_query(kind, &query);
+    gauges::fetch_for_answer(&server, &[]).await;
     let result = || SharedJson::new(&server.views.search(kind, options, &search, now()));
     Ok(if_changed(&server, &headers, server.renders.run(result).await))
 }
@@ -148,6 +154,7 @@ pub(crate) async fn edges(
     let kind = kind(&path_parameters(path)?)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
+    gauges::fetch_for_answer(&server, &[]).await;
     conditional(&server, &headers, || Ok(server.views.edges(kind, options, search.as_ref(), now()))).await
 }
 
@@ -163,6 +170,8 @@ pub(crate) async fn edge(
         Some(topology) => kind(topology)?,
         None => kind_of(&source, &target)?,
     };
+    let ends: Vec<_> = [&source, &target].into_iter().filter_map(|id| NodeId::parse(kind, id)).collect();
+    gauges::fetch_for_answer(&server, &ends).await;
     let missing = || ApiError::NoEdge { kind, from: quoted(&source), to: quoted(&target) };
     let mut summing_hosts = BTreeSet::new();
     let without_addresses = || {
@@ -191,6 +200,7 @@ fn kind_of(source: &str, target: &str) -> Result<ViewKind, ApiError> {
 
 /// `GET /api/report`.
 pub(crate) async fn report(State(server): State<Arc<ServerState>>, headers: HeaderMap) -> ApiResult {
+    gauges::fetch_for_answer(&server, &[]).await;
     conditional(&server, &headers, || Ok(server.views.report(now()))).await
 }
 
@@ -237,7 +247,8 @@ struct NodeAnswer {
     node: Detail,
 }
 
-async fn detail(server: &ServerState, kind: ViewKind, id: &str) -> ApiResult {
+async fn detail(server: &Arc<ServerState>, kind: ViewKind, id: &str) -> ApiResult {
+    gauges::fetch_for_answer(server, NodeId::parse(kind, id).as_slice()).await;
     let render = |fetched: &FetchedAddresses| {
         let node = server.views.detail(kind, id, now(), fetched);
         let node = node.ok_or_else(|| ApiError::NoNode { kind, id: quoted(id) })?;
@@ -313,7 +324,7 @@ fn metrics_interval(query: &BTreeMap<String, String>) -> Result<Duration, ApiErr
 
 /// Subscribes a client to a view. `since` is the state that the client has from an earlier subscription.
 fn subscribe(
-    server: &ServerState,
+    server: &Arc<ServerState>,
     caller: &Caller,
     key: LiveViewKey,
     since: Option<StatePosition>,
@@ -321,6 +332,7 @@ fn subscribe(
     let client = caller.client;
     let place = server.sockets.take(client).ok_or_else(|| ApiError::TooManySockets(server.sockets.max()))?;
     let feed = server.live.follow(key, client, since)?;
+    gauges::fetch_for_live_view(server);
     let login_end = LoginEnd::of(caller, &server.logins);
     let (live, stop) = (server.live.clone(), server.stop.clone());
     Ok(ViewSubscriber { live, key, feed, stop, client, login_end, place })
@@ -364,7 +376,7 @@ struct ProbeSource<'a> {
     state: SourceState,
     mode: &'a str,
     reason: Cow<'a, str>,
-    /// Percent of one CPU. `None` until it has been measured.
+    /// Percent of one CPU. `None` until it has been measured, and while this peer does not fetch the gauges of the host.
     cpu_percent: Option<f64>,
     /// Number of events that the source has missed since it started. `None` if it does not count them.
     lost: Option<u64>,
@@ -387,7 +399,7 @@ impl<'a> Probe<'a> {
             cpu_percent: newest.and_then(|block| block.cost(name)),
             lost: newest.and_then(|block| block.lost(name)),
         });
-        let read = newest.map(|block| entry.clock.ours(block.at));
+        let read = entry.host_samples().next_back().map(|sample| entry.clock.ours(sample.at));
         let last_seen = if peer.as_str() == own { read.or_else(|| Some(now())) } else { peers.heard_at(peer).or(read) };
         Self {
             id: peer,

@@ -63,6 +63,8 @@ pub(crate) enum ApiError {
     TooManySockets(usize),
     #[error("too many large answers are being sent; try again later")]
     TooManyAnswers,
+    #[error("{0} peers get the metrics of this host, which is the limit")]
+    TooManyGaugeReaders(usize),
     #[error("{0} logs are being read, which is the limit; close one or try again later")]
     TooManyLogs(usize),
     #[error("{host} has {max} open terminals, which is the limit for {for_whom}; close one")]
@@ -138,6 +140,7 @@ impl ApiError {
             Self::TooManyViews(_)
             | Self::TooManySockets(_)
             | Self::TooManyAnswers
+            | Self::TooManyGaugeReaders(_)
             | Self::TooManyLogs(_)
             | Self::TooManyTerminals { .. }
             | Self::TimedOut(_)

@@ -15,6 +15,9 @@
 //! every socket, and writes it as JSON only once (`shared_json`). The task gives a new socket a snapshot and a receiver for all
 //! later diffs in one step, so the socket misses no diff and gets none twice.
 //!
+//! The cluster contains the metrics of other hosts only while clients ask for them. The server fetches them from these hosts
+//! (`gauges`).
+//!
 //! The state of the mesh arrives through another watch channel, as plain data ([`peers`]).
 //!
 //! One router answers requests from the network, from the local socket and from other peers. People need a login to control
@@ -47,6 +50,7 @@ mod error;
 mod etag;
 mod fair_limit;
 mod forward;
+mod gauges;
 mod host_api;
 mod host_check;
 mod live;
@@ -75,7 +79,7 @@ mod write_deadline;
 use std::sync::Arc;
 
 use ipnet::IpNet;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use topology::Cluster;
 use topology::sums::SummedAddresses;
 
@@ -83,6 +87,7 @@ pub use assets::has_page;
 pub use audit::AuditLog;
 pub use certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
 pub use config::{Controls, ProxyLogin};
+pub use gauges::FetchedGauges;
 pub use logins::revoked::{RevokedLogin, RevokedLogins};
 pub use no_controls::NoControls;
 pub use peers::MeshReport;
@@ -121,6 +126,7 @@ pub struct App {
     access: Access,
     controls: Controls,
     summed_addresses: watch::Receiver<Arc<SummedAddresses>>,
+    fetched_gauges: Option<mpsc::Sender<FetchedGauges>>,
 }
 
 impl App {
@@ -135,13 +141,20 @@ impl App {
         access: Access,
     ) -> Self {
         let controls = Controls::none(&about);
-        Self { about, cluster, peers, registry, access, controls, summed_addresses: watch::channel(Arc::default()).1 }
+        let summed_addresses = watch::channel(Arc::default()).1;
+        Self { about, cluster, peers, registry, access, controls, summed_addresses, fetched_gauges: None }
     }
 
     /// Lets details show the single addresses in the sums of this host.
     #[must_use]
     pub fn with_summed_addresses(self, summed_addresses: watch::Receiver<Arc<SummedAddresses>>) -> Self {
         Self { summed_addresses, ..self }
+    }
+
+    /// Fetches the gauges of other hosts while somebody looks at the map. The receiver of `fetched` must put them into the cluster.
+    #[must_use]
+    pub fn fetching_gauges(self, fetched: mpsc::Sender<FetchedGauges>) -> Self {
+        Self { fetched_gauges: Some(fetched), ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

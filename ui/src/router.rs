@@ -22,7 +22,7 @@ use crate::forward::forward_to_host;
 use crate::host_check::check_host;
 use crate::logins::{RequiredLevel, require};
 use crate::server_state::ServerState;
-use crate::{api, assets, host_api, login_api, metrics, summed_addresses, terminal, weave_scope};
+use crate::{api, assets, gauges, host_api, login_api, metrics, summed_addresses, terminal, weave_scope};
 
 /// Time limit until an answer begins, including the wait for a render permit. A WebSocket counts as answered when it opens.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
@@ -54,6 +54,8 @@ pub(crate) fn router(server: Arc<ServerState>) -> Router {
         .route("/api/login", get(login_api::status).post(login_api::exchange))
         .route("/api/logins", post(login_api::create))
         .route("/api/logins/revoked", post(login_api::revoke))
+        // The handler answers only other peers.
+        .route("/api/gauges", get(gauges::serve))
         .route("/healthz", get(api::health))
         .method_not_allowed_fallback(wrong_method)
         .fallback(api::missing)

@@ -18,7 +18,7 @@ use crate::connection::Connections;
 use crate::remote::IncomingStream;
 use crate::server_state::ServerState;
 use crate::source::Source;
-use crate::{App, router};
+use crate::{App, gauges, router};
 
 /// Time for unfinished answers and close frames at shutdown. Sending an answer from memory takes far less. The whole peer
 /// must end within two seconds, and its probes need part of that time.
@@ -84,6 +84,7 @@ pub async fn serve(listeners: impl Into<Listeners>, app: App, stop: Cancellation
         () = accept_local(local.as_ref(), &connections) => {}
         () = accept_peers(peers, &connections) => {}
         () = sweep(&server) => {}
+        () = gauges::follow_demand(&server) => {}
     }
     drop((http, local));
     server.tasks.close();

@@ -16,6 +16,7 @@ use crate::clock::now;
 use crate::config::Controls;
 use crate::control::HostControls;
 use crate::fair_limit::FairLimit;
+use crate::gauges::GaugeDemand;
 use crate::host_api::{ContainerStates, RunningChanges};
 use crate::host_check::HostNames;
 use crate::live::{LiveViews, SOCKETS_MAX};
@@ -46,6 +47,9 @@ const LOGS_MAX: usize = 64;
 /// some for terminals and short requests.
 pub(crate) const LOGS_PER_PEER_MAX: usize = 32;
 
+/// Maximum number of other peers that get the gauges of this host. Each needs about 400 KB of memory, most of it for compression.
+const GAUGE_READERS_MAX: usize = 64;
+
 /// State that all handlers share.
 pub(crate) struct ServerState {
     pub(crate) about: PeerAbout,
@@ -65,6 +69,10 @@ pub(crate) struct ServerState {
     pub(crate) answers: Arc<FairLimit>,
     /// Logs that clients are reading.
     pub(crate) logs: Arc<FairLimit>,
+    /// Other peers that get the gauges of this host.
+    pub(crate) gauge_readers: Arc<FairLimit>,
+    /// `None` if this peer fetches no gauges from other hosts.
+    pub(crate) gauge_demand: Option<GaugeDemand>,
     pub(crate) container_states: ContainerStates,
     /// Changes of containers that have not ended.
     pub(crate) changes: Arc<RunningChanges>,
@@ -89,7 +97,7 @@ pub(crate) struct ServerState {
 
 impl ServerState {
     pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
-        let App { about, cluster, peers, registry, access, controls, summed_addresses } = app;
+        let App { about, cluster, peers, registry, access, controls, summed_addresses, fetched_gauges } = app;
         let Controls { host, peers: peer_streams, operator, audit, .. } = controls;
         let logins = Logins {
             verifier: controls.verifier,
@@ -118,6 +126,8 @@ impl ServerState {
             connections: FairLimit::new(connections_max()),
             answers: FairLimit::new(ANSWERS_MAX),
             logs: FairLimit::new(LOGS_MAX),
+            gauge_readers: FairLimit::new(GAUGE_READERS_MAX),
+            gauge_demand: fetched_gauges.map(GaugeDemand::new),
             container_states: ContainerStates::default(),
             changes: Arc::default(),
             terminals: Arc::default(),

@@ -11,6 +11,7 @@ use std::sync::LazyLock;
 use libfuzzer_sys::fuzz_target;
 use topology::codec::{VALUE_BYTES_MAX, decode, encode};
 use topology::fact::Fact;
+use topology::gauges::GaugeSummary;
 use topology::synthetic::SyntheticHost;
 use topology::{FactKey, Timestamp};
 
@@ -19,7 +20,7 @@ static SAMPLES: LazyLock<Vec<(FactKey, Vec<u8>)>> = LazyLock::new(|| {
     let host = SyntheticHost::new(0, 2);
     let mut facts = host.facts();
     facts.dedup_by_key(|fact| std::mem::discriminant(fact));
-    facts.extend(host.gauges(Timestamp(1_000_000_000_000)).into_iter().map(Fact::Gauges));
+    facts.push(Fact::Summary(GaugeSummary { at: Timestamp(1_000_000_000_000), ..GaugeSummary::default() }));
     facts.iter().map(|fact| (fact.key(), encode(fact))).collect()
 });
 

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::fact::{Fact, ProbeStatus, SourceState, SourceStatus};
-use topology::gauges::{ContainerGauges, Gauges};
+use topology::gauges::{ContainerGauges, GaugeSummary, Gauges};
 use topology::graph::FactChange;
 use topology::{ContainerId, FactKey};
 
@@ -44,6 +44,7 @@ pub(super) struct LocalFacts {
     /// Keys of the changes that did not fit into the limits of the mesh, ordered by [`rank`].
     deferred: BTreeSet<(u8, FactKey)>,
     gauges: Vec<Gauges>,
+    summary: Option<GaugeSummary>,
 }
 
 impl LocalFacts {
@@ -70,6 +71,17 @@ impl LocalFacts {
             }
             ProbeUpdate::Gauges(_, block) => self.gauges.push(block),
         }
+    }
+
+    /// The blocks of gauges since the last call.
+    pub(super) fn take_gauges(&mut self) -> Vec<Gauges> {
+        std::mem::take(&mut self.gauges)
+    }
+
+    /// Replaces the summary of the gauges.
+    pub(super) fn set_summary(&mut self, summary: GaugeSummary) {
+        self.summary = Some(summary);
+        self.changed_keys.insert(FactKey::Summary);
     }
 
     fn take_facts(&mut self, name: SourceId, facts: BTreeMap<FactKey, Fact>) {
@@ -163,10 +175,9 @@ impl LocalFacts {
         }
     }
 
-    /// Stores the keys of changes that did not fit, to publish them later. Gauges are not stored, because newer ones follow.
+    /// Stores the keys of changes that did not fit, to publish them later.
     pub(super) fn defer(&mut self, keys: impl IntoIterator<Item = FactKey>) {
-        let lasting = keys.into_iter().filter(|key| !matches!(key, FactKey::Gauges(_)));
-        self.deferred.extend(lasting.map(|key| (rank(&key), key)));
+        self.deferred.extend(keys.into_iter().map(|key| (rank(&key), key)));
     }
 
     /// Whether some changes did not fit.
@@ -254,7 +265,6 @@ impl LocalFacts {
     pub(super) fn changes(&mut self) -> Vec<FactChange> {
         let touched = std::mem::take(&mut self.changed_keys);
         let mut changes: Vec<FactChange> = touched.into_iter().map(|key| self.change(key)).collect();
-        changes.extend(self.gauges.drain(..).map(|block| FactChange::put(Fact::Gauges(block))));
         if self.has_deferred() {
             for change in &changes {
                 let key = key(change);
@@ -271,6 +281,7 @@ impl LocalFacts {
     fn change(&self, key: FactKey) -> FactChange {
         match (&key, self.preferred_fact(&key)) {
             (FactKey::Status, _) => FactChange::put(Fact::Status(self.published_status())),
+            (FactKey::Summary, _) => FactChange::put(Fact::Summary(self.summary.unwrap_or_default())),
             (_, Some(fact)) => FactChange::put(fact.clone()),
             (_, None) => FactChange::Remove(key),
         }
@@ -295,11 +306,10 @@ fn key(change: &FactChange) -> FactKey {
 /// Publishing order of facts: rank 1 is published first. If not all facts fit, those with the highest numbers wait.
 fn rank(key: &FactKey) -> u8 {
     match key {
-        FactKey::Host | FactKey::Status | FactKey::Services => 1,
+        FactKey::Host | FactKey::Status | FactKey::Services | FactKey::Summary => 1,
         FactKey::Container(_) | FactKey::Image(_) => 2,
         FactKey::Process(_) => 3,
         FactKey::Listener(_) | FactKey::Flow(_) | FactKey::Namespace(_) | FactKey::RemoteName(_) => 4,
-        FactKey::Gauges(_) => 5, // the next round sends new gauges
     }
 }
 
@@ -326,7 +336,6 @@ fn merge_gauges(first: ContainerGauges, second: &ContainerGauges) -> ContainerGa
 mod tests {
     use topology::ProcessId;
     use topology::fact::{Container, Process};
-    use topology::gauges::GaugesKind;
 
     use super::*;
 
@@ -462,17 +471,15 @@ mod tests {
         };
         let mut local_facts = LocalFacts::default();
         local_facts.take(ProbeUpdate::Gauges(SourceId::Docker, Gauges::Containers(block(&[2, 3], 7))));
-        assert!(local_facts.changes().is_empty(), "gauges from Docker wait for those of the process probe");
+        assert!(local_facts.take_gauges().is_empty(), "gauges from Docker wait for those of the process probe");
         local_facts.take(ProbeUpdate::Gauges(SourceId::Process, Gauges::Containers(block(&[1, 2], 5))));
-        let changes = local_facts.changes();
-        let [FactChange::Put(fact)] = changes.as_slice() else { panic!("not one block: {changes:?}") };
         let want = ContainerGauges { cpu: vec![5, 5, 7], ..block(&[1, 2, 3], 0) };
-        assert_eq!(**fact, Fact::Gauges(Gauges::Containers(want)));
+        assert_eq!(local_facts.take_gauges(), [Gauges::Containers(want)]);
 
         local_facts.take(docker(SourceState::Degraded));
         local_facts.take(ProbeUpdate::Gauges(SourceId::Process, Gauges::Containers(block(&[1], 5))));
-        let want = Fact::Gauges(Gauges::Containers(block(&[1], 5)));
-        assert!(local_facts.changes().contains(&FactChange::put(want)), "old gauges of a failed daemon are not used");
+        let want = Gauges::Containers(block(&[1], 5));
+        assert_eq!(local_facts.take_gauges(), [want], "old gauges of a failed daemon are not used");
     }
 
     #[test]
@@ -494,9 +501,9 @@ mod tests {
         let mut local_facts = LocalFacts::default();
         local_facts.take(ProbeUpdate::Facts(SourceId::Process, facts(vec![old, process(1), process(2)])));
         assert_eq!(local_facts.changes().len(), 3);
-        local_facts.defer(keys.into_iter().chain([FactKey::Gauges(GaugesKind::Host)]));
+        local_facts.defer(keys);
         assert_eq!(local_facts.take_deferred(2), [container, process(1).key()].map(|key| local_facts.change(key)));
-        assert_eq!(local_facts.take_deferred(9), [FactChange::put(process(2))], "gauges are not deferred");
+        assert_eq!(local_facts.take_deferred(9), [FactChange::put(process(2))]);
 
         local_facts.defer([process(1).key(), process(2).key()]);
         local_facts.take(ProbeUpdate::Facts(SourceId::Process, facts(vec![process(1)])));

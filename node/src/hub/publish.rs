@@ -36,11 +36,11 @@ impl Hub {
         self.local_facts.report_deferred();
     }
 
-    /// Whether this host has not published the fact yet. Gauges are never deferred, so they do not count as new.
+    /// Whether this host has not published the fact yet.
     fn is_new_fact(&self, change: &EncodedChange) -> bool {
         let origin = self.mesh.replica().origin(self.mesh.origin().peer);
         let is_known = origin.is_some_and(|origin| origin.get(change.entry_key.as_bytes()).is_some());
-        change.value.is_some() && !is_known && !matches!(change.key, FactKey::Gauges(_))
+        change.value.is_some() && !is_known
     }
 
     /// Publishes as many of the changes as fit, and defers the rest.

@@ -16,6 +16,7 @@ mod daemon;
 mod discovery;
 mod dist;
 mod edges;
+mod gauges;
 mod launch;
 mod matrix;
 mod mesh;

@@ -21,6 +21,7 @@ use serde_json::Value;
 use topology::fact::{
     ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, ProbeStatus, RemoteName, SourceState, SourceStatus,
 };
+use topology::gauges::GaugeSummary;
 use topology::services::{RulePattern, ServiceRule};
 use topology::synthetic::SyntheticHost;
 use topology::{FactKey, Netns, Timestamp, codec};
@@ -198,6 +199,7 @@ fn sample() -> Vec<Fact> {
             icon: Some("storage".to_owned()),
             group: Some("Examples".to_owned()),
         }]),
+        Fact::Summary(GaugeSummary { at: Timestamp(1_800_000_000_000), cpu: 1234, memory_kib: 2_000_000, load1: 56 }),
         Fact::Status(ProbeStatus {
             sources: [(
                 "docker".to_owned(),
@@ -210,8 +212,7 @@ fn sample() -> Vec<Fact> {
             .into(),
         }),
     ];
-    let gauges = host.gauges(Timestamp(1_800_000_000_000)).into_iter().map(Fact::Gauges);
-    let mut facts: Vec<Fact> = host.facts().into_iter().chain(others).chain(gauges).collect();
+    let mut facts: Vec<Fact> = host.facts().into_iter().chain(others).collect();
     for fact in &mut facts {
         if let Fact::Container(container) = fact {
             container.health = Some(ContainerHealth::Healthy);
@@ -230,7 +231,7 @@ fn sample() -> Vec<Fact> {
     facts.retain(|fact| {
         let count = counts.entry(discriminant(fact)).or_insert(0);
         *count += 1;
-        *count <= FACTS_OF_A_KIND || matches!(fact, Fact::Gauges(_))
+        *count <= FACTS_OF_A_KIND
     });
     facts
 }

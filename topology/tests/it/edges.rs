@@ -52,7 +52,7 @@ pub(crate) fn told(text: &str, figures: &str) -> ClusterWriter {
         block.idle.push(value("idle"));
     }
     for (host, block) in blocks {
-        writer.apply(&peer(host), [FactChange::put(Fact::Gauges(Gauges::Flows(block)))]);
+        writer.add_gauges(&peer(host), [Gauges::Flows(block)]);
     }
     writer
 }
@@ -250,7 +250,7 @@ fn the_clients_number_is_taken_if_its_host_counts_every_connection() {
             amend(&mut writer, "a", serial, |flow| flow.first_seen = Timestamp(NOW.0 - 1000 * age));
         }
         let block = HostGauges { at: NOW, probe_lost: vec![(ProbeStatus::EBPF.into(), lost)], ..HostGauges::default() };
-        writer.apply(&peer("a"), [FactChange::put(Fact::Gauges(Gauges::Host(block)))]);
+        writer.add_gauges(&peer("a"), [Gauges::Host(block)]);
         let source =
             |state| (ProbeStatus::EBPF.into(), SourceStatus { state, mode: String::new(), reason: String::new() });
         let status = ProbeStatus { sources: state.map(source).into_iter().collect() };
@@ -512,10 +512,7 @@ fn the_time_when_a_connection_was_last_seen_is_converted_to_our_clock() {
         (ago(traffic.first_seen), ago(traffic.last_seen), traffic.fading)
     };
     assert_eq!(seen(&mut writer), (Some(90), Some(30), true));
-    writer.apply(
-        &peer("a"),
-        [FactChange::put(Fact::Gauges(Gauges::Host(HostGauges { at: NOW, ..HostGauges::default() })))],
-    );
+    writer.add_gauges(&peer("a"), [Gauges::Host(HostGauges { at: NOW, ..HostGauges::default() })]);
     writer.observe_clock(&peer("a"), Timestamp(NOW.0 - 3_600_000)); // the host's clock is an hour ahead of ours
     assert_eq!(seen(&mut writer), (Some(3690), Some(3630), true));
 }

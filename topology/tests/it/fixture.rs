@@ -86,8 +86,8 @@ fn flush(writer: &mut ClusterWriter, scribe: Option<Scribe>) {
         let open = serials.iter().map(|serial| 10 * serial).collect();
         let gauges = Gauges::Flows(FlowGauges { at: NOW, serials, open, ..FlowGauges::default() });
         let rules = Fact::Services(scribe.rules);
-        writer
-            .apply(&scribe.peer, scribe.changes.into_iter().chain([rules, Fact::Gauges(gauges)].map(FactChange::put)));
+        writer.apply(&scribe.peer, scribe.changes.into_iter().chain([FactChange::put(rules)]));
+        writer.add_gauges(&scribe.peer, [gauges]);
     }
 }
 

@@ -297,7 +297,7 @@ fn new_gauges_do_not_rebuild_the_relations() {
     assert!(shared(&first, &first.clone()));
     let fact = hosts[0].facts().into_iter().find(|fact| matches!(fact, Fact::Flow(_))).expect("it has flows");
     let key = fact.key();
-    writer.apply(&hosts[0].peer(), [FactChange::put(Fact::Gauges(Gauges::Flows(FlowGauges::default())))]);
+    writer.add_gauges(&hosts[0].peer(), [Gauges::Flows(FlowGauges::default())]);
     assert!(shared(&first, &writer.cluster()), "only gauges changed");
     writer.apply(&hosts[0].peer(), [FactChange::Remove(key)]);
     let second = writer.cluster();

@@ -171,7 +171,7 @@ fn off(ahead_ms: i64) -> ClusterWriter {
             cpu: vec![100],
             ..ContainerGauges::default()
         };
-        writer.apply(&peer("a"), [gauges, Gauges::Containers(row)].map(|block| FactChange::put(Fact::Gauges(block))));
+        writer.add_gauges(&peer("a"), [gauges, Gauges::Containers(row)]);
         writer.observe_clock(&peer("a"), Timestamp(ours));
     }
     writer

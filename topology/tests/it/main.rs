@@ -6,6 +6,7 @@ mod details;
 mod drawn;
 mod edges;
 mod fixture;
+mod gauge_summary;
 mod incremental;
 mod life;
 mod outside;

@@ -27,10 +27,8 @@ fn a_host_shows_the_state_of_its_sources() {
         probe_lost: vec![("connections".into(), 12), ("docker".into(), 0)],
         ..HostGauges::default()
     };
-    writer.apply(
-        &peer("a"),
-        [FactChange::put(Fact::Status(ProbeStatus { sources })), FactChange::put(Fact::Gauges(Gauges::Host(gauges)))],
-    );
+    writer.apply(&peer("a"), [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
+    writer.add_gauges(&peer("a"), [Gauges::Host(gauges)]);
     let table = |writer: &mut ClusterWriter| {
         let detail = Detail::of(&writer.cluster(), ViewKind::Hosts, &NodeId::Host(peer("a")), NOW).expect("a host");
         let table = detail.summary.tables.iter().find(|table| table.label == "Sources").expect("a table").clone();

@@ -71,8 +71,8 @@ fn shop() -> Cluster {
         memory_kib: rows.iter().map(|row| row.2).collect(),
         memory_max_kib: Vec::new(),
     };
-    let facts = [web, api, cache].map(Fact::Container).into_iter().chain([Fact::Gauges(Gauges::Containers(gauges))]);
-    writer.apply(&alpha, facts.map(FactChange::put));
+    writer.apply(&alpha, [web, api, cache].map(Fact::Container).map(FactChange::put));
+    writer.add_gauges(&alpha, [Gauges::Containers(gauges)]);
     writer.set_life(&peer("beta.example.com"), HostLiveness::Gone { since: Timestamp(NOW.0 - MINUTE_MS) });
     writer.cluster()
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::body::Bytes;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::Data;
+use topology::cluster::HostEntry;
 use topology::{Cluster, HostId};
 
 use super::deflated_json::DeflatedJson;
@@ -78,6 +79,7 @@ pub(super) fn messages(key: &LiveViewKey) -> Box<dyn ViewMessages> {
 
 /// The hosts that have other metrics in `new` than in `old`.
 pub(super) fn newly_measured<'a>(old: &'a Cluster, new: &'a Cluster) -> impl Iterator<Item = &'a HostId> {
-    let is_new = |peer: &HostId, gauges| old.host(peer).is_none_or(|old| !Arc::ptr_eq(&old.gauges, gauges));
-    new.hosts().filter(move |(peer, entry)| is_new(peer, &entry.gauges)).map(|(peer, _)| peer)
+    let differ =
+        |old: &HostEntry, new: &HostEntry| !Arc::ptr_eq(&old.gauges, &new.gauges) || old.summary != new.summary;
+    new.hosts().filter(move |(peer, new)| old.host(peer).is_none_or(|old| differ(old, new))).map(|(peer, _)| peer)
 }

@@ -84,13 +84,15 @@ impl Scene {
     /// Publishes new metrics. `rows` contains the pid and the CPU usage of each process, in hundredths of a percent.
     fn measure(&mut self, rows: &[(u32, u32)]) {
         let at = Timestamp(self.writer.cluster().version() * 1000);
-        self.put(Fact::Gauges(Gauges::Processes(ProcessGauges {
+        let block = Gauges::Processes(ProcessGauges {
             at,
             pids: rows.iter().map(|(pid, _)| *pid).collect(),
             cpu: rows.iter().map(|(_, cpu)| *cpu).collect(),
             memory_kib: vec![1; rows.len()],
             open_files: vec![1; rows.len()],
-        })));
+        });
+        self.writer.add_gauges(&peer(), [block]);
+        self.cluster.send_replace(self.writer.cluster());
     }
 
     async fn follow(&self, key: LiveViewKey) -> Seen {

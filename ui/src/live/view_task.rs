@@ -1,7 +1,7 @@
 //! The task of one live view. It follows the cluster and creates the messages for all subscribers.
 //!
 //! Changes of nodes and edges are sent at once. Changes shortly after a message are combined into the next message. Metrics
-//! are sent once per metrics interval.
+//! are sent once per metrics interval. Only the first metrics of a host are sent at once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,6 +43,8 @@ pub(super) struct LiveViewTask {
     messages: Box<dyn ViewMessages>,
     /// Version of the cluster that the view shows.
     shown: Option<u64>,
+    /// Number of hosts that have gauges in that cluster.
+    hosts_with_gauges: usize,
     /// Snapshot for new subscribers. Cleared when the view changes and at each metrics interval.
     reset: Option<LiveMessage>,
     /// Until this time, changes are collected instead of sent. `None` if the next change is sent at once.
@@ -73,6 +75,7 @@ impl LiveViewTask {
             beat,
             messages: format::messages(&key),
             shown: None,
+            hosts_with_gauges: 0,
             reset: None,
             quiet_until: None,
             unused_until: None,
@@ -171,7 +174,9 @@ impl LiveViewTask {
         if self.shown.replace(cluster.version()) != Some(cluster.version()) {
             self.metrics.view_updated(self.key.kind);
         }
-        self.messages.update(&cluster, made)
+        let hosts_with_gauges = cluster.hosts().filter(|(_, entry)| entry.has_gauges()).count();
+        let has_first_gauges = std::mem::replace(&mut self.hosts_with_gauges, hosts_with_gauges) < hosts_with_gauges;
+        self.messages.update(&cluster, if has_first_gauges { MessageTrigger::MetricsInterval } else { made })
     }
 }
 

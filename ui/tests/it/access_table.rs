@@ -65,7 +65,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 62] = [
+const ROWS: [Row; 63] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -82,6 +82,7 @@ const ROWS: [Row; 62] = [
     get("/api/report"),
     get("/api/probes"),
     get("/api/peers"),
+    get("/api/gauges"),
     get("/api/login"),
     row("POST", "/api/login", Kind::Code),
     post("/api/logins"),

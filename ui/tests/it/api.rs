@@ -88,7 +88,7 @@ async fn the_peer_describes_itself() {
     assert_eq!(about, want);
     assert!(time.as_str().is_some_and(|time| time.parse::<Timestamp>().is_ok()), "{time}");
     let health = served.get("/healthz").await.json();
-    assert_eq!(health, json!({ "status": "ok", "clusterVersion": 1, "hosts": 1 }));
+    assert_eq!(health, json!({ "status": "ok", "clusterVersion": 2, "hosts": 1 }));
 }
 
 #[tokio::test]
@@ -188,7 +188,7 @@ async fn a_search_says_which_nodes_match_and_why() {
     assert_eq!(first.json(), json!({ "matches": { web: ["image: nginx:1"] }, "hidden": 2 }));
     // A page asks again after each change of the map. It gets only new results.
     let etag = [("if-none-match", first.header("etag"))];
-    served.put(Fact::Gauges(Gauges::Host(HostGauges::default())));
+    served.measure(Gauges::Host(HostGauges::default()));
     assert_eq!(served.ask("GET", path, &etag).await.status, StatusCode::NOT_MODIFIED);
     served.put(extra("nginx-proxy"));
     assert_eq!(served.ask("GET", path, &etag).await.status, StatusCode::OK);

@@ -11,8 +11,8 @@ use super::harness::{Served, id};
 const AT: Timestamp = Timestamp(1_795_339_800_000);
 
 /// Metrics of the only flow: `client` is connected to `web`.
-fn figures(sent: u64) -> Fact {
-    Fact::Gauges(Gauges::Flows(FlowGauges {
+fn figures(sent: u64) -> Gauges {
+    Gauges::Flows(FlowGauges {
         at: AT,
         serials: vec![1],
         open: vec![3],
@@ -22,7 +22,7 @@ fn figures(sent: u64) -> Fact {
         rtt: vec![180],
         retransmits: vec![2],
         idle: vec![0],
-    }))
+    })
 }
 
 /// Path of the edge between two containers.
@@ -34,7 +34,7 @@ fn path(source: char, target: char) -> String {
 #[tokio::test]
 async fn an_edge_has_details_even_if_options_hide_it() {
     let mut served = Served::start().await;
-    served.put(figures(1200));
+    served.measure(figures(1200));
     let answer = served.get(&format!("{}?topology=containers&system=system", path('a', 'b'))).await;
     let traffic = json!({
         "open": 3, "opened": 120, "sent": 1200, "received": 53000, "rttMicros": 180, "retransmits": 2,
@@ -90,7 +90,7 @@ async fn an_edge_needs_its_topology_only_if_its_ends_do_not_determine_it() {
 #[tokio::test]
 async fn the_list_of_edges_respects_the_options() {
     let mut served = Served::start().await;
-    served.put(figures(1200));
+    served.measure(figures(1200));
     let [client, web] = [id('a'), id('b')].map(|id| format!("{id};<container>"));
     let edge = json!({
         "source": client, "target": web, "ports": [80], "open": 3, "sent": 1200, "received": 53000,
@@ -121,7 +121,7 @@ async fn unchanged_edges_are_not_sent_again() {
         let etag = served.get(&path).await.header("etag").to_owned();
         let again = served.ask("GET", &path, &[("if-none-match", &etag)]).await;
         assert_eq!((again.status, again.body.len()), (StatusCode::NOT_MODIFIED, 0), "{path}");
-        served.put(figures(sent));
+        served.measure(figures(sent));
         let changed = served.ask("GET", &path, &[("if-none-match", &etag)]).await;
         assert_eq!((changed.status, changed.header("etag") != etag), (StatusCode::OK, true), "{path}");
     }

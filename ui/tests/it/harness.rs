@@ -82,6 +82,7 @@ impl Served {
         let address = listener.local_addr().expect("bound");
         let mut writer = ClusterWriter::default();
         writer.apply(&peer(), facts().into_iter().map(put));
+        writer.add_gauges(&peer(), [gauges()]);
         let (cluster, reader) = watch::channel(writer.cluster());
         let hostname = id.trim_start_matches("peer-").to_owned();
         let about = PeerAbout { id: id.to_owned(), hostname: hostname.clone(), version: "0.1.0" };
@@ -110,6 +111,10 @@ impl Served {
 
     pub(crate) fn put(&mut self, fact: Fact) {
         self.write(|writer| writer.apply(&peer(), [put(fact)]));
+    }
+
+    pub(crate) fn measure(&mut self, block: Gauges) {
+        self.write(|writer| writer.add_gauges(&peer(), [block]));
     }
 
     pub(crate) async fn get(&self, path: &str) -> Answer {
@@ -265,14 +270,17 @@ fn facts() -> Vec<Fact> {
         Fact::Listener(Listener { key: listener, v6_only: false, owners: vec![ProcessId { pid: 3, start: 1 }] }),
         Fact::Flow(Flow::new(flow, 1, Netns(2), Timestamp(1))),
         Fact::Status(ProbeStatus { sources: [("docker".to_owned(), source)].into() }),
-        Fact::Gauges(Gauges::Host(HostGauges {
-            at: Timestamp(1_795_339_800_000),
-            cpu: 1234,
-            probe_cpu: vec![("docker".into(), 75)],
-            probe_lost: vec![("docker".into(), 3)],
-            ..HostGauges::default()
-        })),
     ]
+}
+
+fn gauges() -> Gauges {
+    Gauges::Host(HostGauges {
+        at: Timestamp(1_795_339_800_000),
+        cpu: 1234,
+        probe_cpu: vec![("docker".into(), 75)],
+        probe_lost: vec![("docker".into(), 3)],
+        ..HostGauges::default()
+    })
 }
 
 /// An additional container.

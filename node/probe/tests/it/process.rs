@@ -510,7 +510,8 @@ async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
     while said.len() < 4 {
         said.push(match hub.recv().await.expect("the probe runs") {
             ProbeUpdate::Facts(SourceId::Process, facts) => format!("{} facts", facts.len()),
-            ProbeUpdate::Gauges(_, gauges) => format!("{:?}", gauges.kind()),
+            ProbeUpdate::Gauges(_, topology::gauges::Gauges::Processes(_)) => "Processes".to_owned(),
+            ProbeUpdate::Gauges(_, topology::gauges::Gauges::Containers(_)) => "Containers".to_owned(),
             ProbeUpdate::Status(SourceId::Process, source) => format!("{:?}", source.state),
             other => panic!("{other:?}"),
         });

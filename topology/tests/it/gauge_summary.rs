@@ -1,0 +1,63 @@
+//! Hosts that have sent only the summary of their gauges.
+
+use std::sync::Arc;
+
+use topology::cluster::ClusterWriter;
+use topology::detail::Detail;
+use topology::fact::{Fact, Host};
+use topology::gauges::{GaugeHistory, GaugeSummary, Gauges, HostGauges};
+use topology::graph::FactChange;
+use topology::{NodeId, Timestamp, ViewKind};
+
+use crate::fixture::{NOW, peer};
+
+fn summary(at_ms: u64) -> [FactChange; 1] {
+    [FactChange::put(Fact::Summary(GaugeSummary { at: Timestamp(at_ms), cpu: 1200, ..GaugeSummary::default() }))]
+}
+
+fn writer() -> ClusterWriter {
+    let mut writer = ClusterWriter::default();
+    writer.apply(&peer("a"), [FactChange::put(Fact::Host(Host::default()))]);
+    writer
+}
+
+#[test]
+fn a_host_without_gauges_shows_its_summary_with_the_age_and_the_reason() {
+    let shown = |writer: &mut ClusterWriter| {
+        let host = Detail::of(&writer.cluster(), ViewKind::Hosts, &NodeId::Host(peer("a")), NOW).expect("a host");
+        let rows = host.summary.metadata.iter().filter(|row| row.id.starts_with("metrics_"));
+        let rows: Vec<_> = rows.map(|row| row.value.as_str()).collect();
+        format!("{} {rows:?}", host.summary.metrics[0].value)
+    };
+    let mut writer = writer();
+    writer.apply(&peer("a"), summary(NOW.0 - 20_000));
+    assert_eq!(shown(&mut writer), r#"12 ["20"]"#);
+    writer.add_gauges(&peer("a"), [Gauges::Host(HostGauges { at: NOW, cpu: 5000, ..HostGauges::default() })]);
+    assert_eq!(shown(&mut writer), "50 []");
+    writer.set_gauges(&peer("a"), Arc::new(GaugeHistory::unavailable("cannot reach a")));
+    assert_eq!(shown(&mut writer), r#"12 ["20", "cannot reach a"]"#);
+}
+
+#[test]
+fn a_summary_changes_no_view_and_late_gauges_add_no_host() {
+    let mut writer = writer();
+    let before = writer.cluster();
+    writer.apply(&peer("a"), summary(NOW.0));
+    writer.set_gauges(&peer("forgotten"), Arc::default());
+    let after = writer.cluster();
+    let versions = [&before, &after].map(|cluster| cluster.hosts().map(|(_, host)| host.version).collect::<Vec<_>>());
+    assert_eq!(versions[0], versions[1]);
+    assert!(after.version() > before.version());
+}
+
+#[test]
+fn summaries_show_a_wrong_clock_but_one_old_summary_does_not() {
+    for (ages_ms, want) in [([25_000, 10, 10], 0), ([60_000; 3], -60_000)] {
+        let mut writer = writer();
+        for (now, age) in (NOW.0..).step_by(30_000).zip(ages_ms) {
+            writer.apply(&peer("a"), summary(now - age));
+            writer.observe_clock(&peer("a"), Timestamp(now));
+        }
+        assert_eq!(writer.cluster().host(&peer("a")).expect("a host").clock.ahead_ms(), want);
+    }
+}

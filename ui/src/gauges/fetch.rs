@@ -1,0 +1,138 @@
+//! Fetches the gauges of one other host. That host may be hostile, so the size and the rate of its batches have limits.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::BodyDataStream;
+use axum::http::StatusCode;
+use futures_util::StreamExt as _;
+use tokio::sync::mpsc;
+use tokio::task::yield_now;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use topology::gauges::{GaugeHistory, SAMPLES_MAX};
+use topology::{HostId, codec};
+use tracing::debug;
+
+use super::FetchedGauges;
+use super::serve::{BATCH_INTERVAL, KEEP_ALIVE};
+use super::wire::{GaugeDecoder, MalformedStream, Record};
+use crate::error::ApiError;
+use crate::peer_connection::PeerConnection;
+use crate::server_state::ServerState;
+
+/// Time limit for the beginning of the answer, and for each batch.
+const DEADLINE: Duration = KEEP_ALIVE.saturating_mul(2);
+
+/// Pause after the first failure. It doubles with each further failure.
+const RETRY_MIN: Duration = Duration::from_secs(1);
+
+/// Longest pause between two attempts.
+const RETRY_MAX: Duration = Duration::from_secs(16);
+
+/// Maximum number of blocks in a batch. A whole history has three kinds of blocks and one block of flows. The rest is room for kinds
+/// that newer peers may send.
+const BATCH_BLOCKS_MAX: usize = 5 * SAMPLES_MAX;
+
+/// Pause for each decoded byte. It limits a host to 4 MB a second. The largest blocks every two seconds are an eighth of that.
+const PAUSE_PER_BYTE: Duration = Duration::from_nanos(250);
+
+/// Why a stream has ended. People see this text in the details of a node.
+#[derive(Debug, thiserror::Error)]
+enum FetchError {
+    #[error(transparent)]
+    Request(#[from] ApiError),
+    #[error("the host refused to send metrics: {0}")]
+    Refused(StatusCode),
+    #[error("the host sent no metrics for {} s", DEADLINE.as_secs())]
+    Silent,
+    #[error("the connection to the host was closed")]
+    Closed,
+    #[error(transparent)]
+    Malformed(#[from] MalformedStream),
+}
+
+/// Fetches the gauges of a host until `stop` is cancelled, and then removes them. Tries again after each failure.
+pub(super) async fn fetch(
+    server: Arc<ServerState>,
+    host: HostId,
+    fetched: mpsc::Sender<FetchedGauges>,
+    stop: CancellationToken,
+) {
+    let fetcher = Fetcher { server, host, fetched };
+    stop.run_until_cancelled(fetcher.run()).await;
+    fetcher.store(GaugeHistory::default()).await;
+}
+
+struct Fetcher {
+    server: Arc<ServerState>,
+    host: HostId,
+    fetched: mpsc::Sender<FetchedGauges>,
+}
+
+impl Fetcher {
+    async fn run(&self) {
+        let mut pause = RETRY_MIN;
+        loop {
+            let Err(error) = self.read_stream(&mut pause).await;
+            debug!(host = %self.host, %error, "cannot fetch gauges");
+            self.store(GaugeHistory::unavailable(&error.to_string())).await;
+            sleep(pause).await;
+            pause = RETRY_MAX.min(pause * 2);
+        }
+    }
+
+    /// Opens a stream and reads it until it fails. Resets `retry_pause` if the stream works.
+    async fn read_stream(&self, retry_pause: &mut Duration) -> Result<std::convert::Infallible, FetchError> {
+        let mut connection = PeerConnection::open(&self.server, &self.host).await?;
+        let answer = timeout(DEADLINE, connection.get("/api/gauges")).await.map_err(|_| FetchError::Silent)??;
+        if answer.status() != StatusCode::OK {
+            return Err(FetchError::Refused(answer.status()));
+        }
+        let (mut body, mut decoder) = (answer.into_body().into_data_stream(), GaugeDecoder::new());
+        let mut history = GaugeHistory::default();
+        loop {
+            let batch = timeout(DEADLINE, read_batch(&mut body, &mut decoder, &mut history));
+            let bytes = batch.await.map_err(|_| FetchError::Silent)??;
+            self.store(history.clone()).await;
+            *retry_pause = RETRY_MIN;
+            let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+            sleep((PAUSE_PER_BYTE * bytes).max(BATCH_INTERVAL / 2)).await;
+        }
+    }
+
+    async fn store(&self, history: GaugeHistory) {
+        // Fails only if this peer is shutting down.
+        let _ = self.fetched.send(FetchedGauges { host: self.host.clone(), history: Arc::new(history) }).await;
+    }
+}
+
+/// Adds the blocks of the next batch to `history`. Returns the number of decoded bytes.
+async fn read_batch(
+    body: &mut BodyDataStream,
+    decoder: &mut GaugeDecoder,
+    history: &mut GaugeHistory,
+) -> Result<usize, FetchError> {
+    let mut total = 0;
+    for _ in 0..=BATCH_BLOCKS_MAX {
+        let Record::Block(bytes) = read_record(body, decoder).await? else { return Ok(total) };
+        total += bytes.len();
+        match codec::decode_gauges(&bytes) {
+            Ok(block) => history.push(block),
+            // A newer peer may send new kinds of blocks.
+            Err(error) => debug!(%error, "block of gauges skipped"),
+        }
+        // A few compressed bytes can contain many large blocks. Other tasks must not wait for all of them.
+        yield_now().await;
+    }
+    Err(MalformedStream.into())
+}
+
+async fn read_record(body: &mut BodyDataStream, decoder: &mut GaugeDecoder) -> Result<Record, FetchError> {
+    loop {
+        if let Some(record) = decoder.next_record()? {
+            return Ok(record);
+        }
+        decoder.feed(body.next().await.and_then(Result::ok).ok_or(FetchError::Closed)?);
+    }
+}
