@@ -48,7 +48,8 @@ const LOGS_MAX: usize = 64;
 pub(crate) const LOGS_PER_PEER_MAX: usize = 32;
 
 /// Maximum number of other peers that get the gauges of this host. Each needs about 400 KB of memory, most of it for compression.
-const GAUGE_READERS_MAX: usize = 64;
+/// This is half of the connections that the peers in one network can open, so that terminals and controls always get one.
+const GAUGE_READERS_MAX: usize = 32;
 
 /// State that all handlers share.
 pub(crate) struct ServerState {

@@ -46,8 +46,10 @@ fn hundreds_of_clients_are_published_as_a_sum_and_listed_on_demand() {
     for api in &apis {
         wait_for("the addresses in the details", MAP_BOUND, || check_details(api, alpha_id));
     }
-    let published = published_addresses(&apis[1]);
-    assert_eq!(published.len() as u64, NAMED + 1, "{published:?}");
+    let published = wait_for("the named addresses and one sum", MAP_BOUND, || {
+        let published = published_addresses(&apis[1]);
+        ensure(published.len() as u64 == NAMED + 1, || format!("{published:?}")).map(|()| published)
+    });
 
     // A summed address becomes an address of the other host.
     let summed = (0..CLIENTS).map(|number| client(number).to_string()).find(|address| !published.contains(address));

@@ -137,6 +137,7 @@ impl DemandState {
                 let stream = self.streams.get(host);
                 let is_opened = opened.iter().any(|node| is_on_host(node, entry));
                 let opened_at = if is_opened { Some(now) } else { stream.and_then(|stream| stream.opened_at) };
+                let opened_at = opened_at.filter(|at| now - *at < LINGER);
                 let size = (entry.graph.containers.len(), entry.graph.processes.len());
                 (Reverse((opened_at, busy.contains(&host), stream.is_some(), size)), host)
             })

@@ -30,6 +30,9 @@ const RETRY_MIN: Duration = Duration::from_secs(1);
 /// Longest pause between two attempts.
 const RETRY_MAX: Duration = Duration::from_secs(16);
 
+/// Pause after a refusal. It lets the idle connection close, which frees a place on the other host.
+const RETRY_REFUSED: Duration = Duration::from_secs(90);
+
 /// Maximum number of blocks in a batch. A whole history has three kinds of blocks and one block of flows. The rest is room for kinds
 /// that newer peers may send.
 const BATCH_BLOCKS_MAX: usize = 5 * SAMPLES_MAX;
@@ -77,7 +80,8 @@ impl Fetcher {
             let Err(error) = self.read_stream(&mut pause).await;
             debug!(host = %self.host, %error, "cannot fetch gauges");
             self.store(GaugeHistory::unavailable(&error.to_string())).await;
-            sleep(pause).await;
+            let is_refused = matches!(error, FetchError::Refused(_));
+            sleep(if is_refused { RETRY_REFUSED } else { pause }).await;
             pause = RETRY_MAX.min(pause * 2);
         }
     }
@@ -92,12 +96,16 @@ impl Fetcher {
         let (mut body, mut decoder) = (answer.into_body().into_data_stream(), GaugeDecoder::new());
         let mut history = GaugeHistory::default();
         loop {
-            let batch = timeout(DEADLINE, read_batch(&mut body, &mut decoder, &mut history));
-            let bytes = batch.await.map_err(|_| FetchError::Silent)??;
+            let mut bytes = 0;
+            let batch = timeout(DEADLINE, read_batch(&mut body, &mut decoder, &mut history, &mut bytes)).await;
+            let pause = PAUSE_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
+            if let Err(error) = batch.unwrap_or(Err(FetchError::Silent)) {
+                sleep(pause).await;
+                return Err(error);
+            }
             self.store(history.clone()).await;
             *retry_pause = RETRY_MIN;
-            let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-            sleep((PAUSE_PER_BYTE * bytes).max(BATCH_INTERVAL / 2)).await;
+            sleep(pause.max(BATCH_INTERVAL / 2)).await;
         }
     }
 
@@ -107,16 +115,16 @@ impl Fetcher {
     }
 }
 
-/// Adds the blocks of the next batch to `history`. Returns the number of decoded bytes.
+/// Adds the blocks of the next batch to `history`, and their sizes to `total_bytes`.
 async fn read_batch(
     body: &mut BodyDataStream,
     decoder: &mut GaugeDecoder,
     history: &mut GaugeHistory,
-) -> Result<usize, FetchError> {
-    let mut total = 0;
+    total_bytes: &mut usize,
+) -> Result<(), FetchError> {
     for _ in 0..=BATCH_BLOCKS_MAX {
-        let Record::Block(bytes) = read_record(body, decoder).await? else { return Ok(total) };
-        total += bytes.len();
+        let Record::Block(bytes) = read_record(body, decoder).await? else { return Ok(()) };
+        *total_bytes += bytes.len();
         match codec::decode_gauges(&bytes) {
             Ok(block) => history.push(block),
             // A newer peer may send new kinds of blocks.

@@ -18,6 +18,7 @@ use super::wire::GaugeEncoder;
 use super::*;
 use crate::client::Client;
 use crate::connection::Connections;
+use crate::fair_limit::FairLimit;
 use crate::live::{LiveFormat, LiveViewKey};
 use crate::remote::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use crate::server_state::ServerState;
@@ -50,7 +51,9 @@ impl Peer {
         let ((cluster, reader), (gauges, mut fetched)) = (watch::channel(Cluster::default()), mpsc::channel(1));
         let app = App::new(about, reader, watch::channel(Arc::default()).1, Registry::default(), Access::default());
         let app = app.with_controls(controls).fetching_gauges(gauges);
-        let server = Arc::new(ServerState::new(app, None, CancellationToken::new()));
+        // One server answers for all other hosts.
+        let gauge_readers = FairLimit::new(2 * HOSTS_MAX);
+        let server = Arc::new(ServerState { gauge_readers, ..ServerState::new(app, None, CancellationToken::new()) });
         let peer = Self { server: server.clone(), writer: Arc::new(Mutex::new((ClusterWriter::default(), cluster))) };
         let hub = peer.clone();
         tokio::spawn(async move { follow_demand(&server).await });
@@ -97,7 +100,7 @@ impl Peer {
     }
 }
 
-/// What is behind the addresses of all other hosts.
+/// The answer of all other hosts.
 enum Network {
     Server(Arc<ServerState>),
     /// A host that answers with these bytes, and then stays silent.

@@ -231,7 +231,7 @@ impl FlowTable {
             return false;
         }
         let Flow { key, via, .. } = entry.flow;
-        // A sum has room for the address of a published port, but not for the addresses that each server was reached by.
+        // A sum stores only one `via`, so redirected outgoing flows are never summed.
         let is_redirected = key.direction == Direction::Outgoing && via.is_some();
         entry.is_internet = !is_redirected && self.internet_test.as_ref().is_some_and(|test| test(&key, now));
         if !entry.is_internet || self.ports.entry(entry.port()).or_default().admit(key.remote) {
@@ -357,7 +357,10 @@ impl FlowTable {
     /// lowest key is taken.
     pub(super) fn by_relation(&self) -> HashMap<OwnerlessFlowKey, FlowKey> {
         let mut flows = HashMap::new();
-        for (key, entry) in self.flows.iter().filter(|(key, _)| matches!(key.owner, FlowOwner::Process(_))) {
+        // The process of an incoming connection is known from its listener.
+        let summed = self.summed.iter().filter(|(key, _)| key.direction == Direction::Outgoing);
+        let all = self.flows.iter().chain(summed.map(|(key, entry)| (key, &**entry)));
+        for (key, entry) in all.filter(|(key, _)| matches!(key.owner, FlowOwner::Process(_))) {
             let lowest = flows.entry(relation(entry.flow.netns, key)).or_insert(*key);
             *lowest = (*lowest).min(*key);
         }

@@ -371,6 +371,8 @@ impl NetnsScanner {
             includes_closed,
             is_calm,
         };
+        // Short connections leave no socket to list, but they change the counters.
+        let had_connections = known.connections.has_other_counters(&here);
         // The other source also reports changed listeners.
         let mut of_listeners = SocketDifference::Unchanged;
         if !(is_calm && known.connections.holds(&here)) {
@@ -382,7 +384,7 @@ impl NetnsScanner {
         let of_datagrams = known.datagrams.update(here);
         known.addresses.update(now, known.connections.sockets.iter().chain(known.listeners.iter()));
         let difference = of_listeners.max(of_connections).max(of_datagrams);
-        if difference != SocketDifference::Unchanged {
+        if had_connections || difference != SocketDifference::Unchanged {
             known.active_in = interval;
         }
         Ok(difference)

@@ -82,7 +82,7 @@ pub struct ProcessScanResult {
     pub status: SourceStatus,
 }
 
-/// What a scan reads.
+/// The extent of a scan.
 #[derive(Clone, Copy, Debug)]
 struct ScanPlan {
     /// Whether the scan measures the processes.
@@ -277,7 +277,10 @@ impl ProcessScanner {
         };
         known.seen = self.scans;
         if plan.is_regular && (is_young || is_old) {
-            known.count_regular_scan();
+            // The scan that notices an exec does not count, because it has just made the process young.
+            if is_young || !known.is_young() {
+                known.count_regular_scan();
+            }
             let interval = OPEN_FILES_SCANS[usize::from(!procfs.counts_open_files_cheaply())];
             if is_turn_of(pid, self.regular_scans, interval) {
                 known.count_open_files(procfs);

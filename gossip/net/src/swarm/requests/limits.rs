@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use gossip::network::network;
 
 /// Maximum number of open streams of a connection. At most 16 of them are terminals and 32 are logs, which can stay
-/// open for hours. So at least 16 streams remain for short requests.
+/// open for hours. One carries metrics. So at least 15 streams remain for short requests.
 pub(super) const STREAMS_PER_CONNECTION_MAX: usize = 64;
 
 /// Maximum number of open streams of all connections. Each has up to 256 KiB of unread data.

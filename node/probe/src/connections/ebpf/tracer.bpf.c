@@ -364,13 +364,17 @@ INLINE u32 age_of(const struct relation *relation, int marks)
 	return last && (last ^ tag) >> 32 == 0 ? now - (u32)last : NEVER;
 }
 
+/* The key of a relation has no cookie. These values in its place make two further kinds of keys. */
+#define KEY_OF_SERIES 1
+#define KEY_OF_SERIES_REPORT 2
+
 /* Turns a relation into the key of its series: without the process, and for a server without the client's address. */
 INLINE void make_series(struct relation *relation)
 {
 	__builtin_memset(&relation->process, 0, sizeof(relation->process));
 	if (relation->direction == INCOMING)
 		__builtin_memset(relation->remote, 0, sizeof(relation->remote));
-	relation->cookie = 1; /* the key of a relation has no cookie, so the two keys differ */
+	relation->cookie = KEY_OF_SERIES;
 }
 
 /* Reports the first connection of a relation in a while. */
@@ -390,7 +394,7 @@ INLINE void established(struct sock *sk)
 		return;
 	}
 	/* One report for each series and drain is enough. */
-	relation.cookie = 2;
+	relation.cookie = KEY_OF_SERIES_REPORT;
 	u32 netns = relation.netns;
 	if (age_of(&relation, 1) && bpf_ringbuf_output(&series_reports, &netns, sizeof(netns), BPF_RB_NO_WAKEUP))
 		count(LOST_REPORTS);

@@ -140,17 +140,17 @@ impl Tracer {
     fn drain_into(&mut self, ended: &mut Vec<EndedConnections>) -> Result<Drained, Failure> {
         self.drain_count = self.drain_count.wrapping_add(1);
         self.drains.set(0, self.drain_count, 0)?;
+        let ended_count = self.sum(ENDED)?;
+        if std::mem::replace(&mut self.ended_count, ended_count) != ended_count {
+            let read = self.switch_maps()?;
+            self.move_out(read, ended)?;
+        }
         let events = self.sum(EVENTS)?;
         let since = events.saturating_sub(self.drained.events);
         if since == 0 {
             return Ok(Drained { cpu_time: self.drained.cpu_time.map(|_| Duration::ZERO), ..self.drained });
         }
         self.drained.events = events;
-        let ended_count = self.sum(ENDED)?;
-        if std::mem::replace(&mut self.ended_count, ended_count) != ended_count {
-            let read = self.switch_maps()?;
-            self.move_out(read, ended)?;
-        }
         let spent = self.account.update(since);
         let mut losses = spent.missed;
         for counter in LOSSES {

@@ -42,7 +42,7 @@ pub(super) struct NetnsCache {
     pub(super) connections: CachedTcpConnections,
     pub(super) datagrams: CachedUdpSockets,
     pub(super) addresses: NetnsAddresses,
-    /// Number of the last interval with a new process or a changed socket.
+    /// Number of the last interval with a new process, a new connection or a changed socket.
     pub(super) active_in: u64,
     /// Start time of the youngest process so far.
     youngest: u64,
@@ -149,6 +149,11 @@ impl Default for CachedTcpConnections {
 }
 
 impl CachedTcpConnections {
+    /// Whether the counters have changed since the last dump.
+    pub(super) fn has_other_counters(&self, here: &NetnsReadContext<'_>) -> bool {
+        self.counters != here.counters
+    }
+
     /// Reads what may have changed. Increases `dumped` if that requires a dump.
     pub(super) fn update(
         &mut self,
