@@ -63,6 +63,7 @@ mod version;
 // Writes, and the origin of the local peer.
 mod interval;
 mod local_origin;
+mod publish_queue;
 
 // Stored origins.
 mod origin;
@@ -101,6 +102,7 @@ pub use local_origin::{LocalOrigin, PublishError};
 pub use origin::OriginState;
 pub use partial_interval::{PartialInterval, PartialIntervalError};
 pub use peer_id::{PeerId, PeerIdError};
+pub use publish_queue::{Backlog, Priority, PublishQueue};
 pub use replica::{ApplyError, ApplyOutcome, Replica, ReplicaAnswer};
 pub use state_hash::StateHash;
 pub use version::{Epoch, OriginId, Version};

@@ -82,6 +82,9 @@
 //!   cannot be reached. Otherwise, invented peers could replace all real neighbours of a peer, and separate it from the
 //!   mesh.
 //!
+//! These rules do not cover false reports and needless roll calls. They make no live peer suspect, but they cause traffic: each peer
+//! answers up to five reports and one roll call a second.
+//!
 //! [`Mesh::reached_limits`] returns the limits that were reached.
 
 // State of peers and links.
@@ -458,6 +461,12 @@ impl Mesh {
     #[must_use]
     pub fn origin(&self) -> OriginId {
         self.origin
+    }
+
+    /// Limits for the data of all peers, including this one.
+    #[must_use]
+    pub fn limits(&self) -> ReplicaLimits {
+        self.config.limits
     }
 
     /// Statistics since the start.

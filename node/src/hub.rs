@@ -3,16 +3,15 @@
 //! cluster. Readers get the finished cluster and never wait for the hub.
 //!
 //! ```text
-//! probes ──ProbeUpdate──▶ LocalFacts ──changes──▶ ┌──────┐ ──own facts──────▶ ┌───────────────┐
-//!                                                 │ Mesh │                    │ ClusterWriter │ ──▶ Cluster
-//! network ──NetworkEvent──────────────Input─────▶ └──────┘ ──others' facts──▶ └───────────────┘
-//!    ▲                                               │
-//!    └──────NetworkCommand────────────Output─────────┘
+//! probes ──ProbeUpdate──▶ LocalFacts ──own facts, at once───────────────────▶ ┌───────────────┐
+//!                             └──▶ PublishQueue ──▶ ┌──────┐                  │ ClusterWriter │ ──▶ Cluster
+//! network ──NetworkEvent────────────────Input─────▶ │ Mesh │ ─others' facts─▶ └───────────────┘
+//!    ▲                                              └──────┘
+//!    └──────NetworkCommand──────────────Output─────────┘
 //! ```
 //!
 //! The hub decodes frames and merges facts itself, so that the network task only has to transfer bytes.
 
-mod adaptive_batch;
 mod gauges;
 mod local_facts;
 mod mesh_report;
@@ -24,7 +23,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gossip::mesh::{Input, Mesh, Output, PeerLiveness, Time};
-use gossip::{Epoch, IdentityError, Interval, Version};
+use gossip::{Epoch, IdentityError, Interval, PublishQueue, Version};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use topology::cluster::ClusterWriter;
@@ -40,6 +39,7 @@ use local_facts::LocalFacts;
 pub(crate) use mesh_report::LocalMeshStatus;
 use probe::ProbeUpdate;
 use probe::schedule::read_clocks;
+use publish::Publisher;
 pub(crate) use revoked_logins::RevokedLoginSync;
 
 /// Maximum number of updates that wait for the hub. If the queue is full, the probes wait.
@@ -76,6 +76,7 @@ pub(crate) struct Hub {
     /// For each peer of the mesh, its host id in the cluster.
     host_ids: BTreeMap<gossip::PeerId, HostId>,
     local_facts: LocalFacts,
+    publisher: Publisher,
     summaries: SummarySchedule,
     revoked_logins: RevokedLoginSync,
     metrics: PeerMetrics,
@@ -128,6 +129,7 @@ impl Hub {
         let (peers, reports) = watch::channel(Arc::default());
         let hub = Self {
             started,
+            publisher: Publisher::new(PublishQueue::new(mesh.limits(), MESH_TIME_AT_START)),
             mesh,
             links,
             raise_epoch,
@@ -164,12 +166,15 @@ impl Hub {
                         self.local_facts.take(update);
                     }
                     self.store_local_gauges();
-                    self.publish();
+                    self.publish(self.now());
                 }
                 WakeReason::Gauges(fetched) => self.store_fetched_gauges(fetched),
                 WakeReason::Network => self.take_events(),
                 WakeReason::RevokedLogins => self.publish_revoked_logins(),
-                WakeReason::Timer => self.mesh.handle(self.now(), Input::Tick),
+                WakeReason::Timer => {
+                    self.publish(self.now());
+                    self.mesh.handle(self.now(), Input::Tick);
+                }
             }
             self.perform().await;
             if std::mem::take(&mut self.cluster_changed) {
@@ -182,7 +187,8 @@ impl Hub {
     }
 
     async fn wait(&mut self, updates: &mut Vec<ProbeUpdate>, has_probes: bool) -> WakeReason {
-        let due = self.mesh.poll_timeout().map(|at| self.started + at.saturating_sub(MESH_TIME_AT_START));
+        let due = self.mesh.poll_timeout().into_iter().chain(self.publisher.poll_timeout()).min();
+        let due = due.map(|at| self.started + at.saturating_sub(MESH_TIME_AT_START));
         let timer = async {
             match due {
                 Some(due) => tokio::time::sleep_until(due.into()).await,
@@ -313,6 +319,7 @@ impl Hub {
         let host_ids: Vec<HostId> = peers.iter().map(|peer| self.host_id(peer.origin.peer)).collect();
         let cluster = self.cluster.borrow().clone();
         self.mesh_status.rejected_peer = self.links.problem();
+        self.mesh_status.backlog = self.publisher.backlog(now);
         self.mesh_status.reached_limits = self.mesh.reached_limits().collect();
         let report = self.mesh_status.report(wall_clock(), (&peers, &host_ids), &cluster, &self.links.discovery());
         self.peers.send_replace(Arc::new(report));

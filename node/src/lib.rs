@@ -179,6 +179,7 @@ pub async fn run(
         problems: Vec::new(),
         rejected_peer: None,
         reached_limits: Vec::new(),
+        backlog: gossip::Backlog::default(),
     };
     let (hub, HubChannels { updates, gauges, cluster, peers }) =
         Hub::new(mesh, started, links, mesh_status, metrics, epoch_raiser(identity), revoked_logins);

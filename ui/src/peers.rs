@@ -36,6 +36,12 @@ pub struct LocalPeerReport {
     pub epoch: u64,
     /// Number of versions that this run has published.
     pub version: u64,
+    /// Number of changes of this host that wait, because it has used up its share of the mesh.
+    #[serde(default)]
+    pub waiting_changes: usize,
+    /// Time for which the oldest of these changes has waited.
+    #[serde(default, rename = "waitingMs", serialize_with = "write_whole_ms", deserialize_with = "read_whole_ms")]
+    pub waiting: Duration,
     /// Problems that a person must solve, one sentence each. Examples: another machine uses this peer's key, the DNS name
     /// cannot be registered, or a peer with another secret tried to connect.
     pub problems: Vec<String>,

@@ -111,10 +111,10 @@ impl Mesh {
         if ix == LOCAL_PEER { PeerLiveness::Live } else { self.detector.life(ix) }
     }
 
-    /// Time since the last sign of life of a peer. An unknown peer counts as silent since the start of [`Time`].
+    /// Time since a silent peer has probably stopped. An unknown peer counts as silent since the start of [`Time`].
     #[must_use]
     pub fn silence(&self, now: Time, peer: crate::PeerId) -> Duration {
-        self.peers.find(peer).map_or(now, |ix| self.silence_of(now, ix))
+        self.peers.find(peer).map_or(now, |ix| now.saturating_sub(self.detector.stopped_at(ix)))
     }
 
     /// Status of all known peers, except forgotten ones. The local peer is first.

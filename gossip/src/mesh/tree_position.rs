@@ -6,7 +6,7 @@ use super::{LAZY_PARENT_DELAY_MAX, PARENT_DELAY_MAX, Time, Urgency};
 /// Number of late versions in a row after which the parent is replaced.
 const MISSES_MAX: u8 = 2;
 
-/// What to do about a newer version that a neighbour has announced.
+/// The reaction to a newer version that a neighbour has announced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum AnnouncementOutcome {
     /// Make the neighbour the parent.
@@ -15,7 +15,7 @@ pub(super) enum AnnouncementOutcome {
     WaitUntil(Time),
 }
 
-/// What the delivery of a version says about the parent.
+/// The effect of a delivered version on the choice of the parent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct DeliveryOutcome {
     /// The parent, if another neighbour had to deliver the version.

@@ -30,6 +30,8 @@ pub(super) enum SimulatedEvent {
     Timer { of: HostRun },
     /// A host looks up its configured DNS names again.
     Lookup { by: HostRun },
+    /// The next recorded change of a host is due, or a change that waits for its budget.
+    Replay { of: HostRun },
     /// A host publishes. `workload` is the number of the schedule that caused the event. If there is a newer schedule, the
     /// event is ignored.
     Publish { host: u32, workload: u32 },

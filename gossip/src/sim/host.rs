@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::misbehaving_relay::MisbehavingRelay;
 use super::network::LinkEndId;
+use super::replay::Replay;
 use crate::PeerId;
 use crate::mesh::{Mesh, MeshCounters, Time};
 
@@ -45,6 +46,8 @@ pub(super) struct SimulatedHost {
     pub(super) names: Vec<SocketAddr>,
     /// Changes the messages that the host sends. `None` if the host behaves correctly.
     pub(super) relay: Option<MisbehavingRelay>,
+    /// `None` if the host replays no recording.
+    pub(super) replay: Option<Replay>,
     pub(super) traffic: HostTraffic,
     /// Counters of earlier runs.
     pub(super) past: MeshTrafficTotals,
@@ -137,6 +140,7 @@ impl SimulatedHost {
             timer: None,
             names: Vec::new(),
             relay: None,
+            replay: None,
             traffic: HostTraffic::default(),
             past: MeshTrafficTotals::default(),
         }

@@ -49,11 +49,29 @@ pub enum Scenario {
     /// One host dies, and the others forget it. Another host sleeps during this time, so it still holds the facts of the
     /// dead host when it wakes up.
     Forget,
+    /// The hosts replay the changes of real hosts, within their budgets.
+    Recorded(LoadMix),
+    /// The hosts replay all recordings. Links break, the network is split, and programs restart, while changes wait for the budget.
+    Delayed,
+}
+
+/// Which recordings the hosts replay.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoadMix {
+    /// All hosts are at rest.
+    Rest,
+    /// On a tenth of the hosts, a container restarts every two seconds. This causes the most changes of all recordings, more than
+    /// the budget allows. The other hosts are at rest.
+    TenthBusy,
+    /// All hosts are busy in this way.
+    Busy,
+    /// Each recording is replayed by the same number of hosts.
+    Mixed,
 }
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Scenario; 21] = [
+    pub const ALL: [Scenario; 26] = [
         Scenario::Join,
         Scenario::Storm,
         Scenario::Idle,
@@ -75,6 +93,11 @@ impl Scenario {
         Scenario::Liars(RelayMisbehaviour::Invent),
         Scenario::Restart,
         Scenario::Forget,
+        Scenario::Recorded(LoadMix::Rest),
+        Scenario::Recorded(LoadMix::TenthBusy),
+        Scenario::Recorded(LoadMix::Busy),
+        Scenario::Recorded(LoadMix::Mixed),
+        Scenario::Delayed,
     ];
 
     /// Name for tables, baselines and the command line.
@@ -102,6 +125,11 @@ impl Scenario {
             Scenario::Liars(RelayMisbehaviour::Invent) => "relays that invent",
             Scenario::Restart => "restart",
             Scenario::Forget => "forget",
+            Scenario::Recorded(LoadMix::Rest) => "at rest",
+            Scenario::Recorded(LoadMix::TenthBusy) => "a tenth busy",
+            Scenario::Recorded(LoadMix::Busy) => "all busy",
+            Scenario::Recorded(LoadMix::Mixed) => "mixed loads",
+            Scenario::Delayed => "delayed changes",
         }
     }
 

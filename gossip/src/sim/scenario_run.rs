@@ -1,5 +1,7 @@
 //! Runs a scenario: injects its faults and takes the measurements.
 
+mod recorded;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -76,6 +78,8 @@ impl ScenarioRun {
             Scenario::Liars(misdeed) => self.liars(misdeed),
             Scenario::Restart => self.restart(),
             Scenario::Forget => self.forget(),
+            Scenario::Recorded(mix) => self.recorded(mix),
+            Scenario::Delayed => self.delayed(),
         }
     }
 

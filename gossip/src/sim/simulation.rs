@@ -150,6 +150,7 @@ impl Simulation {
             SimulatedEvent::Dialled { by, peer, addresses, outcome } => self.dialled(by, peer, addresses, outcome),
             SimulatedEvent::Timer { of } => self.timer(of),
             SimulatedEvent::Lookup { by } => self.lookup(by),
+            SimulatedEvent::Replay { of } => self.replay_due(of),
             SimulatedEvent::Publish { host, workload } => self.workload_due(host, workload),
         }
     }
@@ -189,6 +190,7 @@ impl Simulation {
         let by = self.run_of(host);
         self.lookup(by);
         self.publish_all_facts(host);
+        self.resume_replay(host);
     }
 
     /// Kills the program on a host, as `kill -9` does. The kernel closes its connections.

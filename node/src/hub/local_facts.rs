@@ -20,8 +20,7 @@ use probe::{ABSENT, ProbeUpdate, SourceId};
 /// every two seconds, but the first measurement can follow directly after the container was found.
 const ROUNDS_UNTIL_SHOWN: u8 = 2;
 
-/// Name of an additional source in the status of this host. It reports that some facts did not fit into the limits of
-/// the mesh.
+/// Name of an additional source in the status of this host. It reports that other hosts lack some facts.
 const FACTS: &str = "facts";
 
 /// The merged facts of all probes.
@@ -41,8 +40,6 @@ pub(super) struct LocalFacts {
     undescribed: BTreeMap<ContainerId, u8>,
     /// Keys whose preferred fact may differ from the published one.
     changed_keys: BTreeSet<FactKey>,
-    /// Keys of the changes that did not fit into the limits of the mesh, ordered by [`rank`].
-    deferred: BTreeSet<(u8, FactKey)>,
     gauges: Vec<Gauges>,
     summary: Option<GaugeSummary>,
 }
@@ -175,44 +172,19 @@ impl LocalFacts {
         }
     }
 
-    /// Stores the keys of changes that did not fit, to publish them later.
-    pub(super) fn defer(&mut self, keys: impl IntoIterator<Item = FactKey>) {
-        self.deferred.extend(keys.into_iter().map(|key| (rank(&key), key)));
-    }
-
-    /// Whether some changes did not fit.
-    pub(super) fn has_deferred(&self) -> bool {
-        !self.deferred.is_empty()
-    }
-
-    /// Removes up to `count` keys from the deferred ones, the most important first, and returns their current facts. The
-    /// caller must publish these facts, or else [`defer`](Self::defer) their keys again.
-    pub(super) fn take_deferred(&mut self, count: usize) -> Vec<FactChange> {
-        let mut changes = Vec::new();
-        while changes.len() < count
-            && let Some((_, key)) = self.deferred.pop_first()
-        {
-            changes.push(self.change(key));
+    /// Reports in the status of this host why other hosts lack some of its facts. Returns whether the status has changed.
+    pub(super) fn set_publishing_problem(&mut self, reason: Option<&str>) -> bool {
+        if self.status.sources.get(FACTS).map(|source| source.reason.as_str()) == reason {
+            return false;
         }
-        changes
-    }
-
-    /// Updates the status of this host, which reports whether changes are deferred. The next call of
-    /// [`changes`](Self::changes) returns the new status.
-    pub(super) fn report_deferred(&mut self) {
-        let is_reported = self.status.sources.contains_key(FACTS);
-        if is_reported == self.has_deferred() {
-            return;
-        }
-        if is_reported {
-            self.status.sources.remove(FACTS);
-        } else {
-            let reason = "too many facts: some facts of this host are missing on the map".to_owned();
+        self.status.sources.remove(FACTS);
+        if let Some(reason) = reason {
             tracing::warn!(source = FACTS, reason, "degraded");
-            let source = SourceStatus { state: SourceState::Degraded, mode: String::new(), reason };
+            let source = SourceStatus { state: SourceState::Degraded, mode: String::new(), reason: reason.to_owned() };
             self.status.sources.insert(FACTS.to_owned(), source);
         }
         self.changed_keys.insert(FactKey::Status);
+        true
     }
 
     /// The status to publish.
@@ -260,22 +232,10 @@ impl LocalFacts {
         })
     }
 
-    /// The facts that may have changed since the last call. Removed facts come first. The other facts are ordered by
-    /// [`rank`], so that a new map shows the important facts first. None of the returned changes is deferred any more.
+    /// The facts that may have changed since the last call. Processes come before their listeners and flows.
     pub(super) fn changes(&mut self) -> Vec<FactChange> {
         let touched = std::mem::take(&mut self.changed_keys);
-        let mut changes: Vec<FactChange> = touched.into_iter().map(|key| self.change(key)).collect();
-        if self.has_deferred() {
-            for change in &changes {
-                let key = key(change);
-                self.deferred.remove(&(rank(&key), key));
-            }
-        }
-        changes.sort_by_cached_key(|change| match change {
-            FactChange::Remove(_) => 0,
-            FactChange::Put(fact) => rank(&fact.key()),
-        });
-        changes
+        touched.into_iter().map(|key| self.change(key)).collect()
     }
 
     fn change(&self, key: FactKey) -> FactChange {
@@ -294,23 +254,6 @@ fn containers(facts: Option<&BTreeMap<FactKey, Fact>>) -> impl Iterator<Item = C
         FactKey::Container(id) => Some(id.clone()),
         _ => None,
     })
-}
-
-fn key(change: &FactChange) -> FactKey {
-    match change {
-        FactChange::Remove(key) => key.clone(),
-        FactChange::Put(fact) => fact.key(),
-    }
-}
-
-/// Publishing order of facts: rank 1 is published first. If not all facts fit, those with the highest numbers wait.
-fn rank(key: &FactKey) -> u8 {
-    match key {
-        FactKey::Host | FactKey::Status | FactKey::Services | FactKey::Summary => 1,
-        FactKey::Container(_) | FactKey::Image(_) => 2,
-        FactKey::Process(_) => 3,
-        FactKey::Listener(_) | FactKey::Flow(_) | FactKey::Namespace(_) | FactKey::RemoteName(_) => 4,
-    }
 }
 
 /// Merges two blocks by container. If a container is in both blocks, its values in `first` are used.
@@ -490,25 +433,5 @@ mod tests {
         assert_eq!(local_facts.changes().len(), 1);
         local_facts.take(ProbeUpdate::Facts(SourceId::Docker, facts));
         assert_eq!(local_facts.changes().len(), 0);
-    }
-
-    #[test]
-    fn deferred_facts_are_returned_by_rank_with_their_current_values() {
-        let process = |pid| Fact::Process(Process::new(ProcessId { pid, start: 1 }));
-        let (container, old) = container("old", None);
-        let facts = |facts: Vec<Fact>| facts.into_iter().map(|fact| (fact.key(), fact)).collect();
-        let keys = [process(1).key(), process(2).key(), container.clone()];
-        let mut local_facts = LocalFacts::default();
-        local_facts.take(ProbeUpdate::Facts(SourceId::Process, facts(vec![old, process(1), process(2)])));
-        assert_eq!(local_facts.changes().len(), 3);
-        local_facts.defer(keys);
-        assert_eq!(local_facts.take_deferred(2), [container, process(1).key()].map(|key| local_facts.change(key)));
-        assert_eq!(local_facts.take_deferred(9), [FactChange::put(process(2))]);
-
-        local_facts.defer([process(1).key(), process(2).key()]);
-        local_facts.take(ProbeUpdate::Facts(SourceId::Process, facts(vec![process(1)])));
-        assert_eq!(local_facts.changes().len(), 2, "the container and a process are removed");
-        assert_eq!(local_facts.take_deferred(9), [FactChange::put(process(1))], "removed facts are no longer deferred");
-        assert!(!local_facts.has_deferred());
     }
 }

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use gossip::Backlog;
 use gossip::mesh::{LinkStatus, PeerLiveness, PeerStatus, ReachedLimit};
 use gossip_net::discovery::{DiscoveryStatus, LookupOutcome, RegistrationStatus, WeaveError};
 use topology::{Cluster, HostId, Timestamp};
@@ -20,6 +21,8 @@ pub(crate) struct LocalMeshStatus {
     pub(crate) rejected_peer: Option<String>,
     /// Limits of the mesh that were reached in the last minutes.
     pub(crate) reached_limits: Vec<ReachedLimit>,
+    /// Changes of this host that are not published yet.
+    pub(crate) backlog: Backlog,
 }
 
 impl LocalMeshStatus {
@@ -47,6 +50,8 @@ impl LocalMeshStatus {
                 listen: self.listen.clone(),
                 epoch: me.map_or(0, |me| me.origin.epoch.0),
                 version: me.map_or(0, |me| me.version.0),
+                waiting_changes: self.backlog.delayed + self.backlog.without_room,
+                waiting: self.backlog.delay,
                 problems,
             },
             discovery: discovery_names(discovery),

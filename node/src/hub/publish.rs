@@ -1,121 +1,192 @@
-//! Publishes the facts of this host. If the mesh has no room for all of them, the most important ones are published first.
+//! Publishes the facts of this host. Its own map gets them at once. Other hosts get them through the [`PublishQueue`], and this module
+//! decides which changes go first.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use bytes::Bytes;
-use gossip::{EntryKey, PublishError};
+use gossip::mesh::{Mesh, Time};
+use gossip::{Backlog, EntryKey, Priority, PublishQueue};
+use rustix::time::{ClockId, clock_gettime};
+use topology::fact::{Fact, FlowKey, FlowOwner};
 use topology::graph::FactChange;
-use topology::{FactKey, codec};
-use tracing::{debug, warn};
+use topology::{FactKey, ProcessId, codec};
+use tracing::warn;
 
 use super::Hub;
-use super::adaptive_batch::{BatchOutcome, run_in_adaptive_batches};
 
-/// A change of a fact, and the entry that it becomes in the mesh.
-#[derive(Clone, Debug)]
-struct EncodedChange {
-    key: FactKey,
-    change: FactChange,
-    entry_key: EntryKey,
-    /// `None` removes the entry.
-    value: Option<Bytes>,
+const HOST: Priority = Priority::Urgent(0);
+const CONTAINERS: Priority = Priority::Urgent(1);
+const LISTENERS: Priority = Priority::Urgent(2);
+/// New flows of processes that are older than [`LASTING`].
+const NEW_EDGES: Priority = Priority::Urgent(3);
+
+/// A younger process may be a short command, such as a health check. Its flows are not urgent.
+const LASTING: Duration = Duration::from_secs(10);
+
+/// Maximum number of flows of young processes that become urgent later. Further ones stay lazy.
+const YOUNG_FLOWS_MAX: usize = 4096;
+
+/// If changes wait longer than this, the status of the host reports it. The report ends when they wait half as long.
+const DELAY_REPORTED: Duration = Duration::from_secs(30);
+
+const NO_ROOM: &str = "too many facts: some facts of this host are missing on the maps of other hosts";
+const DELAYED: &str = "too many changes: other hosts see some changes of this host late; its own map is up to date";
+
+/// Passes the changes of this host to the mesh.
+#[derive(Debug)]
+pub(super) struct Publisher {
+    queue: PublishQueue,
+    /// New flows of young processes, each with the time at which it becomes urgent if it still waits.
+    young_flows: BTreeSet<(Time, FlowKey)>,
+    is_delayed: bool,
 }
 
 impl Hub {
-    /// Publishes all changes. If not all of them fit, removals and new values of published facts come first, and new
-    /// facts are deferred. Then as many deferred facts are published as fit, the most important ones first.
-    pub(super) fn publish(&mut self) {
-        let mut changes: Vec<EncodedChange> = self.local_facts.changes().into_iter().filter_map(encode).collect();
-        if self.local_facts.has_deferred() || self.publish_all_or_none(&changes).is_err() {
-            let new: Vec<FactKey> =
-                changes.extract_if(.., |change| self.is_new_fact(change)).map(|change| change.key).collect();
-            self.local_facts.defer(new);
-            self.publish_what_fits(changes);
-            self.publish_deferred();
+    /// Applies the changes of the probes to the own map, and publishes what the budget allows.
+    pub(super) fn publish(&mut self, now: Time) {
+        let changes = self.local_facts.changes();
+        let uptime = uptime();
+        for change in &changes {
+            self.publisher.put(now, uptime, &self.mesh, change);
         }
-        self.local_facts.report_deferred();
-    }
-
-    /// Whether this host has not published the fact yet.
-    fn is_new_fact(&self, change: &EncodedChange) -> bool {
-        let origin = self.mesh.replica().origin(self.mesh.origin().peer);
-        let is_known = origin.is_some_and(|origin| origin.get(change.entry_key.as_bytes()).is_some());
-        change.value.is_some() && !is_known
-    }
-
-    /// Publishes as many of the changes as fit, and defers the rest.
-    fn publish_what_fits(&mut self, changes: Vec<EncodedChange>) {
-        let mut published = 0;
-        run_in_adaptive_batches(changes.len(), |count| {
-            let next = &changes[published..changes.len().min(published + count)];
-            let outcome = self.publish_batch(next);
-            if outcome == BatchOutcome::AllPublished {
-                published += next.len();
-            }
-            outcome
-        });
-        self.local_facts.defer(changes.into_iter().skip(published).map(|change| change.key));
-    }
-
-    /// Publishes as many of the deferred facts as fit.
-    fn publish_deferred(&mut self) {
-        run_in_adaptive_batches(1, |count| {
-            let next: Vec<EncodedChange> =
-                self.local_facts.take_deferred(count).into_iter().filter_map(encode).collect();
-            let outcome = self.publish_batch(&next);
-            if outcome == BatchOutcome::DidNotFit {
-                self.local_facts.defer(next.into_iter().map(|change| change.key));
-            }
-            outcome
-        });
-    }
-
-    fn publish_batch(&mut self, changes: &[EncodedChange]) -> BatchOutcome {
-        if changes.is_empty() {
-            return BatchOutcome::NothingLeft;
-        }
-        match self.publish_all_or_none(changes) {
-            Ok(()) => BatchOutcome::AllPublished,
-            Err(error) => {
-                debug!(%error, count = changes.len(), "facts do not fit");
-                BatchOutcome::DidNotFit
-            }
-        }
-    }
-
-    /// Publishes all of the changes or none, and applies them to this host's own map.
-    fn publish_all_or_none(&mut self, changes: &[EncodedChange]) -> Result<(), PublishError> {
-        let entries = changes.iter().map(|change| (change.entry_key.clone(), change.value.clone()));
-        let Some(interval) = self.mesh.publish(self.now(), entries)? else { return Ok(()) };
-        // Facts that are the same as before are not in the interval.
-        let changed: BTreeSet<&EntryKey> = interval.changes().iter().map(|entry| &entry.key).collect();
-        let changes = changes.iter().filter(|change| changed.contains(&change.entry_key));
-        let changes = changes.map(|change| change.change.clone()).collect();
-        let host = self.host_id(interval.origin().peer);
+        let host = self.host_id(self.mesh.origin().peer);
         self.apply(&host, changes);
-        Ok(())
+        self.publisher.publish(now, &mut self.mesh);
+        if self.local_facts.set_publishing_problem(self.publisher.problem(now)) {
+            self.publish(now);
+        }
     }
 }
 
-/// Encodes a change for the mesh. A fact that is too long is removed from the mesh, because no peer would accept the new
-/// value, and the old value is outdated.
-fn encode(change: FactChange) -> Option<EncodedChange> {
-    let (key, value) = match &change {
-        FactChange::Put(fact) => (fact.key(), Some(Bytes::from(codec::encode(fact)))),
-        FactChange::Remove(key) => (key.clone(), None),
-    };
-    let entry_key = match EntryKey::new(key.to_string().as_bytes()) {
-        Ok(entry_key) => entry_key,
-        Err(error) => {
-            warn!(%key, %error, "fact left out");
-            return None;
-        }
-    };
-    if let Some(value) = &value
-        && value.len() > codec::VALUE_BYTES_MAX
-    {
-        warn!(%key, bytes = value.len(), "fact too long, left out");
-        return Some(EncodedChange { change: FactChange::Remove(key.clone()), key, entry_key, value: None });
+impl Publisher {
+    pub(super) fn new(queue: PublishQueue) -> Self {
+        Self { queue, young_flows: BTreeSet::new(), is_delayed: false }
     }
-    Some(EncodedChange { key, change, entry_key, value })
+
+    /// The time at which [`Hub::publish`] can publish waiting changes.
+    pub(super) fn poll_timeout(&self) -> Option<Time> {
+        self.queue.poll_timeout()
+    }
+
+    pub(super) fn backlog(&self, now: Time) -> Backlog {
+        self.queue.backlog(now)
+    }
+
+    /// `uptime` is the time since this host has booted.
+    fn put(&mut self, now: Time, uptime: Duration, mesh: &Mesh, change: &FactChange) {
+        let (key, fact) = match change {
+            FactChange::Put(fact) => (fact.key(), Some(&**fact)),
+            FactChange::Remove(key) => (key.clone(), None),
+        };
+        let Some(entry_key) = entry_key(&key) else { return warn!(%key, "fact left out: its key is too long") };
+        let is_new =
+            || mesh.replica().origin(mesh.origin().peer).is_none_or(|own| own.get(entry_key.as_bytes()).is_none());
+        let priority = match (&key, fact) {
+            (FactKey::Host | FactKey::Status | FactKey::Services, _) => HOST,
+            // Other hosts compare its time with their clocks.
+            (FactKey::Summary, _) => Priority::Punctual,
+            (FactKey::Container(_), _) => CONTAINERS,
+            (_, None) => Priority::Correction,
+            (FactKey::Image(_) | FactKey::Namespace(_), _) => CONTAINERS,
+            (_, Some(Fact::Listener(listener))) => {
+                listener.owners.iter().for_each(|owner| self.raise(&FactKey::Process(*owner), LISTENERS));
+                LISTENERS
+            }
+            (FactKey::Flow(flow), _) if is_new() => self.priority_of_new_flow(now, uptime, *flow),
+            _ => Priority::Lazy,
+        };
+        let value = fact.map(|fact| Bytes::from(codec::encode(fact)));
+        if let Err(error) = self.queue.put(now, mesh, (entry_key, value), priority) {
+            warn!(%error, "fact left out");
+        }
+    }
+
+    fn priority_of_new_flow(&mut self, now: Time, uptime: Duration, flow: FlowKey) -> Priority {
+        let until_lasting = match flow.owner {
+            FlowOwner::Process(process) => (start_time(process) + LASTING).saturating_sub(uptime),
+            FlowOwner::Netns(_) => return Priority::Lazy,
+        };
+        if until_lasting.is_zero() {
+            self.raise_flow(flow);
+            return NEW_EDGES;
+        }
+        if self.young_flows.len() < YOUNG_FLOWS_MAX {
+            self.young_flows.insert((now + until_lasting, flow));
+        }
+        Priority::Lazy
+    }
+
+    fn publish(&mut self, now: Time, mesh: &mut Mesh) {
+        while let Some(&(_, flow)) = self.young_flows.first().filter(|(at, _)| *at <= now) {
+            self.young_flows.pop_first();
+            self.raise_flow(flow);
+        }
+        self.queue.publish(now, mesh);
+    }
+
+    /// Makes a flow urgent, together with the facts that other hosts need for its edge.
+    fn raise_flow(&mut self, flow: FlowKey) {
+        if let FlowOwner::Process(process) = flow.owner {
+            self.raise(&FactKey::Process(process), NEW_EDGES);
+        }
+        self.raise(&FactKey::RemoteName(flow.remote), NEW_EDGES);
+        self.raise(&FactKey::Flow(flow), NEW_EDGES);
+    }
+
+    fn raise(&mut self, key: &FactKey, priority: Priority) {
+        if let Some(key) = entry_key(key) {
+            self.queue.raise(&key, priority);
+        }
+    }
+
+    /// Why other hosts do not show everything that this host shows.
+    fn problem(&mut self, now: Time) -> Option<&'static str> {
+        let Backlog { delay, without_room, .. } = self.queue.backlog(now);
+        self.is_delayed = delay > if self.is_delayed { DELAY_REPORTED / 2 } else { DELAY_REPORTED };
+        (without_room > 0).then_some(NO_ROOM).or(self.is_delayed.then_some(DELAYED))
+    }
+}
+
+fn entry_key(key: &FactKey) -> Option<EntryKey> {
+    EntryKey::new(key.to_string().as_bytes()).ok()
+}
+
+/// Time since this host has booted.
+fn uptime() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
+}
+
+/// Time from the boot of this host to the start of a process.
+fn start_time(process: ProcessId) -> Duration {
+    Duration::from_millis(process.start.saturating_mul(1000) / procfs::ticks_per_second())
+}
+
+#[cfg(test)]
+mod tests {
+    use gossip::ReplicaLimits;
+    use topology::Netns;
+    use topology::fact::{Direction, Protocol};
+
+    use super::*;
+
+    #[test]
+    fn a_new_flow_is_urgent_when_its_process_is_ten_seconds_old() {
+        let (now, uptime) = (Duration::from_secs(500), Duration::from_secs(100));
+        let started_at =
+            |seconds| FlowOwner::Process(ProcessId { pid: 7, start: seconds * procfs::ticks_per_second() });
+        // Columns: owner of the flow; its priority; the second in which it becomes urgent.
+        let cases = [
+            (started_at(90), NEW_EDGES, None),
+            (started_at(97), Priority::Lazy, Some(507)),
+            (FlowOwner::Netns(Netns(1)), Priority::Lazy, None),
+        ];
+        for (owner, want, urgent_at) in cases {
+            let mut publisher = Publisher::new(PublishQueue::new(ReplicaLimits::default(), now));
+            let remote = [192, 0, 2, 1].into();
+            let flow = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port: 80 };
+            assert_eq!(publisher.priority_of_new_flow(now, uptime, flow), want, "{owner:?}");
+            assert_eq!(publisher.young_flows.first().map(|(at, _)| at.as_secs()), urgent_at, "{owner:?}");
+        }
+    }
 }

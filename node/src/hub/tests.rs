@@ -12,7 +12,7 @@ use gossip_net::discovery::DiscoveryStatus;
 use jiff::Timestamp as LoginTime;
 use libp2p_identity::Keypair;
 use topology::ProcessId;
-use topology::fact::{Fact, Host, Process, RemoteName, SourceState, SourceStatus};
+use topology::fact::{Fact, Host, Process, SourceState, SourceStatus};
 
 use super::*;
 use probe::SourceId;
@@ -37,6 +37,7 @@ fn hub(limits: ReplicaLimits) -> (Hub, watch::Receiver<Cluster>) {
         problems: Vec::new(),
         rejected_peer: None,
         reached_limits: Vec::new(),
+        backlog: gossip::Backlog::default(),
     };
     let links = NetworkChannels::unconnected();
     let key = LoginKey::new(&[1; 32], Issuer::Host("a".to_owned()));
@@ -52,8 +53,14 @@ fn operator_key() -> LoginKey {
     LoginKey::new(&[2; 32], Issuer::Operator { mesh: [7; 16] })
 }
 
+/// Takes the changes of the probes, and publishes all of them, however long the budget needs for this.
 fn publish(hub: &mut Hub) {
-    hub.publish();
+    let mut now = hub.now();
+    loop {
+        hub.publish(now);
+        let Some(due) = hub.publisher.poll_timeout() else { break };
+        now = due;
+    }
     hub.cluster.send_replace(hub.writer.cluster());
 }
 
@@ -70,84 +77,47 @@ fn host() -> ProbeUpdate {
     ProbeUpdate::Facts(SourceId::Host, facts([Fact::Host(Host { name: "a".into(), ..Host::default() })]))
 }
 
-/// The name of this host, the number of its processes, and whether facts are missing, as read from the cluster.
-fn shown(cluster: &watch::Receiver<Cluster>) -> (String, usize, bool) {
-    let cluster = cluster.borrow();
-    let (_, entry) = cluster.hosts().next().expect("the host");
-    let graph = &entry.graph;
-    (graph.host.name.clone(), graph.processes.len(), graph.status.sources.contains_key("facts"))
+/// The number of processes on the own map, and in the mesh.
+fn process_counts(hub: &Hub) -> (usize, usize) {
+    let shown = hub.cluster.borrow().hosts().map(|(_, entry)| entry.graph.processes.len()).sum();
+    let origin = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("our own");
+    (shown, origin.iter().filter(|(key, ..)| key.as_bytes().starts_with(b"process/")).count())
 }
 
 #[test]
-fn facts_that_did_not_fit_are_published_later() {
+fn facts_that_do_not_fit_into_the_mesh_are_on_the_own_map_and_are_published_later() {
+    // The peer record, the host and the status take three entries.
     let limits = ReplicaLimits { entries_per_origin_max: 11, ..ReplicaLimits::default() };
     let (mut hub, cluster) = hub(limits);
     let ok = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
     hub.local_facts.take(ProbeUpdate::Status(SourceId::Host, ok));
+    hub.local_facts.take(host());
     let steps = [
-        // columns: update of a probe, number of published processes, whether facts are missing
-        (processes(0..5), 5, false),
-        (host(), 5, false),
-        (processes(0..40), 8, true),
-        (processes(4..50), 8, true), // four published processes have ended, and deferred ones take their place
-        (processes(47..50), 3, false),
+        // columns: pids, processes on the own map and in the mesh, whether the status reports missing facts
+        (0..5, (5, 5), false),
+        (0..40, (40, 8), true),
+        (4..50, (46, 8), true), // four published processes have ended, and others take their place
+        (47..50, (3, 3), false),
     ];
-    for (step, (update, want, is_incomplete)) in steps.into_iter().enumerate() {
-        hub.local_facts.take(update);
+    for (pids, want, is_incomplete) in steps {
+        hub.local_facts.take(processes(pids.clone()));
         publish(&mut hub);
-        publish(&mut hub);
-        let (name, processes, reports_missing) = shown(&cluster);
-        assert_eq!(processes, want, "step {step}");
-        assert_eq!((reports_missing, name.as_str()), (is_incomplete, if step == 0 { "" } else { "a" }), "step {step}");
-    }
-}
-
-#[test]
-fn free_space_goes_to_the_most_important_deferred_facts() {
-    let limits = ReplicaLimits { entries_per_origin_max: 6, ..ReplicaLimits::default() };
-    let (mut hub, cluster) = hub(limits);
-    let ok = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
-    hub.local_facts.take(ProbeUpdate::Status(SourceId::Host, ok));
-    let names = |hosts: std::ops::Range<u8>| {
-        let name = |host| RemoteName {
-            address: [192, 0, 2, host].into(),
-            names: Vec::new(),
-            receivers: Vec::new(),
-            reverse: None,
-        };
-        ProbeUpdate::Facts(SourceId::Names, facts(hosts.map(name).map(Fact::RemoteName)))
-    };
-    let steps = [
-        // columns: update of a probe, numbers of published processes and names. The limit is six entries. The status and
-        // the mesh's own record of this peer take two of them.
-        (names(0..8), (0, 4)),
-        (processes(0..2), (0, 4)),
-        (names(3..12), (2, 2)), // two processes and one name replace the three names that are removed
-        (names(20..30), (2, 2)), // all names are removed, and new names take their place
-        (processes(1..2), (1, 3)),
-    ];
-    for (step, (update, want)) in steps.into_iter().enumerate() {
-        hub.local_facts.take(update);
-        publish(&mut hub);
-        publish(&mut hub);
-        let cluster = cluster.borrow();
-        let (_, entry) = cluster.hosts().next().expect("the host");
-        assert_eq!((entry.graph.processes.len(), entry.graph.names.len()), want, "step {step}");
+        let is_reported = cluster.borrow().hosts().any(|(_, entry)| entry.graph.status.sources.contains_key("facts"));
+        assert_eq!((process_counts(&hub), is_reported), (want, is_incomplete), "{pids:?}");
     }
 }
 
 #[test]
 fn only_a_fact_that_is_too_long_is_left_out() {
-    let (mut hub, cluster) = hub(ReplicaLimits::default());
+    let (mut hub, _cluster) = hub(ReplicaLimits::default());
     let mut long = Process::new(ProcessId { pid: 7, start: 1 });
     for (bytes, want) in [(1, 2), (codec::VALUE_BYTES_MAX, 1), (1, 2)] {
         long.name = "x".repeat(bytes);
         let other = Process::new(ProcessId { pid: 8, start: 1 });
         hub.local_facts
             .take(ProbeUpdate::Facts(SourceId::Process, facts([Fact::Process(long.clone()), Fact::Process(other)])));
-        hub.local_facts.take(host());
         publish(&mut hub);
-        assert_eq!(shown(&cluster), ("a".to_owned(), want, false), "{bytes} bytes");
+        assert_eq!(process_counts(&hub), (2, want), "{bytes} bytes");
     }
 }
 
@@ -164,13 +134,13 @@ fn a_peer_without_facts_is_no_host() {
 #[test]
 fn tombstones_of_ended_processes_are_removed() {
     let limits = ReplicaLimits { tombstones_per_origin_max: 64, ..ReplicaLimits::default() };
-    let (mut hub, cluster) = hub(limits);
+    let (mut hub, _cluster) = hub(limits);
     for generation in 0..200 {
         hub.local_facts.take(processes(generation * 10..generation * 10 + 10));
         publish(&mut hub);
     }
     let origin = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("our own");
-    assert_eq!(shown(&cluster).1, 10);
+    assert_eq!(process_counts(&hub), (10, 10));
     assert!(origin.tombstones() <= 64, "{} tombstones", origin.tombstones());
 }
 

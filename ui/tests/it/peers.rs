@@ -51,6 +51,8 @@ fn cut() -> MeshReport {
             listen: vec!["0.0.0.0:4030".parse().expect("an address")],
             epoch: 2,
             version: 7,
+            waiting_changes: 12,
+            waiting: Duration::from_millis(1500),
             problems: vec!["another machine uses this peer's key".into()],
         },
         discovery: vec![DiscoveryNameReport {
@@ -76,7 +78,7 @@ async fn peers_are_sorted_with_the_local_one_first_then_by_liveness() {
     assert_eq!(answer["time"], "2026-11-22T09:30:00Z");
     assert_eq!(
         answer["mesh"],
-        json!({ "open": true, "listen": ["0.0.0.0:4030"], "epoch": 2, "version": 7,
+        json!({ "open": true, "listen": ["0.0.0.0:4030"], "epoch": 2, "version": 7, "waitingChanges": 12, "waitingMs": 1500,
                 "problems": ["another machine uses this peer's key"] })
     );
     assert_eq!(answer["discovery"], json!([{ "name": "scope.weave.local", "state": "no such name", "addresses": [] }]));

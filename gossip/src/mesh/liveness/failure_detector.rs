@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::roll_calls::RollCalls;
-use super::{BEAT_EVERY, PeerLiveness};
+use super::{BEAT_EVERY, KEEP_ALIVE_EVERY, PeerLiveness};
 use crate::OriginId;
 use crate::mesh::peer_index::PeerIndex;
 use crate::mesh::{Time, next_multiple};
@@ -156,6 +156,13 @@ impl FailureDetector {
         self.row(ix).heard_at
     }
 
+    /// When a silent peer has probably stopped. Its last sign of life can be much older, because only its watcher gets keep-alives.
+    pub(in crate::mesh) fn stopped_at(&self, ix: PeerIndex) -> Time {
+        let row = self.row(ix);
+        let reported_at = row.loss.map(|loss| loss.since).filter(|since| *since < row.overdue_at());
+        row.heard_at.max(reported_at.unwrap_or_default().saturating_sub(KEEP_ALIVE_EVERY))
+    }
+
     pub(in crate::mesh) fn is_lost(&self, ix: PeerIndex) -> bool {
         self.row(ix).loss.is_some()
     }
@@ -241,12 +248,19 @@ impl FailureDetector {
         beat: Heartbeat,
     ) -> Result<ReportOutcome, ForgedHeartbeat> {
         match self.verify(ix, origin, beat)? {
-            None => {}
+            None | Some(HeartbeatVerdict::UnknownChain) => {}
             Some(HeartbeatVerdict::Known) if self.last_heartbeat(ix) != Some(beat) => {
                 return Ok(ReportOutcome::Outdated);
             }
-            // The neighbours must learn that this heartbeat does not answer their reports.
-            Some(HeartbeatVerdict::Newer) if self.is_lost(ix) => self.events.push_back(LivenessEvent::Lost(ix)),
+            Some(HeartbeatVerdict::Newer) if self.is_lost(ix) => {
+                // The peer gets new time to answer. Otherwise a relay could make it suspect by passing on each answer as a report.
+                let row = self.row_mut(ix);
+                if let (Some(PeerLiveness::Live), Some(loss)) = (row.life, &mut row.loss) {
+                    loss.since = now;
+                }
+                // The neighbours must learn that this heartbeat does not answer their reports.
+                self.events.push_back(LivenessEvent::Lost(ix));
+            }
             Some(_) => self.mark_lost(now, ix, LossCause::Report),
         }
         Ok(ReportOutcome::Current)
@@ -301,7 +315,8 @@ impl FailureDetector {
         }
         self.update_life(now, ix);
         let row = self.row(ix);
-        let deadlines = [row.loss.map(|loss| loss.since + SUSPECT_AFTER), row.report_again_at];
+        let soon_overdue = Some(row.overdue_at()).filter(|at| *at <= now + KEEP_ALIVE_EVERY);
+        let deadlines = [row.loss.map(|loss| loss.since + SUSPECT_AFTER), row.report_again_at, soon_overdue];
         if now.saturating_sub(row.heard_at) > self.forget_after {
             self.events.push_back(LivenessEvent::Expired(ix));
         }

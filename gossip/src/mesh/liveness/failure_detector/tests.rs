@@ -54,6 +54,14 @@ fn a_peer_whose_link_failed_causes_a_roll_call_and_becomes_suspect_and_gone() {
 }
 
 #[test]
+fn a_peer_has_stopped_shortly_before_its_report_or_else_at_its_last_sign_of_life() {
+    let mut detector = detector(&[A, B]);
+    detector.on_report(ms(30_000), A, ORIGIN, beat(1)).unwrap();
+    events_until(&mut detector, 90_000);
+    assert_eq!([A, B].map(|ix| detector.stopped_at(ix)), [ms(28_000), ms(0)]);
+}
+
+#[test]
 fn only_a_heartbeat_after_the_reported_one_answers_a_report() {
     for (answer, want) in [(2, Suspect), (3, Suspect), (4, Live)] {
         let mut detector = detector(&[A]);
@@ -71,7 +79,19 @@ fn outdated_and_forged_reports_have_no_effect() {
     detector.on_heartbeat(ms(500), A, ORIGIN, beat(3)).unwrap();
     assert_eq!(detector.on_report(ms(1000), A, ORIGIN, beat(2)), Ok(ReportOutcome::Outdated));
     assert!(detector.on_report(ms(1000), A, ORIGIN, Heartbeat { count: 4000, ..beat(3) }).is_err());
+    detector.on_report(ms(1000), A, ORIGIN, Heartbeat { chain: u32::MAX, ..beat(3) }).unwrap();
     assert_eq!(events_until(&mut detector, 5000), []);
+}
+
+#[test]
+fn a_relay_that_passes_on_each_answer_as_a_report_cannot_make_a_peer_suspect() {
+    let mut detector = detector(&[A]);
+    for count in 1..20 {
+        let now_ms = 200 * u64::from(count);
+        events_until(&mut detector, now_ms);
+        detector.on_report(ms(now_ms), A, ORIGIN, beat(count)).unwrap();
+        assert_eq!(detector.life(A), Live, "after {now_ms} ms");
+    }
 }
 
 #[test]
@@ -96,6 +116,7 @@ fn a_peer_is_reported_again_if_only_its_last_heartbeat_answered() {
 fn a_silent_peer_is_noticed_without_any_report() {
     let mut detector = detector(&[A]);
     assert_eq!(events_until(&mut detector, 49_000), []);
+    assert!(detector.next_check() < ms(50_100), "the report must leave the peer time to answer");
     assert_eq!(events_until(&mut detector, 50_000), [Lost(A)]);
     assert_eq!(events_until(&mut detector, 51_000), [Changed(A, Suspect)]);
 }

@@ -1,0 +1,175 @@
+//! How many bytes a host may publish, and how often. The bytes are a token bucket. Every peer knows the number of live peers, so
+//! all compute their share without further messages.
+
+use std::time::Duration;
+
+use super::Priority;
+use crate::mesh::Time;
+
+/// Bytes per second that all hosts together may publish. Each host receives about this much if all hosts are busy.
+const MESH_BYTES_PER_SECOND: f64 = 160_000.0;
+
+/// Maximum bytes per second of one host. In a mesh of more than 266 hosts, its share is smaller.
+const HOST_BYTES_PER_SECOND: f64 = 600.0;
+
+/// Size of the bucket. It is enough for the start of several dozen containers.
+const BUCKET_BYTES: f64 = 64_000.0;
+
+/// Lazy changes leave this many bytes in the bucket, so that a busy host can still publish new containers at once.
+const RESERVE_BYTES: f64 = 32_000.0;
+
+/// Changes wait until the bucket has this many bytes for them. Smaller publications would spend the budget on their overhead.
+const BATCH_BYTES: f64 = 2_000.0;
+
+/// Bytes that each receiver gets for a publication besides the payload: signature, state hash, announcements by other neighbours, and
+/// the headers of Yamux, Noise, TCP and IP. The value is from the simulator.
+const OVERHEAD_BYTES: f64 = 400.0;
+
+/// Interval between two lazy publications of a busy host. Each publication wakes up all other peers.
+const LAZY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// After a quiet time, this many lazy publications need no interval. A new process and its first connection are separate changes.
+const LAZY_BURST: u32 = 4;
+
+/// Publications are free for this time after the start. They are the first snapshot of the host, and its probes need some time for it.
+const FREE_AFTER_START: Duration = Duration::from_secs(30);
+
+#[derive(Debug)]
+pub(super) struct Budget {
+    /// Bytes in the bucket at `now`. Negative after a large value.
+    bytes: f64,
+    /// Time of the last refill.
+    now: Time,
+    live_peers: usize,
+    free_until: Time,
+    /// Earliest time of the next lazy publication.
+    lazy_at: Time,
+}
+
+impl Budget {
+    pub(super) fn new(now: Time) -> Budget {
+        Budget { bytes: BUCKET_BYTES, now, live_peers: 1, free_until: now + FREE_AFTER_START, lazy_at: Time::ZERO }
+    }
+
+    /// A budget with an empty bucket.
+    pub(super) fn used(now: Time) -> Budget {
+        Budget { bytes: 0.0, free_until: now, lazy_at: now, ..Budget::new(now) }
+    }
+
+    pub(super) fn refill(&mut self, now: Time, live_peers: usize) {
+        self.live_peers = live_peers.max(1);
+        let earned = now.saturating_sub(self.now).as_secs_f64() * self.bytes_per_second();
+        self.bytes = (self.bytes + earned).min(BUCKET_BYTES);
+        self.now = now;
+    }
+
+    /// The time from which a publication can begin with a change of this priority.
+    pub(super) fn due(&self, priority: Priority) -> Time {
+        let missing = BATCH_BYTES - self.available(priority);
+        // One more millisecond makes up for rounding errors.
+        let wait = |seconds| Duration::from_secs_f64(seconds) + Duration::from_millis(1);
+        let filled = if missing > 0.0 { self.now + wait(missing / self.bytes_per_second()) } else { self.now };
+        match priority {
+            Priority::Punctual | Priority::Urgent(_) => filled,
+            Priority::Correction | Priority::Lazy => filled.max(self.lazy_at),
+        }
+    }
+
+    /// Whether a publication of `spent` bytes may get another change of this priority.
+    pub(super) fn allows(&self, priority: Priority, spent: usize) -> bool {
+        (spent as f64) < self.available(priority)
+    }
+
+    /// Pays for a publication. `payload_bytes` is called only if the publication is not free.
+    pub(super) fn pay(&mut self, payload_bytes: impl FnOnce() -> usize, is_urgent: bool) {
+        if !self.is_free() {
+            self.bytes -= payload_bytes() as f64 + OVERHEAD_BYTES;
+        }
+        if !is_urgent {
+            self.lazy_at = self.lazy_at.max(self.now.saturating_sub(LAZY_INTERVAL * (LAZY_BURST - 1))) + LAZY_INTERVAL;
+        }
+    }
+
+    fn available(&self, priority: Priority) -> f64 {
+        match priority {
+            _ if self.is_free() => f64::INFINITY,
+            Priority::Punctual => f64::INFINITY,
+            Priority::Urgent(_) | Priority::Correction => self.bytes,
+            Priority::Lazy => self.bytes - RESERVE_BYTES,
+        }
+    }
+
+    /// A peer that is alone sends nothing. Later peers get a snapshot, which does not count.
+    fn is_free(&self) -> bool {
+        self.live_peers == 1 || self.now < self.free_until
+    }
+
+    fn bytes_per_second(&self) -> f64 {
+        HOST_BYTES_PER_SECOND.min(MESH_BYTES_PER_SECOND / self.live_peers as f64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const START: Time = Duration::from_secs(3600);
+
+    /// Publishes payloads of 1,000 bytes as early as possible for `length`. Returns the times of the publications.
+    fn publications(budget: &mut Budget, peers: usize, priority: Priority, length: Duration) -> Vec<Time> {
+        let (mut times, end) = (Vec::new(), budget.now + length);
+        budget.refill(budget.now, peers);
+        while budget.due(priority) < end {
+            budget.refill(budget.due(priority), peers);
+            assert_eq!(budget.due(priority), budget.now, "the budget keeps its promise");
+            budget.pay(|| 1000, matches!(priority, Priority::Urgent(_)));
+            times.push(budget.now);
+        }
+        times
+    }
+
+    #[test]
+    fn a_busy_host_gets_its_share_of_the_mesh() {
+        // Columns: live peers; bytes per second.
+        for (peers, want) in [(2, 600), (266, 600), (400, 400), (1000, 160)] {
+            let mut budget = Budget::used(START);
+            publications(&mut budget, peers, Priority::Urgent(0), Duration::from_secs(60));
+            let count = publications(&mut budget, peers, Priority::Urgent(0), Duration::from_secs(5000)).len();
+            assert!((count * 1400 / 5000).abs_diff(want) <= 1, "{peers} peers: {count} publications");
+        }
+    }
+
+    #[test]
+    fn lazy_changes_leave_a_reserve_for_urgent_ones() {
+        let mut budget = Budget::new(START);
+        publications(&mut budget, 10, Priority::Lazy, Duration::from_secs(5000));
+        let at_once = publications(&mut budget, 10, Priority::Urgent(0), Duration::from_millis(1));
+        assert!(at_once.len() >= 22, "{}", at_once.len());
+    }
+
+    #[test]
+    fn only_lazy_changes_wait_until_an_empty_bucket_has_its_reserve_again() {
+        let mut budget = Budget::used(START);
+        budget.refill(START, 10);
+        let priorities = [Priority::Punctual, Priority::Urgent(0), Priority::Correction, Priority::Lazy];
+        assert_eq!(priorities.map(|priority| (budget.due(priority) - START).as_secs()), [0, 3, 3, 56]);
+    }
+
+    #[test]
+    fn the_first_lazy_changes_go_at_once_and_later_ones_wait() {
+        let times = publications(&mut Budget::new(START), 10, Priority::Lazy, Duration::from_secs(5));
+        assert_eq!(times.iter().map(|at| (*at - START).as_secs()).collect::<Vec<_>>(), [0, 0, 0, 0, 2, 4]);
+    }
+
+    #[test]
+    fn the_first_snapshot_and_the_changes_of_a_lone_peer_are_free() {
+        // Columns: seconds since the start; live peers; whether a megabyte is free.
+        for (seconds, peers, is_free) in [(29, 2, true), (30, 2, false), (30, 1, true)] {
+            let (mut budget, now) = (Budget::new(START), START + Duration::from_secs(seconds));
+            budget.refill(now, peers);
+            budget.pay(|| 1_000_000, true);
+            budget.refill(now + Duration::from_secs(1), 2);
+            assert_eq!(budget.allows(Priority::Lazy, 0), is_free, "{seconds} s, {peers} peers");
+        }
+    }
+}
