@@ -115,12 +115,12 @@ check-page: $(MODULES)
 compile: $(PAGE)
 	@echo "== compile, with lints"
 	cargo build --locked --workspace --all-targets
-	cargo build --locked --workspace --test e2e --test probe-cost
+	cargo build --locked --workspace --test e2e --test probe-cost --test mesh-cost
 
 .PHONY: lint
 lint: $(PAGE) ## check the lints without compiling
 	cargo clippy --locked --workspace --all-targets -- --deny warnings
-	cargo clippy --locked --workspace --test e2e --test probe-cost -- --deny warnings
+	cargo clippy --locked --workspace --test e2e --test probe-cost --test mesh-cost -- --deny warnings
 
 .PHONY: unit
 unit: $(PAGE) ## run the unit, property and simulation tests; needs neither root nor Docker

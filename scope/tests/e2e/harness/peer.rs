@@ -20,7 +20,7 @@ pub(crate) const STATE_DIR: &str = "/run/scope";
 const BOUND: Duration = Duration::from_secs(20);
 
 /// The program that peers run. `MEASURED_PROGRAM` names another build, so that measurements can compare two.
-fn program() -> String {
+pub(crate) fn program() -> String {
     std::env::var("MEASURED_PROGRAM").unwrap_or_else(|_| BINARY.to_owned())
 }
 

@@ -38,6 +38,12 @@ impl Process {
         Self::spawn(child)
     }
 
+    /// Ends the standard input of an [applet](Self::applet).
+    #[allow(dead_code, reason = "only a measurement needs it")]
+    pub(crate) fn close_input(&mut self) {
+        drop(self.nsenter.stdin.take());
+    }
+
     /// The pid as seen from outside the host. `None` after the process has ended.
     pub(crate) fn pid(&self) -> Option<u32> {
         only_child(self.nsenter.id())

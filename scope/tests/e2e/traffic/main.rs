@@ -8,6 +8,8 @@
 //! traffic connect TO RATE LIFE_MS SECONDS  opens RATE connections per second for SECONDS, closes each after LIFE_MS,
 //!                                          and then prints their number
 //! traffic every TO SECONDS                 opens a connection every SECONDS and closes it at once
+//! traffic check TO                         opens one connection, closes it after 10 ms, and ends
+//! traffic checks TO RATE                   starts RATE processes per second that each run `check`
 //! traffic once TO SECONDS                  opens one connection, closes it after SECONDS, and keeps running
 //! traffic ask TO connected|unconnected     sends a datagram per second from one socket, which is connected or not
 //! traffic answer PORT                      accepts connections, and once per second sends back what it received
@@ -59,6 +61,8 @@ fn main() -> Outcome {
             connect(to.parse()?, rate.parse()?, life, Duration::from_secs(seconds.parse()?))
         }
         ["every", to, seconds] => every(to.parse()?, Duration::from_secs(seconds.parse()?)),
+        ["check", to] => check(to.parse()?),
+        ["checks", to, rate] => checks(to, rate.parse()?),
         ["once", to, seconds] => once(to.parse()?, Duration::from_secs(seconds.parse()?)),
         ["ask", to, "connected"] => ask(to.parse()?, true),
         ["ask", to, "unconnected"] => ask(to.parse()?, false),
@@ -140,6 +144,22 @@ fn every(to: SocketAddr, pause: Duration) -> Outcome {
         drop(TcpStream::connect(to)?);
         thread::sleep(pause);
     }
+}
+
+fn check(to: SocketAddr) -> Outcome {
+    // The server may not listen yet.
+    let _stream = TcpStream::connect(to);
+    thread::sleep(Duration::from_millis(10));
+    Ok(())
+}
+
+fn checks(to: &str, rate: u32) -> Outcome {
+    let start = Instant::now();
+    for number in 1.. {
+        Command::new(std::env::current_exe()?).args(["check", to]).status()?;
+        thread::sleep((start + BEAT * number / rate).saturating_duration_since(Instant::now()));
+    }
+    Ok(())
 }
 
 fn once(to: SocketAddr, length: Duration) -> Outcome {

@@ -1,0 +1,120 @@
+//! Measures what people wait for on the map of another host, in a mesh of ten busy hosts.
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::harness::api::{View, parent};
+use crate::harness::dockerd::Dockerd;
+use crate::harness::image::{IMAGE, TRAFFIC};
+use crate::harness::lab::Lab;
+use crate::harness::mesh::{Mesh, lives};
+use crate::harness::process::Process;
+use crate::harness::topology_websocket::TopologyWebSocket;
+use crate::harness::wait::ensure;
+use crate::{Build, load, setting, warm_up};
+
+/// Longest wait for one change. After this time the measurement fails.
+const BOUND: Duration = Duration::from_secs(30);
+
+/// The host whose map is watched. The changes happen on host 0.
+const VIEWER: usize = 5;
+
+/// Pause between two changes. With a shorter one, the host would soon have used up its share of the mesh.
+const PAUSE: Duration = Duration::from_millis(1700);
+
+pub(crate) fn measure(build: &Build) {
+    let lab = Lab::named(&format!("mesh-cost.waits.{}", build.name));
+    let busy = load::named("busy-10");
+    let hosts = load::hosts(&lab, busy.hosts);
+    let docker = Dockerd::start(&hosts[0]);
+    let _running = (busy.start)(&hosts);
+    let mut mesh = load::launch(hosts, &build.program, "info");
+    thread::sleep(warm_up());
+    let samples = setting("SAMPLES", 30);
+    report(build, "first metrics of other hosts (target 1 s)", vec![first_metrics(&mesh)]);
+    report(build, "new container, from the return of Docker's call (150 ms)", new_containers(&mesh, &docker, samples));
+    report(build, "new edge of an old process (1 s)", new_edges(&mesh, samples));
+    report(build, "killed peer", vec![killed_peer(&mut mesh)]);
+}
+
+fn report(build: &Build, what: &str, mut sample: Vec<Duration>) {
+    sample.sort();
+    let (median, slowest) = (sample[sample.len() / 2].as_millis(), sample[sample.len() - 1].as_millis());
+    println!("{}: {what}: median {median} ms, slowest of {} {slowest} ms", build.name, sample.len());
+}
+
+fn watch(mesh: &Mesh, topology: &str, query: &str) -> TopologyWebSocket {
+    TopologyWebSocket::open(&mesh.peers[VIEWER].api(), topology, query)
+}
+
+fn first_metrics(mesh: &Mesh) -> Duration {
+    let opened = Instant::now();
+    let seen = watch(mesh, "processes", "t=1s").wait_until("metrics of all servers", BOUND, |view| {
+        let has_metrics = |node: &&Value| node["metrics"].as_array().is_some_and(|all| !all.is_empty());
+        let measured = view.nodes.values().filter(has_metrics).filter_map(|node| parent(node, "hosts"));
+        let hosts = measured.collect::<BTreeSet<_>>().len();
+        ensure(hosts == mesh.hosts.len(), || format!("{hosts} hosts"))
+    });
+    seen - opened
+}
+
+fn new_containers(mesh: &Mesh, docker: &Dockerd, samples: u64) -> Vec<Duration> {
+    let mut map = watch(mesh, "containers", "t=1s");
+    let sample = |number| {
+        let id = docker.engine().create(&format!("new{number}"), IMAGE, &["sleep", "100000"], "bridge");
+        map.read_during(|| thread::sleep(PAUSE));
+        let node = format!("{id};<container>");
+        thread::scope(|scope| {
+            let starter = scope.spawn(|| {
+                docker.engine().start(&id);
+                Instant::now()
+            });
+            let is_shown = |view: &View| ensure(view.nodes.contains_key(&node), || "not there".to_owned());
+            let seen = map.wait_until("the container", BOUND, is_shown);
+            seen.saturating_duration_since(starter.join().expect("Docker starts the container"))
+        })
+    };
+    (0..samples).map(sample).collect()
+}
+
+/// Each client waits for the end of its input. So it is old when it connects.
+fn new_edges(mesh: &Mesh, samples: u64) -> Vec<Duration> {
+    let (client_host, server_host) = (&mesh.hosts[0], &mesh.hosts[3]);
+    let ports: Vec<String> = (0..samples).map(|number| (9000 + number).to_string()).collect();
+    let start = |port: &String| {
+        let script =
+            format!("read -r _; exec /run/applets/{TRAFFIC} hold 1 {}:{port} >/dev/null", server_host.address());
+        let server = Process::applet(server_host, &[TRAFFIC, "answer", port]);
+        (Process::applet(client_host, &["sh", "-c", &script]), server)
+    };
+    let mut pairs: Vec<_> = ports.iter().map(start).collect();
+    let mut map = watch(mesh, "processes", "t=1s");
+    map.read_during(|| thread::sleep(Duration::from_secs(12)));
+    let sample = |((client, _), port): (&mut (Process, Process), &String)| {
+        map.read_during(|| thread::sleep(PAUSE));
+        let started = Instant::now();
+        client.close_input();
+        map.wait_until("the edge", BOUND, |view| ensure(has_client(view, port), || "not there".to_owned())) - started
+    };
+    pairs.iter_mut().zip(&ports).map(sample).collect()
+}
+
+/// Whether an edge leads to the server of this port.
+fn has_client(view: &View, port: &str) -> bool {
+    let is_server = |id: &str| {
+        view.nodes.get(id).is_some_and(|node| node["metadata"].to_string().contains(&format!("answer {port}")))
+    };
+    let targets = view.nodes.values().flat_map(|node| node["adjacency"].as_array().into_iter().flatten());
+    targets.filter_map(Value::as_str).any(is_server)
+}
+
+fn killed_peer(mesh: &mut Mesh) -> Duration {
+    let mut map = watch(mesh, "hosts", "t=1s");
+    let killed = Instant::now();
+    mesh.peers[0].process().signal(Signal::KILL);
+    map.wait_until("a silent host", BOUND, |view| ensure(lives(view)["host0"].is_some(), || "live".to_owned())) - killed
+}

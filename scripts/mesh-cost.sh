@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# Measures what the peers of a mesh cost while nobody looks at the map: received bytes, CPU time and memory. Runs the release build on test
+# hosts, which are Linux namespaces on this machine. Needs root.
+#   scripts/mesh-cost.sh                    measures all loads; takes 90 minutes
+#   scripts/mesh-cost.sh rest-10 busy-10    measures only these loads: rest-1, rest-10, rest-20, rest-40, busy-10, busy-20, clients-50,
+#                                           clients-300, quiet, containers, short-5, short-50, idle-250
+#   scripts/mesh-cost.sh rest-1+rest-10     measures loads at the same time
+#   scripts/mesh-cost.sh waits              measures how soon another host shows containers, edges, metrics and a killed peer
+#   scripts/mesh-cost.sh record             records the changes of real hosts for the simulator, in gossip/src/sim/recordings
+# Environment variables and their defaults:
+#   OLD           absolute path of an older build of scope, which is measured too
+#   DURATION=300  seconds for which each load is measured
+#   WARM_UP=90    seconds between the start of a load and its measurement
+#   SAMPLES=30    number of containers and of edges in `waits`
+#   MEASURED_PROGRAM   absolute path of another build of scope, which is measured as the new one
+set -euo pipefail
+
+cd "$(dirname "$0")/.."
+make --no-print-directory setup page
+# The program `traffic` is statically linked, because it runs in containers without libraries.
+cargo rustc --locked --quiet --release --package traffic -- -C target-feature=+crt-static -C strip=symbols
+make --no-print-directory as-root COMMAND="test --locked --quiet --release --package scope --test mesh-cost -- $*"
