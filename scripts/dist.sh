@@ -44,10 +44,12 @@ build_program() {
     CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}")
     export CARGO_ENCODED_RUSTFLAGS
     export CFLAGS="-ffile-prefix-map=$PWD=/scope -ffile-prefix-map=$cargo_home=/cargo"
-    # With --target, the flags do not apply to programs that run only during the build. The last option packs the addresses that a
-    # static program adjusts when it starts. They would need a megabyte.
-    cargo rustc --locked --release --package scope --target "$triple" --config 'profile.release.strip="none"' -- \
-        -Clink-arg=-Wl,-z,pack-relative-relocs
+    # Packs the addresses that a static program adjusts when it starts. They would need a megabyte.
+    local link=(-Clink-arg=-Wl,-z,pack-relative-relocs)
+    # Stores identical functions only once. Only LLD can do this, and Rust uses it only for this target.
+    [ "$triple" != x86_64-unknown-linux-gnu ] || link+=(-Clink-arg=-Wl,--icf=all)
+    # With --target, the flags do not apply to programs that run only during the build.
+    cargo rustc --locked --release --package scope --target "$triple" --config 'profile.release.strip="none"' -- "${link[@]}"
 
     local program=$target/$triple/release/scope found bytes
     found=$(nm "$program" | grep -oE " ($LOOK_UPS)\$" | sort -u | tr -d '\n') || true
