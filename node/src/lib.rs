@@ -144,8 +144,8 @@ pub enum RunError {
     Failed(tokio::task::JoinError),
 }
 
-/// Runs a peer until `stop` is cancelled. Its web server uses `listener`. `ready` is called once, when the server has
-/// started.
+/// Runs a peer until `stop` is cancelled. Its web server uses `listener`. `ready` is called once, when the server
+/// listens, but before it answers the first request.
 ///
 /// # Errors
 /// [`RunError`] if the peer cannot start, or if an essential task fails. A missing source of facts is no error. The map then
@@ -218,8 +218,8 @@ pub async fn run(
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);
     // The hosts of a demo have no peers that could send gauges.
     let app = if config.demo.is_some() { app } else { app.fetching_gauges(gauges) };
-    tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
     ready(&peer);
+    tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
     let result = until_stopped(&mut tasks, &stop).await;
     stop.cancel();
     end(tasks, threads).await;

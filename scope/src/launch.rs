@@ -145,8 +145,7 @@ where
     let mut guard = None;
     node::run(config, listener, stop, |peer| {
         info!(%peer, %address, "serving");
-        // The task ends with the peer at the latest.
-        drop(tokio::spawn(greet(LocalPeer::in_state_dir(state_dir.path()))));
+        let local_peer = LocalPeer::in_state_dir(state_dir.path());
         match RunFile::write(state_dir, address) {
             Ok(written) => guard = Some(written),
             Err(error) => warn!(
@@ -154,6 +153,9 @@ where
                 "no run file: `scope stop` and other commands cannot find this peer"
             ),
         }
+        // The greeting follows the run file, because people and scripts may run the next command as soon as they see it. The task ends
+        // with the peer at the latest.
+        drop(tokio::spawn(greet(local_peer)));
         if let Err(error) = service::report_ready() {
             warn!(%error, "cannot tell systemd that this peer works, so systemd will stop it");
         }
