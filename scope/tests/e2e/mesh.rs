@@ -1,6 +1,6 @@
 //! Tests meshes of several hosts: peers that join, are killed and restart.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::time::{Duration, Instant};
 
@@ -28,9 +28,8 @@ const EXIT_BOUND: Duration = Duration::from_secs(10);
 /// Number of peers that join at the same time.
 const CROWD: u8 = 20;
 
-/// Number of new versions that each peer must publish while false alarms are counted. A peer publishes a new version about
-/// every two seconds.
-const FIGURES: u64 = 4;
+/// Time for which a mesh is watched for false alarms. It includes several keep-alives and their time limits.
+const WATCHED: Duration = Duration::from_secs(8);
 
 /// Maximum memory of each of the [`CROWD`] peers, in KB. The limit includes the debug information of a test build.
 const CROWD_RSS_KB_MAX: u64 = 256 * 1024;
@@ -140,7 +139,14 @@ fn twenty_peers_that_join_at_once_through_one_peer_show_twenty_hosts() {
             ensure(live == Some(CROWD.into()), || format!("{} knows {live:?}", api.address()))
         })
     });
-    mesh.wait_met(MEET_BOUND);
+    // Only one map is opened, because each open map fetches the metrics of all hosts. One machine would need 380 connections for this.
+    wait_for("twenty hosts in the cluster of each peer", MEET_BOUND, || {
+        apis.iter().try_for_each(|api| {
+            let hosts = api.json("/healthz")?["hosts"].as_u64();
+            ensure(hosts == Some(CROWD.into()), || format!("{} has {hosts:?}", api.address()))
+        })
+    });
+    apis[0].wait_view("hosts", |view| view.has(&names));
     measured("twenty hosts are on each map", start.elapsed());
 
     let alarms = false_alarms(&apis);
@@ -155,22 +161,19 @@ fn twenty_peers_that_join_at_once_through_one_peer_show_twenty_hosts() {
     assert!(rss_max < CROWD_RSS_KB_MAX, "{rss_max} KB");
 }
 
-/// Waits until each peer has published [`FIGURES`] new versions. Returns the pairs (A, B) where host A meanwhile reported
+/// Watches all peers for [`WATCHED`]. Returns the pairs (A, B) where host A meanwhile reported
 /// that host B is not live.
 fn false_alarms(apis: &[Api]) -> BTreeSet<(String, String)> {
     let mut alarms = BTreeSet::new();
-    let mut ends = BTreeMap::new();
-    wait_for("new versions of each peer", MEET_BOUND, || {
-        let mut waiting = 0;
+    let start = Instant::now();
+    wait_for("the end of the observation", WATCHED + MEET_BOUND, || {
         for api in apis {
             let members = api.members()?;
             let own = members.iter().find(|member| member.is_self).ok_or("the peer is missing in its own list")?;
-            let end = *ends.entry(own.id.clone()).or_insert(own.version + FIGURES);
-            waiting += usize::from(own.version < end);
             let silent = members.iter().filter(|member| member.life != "live");
             alarms.extend(silent.map(|member| (own.host.clone(), member.host.clone())));
         }
-        ensure(waiting == 0, || format!("{waiting} peers have not published enough versions"))
+        ensure(start.elapsed() >= WATCHED, || "still watching".to_owned())
     });
     alarms
 }
