@@ -144,11 +144,11 @@ fuzz: setup ## fuzz the decoders of messages from other peers, for FUZZ_SECONDS 
 	done
 
 .PHONY: simulate
-simulate: ## simulate meshes of 100 and 1,000 peers; takes 15 minutes and 6 GB of memory
+simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB of memory
 	cargo run --locked --release --package gossip --example simulate -- --peers 100 \
 		--check gossip/tests/it/sim_baseline_100.txt
 	cargo run --locked --release --package gossip --example simulate -- --peers 1000 \
-		--scenario "all senders,idle,crash,join storm" --check gossip/tests/it/sim_baseline_1000.txt
+		--scenario "join storm,at rest,a tenth busy,all busy" --check gossip/tests/it/sim_baseline_1000.txt
 
 .PHONY: page-e2e
 page-e2e: $(PAGE) ## test the web page in a browser, with synthetic hosts
