@@ -16,14 +16,7 @@ import { LiveStream } from "./net/live";
 import type { Grouping } from "./model/grouping";
 import { LiveNodes } from "./model/live";
 import { EMPTY_MODEL, nextModel } from "./model/map-model";
-import {
-  parseDetail,
-  parsePeer,
-  parseProbes,
-  parseTopologies,
-  type Diff,
-  type Topology,
-} from "./model/protocol";
+import { parsePeer, parseProbes, parseTopologies, type Diff, type Topology } from "./model/protocol";
 import { idsOf, parseProblem, parseResult, parseSearchFields, type SearchField } from "./model/search";
 import { SeriesTracker } from "./model/series";
 import { defaultTopology, filterOf, flatten, INITIAL, reduce, type Action, type State } from "./model/state";
@@ -467,7 +460,10 @@ export class Session {
       const options = card.topologyId === view.topologyId ? view.options : {};
       const answer = await get(detailUrl(document.baseURI, card, options), signal);
       if (signal.aborted || !sameCard(card, topCard(this.state.view))) return;
-      if (answer.type === "ok") this.dispatch({ type: "detail", card, node: parseDetail(answer.body) });
+      if (answer.type === "ok") {
+        const { parseDetail } = await import("./model/node-details");
+        this.dispatch({ type: "detail", card, node: parseDetail(answer.body) });
+      }
       if (answer.type === "missing") this.dispatch({ type: "detail", card, node: null });
     });
   }

@@ -1,6 +1,6 @@
 import { fireEvent, render, screen, within } from "@testing-library/svelte";
 import { expect, test, vi } from "vitest";
-import { parseDetail, type NodeDetail } from "../src/model/protocol";
+import { parseDetail, type NodeDetail } from "../src/model/node-details";
 import NodeDetails from "../src/panels/NodeDetails.svelte";
 
 const NOW = Date.parse("2026-11-22T10:00:00Z");

@@ -2,7 +2,7 @@
   import { onMount } from "svelte";
   import { targetOf, type Pane, type PaneLink } from "../model/control";
   import { sentence } from "../model/format";
-  import { parseDetail } from "../model/protocol";
+  import { parseDetail } from "../model/node-details";
   import { detailUrl, request } from "../net/api";
   import { currentToken, onTokenChange } from "../net/token";
   import { strings } from "../strings";

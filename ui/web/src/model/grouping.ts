@@ -17,15 +17,13 @@ const LABELS_MAX = 20;
 
 const PROJECT_ROWS = ["kubernetes_namespace", "swarm_stack", "compose_project"];
 
-/** The id of a label's row in a node's table of labels is this prefix and the label's name. */
-const LABEL_ROW = "docker_label_";
-
 /** The title of the node's box. Empty if the node is in none. */
 export function groupOf(node: NodeSummary, grouping: Grouping): string {
   const row = (id: string): string => node.metadata.find((entry) => entry.id === id)?.value ?? "";
   const parent = (topologyId: string): string =>
     node.parents.find((entry) => entry.topologyId === topologyId)?.label ?? "";
-  if (grouping.startsWith(LABEL)) return labelsOf(node).get(grouping.slice(LABEL.length)) ?? "";
+  if (grouping.startsWith(LABEL))
+    return node.labels.find(({ name }) => LABEL + name === grouping)?.value ?? "";
   switch (grouping) {
     case "project":
       return PROJECT_ROWS.map(row).find((value) => value !== "") ?? "";
@@ -48,7 +46,7 @@ export function* groupingChoices(nodes: ReadonlyMap<string, NodeSummary>): Steps
   );
   const values = new Map<string, { nodes: number; different: Set<string> }>();
   yield* each(all, (node) => {
-    for (const [name, value] of labelsOf(node)) {
+    for (const { name, value } of node.labels) {
       const entry = values.get(name) ?? { nodes: 0, different: new Set<string>() };
       entry.nodes += 1;
       entry.different.add(value);
@@ -73,9 +71,4 @@ export function searchForGroup(grouping: Grouping, title: string): string {
 /** The name of the label by which nodes are grouped. Empty if they are grouped by something else. */
 export function labelOfGrouping(grouping: Grouping): string {
   return grouping.startsWith(LABEL) ? grouping.slice(LABEL.length) : "";
-}
-
-function labelsOf(node: NodeSummary): Map<string, string> {
-  const rows = node.tables.flatMap((table) => (table.id === LABEL_ROW ? table.rows : []));
-  return new Map(rows.map(({ id, entries }) => [id.slice(LABEL_ROW.length), entries["value"] ?? ""]));
 }

@@ -1,12 +1,11 @@
 /**
- * Types and parsers for what the peer sends. Those for edges are in `edges.ts`, those for the mesh in `mesh.ts`.
+ * Types and parsers for what the peer sends. Those for edges, details and the mesh have their own files.
  *
  * Parsers never throw, because the peer may be older or newer than the page. Unknown fields are ignored, missing lists are
  * empty, and entries without an id are dropped.
  */
 import type { StatsByEdge } from "./edges";
 import { parsePeerCounts, type PeerCounts } from "./peer-counts";
-import { parsePort, type ListeningPort } from "./ports";
 import { wholeNumber, fields, withId, list, nonEmptyText, number, shownText, text, timestamp } from "./parse";
 
 export interface MetadataRow {
@@ -24,6 +23,11 @@ export interface Parent {
   id: string;
   label: string;
   topologyId: string;
+}
+
+export interface Label {
+  name: string;
+  value: string;
 }
 
 export interface Sample {
@@ -44,23 +48,6 @@ export interface Metric {
   /** Maximum possible value, such as 100 for percentages or the host's memory. 0 if unknown. */
   max: number;
   samples: Sample[];
-}
-
-export interface Column {
-  id: string;
-  label: string;
-  dataType: string;
-  defaultSort: boolean;
-}
-
-export interface MetadataTable {
-  id: string;
-  label: string;
-  type: string;
-  columns: Column[];
-  rows: { id: string; entries: Record<string, string> }[];
-  /** Number of rows that the peer left out. */
-  truncationCount: number;
 }
 
 /** State of a node or an edge if all hosts that report it are silent. */
@@ -97,43 +84,12 @@ export interface NodeSummary {
   metadata: MetadataRow[];
   parents: Parent[];
   metrics: Metric[];
-  tables: MetadataTable[];
+  /** The labels of a container. The map can be grouped by them. */
+  labels: Label[];
   /** Ids of the nodes that this node connects to. */
   adjacency: string[];
   /** When the page received this, by the browser's clock. Durations in `metadata`, such as the uptime, are those at this time. */
   receivedMs: number;
-}
-
-export interface ChildGroup {
-  topologyId: string;
-  label: string;
-  columns: Column[];
-  nodes: NodeSummary[];
-}
-
-export interface Connection {
-  id: string;
-  nodeId: string;
-  label: string;
-  labelMinor: string;
-  values: Record<string, string>;
-}
-
-export interface ConnectionGroup {
-  id: string;
-  topologyId: string;
-  label: string;
-  columns: Column[];
-  connections: Connection[];
-  /** Number of rows that the peer left out. */
-  more: number;
-}
-
-export interface NodeDetail extends NodeSummary {
-  children: ChildGroup[];
-  connections: ConnectionGroup[];
-  /** Empty if the peer does not know them, for example because it is older than the page. */
-  ports: ListeningPort[];
 }
 
 export interface Diff {
@@ -204,10 +160,6 @@ export interface Probe {
 /** Metadata rows with this priority or a higher number are hidden until the user asks for more. */
 export const MORE_PRIORITY = 10;
 
-function texts(raw: unknown): Record<string, string> {
-  return Object.fromEntries(Object.entries(fields(raw) ?? {}).map(([key, value]) => [key, shownText(value)]));
-}
-
 const parseMetadata = withId("id", (f, id): MetadataRow => ({
   id,
   label: shownText(f["label"]) || id,
@@ -242,24 +194,17 @@ const parseMetric = withId("id", (f, id): Metric => ({
   samples: list(f["samples"], parseSample),
 }));
 
-const parseColumn = withId("id", (f, id): Column => ({
-  id,
-  label: shownText(f["label"]) || id,
-  dataType: text(f["dataType"]),
-  defaultSort: f["defaultSort"] === true,
+/** The id of the table of labels. The id of each row is this prefix and the name of the label. */
+const LABEL_TABLE = "docker_label_";
+
+const parseLabel = withId("id", (f, id): Label => ({
+  name: id.slice(LABEL_TABLE.length),
+  value: shownText(fields(f["entries"])?.["value"]),
 }));
 
-const parseTable = withId("id", (f, id): MetadataTable => ({
-  id,
-  label: shownText(f["label"]) || id,
-  type: text(f["type"]),
-  columns: list(f["columns"], parseColumn),
-  rows: list(
-    f["rows"],
-    withId("id", (row, rowId) => ({ id: rowId, entries: texts(row["entries"]) })),
-  ),
-  truncationCount: number(f["truncationCount"]),
-}));
+function parseLabels(tables: unknown): Label[] {
+  return list(list(tables, fields).find((table) => table["id"] === LABEL_TABLE)?.["rows"], parseLabel);
+}
 
 export function parseStale(raw: unknown): Stale | null {
   const f = fields(raw);
@@ -284,53 +229,10 @@ export const parseNode = withId("id", (f, id): NodeSummary => ({
   metadata: list(f["metadata"], parseMetadata),
   parents: list(f["parents"], parseParent),
   metrics: list(f["metrics"], parseMetric),
-  tables: list(f["tables"], parseTable),
+  labels: parseLabels(f["tables"]),
   adjacency: list(f["adjacency"], nonEmptyText),
   receivedMs: Date.now(),
 }));
-
-const parseChildren = withId("topologyId", (f, topologyId): ChildGroup => ({
-  topologyId,
-  label: shownText(f["label"]) || topologyId,
-  columns: list(f["columns"], parseColumn),
-  nodes: list(f["nodes"], parseNode),
-}));
-
-/** The peer sends the values of a connection as a list of `{id, value}`. The result is an object with the ids as keys. */
-const parseConnection = withId("id", (f, id): Connection => ({
-  id,
-  nodeId: text(f["nodeId"]),
-  label: shownText(f["label"]),
-  labelMinor: shownText(f["labelMinor"]),
-  values: Object.fromEntries(
-    list(
-      f["metadata"],
-      withId("id", (m, key): [string, string] => [key, shownText(m["value"])]),
-    ),
-  ),
-}));
-
-const parseConnections = withId("id", (f, id): ConnectionGroup => ({
-  id,
-  topologyId: text(f["topologyId"]),
-  label: shownText(f["label"]) || id,
-  columns: list(f["columns"], parseColumn),
-  connections: list(f["connections"], parseConnection),
-  more: wholeNumber(f["more"]),
-}));
-
-/** Parses `GET api/topology/{t}/{id}`. Returns `null` if the response has no node. */
-export function parseDetail(raw: unknown): NodeDetail | null {
-  const f = fields(fields(raw)?.["node"]);
-  const node = parseNode(f);
-  if (!f || !node) return null;
-  return {
-    ...node,
-    children: list(f["children"], parseChildren),
-    connections: list(f["connections"], parseConnections),
-    ports: list(f["ports"], parsePort),
-  };
-}
 
 const parseOption = withId("id", (f, id): OptionGroup => ({
   id,

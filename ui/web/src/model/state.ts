@@ -1,7 +1,8 @@
 /** The state of the page, and how each event changes it. No sockets, clocks or DOM here. */
 import { clockOffset } from "./clock";
 import type { Mesh } from "./mesh";
-import type { Diff, NodeDetail, NodeSummary, Peer, Probe, Topology } from "./protocol";
+import type { NodeDetail } from "./node-details";
+import type { Diff, NodeSummary, Peer, Probe, Topology } from "./protocol";
 import type { EdgeDetail } from "./edge-details";
 import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
 import type { SearchResult } from "./search";

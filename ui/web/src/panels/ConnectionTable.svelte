@@ -61,7 +61,7 @@
     list.reduce((sum, { rows }) => sum + Math.max(1, rows.length), 0);
 </script>
 
-<table aria-label={label} {...steady.listeners}>
+<table aria-label={label} {@attach steady.watch}>
   <SortHead heads={HEADS} {sort} onsort={(next) => (sort = next)} />
   {#each all ? sorted : first as { id, port, rows } (id)}
     <tbody>

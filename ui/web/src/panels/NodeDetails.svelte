@@ -1,7 +1,8 @@
 <script lang="ts">
   import { CONDITION_ROWS, conditionsOf } from "../model/condition";
   import { total } from "../model/node-traffic";
-  import { MORE_PRIORITY, type NodeDetail } from "../model/protocol";
+  import type { NodeDetail } from "../model/node-details";
+  import { MORE_PRIORITY } from "../model/protocol";
   import type { Card } from "../model/url";
   import Conditions from "./Conditions.svelte";
   import { portsOf, serversOf } from "./connections";

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { strings } from "../strings";
-  import type { Column, NodeSummary } from "../model/protocol";
+  import type { Column } from "../model/node-details";
+  import type { NodeSummary } from "../model/protocol";
   import { NAME, sortRows, type Sort } from "../model/sort";
   import SortHead from "../views/SortHead.svelte";
   import { SteadyRows } from "../views/steady-rows.svelte";
@@ -50,7 +51,7 @@
   ]);
 </script>
 
-<table aria-label={label} {...steady.listeners}>
+<table aria-label={label} {@attach steady.watch}>
   <SortHead {heads} {sort} onsort={(next) => (chosen = next)} />
   <tbody>
     {#each shown as node (node.id)}

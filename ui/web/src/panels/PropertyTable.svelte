@@ -1,6 +1,6 @@
 <script lang="ts">
   import { formatValue, truncate } from "../model/format";
-  import type { MetadataTable } from "../model/protocol";
+  import type { MetadataTable } from "../model/node-details";
   import PropertyList from "./PropertyList.svelte";
   import ShowMore from "./ShowMore.svelte";
   import { panelStrings } from "./strings";

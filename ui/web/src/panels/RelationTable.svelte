@@ -58,7 +58,7 @@
   {#if host !== ""}<span class="minor">{host}</span>{/if}
 {/snippet}
 
-<table aria-label={panelStrings.relations} {...steady.listeners}>
+<table aria-label={panelStrings.relations} {@attach steady.watch}>
   <SortHead heads={HEADS} {sort} onsort={(next) => (sort = next)} />
   {#each shown as relation, i (i)}
     {@const more = note(relation)}

@@ -2,7 +2,7 @@
 import { total, type Traffic } from "../model/node-traffic";
 import { quantity, wholeNumber } from "../model/parse";
 import type { ListeningPort } from "../model/ports";
-import type { Connection, ConnectionGroup, NodeDetail } from "../model/protocol";
+import type { Connection, ConnectionGroup, NodeDetail } from "../model/node-details";
 import type { EdgeCard, NodeCard } from "../model/url";
 
 /** All connections with one other node at one port. */

@@ -1,6 +1,7 @@
 /** Cells of the tables in the details panel. */
 import { formatMetric, formatValue } from "../model/format";
-import type { Column, NodeSummary } from "../model/protocol";
+import type { Column } from "../model/node-details";
+import type { NodeSummary } from "../model/protocol";
 import { NAME, type Sort } from "../model/sort";
 
 export interface Cell {

@@ -186,7 +186,7 @@
       style:min-inline-size="{minWidth}px"
       {onclick}
       {onkeydown}
-      {...steady.listeners}
+      {@attach steady.watch}
     >
       <colgroup>
         <col />

@@ -7,12 +7,12 @@ export class SteadyRows {
   private isFocused = $state(false);
   private readonly order = new HeldOrder();
 
-  /** Event listeners of the table. */
-  readonly listeners = {
-    onpointerenter: () => (this.isPointed = true),
-    onpointerleave: () => (this.isPointed = false),
-    onfocusin: () => (this.isFocused = true),
-    onfocusout: () => (this.isFocused = false),
+  /** An attachment for the element of the table. Its listeners end with the element. */
+  readonly watch = (table: HTMLElement): void => {
+    table.addEventListener("pointerenter", () => (this.isPointed = true));
+    table.addEventListener("pointerleave", () => (this.isPointed = false));
+    table.addEventListener("focusin", () => (this.isFocused = true));
+    table.addEventListener("focusout", () => (this.isFocused = false));
   };
 
   /** The rows in the order to show. `sorted` has the current order, and `question` is what the user wants to see. */
