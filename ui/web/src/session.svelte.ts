@@ -70,7 +70,6 @@ export class Session {
   readonly allNodes = $derived(this.shown.nodes);
   /** The nodes on the map. */
   readonly nodes = $derived(this.model.nodes);
-  private readonly ownCount = $derived([...this.allNodes.values()].filter(({ pseudo }) => !pseudo).length);
   /** Number of nodes that the search hides. */
   readonly hiddenCount = $derived(this.allNodes.size - this.nodes.size);
   /** The search that hides all other nodes. Empty if there is none. */
@@ -189,7 +188,7 @@ export class Session {
    */
   countOf(topology: Topology): number {
     return topology.id === this.shown.view.topologyId && this.shown.loaded
-      ? this.ownCount
+      ? this.model.ownCount
       : topology.nodeCount;
   }
 

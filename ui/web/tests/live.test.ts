@@ -237,3 +237,14 @@ test("invalid messages change nothing", () => {
   for (const raw of [{}, { nodes: null, removed: "x", metrics: [{}, cpu([4], [1])], edges: { sources: 1 } }])
     expect(finish(nodes.apply(raw))).toEqual(empty);
 });
+
+test("nodes share equal rows, and keep different ones", () => {
+  const nodes = ["Running", "Running", "Exited"].map((value, key) => ({
+    key,
+    id: `node-${key}`,
+    metadata: [{ id: "state", value }],
+  }));
+  const rows = finish(new LiveNodes().apply({ nodes }))?.nodes.map(({ metadata }) => metadata[0]) ?? [];
+  expect(rows.map((row) => row?.value)).toEqual(["Running", "Running", "Exited"]);
+  expect(rows[0]).toBe(rows[1]);
+});

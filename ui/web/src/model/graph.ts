@@ -105,8 +105,15 @@ export function listedNodes(
   found: ReadonlySet<string> | null,
   max: number,
 ): NodeSummary[] {
-  const all = [...nodes.values()];
-  const score = (node: NodeSummary): number => (found?.has(node.id) ? 1e9 : 0) + graph.degree(node.id);
-  const chosen = all.length <= max ? all : all.sort((a, b) => score(b) - score(a)).slice(0, max);
+  // Scores are small whole numbers, so buckets are faster than sorting.
+  const byScore = new Map<number, NodeSummary[]>();
+  for (const node of nodes.values()) {
+    const score = (found?.has(node.id) ? 1e9 : 0) + graph.degree(node.id);
+    if (!byScore.get(score)?.push(node)) byScore.set(score, [node]);
+  }
+  const chosen = [...byScore]
+    .sort(([a], [b]) => b - a)
+    .flatMap(([, same]) => same.slice(0, max))
+    .slice(0, max);
   return chosen.sort((a, b) => a.label.localeCompare(b.label) || (a.id < b.id ? -1 : 1));
 }

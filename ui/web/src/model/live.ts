@@ -2,7 +2,15 @@
 import { edgeKey } from "../layout/geometry";
 import { NO_EDGE_STATS, parseEdgeColumns, type EdgeStats, type StatsByEdge } from "./edges";
 import { fields, list, number, shownText, text, withId, wholeNumber } from "./parse";
-import { parseNode, type Diff, type Metric, type NodeSummary } from "./protocol";
+import {
+  parseNode,
+  type Diff,
+  type Label,
+  type MetadataRow,
+  type Metric,
+  type NodeSummary,
+  type Parent,
+} from "./protocol";
 import { each, type Steps } from "./steps";
 
 interface Column {
@@ -31,6 +39,43 @@ const parseColumn = withId("id", (f, id): Column => ({
   max: Array.isArray(f["max"]) ? f["max"] : [],
 }));
 
+/**
+ * Stores equal rows only once. Most rows of a node are the same in many nodes, for example its image and its state. A large map then
+ * has far fewer objects, so garbage collections are shorter.
+ */
+class RowPool<Row> {
+  private readonly rows = new Map<string, Row>();
+
+  /** Rows are equal if `keyOf` returns the same text. */
+  constructor(private readonly keyOf: (row: Row) => string) {}
+
+  share(rows: readonly Row[]): Row[] {
+    return rows.map((row) => {
+      const key = this.keyOf(row);
+      const known = this.rows.get(key);
+      if (!known) this.rows.set(key, row);
+      return known ?? row;
+    });
+  }
+}
+
+/** The nodes in a message, by their keys. */
+function* parseNodes(raw: unknown): Steps<Map<number, NodeSummary>> {
+  const metadata = new RowPool<MetadataRow>(({ id, value }) => `${id}\0${value}`);
+  const labels = new RowPool<Label>(({ name, value }) => `${name}\0${value}`);
+  const parents = new RowPool<Parent>(({ topologyId, id }) => `${topologyId}\0${id}`);
+  const nodes = new Map<number, NodeSummary>();
+  yield* each(list(raw, fields), (entry) => {
+    const node = parseNode(entry);
+    if (!node) return;
+    node.metadata = metadata.share(node.metadata);
+    node.labels = labels.share(node.labels);
+    node.parents = parents.share(node.parents);
+    nodes.set(wholeNumber(entry["key"]), node);
+  });
+  return nodes;
+}
+
 /** The nodes of one stream, by the keys that its messages use. */
 export class LiveNodes {
   private readonly nodes = new Map<number, NodeSummary>();
@@ -46,11 +91,7 @@ export class LiveNodes {
       this.edgeStats = NO_EDGE_STATS;
     }
     const removed = list(f["removed"], wholeNumber);
-    const changed = new Map<number, NodeSummary>();
-    yield* each(list(f["nodes"], fields), (entry) => {
-      const node = parseNode(entry);
-      if (node) changed.set(wholeNumber(entry["key"]), node);
-    });
+    const changed = yield* parseNodes(f["nodes"]);
     // A changed node comes with the statistics of all its edges.
     const outdated = [...removed, ...changed.keys()].flatMap((key) => this.nodes.get(key) ?? []);
     const remove = removed.flatMap((key) => this.nodes.get(key)?.id ?? []);

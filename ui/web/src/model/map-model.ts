@@ -22,6 +22,8 @@ export interface MapInput {
 export interface MapModel extends MapInput {
   /** The nodes that the search does not hide. */
   nodes: Nodes;
+  /** Number of nodes of the topology that are no pseudo nodes. */
+  ownCount: number;
   graph: Graph;
   groupings: Grouping[];
   metrics: MetricChoice[];
@@ -43,6 +45,7 @@ export const EMPTY_MODEL: MapModel = {
   series: [],
   opened: [],
   nodes: NO_NODES,
+  ownCount: 0,
   graph: NO_GRAPH,
   groupings: [],
   metrics: [],
@@ -74,6 +77,8 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
     yield;
   }
   if (hasNewStructure) {
+    next.ownCount = [...state.nodes.values()].filter(({ pseudo }) => !pseudo).length;
+    yield;
     next.graph = new Graph(next.nodes);
     next.groupings = yield* groupingChoices(state.nodes);
   }

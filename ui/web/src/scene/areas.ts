@@ -26,10 +26,11 @@ export function drawAreas(frame: Frame): void {
   const { ctx, palette, zoom } = frame;
   ctx.strokeStyle = palette.areaLine;
   ctx.lineWidth = 1;
+  ctx.fillStyle = palette.area;
   for (const area of frame.areas) {
     const { left, top, right, bottom } = boundsOnScreen(frame, area);
-    const [width, height] = [right - left, bottom - top];
-    ctx.fillStyle = palette.area;
+    const width = right - left;
+    const height = bottom - top;
     if (frame.detail === "dots") {
       ctx.fillRect(left, top, width, height);
       ctx.strokeRect(left + 0.5, top + 0.5, width - 1, height - 1);

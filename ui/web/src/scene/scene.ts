@@ -66,7 +66,9 @@ export class Scene {
   /** The current time by the peer's clock. Ages are computed with it. */
   private clockMs = 0;
   private sampledPeriod = 0;
-  private ranking: SceneNode[] | null = null;
+  private ranking: { all: SceneNode[]; uncovered: SceneNode[] } | null = null;
+  /** Whether a node may be fading in or out. Otherwise a frame need not visit all nodes. */
+  private isFading = false;
   private lastTick = 0;
   private cells: Map<string, SceneNode[]> | null = null;
 
@@ -231,6 +233,7 @@ export class Scene {
     const known = { ...focus, hover: onMap(focus.hover), selected: onMap(focus.selected) };
     this.emphasis = this.graph ? emphasisOf(known, ends, this.graph) : NO_EMPHASIS;
     this.ranking = null;
+    this.isFading = true;
     for (const item of this.items.values()) {
       item.shadeTo = this.emphasis.nodes.has(item.id) ? 1 : this.emphasis.othersShade;
       if (this.reducedMotion) item.shade = item.shadeTo;
@@ -246,18 +249,23 @@ export class Scene {
     return item.status.isInTrouble || this.emphasis.nodes.has(item.id) || item.id === this.focus.keyboard;
   }
 
-  /** All nodes, the most important first. If there is no room for all names, the first nodes get theirs. */
-  byImportance(): readonly SceneNode[] {
+  /**
+   * The nodes, the most important first. If there is no room for all names, the first nodes get theirs. `uncovered` has only those
+   * that a closed box does not cover.
+   */
+  byImportance(): Readonly<Record<"all" | "uncovered", readonly SceneNode[]>> {
+    if (this.ranking) return this.ranking;
     const { hover, keyboard, selected } = this.focus;
     const rankOf = ({ id, status }: SceneNode): number => {
       if (id === (hover ?? keyboard)) return 4;
       if (id === selected) return 3;
       return this.emphasis.nodes.has(id) ? 2 : Number(status.isInTrouble);
     };
-    this.ranking ??= [...this.items.values()]
+    const all = [...this.items.values()]
       .map((item) => ({ item, rank: rankOf(item) }))
       .sort((a, b) => b.rank - a.rank || b.item.degree - a.item.degree)
       .map(({ item }) => item);
+    this.ranking = { all, uncovered: all.filter((item) => !item.area || this.standsOut(item)) };
     return this.ranking;
   }
 
@@ -265,14 +273,8 @@ export class Scene {
   tick(nowMs: number): boolean {
     const passed = Math.min(100, Math.max(0, nowMs - this.lastTick));
     this.lastTick = nowMs;
-    let busy = this.tickMove(nowMs);
-    for (const item of this.items.values()) {
-      if (item.presence < 1 || item.gone) busy = this.tickPresence(item, passed) || busy;
-      if (item.shade === item.shadeTo) continue;
-      item.shade = towards(item.shade, item.shadeTo, passed / SHADE_MS);
-      busy = true;
-    }
-    return busy;
+    this.isFading &&= this.tickFading(passed);
+    return this.tickMove(nowMs) || this.isFading;
   }
 
   /** The node nearest to a map position, at most `slack` map units outside its shape. */
@@ -410,7 +412,19 @@ export class Scene {
     this.cells = null;
   }
 
-  private tickPresence(item: SceneNode, passedMs: number): boolean {
+  /** Returns whether any node has changed. */
+  private tickFading(passedMs: number): boolean {
+    let changed = false;
+    for (const item of this.items.values()) {
+      const isChanging = item.presence < 1 || item.gone;
+      changed ||= isChanging || item.shade !== item.shadeTo;
+      if (isChanging) this.tickPresence(item, passedMs);
+      item.shade = towards(item.shade, item.shadeTo, passedMs / SHADE_MS);
+    }
+    return changed;
+  }
+
+  private tickPresence(item: SceneNode, passedMs: number): void {
     const step = this.reducedMotion ? 1 : passedMs / (item.gone ? FADE_MS : APPEAR_MS);
     item.presence = towards(item.presence, item.gone ? 0 : 1, step);
     if (item.gone && item.presence <= 0) {
@@ -418,7 +432,6 @@ export class Scene {
       this.ranking = null;
       this.cells = null;
     }
-    return true;
   }
 
   private buildCells(): Map<string, SceneNode[]> {
