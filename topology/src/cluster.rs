@@ -57,7 +57,7 @@ impl HostEntry {
         }
     }
 
-    /// Whether this peer has the gauges of the host, and not only their summary.
+    /// Whether this peer has the gauges of the host, and not only their summary or its top entries.
     #[must_use]
     pub fn has_gauges(&self) -> bool {
         self.gauges.host().next().is_some()
@@ -68,8 +68,14 @@ impl HostEntry {
         self.gauges.host().map(HostGauges::summary).chain(self.shown_summary())
     }
 
+    /// Age of the summary in seconds, if it is shown instead of gauges.
+    #[must_use]
+    pub fn summary_age(&self, now: Timestamp) -> Option<u64> {
+        self.shown_summary().map(|summary| self.clock.ours(summary.at).seconds_until(now))
+    }
+
     /// The summary, if it is shown instead of gauges.
-    pub(crate) fn shown_summary(&self) -> Option<GaugeSummary> {
+    fn shown_summary(&self) -> Option<GaugeSummary> {
         self.summary.filter(|_| !self.has_gauges())
     }
 

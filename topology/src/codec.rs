@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::fact::Fact;
-use crate::gauges::Gauges;
+use crate::gauges::{Gauges, TopGauges};
 use crate::key::FactKey;
 
 /// Maximum length of an encoded fact, in bytes. Even a container with all labels and environment variables that the
@@ -72,6 +72,20 @@ pub fn encode_gauges(block: &Gauges) -> Vec<u8> {
 /// # Errors
 /// [`DecodeError`] if the bytes are too long, or are not a block of a known kind.
 pub fn decode_gauges(bytes: &[u8]) -> Result<Gauges, DecodeError> {
+    from_cbor(bytes)
+}
+
+/// Encodes the top entries of a host as CBOR.
+#[must_use]
+pub fn encode_top_gauges(top: &TopGauges) -> Vec<u8> {
+    to_cbor(top)
+}
+
+/// Decodes the top entries of a host.
+///
+/// # Errors
+/// [`DecodeError`] if the bytes are too long or malformed.
+pub fn decode_top_gauges(bytes: &[u8]) -> Result<TopGauges, DecodeError> {
     from_cbor(bytes)
 }
 

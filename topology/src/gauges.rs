@@ -7,12 +7,15 @@
 //!
 //! Columns of ascending numbers are encoded as differences. This saves a quarter of the compressed size on a busy host.
 
+mod top;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::id::{ContainerId, Timestamp};
+pub use top::{TOP_ROWS, TopGauges};
 
 /// Maximum number of blocks of each kind, except flows. With one block every two seconds, this is two minutes.
 pub const SAMPLES_MAX: usize = 60;
@@ -238,6 +241,7 @@ pub struct GaugeHistory {
     processes: Blocks<ProcessGauges>,
     flows: Option<Arc<FlowGauges>>,
     problem: Option<Arc<str>>,
+    is_top: bool,
 }
 
 /// A value with the time when it was read.

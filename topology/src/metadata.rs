@@ -287,9 +287,8 @@ pub(crate) fn image_table(image: &Image) -> Option<MetadataTable> {
 
 /// Rows for the details of a node whose host has sent no gauges: the reason, and for a host the age of its summary.
 pub(crate) fn missing_gauges(subject: &NodeSubject, entry: &HostEntry, now: Timestamp) -> Vec<MetadataRow> {
-    let summary = entry.shown_summary().filter(|_| matches!(subject, NodeSubject::Host { .. }));
-    let age = summary.map(|summary| entry.clock.ours(summary.at).seconds_until(now).to_string());
-    let age = age.map(|age| row("metrics_age", "Age of metrics", age, 0.1, DURATION));
+    let age = entry.summary_age(now).filter(|_| matches!(subject, NodeSubject::Host { .. }));
+    let age = age.map(|age| row("metrics_age", "Age of metrics", age.to_string(), 0.1, DURATION));
     let problem = entry.gauges.problem().map(|problem| row("metrics_problem", "No live metrics", problem, 0.2, TEXT));
     age.into_iter().chain(problem).collect()
 }

@@ -7,6 +7,7 @@ use crate::fact::{Container, Host, Process};
 use crate::gauges::GaugeHistory;
 use crate::id::Timestamp;
 use crate::node::NodeSubject;
+use crate::view::ViewKind;
 
 /// One metric of a node.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -87,6 +88,63 @@ const PROCESS_CPU: Metric = metric("process_cpu_usage_percent", "CPU", "percent"
 const PROCESS_MEMORY: Metric = metric("process_memory_usage_bytes", "Memory", "filesize", 2.0);
 const OPEN_FILES: Metric = metric("open_files_count", "Open files", "integer", 3.0);
 
+/// The things whose metrics are only in the gauges of their host, and not in its summary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Measured {
+    Containers,
+    Processes,
+}
+
+impl Measured {
+    /// What the nodes of a view, or the members of its groups, are.
+    pub(crate) fn in_view(kind: ViewKind) -> Option<Self> {
+        match kind {
+            ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
+                Some(Self::Containers)
+            }
+            ViewKind::Processes | ViewKind::ProcessesByName => Some(Self::Processes),
+            ViewKind::Hosts => None,
+        }
+    }
+
+    pub(crate) fn runs_on(self, entry: &HostEntry) -> bool {
+        match self {
+            Self::Containers => entry.graph.containers.values().any(|container| container.state.is_running()),
+            Self::Processes => !entry.graph.processes.is_empty(),
+        }
+    }
+
+    pub(crate) fn has_metric(self, label: &str) -> bool {
+        self.metrics().iter().any(|(metric, _)| metric.label == label)
+    }
+
+    /// The highest value of a metric that the top entries of a host can have left out. `None` if they left out nothing.
+    pub(crate) fn omitted_max(self, label: &str, gauges: &GaugeHistory) -> Option<f64> {
+        self.metrics().iter().find(|(metric, _)| metric.label == label).and_then(|(_, omitted)| omitted(gauges))
+    }
+
+    fn metrics(self) -> &'static [(Metric, OmittedMax)] {
+        match self {
+            Self::Containers => &[
+                (CONTAINER_CPU, |gauges| Some(number(gauges.omitted_container_max(|block| &block.cpu)?) / 100.0)),
+                (CONTAINER_MEMORY, |gauges| {
+                    Some(number(gauges.omitted_container_max(|block| &block.memory_kib)?) * 1024.0)
+                }),
+            ],
+            Self::Processes => &[
+                (PROCESS_CPU, |gauges| Some(number(gauges.omitted_process_max(|block| &block.cpu)?) / 100.0)),
+                (PROCESS_MEMORY, |gauges| {
+                    Some(number(gauges.omitted_process_max(|block| &block.memory_kib)?) * 1024.0)
+                }),
+                (OPEN_FILES, |gauges| gauges.omitted_process_max(|block| &block.open_files).map(number)),
+            ],
+        }
+    }
+}
+
+/// [`Measured::omitted_max`] for one metric.
+type OmittedMax = fn(&GaugeHistory) -> Option<f64>;
+
 /// Samples for one row.
 struct Series {
     newest: Option<MetricSample>,
@@ -129,12 +187,12 @@ fn hundredths((at, value): (Timestamp, u32)) -> (Timestamp, f64) {
 }
 
 fn kib((at, value): (Timestamp, u64)) -> (Timestamp, f64) {
-    (at, bytes(value.saturating_mul(1024)))
+    (at, number(value.saturating_mul(1024)))
 }
 
-/// A number of bytes for JSON. Exact below 2⁵³.
+/// A number for JSON. Exact below 2⁵³.
 #[expect(clippy::cast_precision_loss, reason = "8 PiB and more are shown to three digits")]
-fn bytes(value: u64) -> f64 {
+fn number(value: u64) -> f64 {
     value as f64
 }
 
@@ -171,7 +229,7 @@ fn of_host(host: &Host, entry: &HostEntry, keep: SampleSelection) -> Vec<MetricR
     let load = entry.host_samples().map(|block| hundredths((block.at, block.load1)));
     vec![
         Series::new(keep, cpu).row(&HOST_CPU, Some(100.0)),
-        Series::new(keep, memory).row(&HOST_MEMORY, Some(bytes(host.memory_bytes))),
+        Series::new(keep, memory).row(&HOST_MEMORY, Some(number(host.memory_bytes))),
         Series::new(keep, load).row(&LOAD1, None),
     ]
 }
@@ -184,7 +242,7 @@ fn of_container(container: &Container, entry: &HostEntry, keep: SampleSelection)
     let cpu = gauges.container(&container.id, |block| &block.cpu).map(hundredths);
     let memory = gauges.container(&container.id, |block| &block.memory_kib).map(kib);
     let limit = gauges.container(&container.id, |block| &block.memory_max_kib).next_back().map(kib);
-    let limit = limit.map_or(bytes(entry.graph.host.memory_bytes), |(_, limit)| limit);
+    let limit = limit.map_or(number(entry.graph.host.memory_bytes), |(_, limit)| limit);
     vec![
         Series::new(keep, cpu).row(&CONTAINER_CPU, Some(100.0)),
         Series::new(keep, memory).row(&CONTAINER_MEMORY, Some(limit)),
@@ -198,7 +256,7 @@ fn of_process(process: &Process, host: &Host, gauges: &GaugeHistory, keep: Sampl
     let files = gauges.process(pid, |block| &block.open_files).map(|(at, files)| (at, f64::from(files)));
     vec![
         Series::new(keep, cpu).row(&PROCESS_CPU, Some(100.0)),
-        Series::new(keep, memory).row(&PROCESS_MEMORY, Some(bytes(host.memory_bytes))),
-        Series::new(keep, files).row(&OPEN_FILES, process.open_files_max.map(bytes)),
+        Series::new(keep, memory).row(&PROCESS_MEMORY, Some(number(host.memory_bytes))),
+        Series::new(keep, files).row(&OPEN_FILES, process.open_files_max.map(number)),
     ]
 }

@@ -24,6 +24,7 @@
 mod completion;
 mod evaluation;
 mod fields;
+mod missing_metrics;
 mod parser;
 mod text;
 mod units;
@@ -37,9 +38,10 @@ use serde::{Serialize, Serializer};
 use crate::cluster::Cluster;
 use crate::id::Timestamp;
 use crate::node::{Node, NodeId};
-use crate::view::View;
+use crate::view::{View, ViewKind};
 pub use completion::{FieldCompletion, completions};
 use evaluation::SearchedView;
+pub use missing_metrics::MissingMetrics;
 use parser::Term;
 
 /// A search that can be applied to any view.
@@ -65,6 +67,9 @@ pub struct SearchResult {
     pub matches: BTreeMap<NodeId, Vec<String>>,
     /// Number of nodes of the view that do not match.
     pub hidden: usize,
+    /// Set if the search compares metrics, and some of them are missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<MissingMetrics>,
 }
 
 fn by_text<S: Serializer>(matches: &BTreeMap<NodeId, Vec<String>>, serializer: S) -> Result<S::Ok, S::Error> {
@@ -86,7 +91,14 @@ impl Search {
         let searched = SearchedView::new(view, cluster, now);
         let matches: BTreeMap<NodeId, Vec<String>> =
             searched.find(&self.0).into_iter().map(|(id, reasons)| (id.clone(), reasons)).collect();
-        SearchResult { hidden: view.nodes().count() - matches.len(), matches }
+        let incomplete = MissingMetrics::of(&self.0, view.kind(), cluster);
+        SearchResult { hidden: view.nodes().count() - matches.len(), matches, incomplete }
+    }
+
+    /// Whether the result in a view depends on metrics that the summaries of the hosts do not contain.
+    #[must_use]
+    pub fn needs_gauges(&self, kind: ViewKind) -> bool {
+        !missing_metrics::metric_terms(&self.0, kind).is_empty()
     }
 }
 
