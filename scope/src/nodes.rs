@@ -1,6 +1,7 @@
 //! Nodes of the map, as the API of the peer describes them.
 
 use std::collections::BTreeMap;
+use std::io::{self, Write as _};
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
@@ -16,11 +17,17 @@ pub(crate) struct Node(pub(crate) Value);
 #[derive(Deserialize)]
 struct View {
     nodes: BTreeMap<String, Node>,
+    /// Why a search may have missed nodes.
+    incomplete: Option<String>,
 }
 
-/// Reads the nodes of a view such as `containers?stopped=both`, sorted by host and name.
+/// Reads the nodes of a view such as `containers?stopped=both`, sorted by host and name. Warns if nodes may be missing.
 pub(crate) async fn read(peer: &LocalPeer, view: &str) -> Result<Vec<Node>> {
-    let View { nodes } = peer.get(&format!("/api/topology/{view}")).await?;
+    let View { nodes, incomplete } = peer.get(&format!("/api/topology/{view}")).await?;
+    if let Some(reason) = incomplete {
+        // The nodes are still useful if standard error is closed.
+        let _ = writeln!(io::stderr(), "scope: {reason}");
+    }
     let mut nodes: Vec<Node> = nodes.into_values().collect();
     nodes.sort_by(|a, b| (a.host_name(), a.name(), a.id()).cmp(&(b.host_name(), b.name(), b.id())));
     Ok(nodes)

@@ -95,7 +95,7 @@ pub(crate) async fn list(
     let search = take_search(&mut query)?;
     // The numbers of nodes depend on metrics only through a search.
     if search.is_some() {
-        gauges::fetch_for_answer(&server, &[]).await;
+        gauges::fetch_for_search(&server, search.as_ref(), &ViewKind::ALL).await;
     }
     let stats = |kind| server.views.stats(kind, ViewOptions::from_query(kind, &query), search.as_ref(), now());
     Ok(Json(server.renders.run(|| topologies(stats)).await))
@@ -111,7 +111,7 @@ pub(crate) async fn topology(
     let kind = kind(&path_parameters(path)?)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
-    gauges::fetch_for_answer(&server, &[]).await;
+    gauges::fetch_for_search(&server, search.as_ref(), &[kind]).await;
     conditional(&server, &headers, || Ok(server.views.nodes(kind, options, search.as_ref(), now()))).await
 }
 
@@ -125,7 +125,7 @@ pub(crate) async fn search(
     let kind = kind(&path_parameters(path)?)?;
     let search = Search::parse(&query.remove("q").unwrap_or_default())?;
     let options = ViewOptions::from_query(kind, &query);
-    gauges::fetch_for_answer(&server, &[]).await;
+    gauges::fetch_for_search(&server, Some(&search), &[kind]).await;
     let result = || SharedJson::new(&server.views.search(kind, options, &search, now()));
     Ok(if_changed(&server, &headers, server.renders.run(result).await))
 }
@@ -154,7 +154,7 @@ pub(crate) async fn edges(
     let kind = kind(&path_parameters(path)?)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
-    gauges::fetch_for_answer(&server, &[]).await;
+    gauges::fetch_for_search(&server, search.as_ref(), &[kind]).await;
     conditional(&server, &headers, || Ok(server.views.edges(kind, options, search.as_ref(), now()))).await
 }
 

@@ -135,6 +135,11 @@ impl LiveViews {
         lock(&self.owners).len()
     }
 
+    /// Whether a live view has one of these kinds.
+    pub(crate) fn shows(&self, kinds: &[ViewKind]) -> bool {
+        lock(&self.owners).keys().any(|key| kinds.contains(&key.kind))
+    }
+
     fn start(&self, key: LiveViewKey, place: Option<Place>, first: SubscribeRequest) -> mpsc::Sender<SubscribeRequest> {
         let (asks, inbox) = mpsc::channel(SOCKETS_MAX);
         asks.try_send(first).expect("a new queue has room");

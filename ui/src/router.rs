@@ -54,8 +54,9 @@ pub(crate) fn router(server: Arc<ServerState>) -> Router {
         .route("/api/login", get(login_api::status).post(login_api::exchange))
         .route("/api/logins", post(login_api::create))
         .route("/api/logins/revoked", post(login_api::revoke))
-        // The handler answers only other peers.
+        // These two handlers answer only other peers.
         .route("/api/gauges", get(gauges::serve))
+        .route("/api/gauges/top", get(gauges::serve_top))
         .route("/healthz", get(api::health))
         .method_not_allowed_fallback(wrong_method)
         .fallback(api::missing)
@@ -79,6 +80,7 @@ fn map_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
         .route("/api/edge/{source}/{target}", get(api::edge))
         .route("/api/search/{t}", get(api::search))
         .route("/api/search/{t}/fields", get(api::search_fields))
+        .route("/api/screen", get(gauges::screen))
         .route("/api/report", get(api::report).post(api::missing))
         .route("/api/probes", get(api::probes))
         .route("/api/peers", get(api::peers))

@@ -9,7 +9,7 @@ use serde::{Serialize, Serializer};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use topology::detail::{Detail, EdgeDetail, ViewEdges};
-use topology::search::{FieldCompletion, Search, SearchResult, completions};
+use topology::search::{FieldCompletion, MissingMetrics, Search, SearchResult, completions};
 use topology::summary::Summary;
 use topology::sums::FetchedAddresses;
 use topology::view::ViewStats;
@@ -103,14 +103,14 @@ impl ViewCache {
         let mut kept = lock(&kept);
         let cluster = self.follow(&mut kept);
         let CachedView { view, nodes, .. } = &mut *kept;
-        let document = |nodes, hidden| {
-            SharedJson::new(&TopologyNodes { nodes: NodesById { nodes, cluster: &cluster, now }, hidden })
+        let document = |nodes, hidden, incomplete| {
+            SharedJson::new(&TopologyNodes { nodes: NodesById { nodes, cluster: &cluster, now }, hidden, incomplete })
         };
         let text = match search {
-            None => nodes.get(cluster.version(), || document(sorted(view), None)),
+            None => nodes.get(cluster.version(), || document(sorted(view), None, None)),
             Some(search) => {
                 let found = search.find(view, &cluster, now);
-                document(found.nodes(view), Some(found.hidden))
+                document(found.nodes(view), Some(found.hidden), found.incomplete)
             }
         };
         (cluster.version(), text)
@@ -171,11 +171,11 @@ impl ViewCache {
         let text = match search {
             None => edges.get(cluster.version(), || SharedJson::new(&ViewEdges::of_view(view, &cluster))),
             Some(search) => {
-                let found = search.find(view, &cluster, now).matches;
+                let SearchResult { matches: found, incomplete, .. } = search.find(view, &cluster, now);
                 let mut edges = ViewEdges::of_view(view, &cluster);
                 let all = edges.edges.len();
                 edges.edges.retain(|edge| found.contains_key(&edge.source) && found.contains_key(&edge.target));
-                SharedJson::new(&FoundEdges { hidden: all - edges.edges.len(), edges })
+                SharedJson::new(&FoundEdges { hidden: all - edges.edges.len(), edges, incomplete })
             }
         };
         (cluster.version(), text)
@@ -254,6 +254,8 @@ struct TopologyNodes<'a> {
     /// Number of nodes that do not match the search. `None` without a search.
     #[serde(skip_serializing_if = "Option::is_none")]
     hidden: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<MissingMetrics>,
 }
 
 /// The edges between nodes that match a search.
@@ -263,6 +265,8 @@ struct FoundEdges {
     edges: ViewEdges,
     /// Number of all other edges.
     hidden: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<MissingMetrics>,
 }
 
 struct NodesById<'a> {

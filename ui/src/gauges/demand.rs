@@ -1,4 +1,4 @@
-//! Decides from which hosts this peer fetches gauges, and for how long.
+//! Decides which gauges this peer fetches from each host, and for how long.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,26 +6,22 @@ use std::future::pending;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::DropGuard;
 use topology::cluster::HostEntry;
-use topology::{HostId, HostLiveness, NodeId};
+use topology::gauges::GaugeHistory;
+use topology::search::Search;
+use topology::{HostId, HostLiveness, NodeId, ViewKind};
 
 use super::FetchedGauges;
-use super::fetch::fetch;
+use super::fetch::Fetcher;
+use super::top::TURNS_MAX;
 use crate::server_state::ServerState;
 use crate::view_cache::lock;
 
-/// Maximum number of hosts whose gauges are fetched. This is half of the connections for requests that a peer can open.
+/// Maximum number of hosts from which all gauges are fetched. This is half of the connections for requests that a peer can open.
 pub(super) const HOSTS_MAX: usize = 64;
-
-/// Number of hosts that are fetched because of the CPU usage in their summaries. No container or process uses more CPU than its host.
-/// So the busiest nodes of a large cluster, and those that match `cpu > 50%`, are on these hosts.
-const BUSY_HOSTS_MAX: usize = 16;
-
-/// Minimum CPU usage of a busy host, in hundredths of a percent. Without it, idle hosts would replace each other all the time.
-const BUSY_CPU_MIN: u32 = 1000;
 
 /// Time for which gauges are still fetched after the last request. A script that polls more often keeps the streams open.
 pub(super) const LINGER: Duration = Duration::from_secs(30);
@@ -33,66 +29,116 @@ pub(super) const LINGER: Duration = Duration::from_secs(30);
 /// Time after the start of a stream until which an answer waits for the first gauges.
 const ANSWER_WAIT: Duration = Duration::from_secs(1);
 
+/// The same time for a search that compares metrics. A thousand hosts need three seconds for their top entries.
+pub(super) const SEARCH_WAIT: Duration = Duration::from_secs(5);
+
 /// Interval at which the hosts are selected again while gauges are wanted.
 const SELECTION_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The gauges that clients want, and the streams that fetch them.
+/// The gauges that clients want, and the tasks that fetch them.
 pub(crate) struct GaugeDemand {
     state: Mutex<DemandState>,
     /// Wakes [`follow_demand`].
     requested: Notify,
     fetched: mpsc::Sender<FetchedGauges>,
+    /// Limits the requests for top entries.
+    turns: Arc<Semaphore>,
 }
 
 #[derive(Default)]
 struct DemandState {
     /// Time of the last request that shows metrics.
     requested_at: Option<Instant>,
-    streams: BTreeMap<HostId, Stream>,
+    /// Time of the last search that needs the top entries of all hosts.
+    searched_at: Option<Instant>,
+    /// The hosts that clients look at. All of them are hosts of the cluster.
+    attention: BTreeMap<HostId, Attention>,
+    tasks: BTreeMap<HostId, FetchTask>,
 }
 
-/// A task that fetches the gauges of one host. Dropping this value ends the task.
-struct Stream {
+/// A client looks at a host. Lower values are more important.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Attention {
+    /// Number of hosts that share the screen of the client. 0 for the details of a node.
+    hosts_on_screen: usize,
+    until: Reverse<Instant>,
+}
+
+/// How much is fetched from a host.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    All,
+    Top,
+}
+
+/// A task that fetches the gauges of one host. Dropping this value ends the task, which then removes the gauges.
+struct FetchTask {
+    extent: Extent,
     started: Instant,
-    /// Time of the last request for the details of a node on this host.
-    opened_at: Option<Instant>,
-    _task: DropGuard,
+    _stop: DropGuard,
 }
 
 /// Fetches gauges for a request, and waits briefly for those that are not here yet. The hosts of the nodes in `opened` have
 /// priority.
 pub(crate) async fn fetch_for_answer(server: &Arc<ServerState>, opened: &[NodeId]) {
-    let mut cluster = server.cluster.clone();
-    for (host, started) in request(server, opened) {
-        // The time counts from the start of the stream, so a host that does not answer delays only the first requests.
-        let deadline = started + ANSWER_WAIT;
-        if Instant::now() < deadline {
-            let _ = timeout_at(deadline, cluster.wait_for(|cluster| cluster.host(&host).is_none_or(has_result))).await;
-        }
+    let cluster = server.cluster.borrow().clone();
+    let hosts = cluster.hosts().filter(|(_, entry)| opened.iter().any(|node| is_on_host(node, entry)));
+    request(server, |state| hosts.for_each(|(host, _)| state.attend(host, 0, LINGER)));
+    wait_for(server, &[Extent::All], ANSWER_WAIT).await;
+}
+
+/// Like [`fetch_for_answer`], for a request that applies a search to views. If the search compares metrics, all hosts are asked.
+pub(crate) async fn fetch_for_search(server: &Arc<ServerState>, search: Option<&Search>, views: &[ViewKind]) {
+    if !search.is_some_and(|search| views.iter().any(|kind| search.needs_gauges(*kind))) {
+        return fetch_for_answer(server, &[]).await;
     }
+    request(server, |state| state.searched_at = Some(Instant::now()));
+    wait_for(server, &[Extent::All, Extent::Top], SEARCH_WAIT).await;
 }
 
 /// Fetches gauges for a new subscriber of a live view. It does not wait, because the view sends the first gauges of a host at once.
 pub(crate) fn fetch_for_live_view(server: &Arc<ServerState>) {
-    request(server, &[]);
+    request(server, |_| {});
 }
 
-/// Records a request and starts the streams. Returns the start time of each stream.
-fn request(server: &Arc<ServerState>, opened: &[NodeId]) -> Vec<(HostId, Instant)> {
-    let Some(demand) = &server.gauge_demand else { return Vec::new() };
+/// Prefers the hosts on the screen of a client for some time.
+pub(super) fn fetch_for_screen(server: &Arc<ServerState>, hosts: &[HostId], duration: Duration) {
+    request(server, |state| hosts.iter().for_each(|host| state.attend(host, hosts.len(), duration)));
+}
+
+/// Records a request and starts the tasks.
+fn request(server: &Arc<ServerState>, record: impl FnOnce(&mut DemandState)) {
+    let Some(demand) = &server.gauge_demand else { return };
     let mut state = lock(&demand.state);
     state.requested_at = Some(Instant::now());
-    state.select_hosts(server, &demand.fetched, opened);
+    record(&mut state);
+    state.select_hosts(server, demand);
     demand.requested.notify_one();
-    state.streams.iter().map(|(host, stream)| (host.clone(), stream.started)).collect()
+}
+
+/// Waits for the first results of tasks. The time counts from the start of each task, so a host that does not answer delays only
+/// the first requests.
+async fn wait_for(server: &ServerState, extents: &[Extent], patience: Duration) {
+    let Some(demand) = &server.gauge_demand else { return };
+    let is_awaited = |task: &FetchTask| extents.contains(&task.extent) && task.started.elapsed() < patience;
+    let awaited: Vec<_> = {
+        let state = lock(&demand.state);
+        let tasks = state.tasks.iter().filter(|(_, task)| is_awaited(task));
+        tasks.map(|(host, task)| (host.clone(), task.extent, task.started + patience)).collect()
+    };
+    let mut cluster = server.cluster.clone();
+    for (host, extent, deadline) in awaited {
+        let result = cluster.wait_for(|cluster| cluster.host(&host).is_none_or(|entry| has_result(entry, extent)));
+        let _ = timeout_at(deadline, result).await;
+    }
 }
 
 /// Whether the gauges of a host have arrived, or the reason why they cannot.
-fn has_result(entry: &HostEntry) -> bool {
-    entry.has_gauges() || entry.gauges.problem().is_some()
+fn has_result(entry: &HostEntry, extent: Extent) -> bool {
+    entry.has_gauges() || entry.gauges.problem().is_some() || (extent == Extent::Top && entry.gauges.is_top())
 }
 
-/// Follows the hosts of the cluster while gauges are wanted, and ends all streams afterwards. Never returns.
+/// Follows the hosts of the cluster while gauges are wanted, and ends all tasks afterwards. Never returns.
 pub(crate) async fn follow_demand(server: &Arc<ServerState>) {
     let Some(demand) = &server.gauge_demand else { return pending().await };
     loop {
@@ -105,66 +151,77 @@ pub(crate) async fn follow_demand(server: &Arc<ServerState>) {
 
 impl GaugeDemand {
     pub(crate) fn new(fetched: mpsc::Sender<FetchedGauges>) -> Self {
-        Self { state: Mutex::default(), requested: Notify::new(), fetched }
+        Self { state: Mutex::default(), requested: Notify::new(), fetched, turns: Arc::new(Semaphore::new(TURNS_MAX)) }
     }
 
-    /// Starts and ends streams. Returns whether gauges are still wanted.
+    /// Starts and ends tasks. Returns whether gauges are still wanted.
     fn update(&self, server: &Arc<ServerState>) -> bool {
         let mut state = lock(&self.state);
-        let is_wanted = server.live.views() > 0 || state.requested_at.is_some_and(|at| at.elapsed() < LINGER);
+        let is_wanted = server.live.views() > 0 || is_recent(state.requested_at);
         if is_wanted {
-            state.select_hosts(server, &self.fetched, &[]);
+            state.select_hosts(server, self);
         } else {
-            state.streams.clear();
+            *state = DemandState::default();
         }
         is_wanted
+    }
+
+    fn start(&self, server: &Arc<ServerState>, host: &HostId, extent: Extent) -> FetchTask {
+        let fetcher = Fetcher { server: server.clone(), host: host.clone(), fetched: self.fetched.clone() };
+        let (stop, turns) = (server.stop.child_token(), self.turns.clone());
+        let task = FetchTask { extent, started: Instant::now(), _stop: stop.clone().drop_guard() };
+        server.tasks.spawn(async move {
+            match extent {
+                Extent::All => stop.run_until_cancelled(Box::pin(fetcher.follow_stream())).await,
+                Extent::Top => stop.run_until_cancelled(fetcher.poll_top(&turns)).await,
+            };
+            fetcher.store(GaugeHistory::default()).await;
+        });
+        task
     }
 }
 
 impl DemandState {
-    /// Keeps streams to the [`HOSTS_MAX`] most important hosts. Hosts whose details were opened come first, the latest first. The
-    /// busiest hosts follow. Then come the hosts that have a stream, so that hosts of similar size do not replace each other all the
+    fn attend(&mut self, host: &HostId, hosts_on_screen: usize, duration: Duration) {
+        let new = Attention { hosts_on_screen, until: Reverse(Instant::now() + duration) };
+        self.attention.entry(host.clone()).and_modify(|old| *old = new.min(*old)).or_insert(new);
+    }
+
+    /// Fetches all gauges of the [`HOSTS_MAX`] most important hosts, and the top entries of the others if somebody needs them.
+    ///
+    /// Hosts whose details were opened come first, the latest first. The hosts on the screens follow, first those that share a
+    /// screen with few others. Among equal hosts, those with a stream come first, so that they do not replace each other all the
     /// time. Then come those with the most containers and processes.
-    fn select_hosts(&mut self, server: &Arc<ServerState>, fetched: &mpsc::Sender<FetchedGauges>, opened: &[NodeId]) {
+    fn select_hosts(&mut self, server: &Arc<ServerState>, demand: &GaugeDemand) {
         let (cluster, now) = (server.cluster.borrow().clone(), Instant::now());
+        self.attention.retain(|host, attention| attention.until.0 > now && cluster.host(host).is_some());
         let is_gone = |entry: &HostEntry| matches!(entry.life, HostLiveness::Gone { .. });
-        let others: Vec<_> =
-            cluster.hosts().filter(|(host, entry)| host.as_str() != server.about.id && !is_gone(entry)).collect();
-        let busy = busiest(&others);
+        let others = cluster.hosts().filter(|(host, entry)| host.as_str() != server.about.id && !is_gone(entry));
         let mut ranked: Vec<_> = others
-            .into_iter()
             .map(|(host, entry)| {
-                let stream = self.streams.get(host);
-                let is_opened = opened.iter().any(|node| is_on_host(node, entry));
-                let opened_at = if is_opened { Some(now) } else { stream.and_then(|stream| stream.opened_at) };
-                let opened_at = opened_at.filter(|at| now - *at < LINGER);
+                let attention = self.attention.get(host);
+                let hosts_on_screen = attention.map_or(usize::MAX, |it| it.hosts_on_screen);
+                let opened = attention.filter(|it| it.hosts_on_screen == 0).map(|it| it.until);
+                let has_stream = self.tasks.get(host).is_some_and(|task| task.extent == Extent::All);
                 let size = (entry.graph.containers.len(), entry.graph.processes.len());
-                (Reverse((opened_at, busy.contains(&host), stream.is_some(), size)), host)
+                (hosts_on_screen, opened, Reverse((has_stream, size)), host)
             })
             .collect();
         ranked.sort_unstable();
-        let mut earlier = std::mem::take(&mut self.streams);
-        for (Reverse((opened_at, ..)), host) in ranked.into_iter().take(HOSTS_MAX) {
-            let stream = earlier.remove(host).unwrap_or_else(|| Stream::start(server, host, fetched));
-            self.streams.insert(host.clone(), Stream { opened_at, ..stream });
+        // The page names the busiest node of these views.
+        let needs_top = is_recent(self.searched_at) || server.live.shows(&[ViewKind::Containers, ViewKind::Processes]);
+        ranked.truncate(if needs_top { usize::MAX } else { HOSTS_MAX });
+        let mut earlier = std::mem::take(&mut self.tasks);
+        for (rank, (.., host)) in ranked.into_iter().enumerate() {
+            let extent = if rank < HOSTS_MAX { Extent::All } else { Extent::Top };
+            let task = earlier.remove(host).filter(|task| task.extent == extent);
+            self.tasks.insert(host.clone(), task.unwrap_or_else(|| demand.start(server, host, extent)));
         }
     }
 }
 
-impl Stream {
-    fn start(server: &Arc<ServerState>, host: &HostId, fetched: &mpsc::Sender<FetchedGauges>) -> Self {
-        let stop = server.stop.child_token();
-        server.tasks.spawn(fetch(server.clone(), host.clone(), fetched.clone(), stop.clone()));
-        Self { started: Instant::now(), opened_at: None, _task: stop.drop_guard() }
-    }
-}
-
-/// The busy hosts with the highest CPU usage.
-fn busiest<'a>(hosts: &[(&'a HostId, &HostEntry)]) -> Vec<&'a HostId> {
-    let usage = hosts.iter().filter_map(|(host, entry)| Some((entry.summary?.cpu, *host)));
-    let mut busy: Vec<_> = usage.filter(|(cpu, _)| *cpu >= BUSY_CPU_MIN).collect();
-    busy.sort_unstable();
-    busy.into_iter().rev().take(BUSY_HOSTS_MAX).map(|(_, host)| host).collect()
+fn is_recent(request: Option<Instant>) -> bool {
+    request.is_some_and(|at| at.elapsed() < LINGER)
 }
 
 /// Whether a node belongs to this host alone. Groups can have members on all hosts, so they belong to none.

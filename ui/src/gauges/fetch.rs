@@ -9,7 +9,6 @@ use futures_util::StreamExt as _;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
-use tokio_util::sync::CancellationToken;
 use topology::gauges::{GaugeHistory, SAMPLES_MAX};
 use topology::{HostId, codec};
 use tracing::debug;
@@ -40,46 +39,35 @@ const BATCH_BLOCKS_MAX: usize = 5 * SAMPLES_MAX;
 /// Pause for each decoded byte. It limits a host to 4 MB a second. The largest blocks every two seconds are an eighth of that.
 const PAUSE_PER_BYTE: Duration = Duration::from_nanos(250);
 
-/// Why a stream has ended. People see this text in the details of a node.
+/// Why the gauges of a host are missing. People see this text in the details of a node.
 #[derive(Debug, thiserror::Error)]
-enum FetchError {
+pub(super) enum FetchError {
     #[error(transparent)]
     Request(#[from] ApiError),
     #[error("the host refused to send metrics: {0}")]
     Refused(StatusCode),
-    #[error("the host sent no metrics for {} s", DEADLINE.as_secs())]
-    Silent,
+    #[error("the host sent no metrics for {} s", .0.as_secs())]
+    Silent(Duration),
     #[error("the connection to the host was closed")]
     Closed,
     #[error(transparent)]
     Malformed(#[from] MalformedStream),
 }
 
-/// Fetches the gauges of a host until `stop` is cancelled, and then removes them. Tries again after each failure.
-pub(super) async fn fetch(
-    server: Arc<ServerState>,
-    host: HostId,
-    fetched: mpsc::Sender<FetchedGauges>,
-    stop: CancellationToken,
-) {
-    let fetcher = Fetcher { server, host, fetched };
-    stop.run_until_cancelled(fetcher.run()).await;
-    fetcher.store(GaugeHistory::default()).await;
-}
-
-struct Fetcher {
-    server: Arc<ServerState>,
-    host: HostId,
-    fetched: mpsc::Sender<FetchedGauges>,
+/// Fetches the gauges of one host, and passes them to the cluster.
+pub(super) struct Fetcher {
+    pub(super) server: Arc<ServerState>,
+    pub(super) host: HostId,
+    pub(super) fetched: mpsc::Sender<FetchedGauges>,
 }
 
 impl Fetcher {
-    async fn run(&self) {
+    /// Fetches all gauges of the host. Tries again after each failure.
+    pub(super) async fn follow_stream(&self) {
         let mut pause = RETRY_MIN;
         loop {
             let Err(error) = self.read_stream(&mut pause).await;
-            debug!(host = %self.host, %error, "cannot fetch gauges");
-            self.store(GaugeHistory::unavailable(&error.to_string())).await;
+            self.store_failure(&error).await;
             let is_refused = matches!(error, FetchError::Refused(_));
             sleep(if is_refused { RETRY_REFUSED } else { pause }).await;
             pause = RETRY_MAX.min(pause * 2);
@@ -89,7 +77,8 @@ impl Fetcher {
     /// Opens a stream and reads it until it fails. Resets `retry_pause` if the stream works.
     async fn read_stream(&self, retry_pause: &mut Duration) -> Result<std::convert::Infallible, FetchError> {
         let mut connection = PeerConnection::open(&self.server, &self.host).await?;
-        let answer = timeout(DEADLINE, connection.get("/api/gauges")).await.map_err(|_| FetchError::Silent)??;
+        let answer =
+            timeout(DEADLINE, connection.get("/api/gauges")).await.map_err(|_| FetchError::Silent(DEADLINE))??;
         if answer.status() != StatusCode::OK {
             return Err(FetchError::Refused(answer.status()));
         }
@@ -99,7 +88,7 @@ impl Fetcher {
             let mut bytes = 0;
             let batch = timeout(DEADLINE, read_batch(&mut body, &mut decoder, &mut history, &mut bytes)).await;
             let pause = PAUSE_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
-            if let Err(error) = batch.unwrap_or(Err(FetchError::Silent)) {
+            if let Err(error) = batch.unwrap_or(Err(FetchError::Silent(DEADLINE))) {
                 sleep(pause).await;
                 return Err(error);
             }
@@ -109,7 +98,12 @@ impl Fetcher {
         }
     }
 
-    async fn store(&self, history: GaugeHistory) {
+    pub(super) async fn store_failure(&self, error: &FetchError) {
+        debug!(host = %self.host, %error, "cannot fetch gauges");
+        self.store(GaugeHistory::unavailable(&error.to_string())).await;
+    }
+
+    pub(super) async fn store(&self, history: GaugeHistory) {
         // Fails only if this peer is shutting down.
         let _ = self.fetched.send(FetchedGauges { host: self.host.clone(), history: Arc::new(history) }).await;
     }

@@ -25,16 +25,13 @@ pub(super) const BATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Time without new blocks after which an empty batch is sent. It tells the reader that the stream still works.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
-/// `GET /api/gauges`. All members of the mesh may see the map, so they need no login. For other clients, the route does not exist.
+/// `GET /api/gauges`. Only other peers get an answer.
 pub(crate) async fn serve(
     State(server): State<Arc<ServerState>>,
     client: Client,
     request: Request,
 ) -> Result<Body, ApiError> {
-    let connection = RequestConnection::of(request.extensions());
-    let (Source::Peer { .. }, Ok(own)) = (&connection.source, HostId::new(&server.about.id)) else {
-        return Err(ApiError::NoRoute(quoted(request.uri().path())));
-    };
+    let (own, connection) = (own_host(&server, &request)?, RequestConnection::of(request.extensions()));
     let place = server.gauge_readers.take_until(client, connection.end.clone());
     let place = place.ok_or(ApiError::TooManyGaugeReaders(server.gauge_readers.max()))?;
     // A peer that does not read uses the memory of one part.
@@ -49,6 +46,15 @@ pub(crate) async fn serve(
         drop(place);
     });
     Ok(Body::from_stream(stream::poll_fn(move |context| parts.poll_recv(context))))
+}
+
+/// The id of this host, if the request comes from another peer. All members of the mesh may see the map, so they need no login. For
+/// other clients, the route does not exist.
+pub(super) fn own_host(server: &ServerState, request: &Request) -> Result<HostId, ApiError> {
+    match (&RequestConnection::of(request.extensions()).source, HostId::new(&server.about.id)) {
+        (Source::Peer { .. }, Ok(own)) => Ok(own),
+        _ => Err(ApiError::NoRoute(quoted(request.uri().path()))),
+    }
 }
 
 /// Sends all blocks, and then the new ones, until the reader has left.

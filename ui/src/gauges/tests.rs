@@ -1,5 +1,7 @@
 //! Tests of two servers that are connected in memory. Their time is virtual.
 
+mod many_hosts;
+
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -8,10 +10,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Fact, Process};
-use topology::gauges::{GaugeSummary, Gauges, HostGauges};
-use topology::graph::FactChange;
-use topology::{Cluster, NodeId, ProcessId, ViewKind, ViewOptions};
+use topology::gauges::{Gauges, HostGauges};
+use topology::{Cluster, ViewKind, ViewOptions};
 
 use super::demand::{HOSTS_MAX, LINGER};
 use super::wire::GaugeEncoder;
@@ -45,7 +45,7 @@ struct Peer {
 }
 
 impl Peer {
-    fn start(id: &str, network: Network) -> Self {
+    fn start(id: &str, network: impl PeerStreams) -> Self {
         let about = PeerAbout { id: id.to_owned(), hostname: id.to_owned(), version: "1" };
         let controls = Controls { peers: Arc::new(network), ..Controls::none(&about) };
         let ((cluster, reader), (gauges, mut fetched)) = (watch::channel(Cluster::default()), mpsc::channel(1));
@@ -86,8 +86,9 @@ impl Peer {
         self.gauges_of_b().host().map(|block| block.cpu).collect()
     }
 
-    fn fetched_hosts(&self) -> usize {
-        self.server.cluster.borrow().hosts().filter(|(_, entry)| entry.has_gauges()).count()
+    /// A network in which this peer answers for all hosts.
+    fn network(&self) -> Network {
+        Network::Server(Connections::new(self.server.clone(), router::router(self.server.clone())))
     }
 
     async fn wait(&self, is_reached: impl Fn() -> bool) {
@@ -102,7 +103,7 @@ impl Peer {
 
 /// The answer of all other hosts.
 enum Network {
-    Server(Arc<ServerState>),
+    Server(Connections),
     /// A host that answers with these bytes, and then stays silent.
     Answer(Vec<u8>),
     Refusing,
@@ -114,8 +115,7 @@ impl PeerStreams for Network {
         Box::pin(async move {
             let (ours, mut theirs) = duplex(1 << 16);
             match self {
-                Self::Server(server) => {
-                    let connections = Connections::new(server.clone(), router::router(server.clone()));
+                Self::Server(connections) => {
                     let address = [192, 0, 2, 1].into();
                     let place = connections.place(Client::at(address)).expect("a free place");
                     connections.serve(Box::new(theirs), Source::Peer { id: host("a"), address }, place);
@@ -140,7 +140,7 @@ impl PeerStreams for Network {
 fn two_peers() -> (Peer, Peer) {
     let b = Peer::start("b", Network::Refusing);
     b.write(|writer| writer.add_gauges(&host("b"), [block(1), block(2)]));
-    (Peer::viewer(Network::Server(b.server.clone())), b)
+    (Peer::viewer(b.network()), b)
 }
 
 #[tokio::test(start_paused = true)]
@@ -201,35 +201,4 @@ async fn the_reason_replaces_the_gauges_of_a_host_that_fails() {
         a.wait(|| a.gauges_of_b().problem() == Some(want)).await;
         assert!(a.cpu_of_b().is_empty());
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn of_too_many_hosts_a_small_one_is_fetched_if_its_details_are_opened() {
-    let a = viewer_of_too_many_hosts().await;
-    fetch_for_answer(&a.server, &[NodeId::Host(host("b"))]).await;
-    sleep(LINGER / 2).await;
-    assert_eq!((a.fetched_hosts(), a.cpu_of_b()), (HOSTS_MAX, vec![1, 2]));
-}
-
-#[tokio::test(start_paused = true)]
-async fn of_too_many_hosts_a_small_one_is_fetched_if_it_is_busy() {
-    let a = viewer_of_too_many_hosts().await;
-    for (cpu, want) in [(100, vec![]), (6000, vec![1, 2])] {
-        let summary = Fact::Summary(GaugeSummary { cpu, ..GaugeSummary::default() });
-        a.write(|writer| writer.apply(&host("b"), [FactChange::put(summary)]));
-        sleep(LINGER / 4).await;
-        assert_eq!((a.fetched_hosts(), a.cpu_of_b()), (HOSTS_MAX, want));
-    }
-}
-
-/// A viewer that fetches the gauges of as many large hosts as it can, but not those of the small host `b`.
-async fn viewer_of_too_many_hosts() -> Peer {
-    let (a, _b) = two_peers();
-    for number in 0..HOSTS_MAX {
-        let process = Fact::Process(Process::new(ProcessId { pid: 1, start: 1 }));
-        a.write(|writer| writer.apply(&host(&format!("large{number}")), [FactChange::put(process)]));
-    }
-    fetch_for_answer(&a.server, &[]).await;
-    assert_eq!((a.fetched_hosts(), a.cpu_of_b()), (HOSTS_MAX, vec![]));
-    a
 }

@@ -65,7 +65,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 63] = [
+const ROWS: [Row; 65] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -79,10 +79,12 @@ const ROWS: [Row; 63] = [
     get("/api/edge/{source}/{target}"),
     get("/api/search/{t}"),
     get("/api/search/{t}/fields"),
+    get("/api/screen"),
     get("/api/report"),
     get("/api/probes"),
     get("/api/peers"),
     get("/api/gauges"),
+    get("/api/gauges/top"),
     get("/api/login"),
     row("POST", "/api/login", Kind::Code),
     post("/api/logins"),

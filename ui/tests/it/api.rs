@@ -20,7 +20,7 @@ const TEXT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 async fn every_route_answers() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
-    let cases: [(&str, &str, u16, &str); 33] = [
+    let cases: [(&str, &str, u16, &str); 34] = [
         ("GET", "/api", 200, JSON),
         ("GET", "/api/topology", 200, JSON),
         ("HEAD", "/api/topology", 200, JSON),
@@ -31,6 +31,7 @@ async fn every_route_answers() {
         ("GET", "/api/topology/hosts/edges", 200, JSON),
         ("GET", "/api/search/containers", 200, JSON),
         ("GET", "/api/search/containers/fields", 200, JSON),
+        ("GET", "/api/screen?hosts=x,,%20", 200, JSON),
         ("GET", "/api/report", 200, JSON),
         ("GET", "/api/probes", 200, JSON),
         ("GET", "/api/peers", 200, JSON),
