@@ -49,6 +49,7 @@ test("a result has the reasons of each node", () => {
       ["b", []],
     ]),
     hidden: 3,
+    incomplete: "",
   });
   expect(parseResult("invalid", "x").matches.size).toBe(0);
 });

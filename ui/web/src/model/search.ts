@@ -9,6 +9,8 @@ export interface SearchResult {
   matches: ReadonlyMap<string, readonly string[]>;
   /** Number of nodes that do not match. */
   hidden: number;
+  /** Why further nodes could match. Empty if the result is complete. */
+  incomplete: string;
 }
 
 /** A field that a search can contain. */
@@ -49,6 +51,7 @@ export function parseResult(raw: unknown, query: string): SearchResult {
     query,
     matches: new Map(matches.map(([id, reasons]) => [id, list(reasons, shownText)])),
     hidden: wholeNumber(f?.["hidden"]),
+    incomplete: shownText(f?.["incomplete"]),
   };
 }
 

@@ -238,6 +238,12 @@ export class MapView {
     return palette.groups[this.scene.colourOf(node)] ?? palette.neutral;
   }
 
+  /** Whether a node will be on the screen when all animations have ended. */
+  isOnScreen(item: SceneNode): boolean {
+    const at = toScreen(this.flight?.to ?? this.camera, this.viewport, item.to);
+    return at.x >= 0 && at.y >= 0 && at.x <= this.viewport.width && at.y <= this.viewport.height;
+  }
+
   zoomIn(): void {
     this.zoomBy(ZOOM_STEP);
   }
@@ -383,12 +389,9 @@ export class MapView {
 
   /** Number of nodes that will be outside the screen when all animations have ended. */
   private outside(): number {
-    const camera = this.flight?.to ?? this.camera;
     let count = 0;
     for (const item of this.scene.items.values()) {
-      const at = toScreen(camera, this.viewport, item.to);
-      const inside = at.x >= 0 && at.y >= 0 && at.x <= this.viewport.width && at.y <= this.viewport.height;
-      if (!inside && !item.gone) count += 1;
+      if (!this.isOnScreen(item) && !item.gone) count += 1;
     }
     return count;
   }

@@ -4,6 +4,7 @@
   import type { Session } from "../session.svelte";
   import { strings } from "../strings";
   import Icon from "./Icon.svelte";
+  import MetricsNotes from "./MetricsNotes.svelte";
 
   interface Props {
     session: Session;
@@ -62,6 +63,7 @@
       ><Icon name="tidy" size={13} />{strings.tidyHint}</button
     >
   {/if}
+  <MetricsNotes {session} {map} />
 </div>
 
 <style>

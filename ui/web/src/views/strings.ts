@@ -1,5 +1,5 @@
 /** The texts of the views that the page loads only when it needs them. */
-import { plural } from "../model/format";
+import { formatAge, plural } from "../model/format";
 
 export const viewStrings = {
   loginLevels: {
@@ -40,6 +40,9 @@ export const viewStrings = {
   searchHints: "Hints for the search",
   searchContinue: "Ways to continue the search",
   searchNodes: "Found nodes",
+  summaries: (hosts: number, ageSeconds: number): string =>
+    `Metrics of ${plural(hosts, "host", "hosts")} are up to ${formatAge(ageSeconds * 1000)} old`,
+  summariesHelp: "Only 64 hosts send all their metrics. Zoom in or select a node to get those of its host.",
 
   focus: "Around the selected node",
   hopsLabel: "Distance of the highlighted neighbours",

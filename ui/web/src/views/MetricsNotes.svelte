@@ -1,0 +1,60 @@
+<!-- Says which metrics are old or missing. In a large cluster, also asks for the metrics of the hosts on the screen. -->
+<script lang="ts">
+  import { untrack } from "svelte";
+  import { sentence } from "../model/format";
+  import { HOSTS_MAX, largestHosts, parseSummaries, type Summaries } from "../model/screen";
+  import { get, pathUrl, poll } from "../net/api";
+  import type { MapView } from "../scene/map";
+  import type { Session } from "../session.svelte";
+  import { viewStrings } from "./strings";
+
+  interface Props {
+    session: Session;
+    map: MapView | undefined;
+  }
+  let { session, map }: Props = $props();
+
+  /** The peer forgets the hosts on the screen after five seconds. */
+  const SCREEN_INTERVAL_MS = 2000;
+
+  let summaries = $state.raw<Summaries>();
+  const isLarge = $derived((session.state.probes?.length ?? 0) > HOSTS_MAX);
+  const incomplete = $derived(session.state.search.result?.incomplete);
+
+  $effect(() => (isLarge ? untrack(() => poll(SCREEN_INTERVAL_MS, reportScreen)) : undefined));
+
+  async function reportScreen(signal: AbortSignal): Promise<void> {
+    const shown = [...(map?.scene.items.values() ?? [])].filter((item) => map?.isOnScreen(item));
+    const ids = shown.flatMap(({ id }) => session.folding.shown.get(id)?.members ?? []);
+    const hosts = largestHosts(ids.flatMap((id) => session.nodes.get(id) ?? []));
+    const query = new URLSearchParams({ hosts: hosts.join() }).toString();
+    const answer = await get(pathUrl(document.baseURI, `api/screen?${query}`), signal);
+    summaries = answer.type === "ok" ? parseSummaries(answer.body) : undefined;
+  }
+</script>
+
+{#if incomplete}
+  <p class="incomplete" role="status">{sentence(incomplete)}</p>
+{/if}
+{#if isLarge && summaries?.hosts}
+  <p title={viewStrings.summariesHelp}>{viewStrings.summaries(summaries.hosts, summaries.ageSeconds)}</p>
+{/if}
+
+<style>
+  p {
+    flex: none;
+    margin: 0;
+    padding: 4px 11px;
+    border-radius: 16px;
+    background: var(--surface);
+    color: var(--muted);
+    font-size: 12px;
+    font-variant-numeric: tabular-nums;
+    line-height: 18px;
+  }
+
+  .incomplete {
+    background: var(--warn-soft);
+    color: var(--warn);
+  }
+</style>
