@@ -199,7 +199,15 @@ impl NetworkChannels {
 }
 
 /// The addresses to publish, in the order in which other peers try them.
+///
+/// On another host, a loopback address leads to that host itself. Peers on this host can use the other addresses too. So loopback
+/// addresses are published only if there is no other one. A link-local IPv6 address does not count, because nobody can dial it
+/// without the number of its interface.
 fn in_dial_order(mut addresses: Vec<SocketAddr>, bridges: &BTreeSet<IpAddr>) -> Vec<SocketAddr> {
+    let is_link_local = |ip| matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
+    if addresses.iter().any(|address| !address.ip().is_loopback() && !is_link_local(address.ip())) {
+        addresses.retain(|address| !address.ip().is_loopback());
+    }
     addresses.sort_by_key(|address| (rank(address.ip(), bridges), *address));
     addresses.dedup();
     addresses.truncate(ADDRESSES_MAX);
@@ -293,16 +301,25 @@ mod tests {
     }
 
     #[test]
-    fn reachable_addresses_are_dialed_before_those_of_bridges_and_loopback() {
+    fn reachable_addresses_are_dialed_before_those_of_bridges() {
         let parse = |text: &str| text.parse::<SocketAddr>().unwrap();
         let bridges = BTreeSet::from([[172, 17, 0, 1].into()]);
         let listens = ["127.0.0.1:4030", "[::1]:4030", "172.17.0.1:4030", "[2001:db8::7]:4030", "192.0.2.7:4030"];
-        let want = ["192.0.2.7:4030", "[2001:db8::7]:4030", "172.17.0.1:4030", "127.0.0.1:4030", "[::1]:4030"];
+        let want = ["192.0.2.7:4030", "[2001:db8::7]:4030", "172.17.0.1:4030"];
         let twice = listens.iter().chain(&listens).map(|text| parse(text)).collect();
         assert_eq!(in_dial_order(twice, &bridges), want.map(parse));
 
-        let many = (1..=u8::MAX).map(|last| SocketAddr::from(([127, 0, 0, last], 4030)));
+        let many = (1..=u8::MAX).map(|last| SocketAddr::from(([172, 17, 0, 1], last.into())));
         let dialed = in_dial_order(many.chain([parse("192.0.2.7:4030")]).collect(), &bridges);
         assert_eq!((dialed.len(), dialed[0]), (ADDRESSES_MAX, parse("192.0.2.7:4030")), "the best are first");
+    }
+
+    #[test]
+    fn loopback_addresses_are_published_only_if_no_other_address_can_be_dialled() {
+        let loopback: SocketAddr = "127.0.0.1:4030".parse().unwrap();
+        for (other, is_published) in [("192.0.2.7:4030", false), ("[::1]:4030", true), ("[fe80::1]:4030", true)] {
+            let published = in_dial_order(vec![loopback, other.parse().unwrap()], &BTreeSet::new());
+            assert_eq!(published.contains(&loopback), is_published, "beside {other}");
+        }
     }
 }
