@@ -35,6 +35,7 @@ mod listen;
 mod mux;
 mod neighbour;
 mod requests;
+mod secret_check;
 mod substreams;
 #[cfg(test)]
 mod tests;
@@ -206,8 +207,7 @@ pub enum NetworkEvent {
         /// Why the dial failed.
         reason: DialError,
     },
-    /// A remote host failed to complete the handshake three times within a minute, most likely because it has another
-    /// secret. Reported at most once a minute for each address.
+    /// A remote host has dialled this peer, but has another secret. Reported at most once a minute for each address.
     HandshakeFailed {
         /// Address of the remote host.
         address: SocketAddr,

@@ -141,13 +141,6 @@ fn furthest(errors: &[(Multiaddr, TransportError<io::Error>)]) -> DialError {
     errors.max().unwrap_or(DialError::NoAddress)
 }
 
-/// Whether an incoming handshake failed in Noise. Either the remote host has another secret, or it has aborted the handshake
-/// because it needs no further connection. The error is the same in both cases: the remote host closed the connection. So
-/// only repeated failures mean another secret, see [`AbortedHandshakes`](super::warning_limiter::AbortedHandshakes).
-pub(super) fn is_handshake_failure(error: &TransportError<io::Error>) -> bool {
-    matches!(TransportFailure::find(error), Some(TransportFailure::Noise(_) | TransportFailure::NoiseClosed))
-}
-
 /// Whether an incoming connection is for requests. libp2p reports such a connection as failed, but the request service
 /// uses it.
 pub(super) fn is_request_connection(error: &TransportError<io::Error>) -> bool {

@@ -23,7 +23,7 @@ use super::event_outbox::{DIALS_MAX, EventOutbox};
 use super::link::{self, LinkDownReason};
 use super::listen::MeshListener;
 use super::neighbour::{LinkState, Neighbour, NeighbourConnection, RunningLink};
-use super::warning_limiter::{AbortedHandshakes, AddressWarningLimiter, WarningLimiter};
+use super::warning_limiter::{AddressWarningLimiter, WarningLimiter};
 use super::{Config, NetworkCommand, NetworkEvent};
 use gossip::PeerId;
 
@@ -74,7 +74,6 @@ pub(super) struct Driver {
     outbox: EventOutbox,
     complaints: AddressWarningLimiter,
     memory_complaint: WarningLimiter,
-    broken_off: AbortedHandshakes,
 }
 
 impl Driver {
@@ -99,7 +98,6 @@ impl Driver {
             outbox: EventOutbox::default(),
             complaints: AddressWarningLimiter::default(),
             memory_complaint: WarningLimiter::default(),
-            broken_off: AbortedHandshakes::default(),
         }
     }
 

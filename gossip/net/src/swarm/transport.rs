@@ -17,6 +17,7 @@ use libp2p_identity::Keypair;
 
 use super::mux::{HandedOver, Yamux};
 use super::requests::{ConnectionAcceptor, RequestSocket, RequestUpgrade};
+use super::secret_check::SecretCheck;
 use gossip::secret::{ClusterSecret, OPEN_PROLOGUE};
 
 /// Timeout for setting up a connection, from the first packet to the end of the handshakes. While a host is unreachable, TCP
@@ -33,7 +34,7 @@ pub(super) fn transport(
 ) -> Result<Boxed<(libp2p::PeerId, StreamMuxerBox)>, noise::Error> {
     Ok(tcp()
         .upgrade(Version::V1Lazy)
-        .authenticate(noise(keypair, secret)?)
+        .authenticate(SecretCheck(noise(keypair, secret)?))
         .multiplex_ext(move |peer: &libp2p::PeerId, endpoint: &ConnectedPoint| Yamux {
             requests: requests.handover(*peer, endpoint),
         })

@@ -48,38 +48,6 @@ impl WarningLimiter {
     }
 }
 
-/// Number of aborted handshakes from one address within [`QUIET`] that causes a warning.
-const BROKEN_OFF: u32 = 3;
-
-/// Counts aborted incoming handshakes. A peer with another secret aborts all its handshakes. But one or two aborted
-/// handshakes are normal: a peer may dial several of our addresses at the same time, use the first connection, and
-/// abort the other handshakes.
-#[derive(Debug, Default)]
-pub(super) struct AbortedHandshakes(HashMap<IpAddr, (u32, Instant)>);
-
-impl AbortedHandshakes {
-    /// Counts an aborted handshake. Returns whether the address has now enough aborted handshakes for a warning.
-    pub(super) fn record_abort(&mut self, address: IpAddr, now: Instant) -> bool {
-        if self.0.len() >= ADDRESSES_MAX {
-            self.0.retain(|_, (_, first)| now.duration_since(*first) < QUIET);
-        }
-        if self.0.len() >= ADDRESSES_MAX && !self.0.contains_key(&address) {
-            return false;
-        }
-        let (count, first) = self.0.entry(address).or_insert((0, now));
-        if now.duration_since(*first) >= QUIET {
-            (*count, *first) = (0, now);
-        }
-        *count = count.saturating_add(1);
-        *count >= BROKEN_OFF
-    }
-
-    /// Resets the count of an address. Call this when a peer at the address has proven that it has the right secret.
-    pub(super) fn forgive(&mut self, address: IpAddr) {
-        self.0.remove(&address);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,20 +74,6 @@ mod tests {
     }
 
     #[test]
-    fn the_third_aborted_handshake_in_a_minute_causes_a_warning() {
-        let start = Instant::now();
-        let mut broken_off = AbortedHandshakes::default();
-        let cases =
-            [(1, 0, false), (1, 1, false), (2, 2, false), (1, 3, true), (1, 4, true), (1, 60, false), (2, 61, false)];
-        for (host, seconds, want) in cases {
-            let now = start + Duration::from_secs(seconds);
-            assert_eq!(broken_off.record_abort([10, 0, 0, host].into(), now), want, "10.0.0.{host} after {seconds} s");
-        }
-        broken_off.forgive([10, 0, 0, 2].into());
-        assert!(!broken_off.record_abort([10, 0, 0, 2].into(), start + Duration::from_secs(61)));
-    }
-
-    #[test]
     fn the_number_of_remembered_addresses_is_bounded() {
         let start = Instant::now();
         let mut complaints = AddressWarningLimiter::default();
@@ -128,11 +82,5 @@ mod tests {
         assert_eq!(said, ADDRESSES_MAX);
         assert!(due(&mut complaints, 10_000, start + QUIET));
         assert_eq!(complaints.0.len(), 1);
-
-        let mut broken_off = AbortedHandshakes::default();
-        for n in 0..10_000_u32 {
-            broken_off.record_abort(n.to_be_bytes().into(), start);
-        }
-        assert_eq!(broken_off.0.len(), ADDRESSES_MAX);
     }
 }

@@ -12,7 +12,7 @@ use tracing::{debug, warn};
 use super::{ADDRESSES_MAX, Driver};
 use crate::swarm::address::socket_address;
 use crate::swarm::behaviour::BehaviourEvent;
-use crate::swarm::dial::{DenialReason, DialError, is_handshake_failure, is_request_connection};
+use crate::swarm::dial::{DenialReason, DialError, is_request_connection};
 use crate::swarm::link::LinkDownReason;
 use crate::swarm::neighbour::{LinkState, NeighbourConnection};
 use crate::swarm::{NetworkEvent, substreams};
@@ -90,7 +90,6 @@ impl Driver {
         let now = Instant::now();
         let dialed = endpoint.is_dialer();
         debug!(%peer, %address, dialed, "connected");
-        self.broken_off.forgive(address.ip());
         if self.is_linked(&peer)
             && let Some(attempt) = self.attempts.remove(&id)
         {
@@ -164,7 +163,7 @@ impl Driver {
 
     fn on_failed_handshake(&mut self, address: SocketAddr, error: &ListenError) {
         if matches!(error, ListenError::Transport(error) if is_request_connection(error)) {
-            return self.broken_off.forgive(address.ip());
+            return;
         }
         debug!(%address, ?error, "incoming connection failed");
         let error = match error {
@@ -172,10 +171,7 @@ impl Driver {
             ListenError::Denied { cause } => return self.warn_about_memory(&DenialReason::from_cause(cause)),
             _ => return,
         };
-        let now = Instant::now();
-        if is_handshake_failure(error)
-            && self.broken_off.record_abort(address.ip(), now)
-            && self.complaints.is_due(address.ip(), now)
+        if DialError::from_transport(error) == DialError::Secret && self.complaints.is_due(address.ip(), Instant::now())
         {
             let reason = DialError::Secret.to_string();
             warn!(%address, "a peer at this address cannot join: {reason}");

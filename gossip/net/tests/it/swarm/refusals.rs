@@ -7,11 +7,11 @@ use gossip::PeerId;
 use gossip::secret::ClusterSecret;
 use gossip_net::swarm::{self, Config, DialError, NetworkCommand, NetworkEvent, SwarmStartError};
 use libp2p_identity::Keypair;
-use tokio::io::AsyncWriteExt;
-use tokio::net::TcpListener;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-use super::harness::{CuttableConnection, SwarmPeer, config};
+use super::harness::{CuttableConnection, SwarmPeer, config, within};
 
 /// Waits for the next event, which must be a failed dial.
 async fn failed(peer: &mut SwarmPeer) -> (Vec<SocketAddr>, DialError) {
@@ -28,11 +28,8 @@ async fn peers_with_different_secrets_get_no_link_and_both_report_the_reason() {
     for (ours, theirs) in cases {
         let with = |secret: Option<&ClusterSecret>| Config { secret: secret.cloned(), ..config() };
         let (mut a, mut b) = (SwarmPeer::with(with(ours)).await, SwarmPeer::with(with(theirs)).await);
-        // The other side reports a failure only after the third failed handshake.
-        for _ in 0..3 {
-            a.dial(b.address()).await;
-            assert_eq!(failed(&mut a).await, (vec![b.address()], DialError::Secret));
-        }
+        a.dial(b.address()).await;
+        assert_eq!(failed(&mut a).await, (vec![b.address()], DialError::Secret));
         match b.event().await {
             NetworkEvent::HandshakeFailed { address, reason } => {
                 assert!(address.ip().is_loopback() && reason.contains("--secret-file"), "{address} {reason}");
@@ -46,6 +43,33 @@ async fn peers_with_different_secrets_get_no_link_and_both_report_the_reason() {
     }
     let with = || Config { secret: Some(one.clone()), ..config() };
     SwarmPeer::with(with()).await.link(&mut SwarmPeer::with(with()).await).await;
+}
+
+#[tokio::test]
+async fn aborted_handshakes_are_not_reported_as_another_secret() {
+    let mut listener = SwarmPeer::new().await;
+    for _ in 0..5 {
+        let mut socket = TcpStream::connect(listener.address()).await.unwrap();
+        // The choice of the protocol, and the first message of Noise: its length and a public key.
+        let start = [&b"\x13/multistream/1.0.0\n\x07/noise\n"[..], &[0, 32], &[9; 32]].concat();
+        socket.write_all(&start).await.unwrap();
+        socket.shutdown().await.unwrap();
+        let mut answer = Vec::new();
+        within("the end of the connection", socket.read_to_end(&mut answer)).await.unwrap();
+        assert!(answer.len() > 100, "the listener has sent the second message of Noise");
+    }
+    // The link is the first event.
+    SwarmPeer::new().await.link(&mut listener).await;
+}
+
+#[tokio::test]
+async fn a_program_that_answers_with_binary_data_is_not_reported_as_another_secret() {
+    let mut a = SwarmPeer::new().await;
+    let program = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    a.dial(program.local_addr().unwrap()).await;
+    let (mut socket, _) = within("the dial", program.accept()).await.unwrap();
+    socket.write_all(&[0xff; 100]).await.unwrap();
+    assert_eq!(failed(&mut a).await.1, DialError::NotScope);
 }
 
 #[tokio::test]
