@@ -53,7 +53,9 @@ use tokio_util::sync::CancellationToken;
 
 pub use dial::DialError;
 pub use link::LinkDownReason;
-pub use requests::{IncomingRequestStream, RequestOpener, RequestStream, RequestStreamError};
+pub use requests::{
+    DialBackCall, DialBackCalls, IncomingRequestStream, RequestOpener, RequestStream, RequestStreamError,
+};
 
 use requests::{RequestParts, RequestService};
 
@@ -276,15 +278,15 @@ pub enum SwarmStartError {
 pub async fn start(config: Config, shutdown: CancellationToken) -> Result<SwarmHandle, SwarmStartError> {
     let peer = PeerId::try_from(config.keypair.public())?;
     let stop_requests = shutdown.child_token();
+    let (addresses_out, addresses) = watch::channel(Vec::new());
     let RequestParts { service, acceptor, opener: requests, incoming: incoming_requests } =
-        RequestService::create(&config, peer, stop_requests.clone());
+        RequestService::create(&config, peer, addresses.clone(), stop_requests.clone())?;
     let mut swarm = behaviour::swarm(&config, acceptor)?;
     let listeners = listen::listen(&mut swarm, &config.listen)?;
     let (commands, commands_in) = mpsc::channel(COMMANDS_MAX);
     let (events_out, events) = mpsc::channel(EVENTS_MAX);
-    let mut driver = driver::Driver::new(swarm, listeners, &config, peer);
+    let mut driver = driver::Driver::new(swarm, listeners, addresses_out, &config, peer);
     let listens = driver.until_listening().await;
-    let addresses = driver.addresses();
     let task = tokio::spawn(async move {
         let driver = async move {
             driver.run(commands_in, events_out, shutdown).await;

@@ -93,13 +93,17 @@ impl DialError {
     }
 
     pub(super) fn from_transport(error: &TransportError<io::Error>) -> DialError {
-        match TransportFailure::find(error) {
-            Some(TransportFailure::Timeout) => DialError::Timeout,
-            Some(TransportFailure::Negotiation(_)) => DialError::NotScope,
-            Some(TransportFailure::NoiseClosed) => DialError::Dropped,
-            Some(TransportFailure::Noise(_)) => DialError::Secret,
-            Some(TransportFailure::Tcp(error)) => DialError::from_tcp(error),
-            Some(TransportFailure::HandedOver(_)) | None => DialError::Other(error.to_string()),
+        TransportFailure::find(error).map_or_else(|| DialError::Other(error.to_string()), DialError::from_failure)
+    }
+
+    pub(super) fn from_failure(failure: &TransportFailure) -> DialError {
+        match failure {
+            TransportFailure::Timeout => DialError::Timeout,
+            TransportFailure::Negotiation(_) => DialError::NotScope,
+            TransportFailure::NoiseClosed => DialError::Dropped,
+            TransportFailure::Noise(_) => DialError::Secret,
+            TransportFailure::Tcp(error) => DialError::from_tcp(error),
+            TransportFailure::HandedOver(_) => DialError::Other(failure.to_string()),
         }
     }
 
@@ -129,7 +133,7 @@ impl DenialReason {
     }
 }
 
-pub(super) fn wrong_peer(found: libp2p::PeerId) -> DialError {
+fn wrong_peer(found: libp2p::PeerId) -> DialError {
     PeerId::try_from(found).map_or_else(
         |error| DialError::Denied(DenialReason::Limit(error.to_string())),
         |found| DialError::WrongPeer { found },

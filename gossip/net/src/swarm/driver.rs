@@ -80,6 +80,7 @@ impl Driver {
     pub(super) fn new(
         swarm: libp2p::Swarm<Behaviour>,
         listeners: Vec<MeshListener>,
+        addresses: watch::Sender<Vec<SocketAddr>>,
         config: &Config,
         us: PeerId,
     ) -> Driver {
@@ -87,7 +88,7 @@ impl Driver {
             us,
             swarm,
             listeners,
-            addresses: watch::channel(Vec::new()).0,
+            addresses,
             silence_max: config.silence_max,
             unused_max: config.silence_max.saturating_mul(UNUSED_FACTOR),
             unreported_bytes_max: config.unreported_bytes_max,
@@ -99,10 +100,6 @@ impl Driver {
             complaints: AddressWarningLimiter::default(),
             memory_complaint: WarningLimiter::default(),
         }
-    }
-
-    pub(super) fn addresses(&self) -> watch::Receiver<Vec<SocketAddr>> {
-        self.addresses.subscribe()
     }
 
     /// Waits until the ports that the system chose are known. Returns the addresses that this peer listens on.

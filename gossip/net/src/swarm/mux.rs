@@ -1,15 +1,13 @@
 //! Yamux with a smaller limit on memory. libp2p's own adapter for Yamux allows a receive window of 1 GiB for each
 //! connection, and this limit cannot be configured. A neighbour can make the window grow to this size by delaying its
 //! answers to Yamux's pings. If we then read slowly, the neighbour can fill the window and use up our memory.
-//!
-//! The name of the multiplexer tells the purpose of a connection. libp2p gets only the connections for replication. The
-//! connections for [requests](super::requests) go to the request service.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::iter;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
-use std::{iter, option};
 
 use futures::future::{self, Ready};
 use futures::io::{AsyncRead, AsyncWrite};
@@ -19,10 +17,8 @@ use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade}
 use tokio::time::Sleep;
 use yamux::{ConnectionError, Mode};
 
-use super::requests::{ConnectionHandover, REQUEST_PROTOCOL};
-
-/// Name of the multiplexer on connections for replication.
-const REPLICATION_PROTOCOL: &str = "/yamux/1.0.0";
+/// Name of the multiplexer.
+const PROTOCOL: &str = "/yamux/1.0.0";
 
 /// Maximum number of substreams of a connection, opened by either side. The protocols identify, ping and sync together need
 /// at most eight at a time.
@@ -41,17 +37,7 @@ const CLOSE_MAX: Duration = Duration::from_millis(250);
 
 /// Upgrades an authenticated connection to one that carries substreams.
 #[derive(Clone)]
-pub(super) struct Yamux {
-    /// Takes the connection if the other side has opened it for requests. `None` on outgoing connections. An outgoing
-    /// connection offers only one protocol name, so this side can send data at once. With two names, it would have to
-    /// wait until the other side has chosen one.
-    pub(super) requests: Option<ConnectionHandover>,
-}
-
-/// The connection is for requests, so the request service has it now. libp2p sees this as a failed connection.
-#[derive(Debug, thiserror::Error)]
-#[error("the connection is for requests")]
-pub(super) struct HandedOver;
+pub(super) struct Yamux;
 
 impl Yamux {
     fn over<C: AsyncRead + AsyncWrite + Unpin>(socket: C, mode: Mode) -> Muxer<C> {
@@ -65,33 +51,27 @@ impl Yamux {
 
 impl UpgradeInfo for Yamux {
     type Info = &'static str;
-    type InfoIter = iter::Chain<iter::Once<&'static str>, option::IntoIter<&'static str>>;
+    type InfoIter = iter::Once<&'static str>;
 
     fn protocol_info(&self) -> Self::InfoIter {
-        iter::once(REPLICATION_PROTOCOL).chain(self.requests.as_ref().map(|_| REQUEST_PROTOCOL))
+        iter::once(PROTOCOL)
     }
 }
 
-impl<C: AsyncRead + AsyncWrite + Send + Unpin + 'static> InboundConnectionUpgrade<C> for Yamux {
+impl<C: AsyncRead + AsyncWrite + Unpin> InboundConnectionUpgrade<C> for Yamux {
     type Output = Muxer<C>;
-    type Error = HandedOver;
-    type Future = Ready<Result<Muxer<C>, HandedOver>>;
+    type Error = Infallible;
+    type Future = Ready<Result<Muxer<C>, Infallible>>;
 
-    fn upgrade_inbound(self, socket: C, protocol: Self::Info) -> Self::Future {
-        match self.requests {
-            Some(requests) if protocol == REQUEST_PROTOCOL => {
-                requests.hand_over(Box::new(socket));
-                future::err(HandedOver)
-            }
-            _ => future::ok(Yamux::over(socket, Mode::Server)),
-        }
+    fn upgrade_inbound(self, socket: C, _: Self::Info) -> Self::Future {
+        future::ok(Yamux::over(socket, Mode::Server))
     }
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> OutboundConnectionUpgrade<C> for Yamux {
     type Output = Muxer<C>;
-    type Error = HandedOver;
-    type Future = Ready<Result<Muxer<C>, HandedOver>>;
+    type Error = Infallible;
+    type Future = Ready<Result<Muxer<C>, Infallible>>;
 
     fn upgrade_outbound(self, socket: C, _: Self::Info) -> Self::Future {
         future::ok(Yamux::over(socket, Mode::Client))

@@ -2,7 +2,10 @@
 //!
 //! A peer opens a connection to another one when it needs the first stream, and closes it some time after the last stream has
 //! ended. These connections are separate from those for replication, so neither their number nor a slow reader affects
-//! replication. They use the same port and the same handshake, but another protocol name ([`REQUEST_PROTOCOL`]).
+//! replication. They use the same port and the same keys, but begin with other bytes, see [`handshake`].
+//!
+//! If the other peer cannot be dialled, it is asked to [dial back](dial_back). So a request works if one of the two peers can
+//! dial the other one.
 //!
 //! ```text
 //!  RequestOpener::open ──▶ ConnectionTask ══ TCP, Noise, Yamux ══ ConnectionTask ──▶ IncomingRequestStream
@@ -10,38 +13,44 @@
 //! ```
 
 mod connection;
+mod dial_back;
 mod dialer;
+mod handover;
+mod handshake;
 mod limits;
 mod opener;
 mod received;
 mod stream;
 #[cfg(test)]
 mod tests;
-mod upgrade;
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::mpsc;
+use libp2p::noise;
+use libp2p::tcp::tokio::TcpStream;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
 use connection::{ConnectionRole, ConnectionTask};
+pub use dial_back::{DialBackCall, DialBackCalls};
+use dialer::RequestDialer;
+pub(super) use handover::{ConnectionAcceptor, HandedOver};
+use handshake::{AuthenticatedConnection, Purpose};
 use limits::{ConnectionLimits, NetworkLimit, STREAMS_MAX, SharedLimits};
 pub use opener::{RequestOpener, RequestStreamError};
 pub use stream::RequestStream;
-pub(super) use upgrade::{
-    AuthenticatedConnection, ConnectionAcceptor, ConnectionHandover, RequestSocket, RequestUpgrade,
-};
 
-use super::Config;
+use super::{Config, SwarmStartError, transport};
 use gossip::PeerId;
 
-/// Name of the multiplexer on connections for requests.
-pub(super) const REQUEST_PROTOCOL: &str = "/scope/request/1";
+/// Maximum number of pending handshakes of connections that other peers have dialled.
+const HANDSHAKES_MAX: usize = 256;
 
-/// Maximum number of connections that other peers have opened.
+/// Maximum number of connections on which other peers open streams.
 const CONNECTIONS_MAX: usize = 128;
 
 /// A stream that another peer has opened.
@@ -49,7 +58,7 @@ const CONNECTIONS_MAX: usize = 128;
 pub struct IncomingRequestStream {
     /// The peer. It has proven that it has the private key of this id.
     pub peer: PeerId,
-    /// Remote address of the connection. The port is not the one on which the peer listens.
+    /// Remote address of the connection. If the peer has dialled, the port is not the one on which it listens.
     pub address: SocketAddr,
     /// The stream.
     pub stream: RequestStream,
@@ -57,7 +66,12 @@ pub struct IncomingRequestStream {
 
 /// Accepts connections for requests.
 pub(super) struct RequestService {
+    noise: noise::Config,
+    /// Connections that other peers have dialled, before their handshake.
+    sockets: mpsc::Receiver<(TcpStream, SocketAddr)>,
+    /// Connections on which other peers will open streams, whichever side has dialled.
     connections: mpsc::Receiver<AuthenticatedConnection>,
+    opener: RequestOpener,
     incoming: mpsc::Sender<IncomingRequestStream>,
     idle_max: Duration,
     tasks: TaskTracker,
@@ -74,36 +88,77 @@ pub(super) struct RequestParts {
 }
 
 impl RequestService {
-    /// A service that ends when `stop` is cancelled.
-    pub(super) fn create(config: &Config, us: PeerId, stop: CancellationToken) -> RequestParts {
-        let (acceptor, connections) = ConnectionAcceptor::new();
+    /// A service that ends when `stop` is cancelled. `own_addresses` are the addresses that this peer listens on.
+    pub(super) fn create(
+        config: &Config,
+        us: PeerId,
+        own_addresses: watch::Receiver<Vec<SocketAddr>>,
+        stop: CancellationToken,
+    ) -> Result<RequestParts, SwarmStartError> {
+        let noise = transport::noise(&config.keypair, config.secret.as_ref())
+            .map_err(|error| SwarmStartError::Noise(error.to_string()))?;
+        let (acceptor, sockets) = ConnectionAcceptor::new();
+        let (to_serve, connections) = mpsc::channel(CONNECTIONS_MAX);
         // There is room for all streams that can be open at the same time, so a burst of requests is not refused.
         let (incoming_out, incoming) = mpsc::channel(STREAMS_MAX);
-        let tasks = TaskTracker::new();
-        let opener = RequestOpener::new(config, us, tasks.clone(), stop.clone());
-        let service =
-            RequestService { connections, incoming: incoming_out, idle_max: config.request_idle_max, tasks, stop };
-        RequestParts { service, acceptor, opener, incoming }
+        let (tasks, idle_max) = (TaskTracker::new(), config.request_idle_max);
+        let dialer = RequestDialer { noise: noise.clone(), own_addresses };
+        let opener = RequestOpener::new(us, dialer, to_serve, idle_max, tasks.clone(), stop.clone());
+        let service = RequestService {
+            noise,
+            sockets,
+            connections,
+            opener: opener.clone(),
+            incoming: incoming_out,
+            idle_max,
+            tasks,
+            stop,
+        };
+        Ok(RequestParts { service, acceptor, opener, incoming })
     }
 
     /// Runs until the service is stopped and all its connections are closed.
     pub(super) async fn run(mut self) {
+        let handshakes = NetworkLimit::new(HANDSHAKES_MAX);
         let (connections, limits) = (NetworkLimit::new(CONNECTIONS_MAX), SharedLimits::new());
-        while let Some(Some(connection)) = self.stop.run_until_cancelled(self.connections.recv()).await {
-            let Some(place) = connections.take(connection.address.ip()) else {
-                debug!(address = %connection.address, "connection for requests refused: too many are open");
-                continue;
-            };
-            let role = ConnectionRole::Acceptor(self.incoming.clone());
-            let task = ConnectionTask::new(connection, role, ConnectionLimits::new(limits.clone()), self.idle_max);
-            let stop = self.stop.clone();
-            self.tasks.spawn(async move {
-                task.run(stop).await;
-                drop(place);
-            });
+        loop {
+            tokio::select! {
+                () = self.stop.cancelled() => break,
+                Some((socket, address)) = self.sockets.recv() => self.authenticate(socket, address, &handshakes),
+                Some(connection) = self.connections.recv() => self.serve(connection, &connections, &limits),
+            }
         }
-        self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
+    }
+
+    /// Starts the handshake of a connection that another peer has dialled.
+    fn authenticate(&self, socket: TcpStream, address: SocketAddr, handshakes: &Arc<NetworkLimit>) {
+        let Some(place) = handshakes.take(address.ip()) else {
+            return debug!(%address, "connection for requests refused: too many handshakes are pending");
+        };
+        let (noise, opener) = (self.noise.clone(), self.opener.clone());
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            match handshake::respond(noise, socket, address).await {
+                Ok((connection, Purpose::Request)) => opener.serve(connection),
+                Ok((connection, Purpose::DialBack)) => opener.take_dialled_back(connection),
+                Err(reason) => debug!(%address, %reason, "incoming connection for requests failed"),
+            }
+            drop(place);
+        }));
+    }
+
+    /// Starts to accept the streams of a connection.
+    fn serve(&self, connection: AuthenticatedConnection, connections: &Arc<NetworkLimit>, limits: &SharedLimits) {
+        let Some(place) = connections.take(connection.address.ip()) else {
+            return debug!(address = %connection.address, "connection for requests refused: too many are open");
+        };
+        let role = ConnectionRole::Acceptor(self.incoming.clone());
+        let task = ConnectionTask::new(connection, role, ConnectionLimits::new(limits.clone()), self.idle_max);
+        let stop = self.stop.clone();
+        self.tasks.spawn(async move {
+            task.run(stop).await;
+            drop(place);
+        });
     }
 }

@@ -1,29 +1,28 @@
-//! Sets up connections: TCP, then Noise, then Yamux. If a step fails, the error names the step. One transport is for
-//! replication, and one is for outgoing [requests](super::requests). The transport for replication also accepts
-//! incoming requests.
+//! Sets up connections: TCP, then Noise, then Yamux. If a step fails, the error names the step. Incoming connections for
+//! [requests](super::requests) leave the transport after the first step.
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
+use libp2p::core::Transport;
 use libp2p::core::muxing::StreamMuxerBox;
 use libp2p::core::transport::Boxed;
 use libp2p::core::transport::timeout::TransportTimeoutError;
 use libp2p::core::upgrade::{NegotiationError, Version};
-use libp2p::core::{ConnectedPoint, Transport};
 use libp2p::swarm::derive_prelude::Either;
 use libp2p::{TransportError, noise, tcp};
 use libp2p_identity::Keypair;
 
-use super::mux::{HandedOver, Yamux};
-use super::requests::{ConnectionAcceptor, RequestSocket, RequestUpgrade};
+use super::mux::Yamux;
+use super::requests::{ConnectionAcceptor, HandedOver};
 use super::secret_check::SecretCheck;
 use gossip::secret::{ClusterSecret, OPEN_PROLOGUE};
 
 /// Timeout for setting up a connection, from the first packet to the end of the handshakes. While a host is unreachable, TCP
 /// repeats the first packet after 1, 3 and 7 s. This timeout ends the dial before the long pause, and a new dial starts with
 /// short pauses again. So a host that is reachable again is usually noticed within three seconds.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 
 /// A TCP transport. On each connection, the other side has proven that it has the private key of its peer id, and that it
 /// knows our secret. Incoming connections for requests go to `requests` and fail with [`TransportFailure::HandedOver`].
@@ -32,37 +31,19 @@ pub(super) fn transport(
     secret: Option<&ClusterSecret>,
     requests: ConnectionAcceptor,
 ) -> Result<Boxed<(libp2p::PeerId, StreamMuxerBox)>, noise::Error> {
-    Ok(tcp()
+    Ok(tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
+        .and_then(move |socket, endpoint| requests.filter(socket, endpoint))
         .upgrade(Version::V1Lazy)
         .authenticate(SecretCheck(noise(keypair, secret)?))
-        .multiplex_ext(move |peer: &libp2p::PeerId, endpoint: &ConnectedPoint| Yamux {
-            requests: requests.handover(*peer, endpoint),
-        })
+        .multiplex(Yamux)
         .timeout(HANDSHAKE_MAX)
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)))
         .map_err(TransportFailure::from)
         .boxed())
 }
 
-/// Like [`transport`], but for outgoing connections for requests. The result is only a socket. The request service runs Yamux on it.
-pub(super) fn request_transport(
-    keypair: &Keypair,
-    secret: Option<&ClusterSecret>,
-) -> Result<Boxed<(libp2p::PeerId, RequestSocket)>, noise::Error> {
-    Ok(tcp()
-        .upgrade(Version::V1Lazy)
-        .authenticate(noise(keypair, secret)?)
-        .multiplex(RequestUpgrade)
-        .timeout(HANDSHAKE_MAX)
-        .map_err(TransportFailure::from)
-        .boxed())
-}
-
-fn tcp() -> tcp::tokio::Transport {
-    tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
-}
-
-fn noise(keypair: &Keypair, secret: Option<&ClusterSecret>) -> Result<noise::Config, noise::Error> {
+/// The settings of the Noise handshake, for links and for requests.
+pub(super) fn noise(keypair: &Keypair, secret: Option<&ClusterSecret>) -> Result<noise::Config, noise::Error> {
     let prologue = secret.map_or_else(|| OPEN_PROLOGUE.to_vec(), |it| it.noise_prologue().to_vec());
     Ok(noise::Config::new(keypair)?.with_prologue(prologue))
 }
@@ -100,20 +81,23 @@ impl TransportFailure {
     /// Converts libp2p's error of an upgrade, which is the Noise or the Yamux step. The type of the error is private,
     /// but its source says what went wrong.
     fn of_upgrade(error: &dyn Error) -> TransportFailure {
-        if error.source().is_some_and(<dyn Error>::is::<HandedOver>) {
-            return TransportFailure::HandedOver(HandedOver);
-        }
         match error.source().and_then(|cause| cause.downcast_ref()) {
-            Some(noise::Error::Io(error)) if is_closed(error.kind()) => TransportFailure::NoiseClosed,
+            Some(error) => TransportFailure::of_noise(error),
+            None => TransportFailure::Negotiation(error.to_string()),
+        }
+    }
+
+    pub(super) fn of_noise(error: &noise::Error) -> TransportFailure {
+        match error {
+            noise::Error::Io(error) if is_closed(error.kind()) => TransportFailure::NoiseClosed,
             // The protocol negotiation fails with an IO error that contains a `NegotiationError` or nothing. The failure appears
             // here because Noise starts before the negotiation has finished (`V1Lazy`).
-            Some(noise::Error::Io(error))
+            noise::Error::Io(error)
                 if error.get_ref().is_none_or(<dyn Error + Send + Sync>::is::<NegotiationError>) =>
             {
                 TransportFailure::Negotiation(error.to_string())
             }
-            Some(error) => TransportFailure::Noise(error.to_string()),
-            None => TransportFailure::Negotiation(error.to_string()),
+            error => TransportFailure::Noise(error.to_string()),
         }
     }
 }
@@ -124,17 +108,19 @@ pub(super) fn is_closed(kind: ErrorKind) -> bool {
     matches!(kind, BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof | WriteZero)
 }
 
-/// Errors of the three steps, as libp2p nests them.
-type Nested<Noise, Yamux> = TransportTimeoutError<Either<Either<io::Error, Noise>, Yamux>>;
+/// Errors of the steps, as libp2p nests them.
+type Nested<Noise, Yamux> = TransportTimeoutError<Either<Either<Either<io::Error, HandedOver>, Noise>, Yamux>>;
 
 impl<Noise: Error, Yamux: Error> From<Nested<Noise, Yamux>> for TransportFailure {
     fn from(error: Nested<Noise, Yamux>) -> TransportFailure {
+        use Either::{Left, Right};
+        use TransportTimeoutError::{Other, Timeout, TimerError};
         match error {
-            TransportTimeoutError::Timeout => TransportFailure::Timeout,
-            TransportTimeoutError::TimerError(error)
-            | TransportTimeoutError::Other(Either::Left(Either::Left(error))) => TransportFailure::Tcp(error),
-            TransportTimeoutError::Other(Either::Left(Either::Right(error))) => TransportFailure::of_upgrade(&error),
-            TransportTimeoutError::Other(Either::Right(error)) => TransportFailure::of_upgrade(&error),
+            Timeout => TransportFailure::Timeout,
+            TimerError(error) | Other(Left(Left(Left(error)))) => TransportFailure::Tcp(error),
+            Other(Left(Left(Right(handed_over)))) => TransportFailure::HandedOver(handed_over),
+            Other(Left(Right(error))) => TransportFailure::of_upgrade(&error),
+            Other(Right(error)) => TransportFailure::of_upgrade(&error),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The task of one connection for requests. The side that dialled opens streams, and the other side accepts them.
+//! The task of one connection for requests. One side opens streams, and the other side accepts them.
 
 use std::future::{pending, poll_fn};
 use std::net::SocketAddr;
@@ -12,10 +12,10 @@ use tracing::debug;
 use yamux::{ConnectionError, Mode};
 
 use super::IncomingRequestStream;
+use super::handshake::AuthenticatedConnection;
 use super::limits::{ConnectionLimits, STREAMS_PER_CONNECTION_MAX};
 use super::received::{MonitoredSocket, ReceivedData};
 use super::stream::{RequestStream, answer};
-use super::upgrade::AuthenticatedConnection;
 use crate::swarm::dial::DialError;
 use gossip::PeerId;
 
@@ -92,11 +92,11 @@ pub(super) async fn refuse_calls(mut calls: mpsc::Receiver<StreamCall>, reason: 
     }
 }
 
-/// Which side opens the streams of a connection: always the side that has dialled.
+/// Which side opens the streams of a connection. This is the side that has dialled, unless it has dialled back.
 pub(super) enum ConnectionRole {
-    /// This side has dialled. The calls for streams come from this channel.
+    /// This side opens streams. The calls for streams come from this channel.
     Opener(mpsc::Receiver<StreamCall>),
-    /// The other side has dialled. Its streams go to this channel.
+    /// The other side opens streams. They go to this channel.
     Acceptor(mpsc::Sender<IncomingRequestStream>),
 }
 
@@ -126,7 +126,7 @@ impl ConnectionTask {
         let AuthenticatedConnection { peer, address, socket } = connection;
         let (mode, idle_max) = match role {
             ConnectionRole::Opener(_) => (Mode::Client, idle_max),
-            // The side that has dialled should close an idle connection. If this side closed it while the other side
+            // The side that opens streams should close an idle connection. If this side closed it while the other side
             // opens a stream, the stream would fail. So this side waits longer.
             ConnectionRole::Acceptor(_) => (Mode::Server, idle_max.saturating_mul(2)),
         };

@@ -1,84 +1,102 @@
-//! Opens connections for requests. The swarm does not manage these connections, so they do not count towards its limit
-//! of neighbours.
+//! Dials connections for requests. The swarm does not manage these connections, so they do not count towards its limits of
+//! neighbours and dials.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use libp2p::core::Endpoint;
-use libp2p::core::transport::{Boxed, DialOpts, PortUse, Transport, TransportError};
-use libp2p_identity::Keypair;
+use libp2p::noise;
+use libp2p::tcp::tokio::TcpStream;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
 
-use super::upgrade::{AuthenticatedConnection, RequestSocket};
-use crate::swarm::address::multiaddr;
-use crate::swarm::dial::{DialError, wrong_peer};
-use crate::swarm::transport::request_transport;
+use super::handshake::{self, AuthenticatedConnection, Purpose, broken, in_time};
+use crate::swarm::dial::DialError;
 use gossip::PeerId;
-use gossip::secret::ClusterSecret;
 
 /// Time after which the next address is dialled, although the previous one has not answered yet. The value is from Happy
 /// Eyeballs (RFC 8305).
 const HEAD_START: Duration = Duration::from_millis(250);
 
-/// The keys with which this peer authenticates itself.
-#[derive(Clone)]
+/// Like [`HEAD_START`], but after an address has accepted the TCP connection. One of the two hosts is then probably busy, and
+/// further handshakes would add to its load.
+const HEAD_START_OF_HANDSHAKE: Duration = Duration::from_secs(2);
+
+/// Dials other peers.
 pub(super) struct RequestDialer {
-    keypair: Keypair,
-    secret: Option<ClusterSecret>,
+    pub(super) noise: noise::Config,
+    /// The addresses that this peer listens on.
+    pub(super) own_addresses: watch::Receiver<Vec<SocketAddr>>,
 }
 
 impl RequestDialer {
-    pub(super) fn new(keypair: Keypair, secret: Option<ClusterSecret>) -> RequestDialer {
-        RequestDialer { keypair, secret }
-    }
-
-    /// Dials the addresses of a peer in quick succession, until one works. If all addresses fail, returns the error of
-    /// the attempt that got furthest.
+    /// Dials the addresses of a peer in quick succession, until one works. Calls `on_silence` each time that an address has
+    /// used up its head start. If all addresses fail, returns the error of the attempt that got furthest.
     pub(super) async fn dial(
-        self,
+        &self,
         peer: PeerId,
-        addresses: Vec<SocketAddr>,
+        addresses: &[SocketAddr],
+        purpose: Purpose,
+        on_silence: impl Fn(),
     ) -> Result<AuthenticatedConnection, DialError> {
-        let mut transport = request_transport(&self.keypair, self.secret.as_ref())
-            .map_err(|error| DialError::Other(error.to_string()))?;
-        let mut addresses = addresses.into_iter();
-        let mut attempts = FuturesUnordered::new();
+        if addresses.is_empty() {
+            return Err(DialError::NoAddress);
+        }
+        // Many hosts have the same addresses, such as the address of Docker's bridge.
+        let own = self.own_addresses.borrow().clone();
+        let mut addresses = addresses.iter().copied().filter(move |address| !own.contains(address));
+        let (mut connects, mut handshakes) = (FuturesUnordered::new(), FuturesUnordered::new());
         let mut furthest = None;
         loop {
             if let Some(address) = addresses.next() {
-                attempts.push(dial_address(&mut transport, peer, address));
+                connects.push(connect(address));
             }
-            match tokio::time::timeout(HEAD_START, attempts.next()).await {
-                Ok(Some(Ok(connection))) => return Ok(connection),
-                Ok(Some(Err(reason))) => furthest = furthest.max(Some(ranked(reason))),
-                Ok(None) => return Err(furthest.map_or(DialError::NoAddress, |(_, reason)| reason)),
-                Err(_) => {} // no answer yet
+            if connects.is_empty() && handshakes.is_empty() {
+                return Err(furthest.map_or(DialError::Itself, |(_, reason)| reason));
+            }
+            let started = Instant::now();
+            let failure = loop {
+                let head_start = if handshakes.is_empty() { HEAD_START } else { HEAD_START_OF_HANDSHAKE };
+                tokio::select! {
+                    biased;
+                    Some(connected) = connects.next() => match connected {
+                        Ok((socket, address)) => handshakes.push(self.initiate(peer, socket, address, purpose)),
+                        Err(reason) => break Some(reason),
+                    },
+                    Some(authenticated) = handshakes.next() => match authenticated {
+                        Ok(connection) => return Ok(connection),
+                        Err(reason) => break Some(reason),
+                    },
+                    () = sleep_until(started + head_start) => break None,
+                }
+            };
+            match failure {
+                Some(reason) => furthest = furthest.max(Some(ranked(reason))),
+                None => on_silence(),
             }
         }
     }
+
+    async fn initiate(
+        &self,
+        peer: PeerId,
+        socket: TcpStream,
+        address: SocketAddr,
+        purpose: Purpose,
+    ) -> Result<AuthenticatedConnection, DialError> {
+        let connection = handshake::initiate(self.noise.clone(), socket, address, purpose).await?;
+        if connection.peer == peer { Ok(connection) } else { Err(DialError::WrongPeer { found: connection.peer }) }
+    }
 }
 
-/// Ranks an error. The error that another peer answered ranks lowest. It says little about the wanted peer, because
-/// many hosts publish the same addresses, such as the address of Docker's bridge.
+/// Ranks an error. The error that another peer answered ranks lowest, because it says little about the wanted peer.
 fn ranked(reason: DialError) -> (bool, DialError) {
     (!matches!(reason, DialError::WrongPeer { .. }), reason)
 }
 
-fn dial_address(
-    transport: &mut Boxed<(libp2p::PeerId, RequestSocket)>,
-    peer: PeerId,
-    address: SocketAddr,
-) -> impl Future<Output = Result<AuthenticatedConnection, DialError>> + Send + use<> {
-    let options = DialOpts { role: Endpoint::Dialer, port_use: PortUse::New };
-    let dialing = transport.dial(multiaddr(address), options);
-    async move {
-        let dialing = dialing.map_err(|error| DialError::from_transport(&error))?;
-        let (found, RequestSocket(socket)) =
-            dialing.await.map_err(|error| DialError::from_transport(&TransportError::Other(error)))?;
-        if found != peer.into() {
-            return Err(wrong_peer(found));
-        }
-        Ok(AuthenticatedConnection { peer, address, socket })
-    }
+async fn connect(address: SocketAddr) -> Result<(TcpStream, SocketAddr), DialError> {
+    let socket = in_time(async { tokio::net::TcpStream::connect(address).await.map_err(broken) }).await?;
+    socket.set_nodelay(true).map_err(broken)?;
+    Ok((TcpStream(socket), address))
 }

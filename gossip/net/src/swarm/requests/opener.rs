@@ -3,25 +3,29 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::connection::{ConnectionRole, ConnectionTask, StreamCall, StreamOpener, StreamRefusal, refuse_calls};
+use super::dial_back::{DialBackCalls, DialBacks};
 use super::dialer::RequestDialer;
+use super::handshake::{AuthenticatedConnection, Purpose};
 use super::limits::{ConnectionLimits, SharedLimits};
 use super::stream::RequestStream;
-use super::upgrade::AuthenticatedConnection;
-use crate::swarm::Config;
 use crate::swarm::dial::DialError;
 use gossip::PeerId;
 
 /// Maximum time to open a stream. This is enough to try all addresses, unless an old connection was tried first.
 const OPEN_MAX: Duration = Duration::from_secs(9);
+
+/// If all addresses of a peer fail earlier, the peer has this time to dial back. The time begins with the dial.
+const DIAL_BACK_MAX: Duration = Duration::from_secs(4);
 
 /// Maximum number of connections. To open another one, the idle connection that was not used for the longest time is
 /// closed.
@@ -37,6 +41,9 @@ pub struct RequestOpener(Arc<OpenerState>);
 struct OpenerState {
     us: PeerId,
     dialer: RequestDialer,
+    dial_backs: DialBacks,
+    /// Gives the request service the connections on which other peers will open streams.
+    to_serve: mpsc::Sender<AuthenticatedConnection>,
     connections: Mutex<HashMap<PeerId, OutgoingConnection>>,
     limits: SharedLimits,
     idle_max: Duration,
@@ -70,13 +77,22 @@ pub enum RequestStreamError {
 }
 
 impl RequestOpener {
-    pub(super) fn new(config: &Config, us: PeerId, tasks: TaskTracker, stop: CancellationToken) -> RequestOpener {
+    pub(super) fn new(
+        us: PeerId,
+        dialer: RequestDialer,
+        to_serve: mpsc::Sender<AuthenticatedConnection>,
+        idle_max: Duration,
+        tasks: TaskTracker,
+        stop: CancellationToken,
+    ) -> RequestOpener {
         RequestOpener(Arc::new(OpenerState {
             us,
-            dialer: RequestDialer::new(config.keypair.clone(), config.secret.clone()),
+            dialer,
+            dial_backs: DialBacks::default(),
+            to_serve,
             connections: Mutex::default(),
             limits: SharedLimits::new(),
-            idle_max: config.request_idle_max,
+            idle_max,
             tasks,
             stop,
         }))
@@ -85,7 +101,7 @@ impl RequestOpener {
     /// Opens a stream to a peer, and waits until the peer has accepted it. Needs at most nine seconds.
     ///
     /// Uses the connection of earlier streams if there is one. Otherwise dials the first 16 addresses in quick succession,
-    /// until one leads to the peer.
+    /// until one leads to the peer. If they fail or are silent, also asks the peer to dial back.
     ///
     /// # Errors
     /// See [`RequestStreamError`].
@@ -110,10 +126,38 @@ impl RequestOpener {
             }
         }
     }
+
+    /// The peers that should dial this one. The caller must pass each new call to its peer, which answers with
+    /// [`RequestOpener::dial_back`]. While no such receiver exists, no peer is called.
+    #[must_use]
+    pub fn dial_back_calls(&self) -> watch::Receiver<DialBackCalls> {
+        self.0.dial_backs.subscribe()
+    }
+
+    /// Answers the call of another peer: dials it, so that it can open streams to this peer. Needs at most nine seconds.
+    ///
+    /// # Errors
+    /// The error of the attempt that got furthest.
+    pub async fn dial_back(&self, peer: PeerId, mut addresses: Vec<SocketAddr>) -> Result<(), DialError> {
+        addresses.truncate(ADDRESSES_MAX);
+        let dialing = self.0.dialer.dial(peer, &addresses, Purpose::DialBack, || {});
+        self.serve(timeout(OPEN_MAX, dialing).await.unwrap_or(Err(DialError::Timeout))?);
+        Ok(())
+    }
+
+    /// Lets the other side of a connection open streams. Closes the connection if too many wait for the service.
+    pub(super) fn serve(&self, connection: AuthenticatedConnection) {
+        let _ = self.0.to_serve.try_send(connection);
+    }
+
+    /// Takes a connection with which another peer answers a call.
+    pub(super) fn take_dialled_back(&self, connection: AuthenticatedConnection) {
+        self.0.dial_backs.answer(connection);
+    }
 }
 
 impl OpenerState {
-    async fn open(&self, peer: PeerId, addresses: &[SocketAddr]) -> Result<RequestStream, StreamRefusal> {
+    async fn open(self: &Arc<Self>, peer: PeerId, addresses: &[SocketAddr]) -> Result<RequestStream, StreamRefusal> {
         let (opener, is_new) = self.connection(peer, addresses)?;
         match opener.open().await {
             // The connection has just been closed, or the peer has restarted. A new connection may work.
@@ -126,7 +170,11 @@ impl OpenerState {
     }
 
     /// The connection to a peer. If there is none, starts to dial the peer, and returns `true` as the second value.
-    fn connection(&self, peer: PeerId, addresses: &[SocketAddr]) -> Result<(StreamOpener, bool), StreamRefusal> {
+    fn connection(
+        self: &Arc<Self>,
+        peer: PeerId,
+        addresses: &[SocketAddr],
+    ) -> Result<(StreamOpener, bool), StreamRefusal> {
         let now = Instant::now();
         let mut connections = self.connections();
         connections.retain(|_, it| !it.opener.is_closed());
@@ -142,9 +190,57 @@ impl OpenerState {
         let limits = ConnectionLimits::new(self.limits.clone());
         let (opener, calls) = StreamOpener::new(limits.clone());
         connections.insert(peer, OutgoingConnection { opener: opener.clone(), used_at: now });
-        let (dialing, idle_max) = (self.dialer.clone().dial(peer, addresses.to_vec()), self.idle_max);
-        self.tasks.spawn(run_connection(dialing, calls, limits, idle_max, self.stop.clone()));
+        self.tasks.spawn(self.clone().run_connection(peer, addresses.to_vec(), calls, limits));
         Ok((opener, true))
+    }
+
+    /// Connects to a peer, and then runs the connection until it is no longer needed.
+    async fn run_connection(
+        self: Arc<Self>,
+        peer: PeerId,
+        addresses: Vec<SocketAddr>,
+        calls: mpsc::Receiver<StreamCall>,
+        limits: ConnectionLimits,
+    ) {
+        let (idle_max, stop) = (self.idle_max, self.stop.clone());
+        let connected = stop.run_until_cancelled(self.connect(peer, &addresses)).await;
+        match connected {
+            Some(Ok(connection)) => {
+                ConnectionTask::new(connection, ConnectionRole::Opener(calls), limits, idle_max).run(stop).await;
+            }
+            Some(Err(reason)) => refuse_calls(calls, &reason).await,
+            None => {}
+        }
+    }
+
+    /// Dials a peer. Also asks it to dial back, as soon as the dial fails or gets no answer, or at once if the peer had to dial
+    /// back the last time. Returns the first connection.
+    async fn connect(&self, peer: PeerId, addresses: &[SocketAddr]) -> Result<AuthenticatedConnection, DialError> {
+        let (deadline, has_failed) = (Instant::now() + DIAL_BACK_MAX, CancellationToken::new());
+        let dialing = self.dialer.dial(peer, addresses, Purpose::Request, || has_failed.cancel());
+        if !self.dial_backs.are_carried() || self.dialer.own_addresses.borrow().is_empty() {
+            return dialing.await;
+        }
+        let mut dialled_back = pin!(async {
+            if !self.dial_backs.has_dialled_back(peer) {
+                has_failed.cancelled().await;
+            }
+            self.dial_backs.call(peer).await
+        });
+        let dialled = tokio::select! {
+            connection = &mut dialled_back => return Ok(connection),
+            dialled = dialing => dialled,
+        };
+        match dialled {
+            Ok(connection) => {
+                self.dial_backs.forget(peer);
+                Ok(connection)
+            }
+            Err(reason) => {
+                has_failed.cancel();
+                timeout_at(deadline, dialled_back).await.map_err(|_| reason)
+            }
+        }
     }
 
     /// Forgets a connection that accepts no more streams. Its open streams continue.
@@ -163,23 +259,6 @@ impl OpenerState {
 impl fmt::Debug for RequestOpener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RequestOpener").field("connections", &self.0.connections().len()).finish_non_exhaustive()
-    }
-}
-
-/// Dials a peer, and then runs the connection until it is no longer needed.
-async fn run_connection(
-    dialing: impl Future<Output = Result<AuthenticatedConnection, DialError>>,
-    calls: mpsc::Receiver<StreamCall>,
-    limits: ConnectionLimits,
-    idle_max: Duration,
-    stop: CancellationToken,
-) {
-    match stop.run_until_cancelled(dialing).await {
-        Some(Ok(connection)) => {
-            ConnectionTask::new(connection, ConnectionRole::Opener(calls), limits, idle_max).run(stop).await;
-        }
-        Some(Err(reason)) => refuse_calls(calls, &reason).await,
-        None => {}
     }
 }
 

@@ -12,8 +12,8 @@ use std::task::{Context, Poll, ready};
 
 use futures::io::{AsyncRead, AsyncWrite};
 
+use super::handshake::Socket;
 use super::limits::{NetworkLimit, NetworkPlace};
-use super::upgrade::Socket;
 
 /// Unread frames are counted in blocks of this number. A block takes about 256 KiB of memory. For each block except the
 /// first one, a connection needs a place in a [`NetworkLimit`]. Honest peers can need several blocks too, for example

@@ -1,15 +1,13 @@
 //! Tests with peers that violate the protocol. They complete the handshakes correctly and misbehave afterwards.
 
-use futures::{AsyncReadExt as _, AsyncWriteExt as _, StreamExt as _};
+use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use libp2p_identity::Keypair;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::dialer::RequestDialer;
-use super::upgrade::Socket;
+use super::handshake::Socket;
 use super::*;
-use crate::swarm::address::multiaddr;
 use crate::swarm::dial::DialError;
-use crate::swarm::{SwarmHandle, behaviour, start};
+use crate::swarm::{SwarmHandle, start};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -43,8 +41,11 @@ fn frame(kind: u8, flags: u16, stream: u32, length: u32, body: &[u8]) -> Vec<u8>
 
 /// A connection for requests to an honest peer, without Yamux.
 async fn rogue(honest: &SwarmHandle) -> Box<dyn Socket> {
-    let dialer = RequestDialer::new(Keypair::generate_ed25519(), None);
-    within(dialer.dial(honest.peer, honest.listens.clone())).await.unwrap().socket
+    let dialer = RequestDialer {
+        noise: transport::noise(&Keypair::generate_ed25519(), None).unwrap(),
+        own_addresses: watch::channel(Vec::new()).1,
+    };
+    within(dialer.dial(honest.peer, &honest.listens, Purpose::Request, || {})).await.unwrap().socket
 }
 
 /// Waits until the honest peer closes the connection.
@@ -109,29 +110,20 @@ async fn streams_beyond_the_limit_are_refused() {
 
 /// A peer that accepts connections for requests, and then sends `answer` instead of speaking Yamux.
 async fn rogue_listener(answer: Vec<u8>) -> (PeerId, SocketAddr) {
-    let config = config();
-    let (acceptor, mut connections) = ConnectionAcceptor::new();
-    let mut swarm = behaviour::swarm(&config, acceptor).unwrap();
-    swarm.listen_on(multiaddr(config.listen[0])).unwrap();
-    let address = loop {
-        if let libp2p::swarm::SwarmEvent::NewListenAddr { address, .. } = swarm.select_next_some().await {
-            break crate::swarm::address::socket_address(&address).unwrap();
-        }
-    };
+    let keypair = Keypair::generate_ed25519();
+    let noise = transport::noise(&keypair, None).unwrap();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
         let mut open = Vec::new();
-        loop {
-            tokio::select! {
-                _ = swarm.select_next_some() => {}
-                Some(mut connection) = connections.recv() => {
-                    connection.socket.write_all(&answer).await.unwrap();
-                    connection.socket.flush().await.unwrap();
-                    open.push(connection);
-                }
-            }
+        while let Ok((socket, from)) = listener.accept().await {
+            let (mut connection, _) = handshake::respond(noise.clone(), TcpStream(socket), from).await.unwrap();
+            connection.socket.write_all(&answer).await.unwrap();
+            connection.socket.flush().await.unwrap();
+            open.push(connection);
         }
     });
-    (PeerId::try_from(config.keypair.public()).unwrap(), address)
+    (PeerId::try_from(keypair.public()).unwrap(), address)
 }
 
 #[tokio::test]

@@ -172,6 +172,7 @@ async fn an_unreachable_peer_is_an_error_with_the_reason_and_all_addresses() {
         (stranger.id(), vec![stranger.address()], DialError::Secret),
         (open.id(), vec![nobody, open.address()], DialError::Secret),
         (a.id(), vec![a.address()], DialError::Itself),
+        (somebody, vec![a.address()], DialError::Itself),
         (somebody, vec![], DialError::NoAddress),
     ];
     for (peer, addresses, reason) in cases {
@@ -256,6 +257,66 @@ async fn requests_do_not_affect_replication() {
     for (theirs, flood) in unread {
         drop(theirs);
         within("the end of a flood", flood).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn pending_handshakes_for_requests_leave_room_for_links() {
+    let mut listener = SwarmPeer::new().await;
+    let mut pending = Vec::new();
+    // One host may have only 16 pending handshakes for links.
+    for _ in 0..40 {
+        let mut socket = TcpStream::connect(listener.address()).await.unwrap();
+        socket.write_all(b"/scope/request/1\x01").await.unwrap();
+        within("the preface", socket.read_exact(&mut [0; 16])).await.unwrap();
+        pending.push(socket);
+    }
+    SwarmPeer::new().await.link(&mut listener).await;
+}
+
+#[tokio::test]
+async fn a_peer_that_cannot_be_dialled_dials_back() {
+    let refusing = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap(); // the kernel connects, but nobody answers
+    for address in [refusing, silent.local_addr().unwrap()] {
+        let (a, mut hidden) =
+            (SwarmPeer::new().await, SwarmPeer::with(Config { listen: Vec::new(), ..config() }).await);
+        let mut calls = a.swarm.requests.dial_back_calls();
+        let answer = async {
+            within("a call", calls.wait_for(|calls| calls.contains_key(&hidden.id()))).await.unwrap();
+            hidden.swarm.requests.dial_back(a.id(), vec![a.address()]).await.unwrap();
+        };
+        let (ours, ()) = tokio::join!(a.request(hidden.id(), address), answer);
+        let mut theirs = hidden.incoming().await;
+        assert_eq!(theirs.peer, a.id());
+        send(&mut ours.unwrap(), &mut theirs.stream, b"hello").await;
+        // Further streams use the same connection.
+        a.request(hidden.id(), address).await.unwrap();
+        assert!(calls.borrow().is_empty(), "the call is withdrawn");
+    }
+}
+
+#[tokio::test]
+async fn a_peer_that_can_be_dialled_is_not_called() {
+    let (a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
+    let calls = a.swarm.requests.dial_back_calls();
+    a.stream_to(&mut b).await;
+    assert!(!calls.has_changed().unwrap());
+}
+
+#[tokio::test(start_paused = true)] // so the test does not have to wait
+async fn a_call_without_an_answer_is_withdrawn_and_the_next_one_is_not_urgent() {
+    let a = SwarmPeer::new().await;
+    let mut addresses = a.swarm.addresses.clone();
+    addresses.wait_for(|addresses| !addresses.is_empty()).await.unwrap();
+    let somebody = PeerId::try_from(Keypair::generate_ed25519().public()).unwrap();
+    let mut calls = a.swarm.requests.dial_back_calls();
+    for is_repeated in [false, true] {
+        let call = async { calls.wait_for(|calls| !calls.is_empty()).await.unwrap()[&somebody] };
+        let (opened, call) = tokio::join!(a.swarm.requests.open(somebody, Vec::new()), within("a call", call));
+        let want = RequestStreamError::Unreachable { addresses: Vec::new(), reason: DialError::NoAddress };
+        assert_eq!((opened.unwrap_err(), call.is_repeated), (want, is_repeated));
+        assert!(calls.borrow().is_empty());
     }
 }
 

@@ -1,0 +1,47 @@
+//! Takes incoming connections for requests out of libp2p's transport, as soon as their first byte has arrived. So their handshakes
+//! do not count towards the limits for the handshakes of links.
+
+use std::net::SocketAddr;
+
+use libp2p::core::ConnectedPoint;
+use libp2p::tcp::tokio::TcpStream;
+use tokio::sync::mpsc;
+
+use super::HANDSHAKES_MAX;
+use super::handshake::PREFACE;
+use crate::swarm::address::socket_address;
+
+/// Gives incoming connections to the request service.
+#[derive(Clone)]
+pub(in crate::swarm) struct ConnectionAcceptor(mpsc::Sender<(TcpStream, SocketAddr)>);
+
+/// The connection is for requests, so the request service has it now. libp2p sees this as a failed connection.
+#[derive(Debug, thiserror::Error)]
+#[error("the connection is for requests")]
+pub(in crate::swarm) struct HandedOver;
+
+impl ConnectionAcceptor {
+    /// The acceptor, and the queue for the request service.
+    pub(in crate::swarm) fn new() -> (ConnectionAcceptor, mpsc::Receiver<(TcpStream, SocketAddr)>) {
+        let (accepted, sockets) = mpsc::channel(HANDSHAKES_MAX);
+        (ConnectionAcceptor(accepted), sockets)
+    }
+
+    /// Takes a new connection if it is for requests, and returns all others unread. A connection for requests is closed if too
+    /// many already wait.
+    pub(in crate::swarm) async fn filter(
+        self,
+        socket: TcpStream,
+        endpoint: ConnectedPoint,
+    ) -> Result<TcpStream, HandedOver> {
+        let ConnectedPoint::Listener { send_back_addr, .. } = endpoint else { return Ok(socket) };
+        let mut first = [0];
+        if socket.0.peek(&mut first).await.is_err() || !PREFACE.starts_with(&first) {
+            return Ok(socket);
+        }
+        if let Some(address) = socket_address(&send_back_addr) {
+            let _ = self.0.try_send((socket, address));
+        }
+        Err(HandedOver)
+    }
+}
