@@ -12,6 +12,7 @@
 //!
 //! The hub decodes frames and merges facts itself, so that the network task only has to transfer bytes.
 
+mod dial_back;
 mod gauges;
 mod local_facts;
 mod mesh_report;
@@ -34,6 +35,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::metrics::PeerMetrics;
 use crate::network::{self, NetworkChannels};
+pub(crate) use dial_back::DialBackSync;
 use gauges::SummarySchedule;
 use local_facts::LocalFacts;
 pub(crate) use mesh_report::LocalMeshStatus;
@@ -79,6 +81,7 @@ pub(crate) struct Hub {
     publisher: Publisher,
     summaries: SummarySchedule,
     revoked_logins: RevokedLoginSync,
+    dial_back: DialBackSync,
     metrics: PeerMetrics,
     writer: ClusterWriter,
     /// Whether the cluster has changed since it was last sent to its readers.
@@ -109,6 +112,7 @@ enum WakeReason {
     Gauges(ui::FetchedGauges),
     Network,
     RevokedLogins,
+    DialBackCalls,
     Timer,
 }
 
@@ -121,7 +125,7 @@ impl Hub {
         mesh_status: LocalMeshStatus,
         metrics: PeerMetrics,
         raise_epoch: EpochRaiser,
-        revoked_logins: RevokedLoginSync,
+        (revoked_logins, dial_back): (RevokedLoginSync, DialBackSync),
     ) -> (Self, HubChannels) {
         let (updates, received) = mpsc::channel(UPDATES_MAX);
         let (gauges, fetched_gauges) = mpsc::channel(UPDATES_MAX);
@@ -138,6 +142,7 @@ impl Hub {
             local_facts: LocalFacts::default(),
             summaries: SummarySchedule::default(),
             revoked_logins,
+            dial_back,
             metrics,
             writer: ClusterWriter::default(),
             cluster_changed: false,
@@ -171,6 +176,7 @@ impl Hub {
                 WakeReason::Gauges(fetched) => self.store_fetched_gauges(fetched),
                 WakeReason::Network => self.take_events(),
                 WakeReason::RevokedLogins => self.publish_revoked_logins(),
+                WakeReason::DialBackCalls => self.publish_dial_back_calls(),
                 WakeReason::Timer => {
                     self.publish(self.now());
                     self.mesh.handle(self.now(), Input::Tick);
@@ -200,6 +206,7 @@ impl Hub {
             Some(fetched) = self.fetched_gauges.recv() => WakeReason::Gauges(fetched),
             () = self.links.readable() => WakeReason::Network,
             () = self.revoked_logins.changed() => WakeReason::RevokedLogins,
+            () = self.dial_back.changed() => WakeReason::DialBackCalls,
             () = timer => WakeReason::Timer,
         }
     }
@@ -250,6 +257,7 @@ impl Hub {
         let host = self.host_id(interval.origin().peer);
         let changes = differences.unwrap_or_else(|| interval.changes_after(held));
         self.revoked_logins.learn(changes);
+        self.dial_back.learn(interval.origin().peer, changes);
         self.apply(&host, changes.iter().filter_map(decode).collect());
     }
 

@@ -181,8 +181,10 @@ pub async fn run(
         reached_limits: Vec::new(),
         backlog: gossip::Backlog::default(),
     };
+    let (callers_out, callers) = mpsc::channel(requests::DIAL_BACKS_MAX);
+    let dial_back = hub::DialBackSync::new(identity.peer(), request_opener.dial_back_calls(), callers_out);
     let (hub, HubChannels { updates, gauges, cluster, peers }) =
-        Hub::new(mesh, started, links, mesh_status, metrics, epoch_raiser(identity), revoked_logins);
+        Hub::new(mesh, started, links, mesh_status, metrics, epoch_raiser(identity), (revoked_logins, dial_back));
     let mut tasks = JoinSet::new();
     // The hub has its own thread, so that a burst of facts does not delay HTTP requests.
     let (runtime, stopped) = (Handle::current(), stop.clone());
@@ -210,6 +212,7 @@ pub async fn run(
     let (to_web_server, from_peers) = mpsc::channel(REQUEST_STREAMS_MAX);
     tasks.spawn(requests::forward_incoming(incoming_requests, to_web_server).map(Ok));
     let streams = MeshStreams::new(request_opener, peers.clone());
+    tasks.spawn(stop.clone().run_until_cancelled_owned(streams.clone().answer_calls(callers)).map(|_| Ok(())));
     let (listeners, controls) = setup.finish(&config, host_controls, streams, listener, from_peers);
     let (cluster, peers) = match config.demo {
         Some(containers) => start_demo(containers, peers, &stop, &mut tasks),

@@ -4,11 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, stream};
 use gossip::PeerId;
 use gossip_net::swarm::{IncomingRequestStream, RequestOpener, RequestStreamError};
 use tokio::sync::{mpsc, watch};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use topology::HostId;
+use tracing::debug;
 use ui::MeshReport;
 use ui::peers::{LinkDirection, PeerReport};
 use ui::remote::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
@@ -16,7 +18,14 @@ use ui::remote::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, Peer
 /// Time to wait for the addresses of a peer. The report about the mesh is updated every second.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(3);
 
+/// Maximum number of peers that this one dials back at the same time. As many further calls wait.
+pub(crate) const DIAL_BACKS_MAX: usize = 64;
+
+/// Each dial back keeps its place for this time after its end. So other peers cannot cause dials at any rate.
+const DIAL_BACK_PAUSE: Duration = Duration::from_secs(1);
+
 /// Opens streams to the peers of the mesh.
+#[derive(Clone)]
 pub(crate) struct MeshStreams {
     opener: RequestOpener,
     /// Contains the names and addresses of all peers.
@@ -28,13 +37,32 @@ impl MeshStreams {
         MeshStreams { opener, mesh }
     }
 
-    async fn stream(&self, host: HostId) -> Result<Box<dyn ByteStream>, PeerUnreachable> {
-        let find = |mesh: &MeshReport| mesh.peers.iter().find(|peer| peer.id == host).map(Target::of);
+    /// Dials each peer that has asked for it, so that this peer can be reached. Returns when the channel is closed.
+    pub(crate) async fn answer_calls(self, mut callers: mpsc::Receiver<PeerId>) {
+        let callers = stream::poll_fn(|cx| callers.poll_recv(cx));
+        callers.for_each_concurrent(DIAL_BACKS_MAX, |peer| self.dial_back(peer)).await;
+    }
+
+    async fn dial_back(&self, peer: PeerId) {
+        let host = HostId::new(&peer.to_string()).expect("a peer id is base58");
+        let addresses = self.target(&host).await.map(|target| target.addresses).unwrap_or_default();
+        if let Err(reason) = self.opener.dial_back(peer, addresses).await {
+            debug!(%peer, %reason, "cannot dial back");
+        }
+        sleep(DIAL_BACK_PAUSE).await;
+    }
+
+    async fn target(&self, host: &HostId) -> Option<Target> {
+        let find = |mesh: &MeshReport| mesh.peers.iter().find(|peer| peer.id == *host).map(Target::of);
         // The facts of a new peer can be on the map before its addresses are in the report.
         let mut mesh = self.mesh.clone();
         let has_address = |mesh: &Arc<MeshReport>| find(mesh).is_some_and(|target| !target.addresses.is_empty());
         let _ = timeout(ADDRESS_PATIENCE, mesh.wait_for(has_address)).await;
-        let target = find(&self.mesh.borrow());
+        find(&self.mesh.borrow())
+    }
+
+    async fn stream(&self, host: HostId) -> Result<Box<dyn ByteStream>, PeerUnreachable> {
+        let target = self.target(&host).await;
         let (Some(Target { name, addresses }), Ok(peer)) = (target, host.as_str().parse::<PeerId>()) else {
             return Err(PeerUnreachable(format!("no host with the peer ID {host} is known")));
         };

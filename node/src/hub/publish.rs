@@ -15,7 +15,7 @@ use tracing::warn;
 
 use super::Hub;
 
-const HOST: Priority = Priority::Urgent(0);
+pub(super) const HOST: Priority = Priority::Urgent(0);
 const CONTAINERS: Priority = Priority::Urgent(1);
 const LISTENERS: Priority = Priority::Urgent(2);
 /// New flows of processes that are older than [`LASTING`].
@@ -97,7 +97,12 @@ impl Publisher {
             _ => Priority::Lazy,
         };
         let value = fact.map(|fact| Bytes::from(codec::encode(fact)));
-        if let Err(error) = self.queue.put(now, mesh, (entry_key, value), priority) {
+        self.put_entry(now, mesh, (entry_key, value), priority);
+    }
+
+    /// Adds a change to the queue. The value `None` removes the entry.
+    pub(super) fn put_entry(&mut self, now: Time, mesh: &Mesh, entry: (EntryKey, Option<Bytes>), priority: Priority) {
+        if let Err(error) = self.queue.put(now, mesh, entry, priority) {
             warn!(%error, "fact left out");
         }
     }

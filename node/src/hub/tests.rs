@@ -43,8 +43,10 @@ fn hub(limits: ReplicaLimits) -> (Hub, watch::Receiver<Cluster>) {
     let key = LoginKey::new(&[1; 32], Issuer::Host("a".to_owned()));
     let verifier = LoginVerifier::new(&key, Some(([7; 16], operator_key().public())), Vec::new()).expect("a key");
     let revoked_logins = RevokedLoginSync::new(RevokedLogins::default(), Arc::new(verifier));
+    let dial_back = DialBackSync::new(origin.peer, watch::channel(BTreeMap::new()).1, mpsc::channel(1).0);
     let metrics = PeerMetrics::default();
-    let (hub, ends) = Hub::new(mesh, Instant::now(), links, mesh_status, metrics, Box::new(Ok), revoked_logins);
+    let (hub, ends) =
+        Hub::new(mesh, Instant::now(), links, mesh_status, metrics, Box::new(Ok), (revoked_logins, dial_back));
     (hub, ends.cluster)
 }
 

@@ -1,12 +1,15 @@
-//! Tests that metrics travel between hosts only while somebody looks at them.
+//! Tests that metrics travel between hosts only while somebody looks at them, and also through a one-way firewall.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::harness::api::{Api, parent};
+use crate::harness::host::Host;
 use crate::harness::lab::lab;
+use crate::harness::logs::measured;
 use crate::harness::mesh::{MEET_BOUND, Mesh};
+use crate::harness::peer::Peer;
 use crate::harness::wait::{ensure, holds_for, wait_for};
 
 /// Time in which a host reads its gauges several times.
@@ -30,15 +33,55 @@ fn gauges_cross_the_mesh_only_for_a_viewer() {
         ensure(!has_gauges(&alpha, "beta")? && !has_gauges(&beta, "alpha")?, || "gauges arrived".to_owned())
     });
 
-    alpha.wait_view("processes?unconnected=show", |view| {
-        let mut of_beta = view.nodes.values().filter(|node| parent(node, "hosts") == Some("beta"));
-        ensure(of_beta.any(has_memory), || "no process of beta has metrics".to_owned())
-    });
+    wait_metrics(&alpha, "beta");
     assert_eq!(
         (has_gauges(&alpha, "beta"), has_gauges(&beta, "alpha")),
         (Ok(true), Ok(false)),
         "only alpha has a viewer"
     );
+}
+
+#[test]
+fn a_host_behind_a_one_way_firewall_shows_its_metrics_on_neighbours_and_on_other_hosts() {
+    let lab = lab!();
+    // On the rings of nine peers, each one has at most four neighbours.
+    let hosts = ["a", "b", "c", "d", "e", "f", "g", "h", "hidden"].map(|name| lab.host(name));
+    drop_incoming_mesh_connections(&hosts[8]);
+    let mesh = Mesh::on(hosts.into(), &["--no-docker"]);
+    let viewers: Vec<Api> = mesh.peers[..8].iter().map(Peer::api).collect();
+    for is_neighbour in [true, false] {
+        let viewer = wait_for("a viewer", MEET_BOUND, || {
+            let viewer = viewers.iter().find(|api| has_link(api, "hidden") == Some(is_neighbour));
+            viewer.ok_or_else(|| format!("no peer with is_neighbour = {is_neighbour}"))
+        });
+        let asked = Instant::now();
+        wait_metrics(viewer, "hidden");
+        measured("the first metrics of a host behind a firewall", asked.elapsed());
+    }
+}
+
+/// Drops the packets silently. The host can still dial other peers.
+#[track_caller]
+fn drop_incoming_mesh_connections(host: &Host) {
+    host.run("nft", &["add table inet firewall"]);
+    host.run("nft", &["add chain inet firewall input { type filter hook input priority 0; }"]);
+    host.run("nft", &["add rule inet firewall input tcp dport 4030 drop"]);
+}
+
+/// Whether a peer has a link to the peer on `host`. `None` if it does not know that peer.
+fn has_link(api: &Api, host: &str) -> Option<bool> {
+    let answer = api.json("/api/peers").ok()?;
+    let peer = answer["peers"].as_array()?.iter().find(|peer| peer["host"] == host)?;
+    Some(peer["link"].is_object())
+}
+
+/// Looks at the map of a peer until a process of `host` has metrics.
+#[track_caller]
+fn wait_metrics(viewer: &Api, host: &str) {
+    viewer.wait_view("processes?unconnected=show", |view| {
+        let mut of_host = view.nodes.values().filter(|node| parent(node, "hosts") == Some(host));
+        ensure(of_host.any(has_memory), || format!("no process of {host} has metrics"))
+    });
 }
 
 fn has_memory(node: &Value) -> bool {

@@ -1,0 +1,102 @@
+//! Carries the calls to dial back through the mesh. A peer that cannot dial another one publishes an entry whose key names that
+//! peer. The entry is signed and reaches all peers like a fact, so the two need not be neighbours. The map does not use it.
+
+use bytes::Bytes;
+use gossip::mesh::PeerLiveness;
+use gossip::{EntryChange, EntryKey, PeerId, Priority};
+use gossip_net::swarm::DialBackCalls;
+use tokio::sync::{mpsc, watch};
+
+use super::Hub;
+use super::publish::HOST;
+
+/// Start of the keys of these entries. The rest of a key is the id of the called peer. The value is the number of the call.
+const KEY_PREFIX: &str = "dial-back/";
+
+/// The calls of this peer, and the calls of other peers to this one.
+#[derive(Debug)]
+pub(crate) struct DialBackSync {
+    calls: watch::Receiver<DialBackCalls>,
+    published: DialBackCalls,
+    /// The key with which other peers call this one.
+    own_key: EntryKey,
+    /// Takes the peers that have called. If it is full, a call gets no answer.
+    callers: mpsc::Sender<PeerId>,
+}
+
+impl DialBackSync {
+    pub(crate) fn new(us: PeerId, calls: watch::Receiver<DialBackCalls>, callers: mpsc::Sender<PeerId>) -> Self {
+        Self { calls, published: DialBackCalls::new(), own_key: entry_key(us), callers }
+    }
+
+    /// Waits until the calls of this peer change. Waits for ever if the network has ended. Cancel safe.
+    pub(super) async fn changed(&mut self) {
+        if self.calls.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// Looks for a call to this peer in the new entries of `origin`.
+    pub(super) fn learn(&self, origin: PeerId, changes: &[EntryChange]) {
+        if changes.iter().any(|change| change.key == self.own_key && change.value.is_some()) {
+            let _ = self.callers.try_send(origin);
+        }
+    }
+
+    /// The changes to publish. The value `None` removes an entry.
+    fn take_changes(&mut self, can_answer: impl Fn(PeerId) -> bool) -> Vec<(EntryKey, Option<Bytes>, Priority)> {
+        let mut calls = self.calls.borrow_and_update().clone();
+        calls.retain(|peer, _| can_answer(*peer));
+        let ended = self.published.keys().filter(|peer| !calls.contains_key(peer));
+        let mut changes: Vec<_> = ended.map(|peer| (entry_key(*peer), None, Priority::Lazy)).collect();
+        for (peer, call) in calls.iter().filter(|(peer, call)| self.published.get(peer) != Some(call)) {
+            // Repeated calls travel together. Otherwise, unreachable peers could use up the budget of this host.
+            let priority = if call.is_repeated { Priority::Correction } else { HOST };
+            changes.push((entry_key(*peer), Some(call.number.to_string().into()), priority));
+        }
+        self.published = calls;
+        changes
+    }
+}
+
+fn entry_key(called: PeerId) -> EntryKey {
+    EntryKey::new(format!("{KEY_PREFIX}{called}").as_bytes()).expect("the key is short")
+}
+
+impl Hub {
+    /// Publishes the new calls of this peer, and removes those that have ended.
+    pub(super) fn publish_dial_back_calls(&mut self) {
+        let now = self.now();
+        for (key, value, priority) in self.dial_back.take_changes(|peer| self.mesh.life(peer) != PeerLiveness::Gone) {
+            self.publisher.put_entry(now, &self.mesh, (key, value), priority);
+        }
+        self.publish(now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gossip_net::swarm::DialBackCall;
+
+    use super::*;
+
+    #[test]
+    fn each_call_is_published_once_and_removed_when_it_ends() {
+        let [us, hidden, gone] = [1, 2, 3].map(|byte| PeerId::from_bytes([byte; 32]));
+        let (calls, receiver) = watch::channel(DialBackCalls::new());
+        let mut sync = DialBackSync::new(us, receiver, mpsc::channel(1).0);
+        let call = |number, is_repeated| DialBackCall { number, is_repeated };
+        // Columns: the open calls; the value and the priority of the change for `hidden`.
+        let steps = [
+            (vec![(hidden, call(1, false))], Some((Some("1"), HOST))),
+            (vec![(hidden, call(1, false)), (gone, call(2, false))], None),
+            (vec![(hidden, call(3, true))], Some((Some("3"), Priority::Correction))),
+            (vec![], Some((None, Priority::Lazy))),
+        ];
+        for (open, want) in steps {
+            calls.send_replace(open.iter().copied().collect());
+            let want = want.map(|(value, priority)| (entry_key(hidden), value.map(Bytes::from), priority));
+            assert_eq!(sync.take_changes(|peer| peer != gone), Vec::from_iter(want), "{open:?}");
+        }
+    }
+}
