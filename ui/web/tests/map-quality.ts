@@ -64,13 +64,15 @@ export function mapOf(
   const edges = nodes.flatMap(({ id }, i) =>
     graph.of(id).servers.map((server): [number, number] => [i, indexOf.get(server) ?? i]),
   );
-  const reply = service.handle({
+  const request = {
     layout: "",
     nodes,
     edges: Uint32Array.from(edges.flat()),
     tidy: false,
     aspect: aspectOf(SCREEN),
-  });
+  };
+  const first = service.handle(request);
+  const reply = first.isDraft ? service.handle(request) : first;
   const points = nodes.map((_, i) => ({ x: reply.xy[2 * i] ?? 0, y: reply.xy[2 * i + 1] ?? 0 }));
   const curves = edges.map(
     ([from, to], i) => reply.curves[i] ?? directCurve(get(points, from), get(points, to)),

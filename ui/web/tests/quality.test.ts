@@ -3,6 +3,7 @@ import { cluster } from "../e2e/synthetic.mjs";
 import { LayoutService } from "../src/layout/messages";
 import { DEFAULT_GROUPING } from "../src/model/grouping";
 import { parseNode } from "../src/model/protocol";
+import { CLIENTS_MAX } from "../src/scene/draw-list";
 import { dagreCrossings } from "./dagre";
 import { byId } from "./fixtures";
 import { mapOf, qualityOf, type Quality } from "./map-quality";
@@ -61,6 +62,14 @@ test.each([10, 20, 50])(
     }
   },
 );
+
+test("on a map of 1,000 containers, no visible edge passes a foreign node or box", () => {
+  const map = mapOf(parsed(cluster(1000)));
+  const clients = (server: number): number => map.edges.filter(([, to]) => to === server).length;
+  const isVisible = map.edges.map(([, to]) => clients(to) <= CLIENTS_MAX);
+  const visible = <T>(list: readonly T[]): T[] => list.filter((_, i) => isVisible[i]);
+  expect(qualityOf({ ...map, edges: visible(map.edges), curves: visible(map.curves) }).foreign).toBe(0);
+});
 
 test("no edge passes a foreign node or box while a cluster grows", SLOW, () => {
   const service = new LayoutService();

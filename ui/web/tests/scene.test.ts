@@ -101,7 +101,7 @@ function sceneOf(text: string): Scene {
 const unboxed = (id: string) => ({ id, box: "", width: 100 });
 
 function replyWith(xy: Float64Array): LayoutReply {
-  return { layout: "t", xy, areas: [], curves: [], fresh: true, gain: 1 };
+  return { layout: "t", xy, areas: [], curves: [], isDraft: false, fresh: true, gain: 1 };
 }
 
 test("a focused node and its neighbours are highlighted", () => {
@@ -183,7 +183,13 @@ test("boxes are closed if their nodes are too small for labels", () => {
     { box: "=four", bounds: bounds(1100) },
   ];
   const scene = new Scene();
+  const curves = edges.map(() => directCurve({ x: 0, y: 0 }, { x: 0, y: 600 }));
   finish(scene.place(placed, edges, { ...replyWith(xy), areas }, nodes, graph));
+  expect(
+    scene.edges.flatMap(({ bundle }) => bundle),
+    "closed boxes have no direct edges",
+  ).toEqual([]);
+  finish(scene.place(placed, edges, { ...replyWith(xy), areas, curves }, nodes, graph));
   for (let ms = 0; ms <= 500; ms += 100) scene.tick(ms);
   const at = (zoom: number) =>
     buildDrawList(scene, { x: 300, y: 300, zoom }, { width: 800, height: 600, covered: 0 });

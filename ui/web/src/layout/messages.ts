@@ -30,6 +30,8 @@ export interface LayoutReply {
    * `directCurve`.
    */
   curves: (Float64Array | undefined)[];
+  /** Whether the edges are not routed yet, so that a large map appears sooner. The next request routes them. */
+  isDraft: boolean;
   /** Whether all nodes may have moved, because the user asked for a new layout or none of them was on the map before. */
   fresh: boolean;
   /**
@@ -66,7 +68,8 @@ export class LayoutService {
     const rating = kept ? rateAgain(kept.rating, placed, graph, aspect, counter) : rate(placed, graph);
     const pointOf = (id: string): Point => placed.at.get(id) ?? { x: 0, y: 0 };
     const points = graph.nodes.map(({ id }) => pointOf(id));
-    const routes = routeEdges(graph, points, placed.areas, kept?.routes, counter);
+    const routed = routeEdges(graph, points, placed.areas, kept?.routes, counter);
+    const routes: Routes = routed ?? new Map();
     this.keep(request.layout, { placed, routes, rating });
     return {
       layout: request.layout,
@@ -75,6 +78,7 @@ export class LayoutService {
       curves: pairs.map(([from, to]) =>
         routes.size > 0 ? routes.get(routeKey(pointOf(from), pointOf(to)))?.curve : undefined,
       ),
+      isDraft: !routed,
       fresh,
       gain: rating.gain,
     };

@@ -28,7 +28,10 @@ import { Search, type Gate } from "./search";
 import { STEP, StreetMap } from "./street-map";
 
 /** Maximum number of edges that are routed. Larger maps have direct edges. They are only hairlines there. */
-export const ROUTES_MAX = 1200;
+const ROUTES_MAX = 3000;
+
+/** A map is large if its grid has more points than this: about 800 containers. */
+const LARGE_POINTS = 125_000;
 
 /** Costs of the ends of a way. One step on the grid costs 10. */
 const COST = {
@@ -48,8 +51,9 @@ const CROSSING = { least: 150, total: 22_000 };
 
 /** On larger maps the search is less exact, so that it stays fast. */
 const GREED_PER_EDGE = 0.003;
+const GREED_MAX = 4;
 
-/** Edges to nodes with more clients than this are routed last, because they are usually hidden. */
+/** Edges to nodes with more clients than this are usually hidden. They are routed last, and not at all on large maps. */
 const CLIENTS_MAX = 12;
 
 export interface Route {
@@ -66,17 +70,22 @@ export function routeKey(start: Point, end: Point): string {
   return [start.x, start.y, end.x, end.y].join();
 }
 
-/** Routes the edges of `graph`. `points` are the positions of its nodes. A `known` route stays if nothing is in its way. */
+/**
+ * Routes the edges of `graph`. `points` are the positions of its nodes. A `known` route stays if nothing is in its way. For a large
+ * map without `known`, the result is `null`: the page shows the nodes first, and then asks again.
+ */
 export function routeEdges(
   graph: IndexGraph,
   points: readonly Point[],
   areas: readonly Area[],
   known: Routes | undefined,
   counter: StepCounter,
-): Routes {
+): Routes | null {
   const routes = new Map<string, Route>();
   const map = graph.edges.length > ROUTES_MAX ? null : StreetMap.of(graph, points, areas);
   if (!map) return routes;
+  const isLarge = map.size > LARGE_POINTS;
+  if (isLarge && !known) return null;
   const take = (ends: Ends, route: Route | undefined): boolean => {
     const isClear = route !== undefined && occupy(map, ends, route);
     if (isClear) routes.set(ends.key, route);
@@ -84,10 +93,11 @@ export function routeEdges(
   };
   const isInOneBox = ({ from, to }: Ends): boolean => map.homes[from] === map.homes[to];
   const rest = shortestFirst(graph, points)
+    .filter(({ isHidden }) => !isLarge || !isHidden)
     .filter((ends) => !take(ends, known?.get(ends.key)))
     .filter((ends) => !isInOneBox(ends) || !take(ends, routeAlong(directCurve(ends.start, ends.end))));
   const crossing = Math.max(CROSSING.least, Math.round(CROSSING.total / graph.edges.length));
-  const search = new Search(map, 1 + GREED_PER_EDGE * graph.edges.length, counter);
+  const search = new Search(map, Math.min(GREED_MAX, 1 + GREED_PER_EDGE * graph.edges.length), counter);
   for (const ends of rest) {
     map.crossingCost = isInOneBox(ends) ? CROSSING.least : crossing;
     const street = streetRoute(map, search, ends);
@@ -104,9 +114,20 @@ function shortestFirst(graph: IndexGraph, points: readonly Point[]): Ends[] {
   const facing = sidesFacingMap(graph, points);
   const edges = graph.edges.map(([from, to]) => {
     const [start, end] = [at(points, from), at(points, to)];
-    const length = Math.hypot(start.x - end.x, start.y - end.y) + (at(clients, to) > CLIENTS_MAX ? 1e6 : 0);
+    const isHidden = at(clients, to) > CLIENTS_MAX;
+    const length = Math.hypot(start.x - end.x, start.y - end.y) + (isHidden ? 1e6 : 0);
     const key = routeKey(start, end);
-    return { key, from, to, start, end, fromSide: at(facing, from), toSide: at(facing, to), length };
+    return {
+      key,
+      from,
+      to,
+      start,
+      end,
+      fromSide: at(facing, from),
+      toSide: at(facing, to),
+      isHidden,
+      length,
+    };
   });
   return edges.sort((a, b) => a.length - b.length);
 }
@@ -132,6 +153,8 @@ interface Ends {
   /** For things outside the cluster, the side that faces the map. */
   fromSide: Side | null;
   toSide: Side | null;
+  /** Whether the map draws the edge only while it is highlighted. */
+  isHidden: boolean;
 }
 
 /** Stores a route in the map if it passes nothing that it must avoid. Returns whether it did. */

@@ -27,6 +27,8 @@ export class Search {
   /** The states to visit, by the estimated cost of their whole way in steps. This bucket queue is faster than a heap. */
   private buckets: (number[] | undefined)[] = [];
   private lowest = 0;
+  /** The states that the last search has reached. Only these are reset, so a short way is fast on a large map too. */
+  private reached: number[] = [];
   private visits = 0;
   /** The place of the goal. */
   private column = 0;
@@ -38,7 +40,7 @@ export class Search {
     private readonly greed: number,
     private readonly counter: StepCounter,
   ) {
-    this.costs = new Int32Array(2 * map.size);
+    this.costs = new Int32Array(2 * map.size).fill(UNREACHED);
     this.before = new Int32Array(2 * map.size);
   }
 
@@ -60,7 +62,8 @@ export class Search {
   }
 
   private reset(target: number): void {
-    this.costs.fill(UNREACHED);
+    for (const state of this.reached) this.costs[state] = UNREACHED;
+    this.reached = [];
     this.buckets = [];
     this.column = target % this.map.columns;
     this.row = Math.floor(target / this.map.columns);
@@ -81,6 +84,7 @@ export class Search {
   }
 
   private reach(state: number, cost: number, previous: number): void {
+    this.reached.push(state);
     this.costs[state] = cost;
     this.before[state] = previous;
     this.enqueue(state, cost, state >> 1);

@@ -3,17 +3,7 @@
  * pass it.
  */
 import { LEFT, RIGHT, titleOf, titleBar, type Area } from "./boxes";
-import {
-  at,
-  cellAt,
-  contains,
-  FOOT,
-  NODE_RADIUS,
-  union,
-  type Bounds,
-  type IndexGraph,
-  type Point,
-} from "./geometry";
+import { at, cellAt, FOOT, NODE_RADIUS, union, type Bounds, type IndexGraph, type Point } from "./geometry";
 
 /** Distance between two neighbouring points, in map units. */
 export const STEP = 10;
@@ -24,8 +14,8 @@ const CLEARANCE = 4;
 /** Space around the map for edges that go around everything. */
 const MARGIN = 60;
 
-/** Maximum number of points. Larger maps have direct edges. */
-const POINTS_MAX = 125_000;
+/** Maximum number of points: about 2,000 containers. Larger maps have direct edges, because routing would take seconds. */
+const POINTS_MAX = 500_000;
 
 /** No edge may pass a point, because it is on a title or in the first column, where the grid ends. */
 const CLOSED = -1;
@@ -101,10 +91,7 @@ export class StreetMap {
       this.fill(this.avoided, { ...label, top: y + FOOT, bottom: y + FOOT + STEP }, 1);
     });
     this.fill(this.nodes, { ...bounds, right: bounds.left }, CLOSED);
-    this.homes = nodes.map(({ width }, i) => {
-      const cell = cellAt(at(points, i), width);
-      return 1 + titled.findIndex(({ bounds: area }) => contains(area, cell));
-    });
+    this.homes = points.map((point) => at(this.borders, this.nearest(point)));
   }
 
   /** `null` if the map is too large. */

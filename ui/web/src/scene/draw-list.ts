@@ -67,9 +67,6 @@ const FAR_LABELS_MAX = 60;
 /** Minimum number of boxes that are closed on a small map. The titles of fewer boxes would say too little. */
 const CLOSED_BOXES_MIN = 4;
 
-/** Maximum number of closed boxes with direct lines between them. */
-const LINKED_BOXES_MAX = 200;
-
 /** Maximum number of clients whose edges are always drawn. More would hide everything else, so a badge shows their number. */
 export const CLIENTS_MAX = 12;
 
@@ -107,7 +104,7 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
     if (box.left > right || box.right < left || box.top > bottom || box.bottom < top) continue;
     if (edge.from.presence <= 0 || edge.to.presence <= 0) continue;
     if (scene.isHighlighted(edge)) highlighted.add(edge, edge.style);
-    else if (isClosed ? !isDrawnBetweenBoxes(edge, scene.areas.length) : !isDrawn(edge, radius)) continue;
+    else if (isClosed ? edge.bundle.length === 0 : !isDrawn(edge, radius)) continue;
     else if (edge.from.shade < 0.99 || edge.to.shade < 0.99) fadedEdges.push(edge);
     else if (edge.from.status.stale ?? edge.to.status.stale) staleEdges.push(edge);
     else ordinary.add(edge, isClosed ? edge.bundleStyle : edge.style);
@@ -151,11 +148,6 @@ export function hasSparklines(radius: number): boolean {
 export function isDrawn(edge: SceneEdge, radius: number): boolean {
   if (edge.to.clients > CLIENTS_MAX) return false;
   return !edge.ofHub || radius >= OPEN_RADIUS;
-}
-
-/** Whether an edge is drawn while boxes are closed. Many direct lines would pass behind so many boxes that nobody could follow them. */
-function isDrawnBetweenBoxes({ bundle, route, ofHub }: SceneEdge, boxes: number): boolean {
-  return bundle.length > 0 && (route !== undefined || (!ofHub && boxes <= LINKED_BOXES_MAX));
 }
 
 /** Groups edges by style. */

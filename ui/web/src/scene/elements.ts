@@ -58,7 +58,7 @@ export interface SceneEdge {
   route: Float64Array | undefined;
   /**
    * All edges between the same two boxes, if this edge stands for them while boxes are closed. Empty if another edge stands for it,
-   * or if both ends are in one box.
+   * if both ends are in one box, or if it has no route.
    */
   bundle: SceneEdge[];
   /** The style of the sum of `bundle`. */

@@ -342,6 +342,7 @@ export class MapView {
     else if (this.refit && !empty && ids.length === nodes.size) this.fitAnew();
     else if (reply.fresh && !empty) this.follow(before, whole);
     this.draw();
+    if (reply.isDraft) this.queueLayout(false);
     const places = new Map<string, Point>();
     yield* each(ids, (id, i) => places.set(id, { x: reply.xy[2 * i] ?? 0, y: reply.xy[2 * i + 1] ?? 0 }));
     this.events.onPlaced(places, reply.gain, this.outside());

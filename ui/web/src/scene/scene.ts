@@ -482,10 +482,13 @@ function* connect(
   return found;
 }
 
-/** Edges between the same two boxes form a bundle. The first one stands for all. */
+/**
+ * Edges between the same two boxes form a bundle. The first one stands for all. An edge without a route is in no bundle: it would pass
+ * behind foreign boxes, and seem to end there.
+ */
 function addToBundle(bundles: Map<string, SceneEdge>, edge: SceneEdge): void {
-  const { from, to } = edge;
-  if (from === to || (from.area && from.area === to.area)) return;
+  const { from, to, route } = edge;
+  if (!route || (from.area && from.area === to.area)) return;
   const end = (item: SceneNode): string => item.area?.id ?? item.id;
   const key = edgeKey(end(from), end(to));
   const first = bundles.get(key) ?? edge;
