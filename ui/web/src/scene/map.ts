@@ -26,6 +26,7 @@ import {
   type Viewport,
 } from "./camera";
 import { TITLE_HEIGHT } from "./areas";
+import { Arrivals } from "./arrivals";
 import type { SceneEdge, SceneNode } from "./elements";
 import type { Focus } from "./focus";
 import { Sprites } from "./nodes";
@@ -91,6 +92,7 @@ export class MapView {
   private readonly sprites = new Sprites();
   private palette = PALETTES.light;
   private readonly layout = new LayoutClient((request, reply) => this.jobs.add(this.placed(request, reply)));
+  private readonly arrivals = new Arrivals(() => this.queueLayout(false));
   private readonly gestures: Gestures;
   /** The cameras that the user has moved, by layout. */
   private readonly cameras = new Map<string, Camera>();
@@ -193,6 +195,7 @@ export class MapView {
       const waiting = [...this.scene.newIds].filter((id) => content.folding.shown.has(id));
       const found = same && !isOtherChoice ? newOnMap(before.folding, content.folding) : [];
       this.scene.newIds = new Set([...waiting, ...found]);
+      this.arrivals.add(found.filter((id) => !this.scene.items.has(id)));
       const isOtherFilter = same && before.filter !== content.filter;
       if (isRegrouped || isOtherFilter) this.touched = false;
       this.queueLayout(isOtherFilter && content.filter !== "");
@@ -307,7 +310,8 @@ export class MapView {
     // An empty map would make the worker forget the layout that the user had before in this topology.
     if (!this.content?.loaded || this.content.nodes.size + this.scene.items.size === 0) return;
     if (layout !== layoutId(this.content)) return;
-    const { nodes, graph, folding } = this.content;
+    const { graph, folding } = this.content;
+    const nodes = this.arrivals.ready(this.content.nodes, graph);
     const index = new Map([...nodes.keys()].map((id, i) => [id, i]));
     const edges: number[] = [];
     yield* each(index, ([id, from]) => {
