@@ -13,7 +13,7 @@ import {
   url,
   waitForNodes,
 } from "./fixture.mjs";
-import { assertReadable, clickNode, mapTexts, waitForTexts } from "./map-texts.mjs";
+import { assertReadable, clickNode, clickText, mapTexts, waitForTexts } from "./map-texts.mjs";
 import { cluster, container } from "./synthetic.mjs";
 
 const button = (name) => page.getByRole("button", { name });
@@ -107,6 +107,29 @@ test("a click on a stack shows its member in trouble, and a button unfolds the s
   await panel("worker-2").waitFor();
   await button("Unfold worker ×2").click();
   await waitForTexts(page, ["worker-2"], ["worker ×2"]);
+});
+
+test("the link contains the unfolded stacks", async () => {
+  mock.add(...[1, 2].map((i) => container(`worker-${i}`, { image: "worker" })));
+  await page.goto(url);
+  await clickNode(page, "worker ×2");
+  await button("Unfold worker ×2").click();
+  await page.reload();
+  await waitForTexts(page, ["worker-1"], ["worker ×2"]);
+});
+
+test("the link contains the box that a click has opened", async () => {
+  mock.remove(...mock.nodes.keys());
+  const projects = Array.from({ length: 200 }, (_, i) => `p${i}`);
+  mock.add(...projects.flatMap((project) => ["a", "b"].map((end) => container(project + end, { project }))));
+  await page.goto(url);
+  await clickText(page, "p77", -10);
+  await waitForTexts(page, ["p77a"]);
+  await page.waitForURL(/at=/);
+  await page.reload();
+  await waitForTexts(page, ["p77a", "p77b"]);
+  await button("Show the whole map").click();
+  await page.waitForURL(({ hash }) => !hash.includes("at="));
 });
 
 test("containers that live for seconds are one node that stays in place", async () => {

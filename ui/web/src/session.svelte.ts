@@ -29,6 +29,7 @@ import {
   parseHash,
   sameCard,
   topCard,
+  UNFOLDED_MAX,
   type Card,
   type EdgeCard,
   type LineMode,
@@ -82,8 +83,6 @@ export class Session {
   readonly marked = $derived(this.state.view.onlyFound ? null : this.found);
   /** Why the search finds each node. */
   readonly reasons = $derived(this.result?.matches);
-  /** Stacks whose nodes are shown one by one. */
-  private opened = EMPTY_MODEL.opened;
   private series = EMPTY_MODEL.series;
   readonly grouping = $derived(this.state.view.grouping);
   readonly groupings = $derived(this.model.groupings);
@@ -205,7 +204,7 @@ export class Session {
     const options = related ? view.options : (this.remembered[topologyId] ?? {});
     // Other nodes have other columns.
     const table = { ...DEFAULT_TABLE, isOpen: view.table.isOpen };
-    this.navigate({ ...view, topologyId, options, cards: [], table });
+    this.navigate({ ...view, topologyId, options, cards: [], unfolded: [], spot: "", table });
   }
 
   setOption(groupId: string, value: string): void {
@@ -293,8 +292,11 @@ export class Session {
   }
 
   setGrouping(grouping: Grouping): void {
-    this.closeStacks();
-    this.navigate({ ...this.state.view, grouping }, "replace");
+    this.navigate({ ...this.state.view, grouping, unfolded: [], spot: "" }, "replace");
+  }
+
+  setSpot(spot: string): void {
+    this.navigate({ ...this.state.view, spot }, "replace");
   }
 
   /** The node that stands for a node on the map. Usually this is the node itself. */
@@ -321,13 +323,12 @@ export class Session {
 
   /** Shows the nodes of a stack one by one. */
   openStack(id: string): void {
-    this.opened = [...this.opened, id];
-    this.requestModel();
+    const { view } = this.state;
+    this.navigate({ ...view, unfolded: [...view.unfolded, id].slice(-UNFOLDED_MAX) });
   }
 
   closeStacks(): void {
-    this.opened = EMPTY_MODEL.opened;
-    this.requestModel();
+    this.navigate({ ...this.state.view, unfolded: [] }, "replace");
   }
 
   setMetric(metricId: string): void {
@@ -347,8 +348,8 @@ export class Session {
 
   private *updateModel(): Steps {
     this.isModelRequested = false;
-    const { state, series, opened } = this;
-    this.model = yield* nextModel(this.model, { state, series, opened });
+    const { state, series } = this;
+    this.model = yield* nextModel(this.model, { state, series, opened: state.view.unfolded });
   }
 
   private navigate(wanted: View, how: "push" | "replace" = "push"): void {

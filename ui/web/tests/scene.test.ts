@@ -10,6 +10,7 @@ import { buildDrawList, isDrawn } from "../src/scene/draw-list";
 import { NO_FOCUS } from "../src/scene/focus";
 import { Scene } from "../src/scene/scene";
 import { outlineOf } from "../src/scene/shapes";
+import { cameraAt, spotOf } from "../src/scene/spot";
 import { shapePath } from "../src/scene/svg";
 import { Graph, listedNodes } from "../src/model/graph";
 import { fillLevels, metricChoices } from "../src/model/metrics";
@@ -52,6 +53,14 @@ test("the camera moves only if the point is not visible", () => {
   expect(reveal(camera, VIEWPORT, { x: 50, y: 10 }, 60)).toEqual(camera);
   const hidden = reveal(camera, VIEWPORT, { x: 500, y: 0 }, 60);
   expect(toScreen(hidden, VIEWPORT, { x: 500, y: 0 }).x).toBeCloseTo(740);
+});
+
+test("a spot names the zoom and the node in the middle, and works with another layout", () => {
+  const items = (x: number) => new Map(["a", "b~c"].map((id, i) => [id, { to: { x: x * i, y: 0 } }]));
+  const spot = spotOf({ x: 90, y: 20, zoom: 0.5 }, items(100));
+  expect(cameraAt(spot, items(700))).toEqual({ x: 700, y: 0, zoom: 0.5 });
+  for (const invalid of ["", "a", "~a", "0~a", "1e9~a", "1~unknown"])
+    expect(cameraAt(invalid, items(100)), invalid).toBeUndefined();
 });
 
 test("an edge ends at the side of the server that faces the client", () => {

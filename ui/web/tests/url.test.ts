@@ -17,6 +17,12 @@ test("parsing a hash returns the original view", () => {
     { ...EMPTY_VIEW, topologyId: "containers" },
     { ...EMPTY_VIEW, topologyId: "containers", panel: "peers", query: "stale" },
     { ...EMPTY_VIEW, topologyId: "containers", grouping: "label:team" },
+    {
+      ...EMPTY_VIEW,
+      topologyId: "containers",
+      unfolded: ["stack:=a\u0001b", "stack:c"],
+      spot: "0.8~a~b;<c>",
+    },
     { ...EMPTY_VIEW, topologyId: "containers", options: { system: "all", stopped: "" } },
     {
       ...EMPTY_VIEW,

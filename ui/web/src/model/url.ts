@@ -49,6 +49,10 @@ export interface View {
   lines: LineMode;
   /** By what the nodes are grouped into boxes. */
   grouping: Grouping;
+  /** Ids of the stacks whose nodes are shown one by one. */
+  unfolded: readonly string[];
+  /** The part of the map on the screen: see `scene/spot.ts`. Its zoom decides whether boxes are open. Empty for the whole map. */
+  spot: string;
   panel: Panel;
   table: TableView;
 }
@@ -64,12 +68,17 @@ export const EMPTY_VIEW: View = {
   metricId: "",
   lines: "plain",
   grouping: DEFAULT_GROUPING,
+  unfolded: [],
+  spot: "",
   panel: "",
   table: DEFAULT_TABLE,
 };
 
 /** Maximum number of open cards. More would make links too long. The oldest card is closed first. */
 export const CARDS_MAX = 8;
+
+/** Maximum number of unfolded stacks. The oldest one is folded first. */
+export const UNFOLDED_MAX = 32;
 
 /** Maximum length of a search. The rest is cut. */
 export const QUERY_CHARS_MAX = 200;
@@ -83,6 +92,8 @@ const ONLY = "only";
 const METRIC = "metric";
 const LINE = "lines";
 const GROUP = "group";
+const UNFOLD = "unfold";
+const SPOT = "at";
 const PANEL = "panel";
 const RESERVED: ReadonlySet<string> = new Set([
   NODE,
@@ -94,6 +105,8 @@ const RESERVED: ReadonlySet<string> = new Set([
   METRIC,
   LINE,
   GROUP,
+  UNFOLD,
+  SPOT,
   PANEL,
   ...TABLE_PARAMS,
 ]);
@@ -120,6 +133,8 @@ export function parseHash(hash: string): View {
     metricId: params.get(METRIC) ?? "",
     lines: LINE_MODES.find((lines) => lines === params.get(LINE)) ?? "plain",
     grouping: params.get(GROUP) ?? DEFAULT_GROUPING,
+    unfolded: params.getAll(UNFOLD).slice(-UNFOLDED_MAX),
+    spot: params.get(SPOT) ?? "",
     panel: params.get(PANEL) === "peers" ? "peers" : "",
     table: parseTable(params),
   };
@@ -138,6 +153,8 @@ export function formatHash(view: View): string {
   if (view.metricId !== "") params.set(METRIC, view.metricId);
   if (view.lines !== "plain") params.set(LINE, view.lines);
   if (view.grouping !== DEFAULT_GROUPING) params.set(GROUP, view.grouping);
+  for (const id of view.unfolded) params.append(UNFOLD, id);
+  if (view.spot !== "") params.set(SPOT, view.spot);
   if (view.query !== "") params.set(QUERY, view.query);
   if (view.onlyFound) params.set(ONLY, "found");
   if (view.panel !== "") params.set(PANEL, view.panel);

@@ -37,6 +37,7 @@ import { Gestures } from "./gestures";
 import { labelWidth } from "./labels";
 import { layoutNodes } from "./request";
 import { easeInOut, Scene } from "./scene";
+import { cameraAt, spotOf } from "./spot";
 
 /** A node, an edge, or the title of a box. */
 export type MapElement = { id: string } | { source: string; target: string } | { title: string };
@@ -53,6 +54,8 @@ export interface MapEvents {
   onPlaced(places: ReadonlyMap<string, Point>, gain: number, outside: number): void;
   /** The whole map is visible again. */
   onFit(): void;
+  /** The camera has stopped at another spot: see `spot.ts`. Empty if it shows the whole map. */
+  onSpot(spot: string): void;
   /** The user asked for a new layout. The jobs that this function adds run before the layout. */
   onTidy(): void;
 }
@@ -82,6 +85,8 @@ const EDGE_REACH_COARSE_PX = 16;
 const REVEAL_MARGIN_PX = 60;
 
 const CAMERA_MS = 320;
+/** The camera has stopped if it gets no new goal for this time. Browsers limit how often the address may change. */
+const REST_MS = 400;
 const ZOOM_STEP = 1.35;
 /** Maximum number of topologies whose camera is kept for the next visit. When there are more, all cameras are dropped. */
 const CAMERAS_MAX = 32;
@@ -110,6 +115,9 @@ export class MapView {
   private touched = false;
   /** Set when the options have changed. Then the whole map is shown after the next layout, unless `touched` is set. */
   private refit = false;
+  /** The spot in the address of the page. */
+  private spot = "";
+  private restTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
     private readonly canvas: HTMLCanvasElement,
@@ -135,6 +143,7 @@ export class MapView {
 
   destroy(): void {
     cancelAnimationFrame(this.frame);
+    clearTimeout(this.restTimer);
     this.gestures.release();
     this.layout.close();
   }
@@ -201,6 +210,13 @@ export class MapView {
       this.queueLayout(isOtherFilter && content.filter !== "");
     }
     if (this.scene.refresh(content.nodes, this.fillLevels) || !same) this.draw();
+  }
+
+  /** Shows the spot of a link. If the map is not there yet, this becomes its first camera. */
+  setSpot(spot: string): void {
+    const camera = spot !== this.spot && cameraAt(spot, this.scene.items);
+    this.spot = spot;
+    if (camera) this.touch(camera);
   }
 
   setFillLevels(fillLevels: ReadonlyMap<string, FillLevel>): void {
@@ -382,12 +398,12 @@ export class MapView {
     return selected === null ? undefined : this.scene.items.get(selected);
   }
 
-  /** Sets the first camera of a topology: the one from the last visit, or one that shows the whole map. */
+  /** Sets the first camera of a topology: that of the link, that of the last visit, or one that shows the whole map. */
   private frameAll(): void {
     const bounds = this.scene.bounds();
     if (!bounds || !this.content || this.viewport.width <= 1) return;
-    const left = this.cameras.get(layoutId(this.content));
-    this.camera = left ?? fit(bounds, this.viewport);
+    const left = cameraAt(this.spot, this.scene.items) ?? this.cameras.get(layoutId(this.content));
+    this.move(left ?? fit(bounds, this.viewport));
     this.touched = left !== undefined;
     this.framed = true;
   }
@@ -464,13 +480,23 @@ export class MapView {
   private move(camera: Camera): void {
     this.flight = null;
     this.camera = camera;
+    this.reportSpot();
     this.draw();
   }
 
   private fly(to: Camera): void {
     if (this.scene.reducedMotion) return this.move(to);
     this.flight = { from: this.camera, to, startMs: performance.now() };
+    this.reportSpot();
     this.draw();
+  }
+
+  private reportSpot(): void {
+    clearTimeout(this.restTimer);
+    this.restTimer = setTimeout(() => {
+      const spot = this.touched ? spotOf(this.flight?.to ?? this.camera, this.scene.items) : "";
+      if (this.framed && spot !== this.spot) this.events.onSpot((this.spot = spot));
+    }, REST_MS);
   }
 
   /** Requests a frame. Several calls result in one frame. */

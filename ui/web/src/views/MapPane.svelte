@@ -82,6 +82,7 @@
       onPlaced: (placesNow, gainNow, outsideNow) =>
         ([places, gain, outside] = [placesNow, gainNow, outsideNow]),
       onFit: () => (outside = 0),
+      onSpot: (spot) => session.setSpot(spot),
       onTidy: () => session.closeStacks(),
     });
     map = view;
@@ -111,6 +112,7 @@
     const { mapNodes: nodes, mapGraph: graph, folding, filterQuery: filter } = session;
     map?.setContent({ topologyId, loaded, nodes, graph, folding, grouping, filter, options });
   });
+  $effect(() => map?.setSpot(session.state.view.spot));
   $effect(() => map?.setFillLevels(session.fillLevels));
   $effect(() => map?.setClock(nowMs));
   $effect(() => map?.setTheme(theme.name));
