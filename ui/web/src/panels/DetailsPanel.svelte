@@ -77,6 +77,10 @@
   let isRaw = $state(false);
   /** On narrow screens the panel covers the whole page, unless logs or terminals are open at the bottom. */
   const isSheet = $derived(width === 0 && panes.list.length === 0);
+  let wantsMap = $state(false);
+  /** On narrow screens the user can reduce the panel to its title, to see the map with the choice of hops. */
+  const isCollapsed = $derived(width === 0 && wantsMap);
+  const collapseLabel = $derived(isCollapsed ? panelStrings.expand : panelStrings.collapse);
 
   /** What a parent is, for example `Host`. */
   function kindOf(topologyId: string): string {
@@ -94,6 +98,7 @@
 {#if card}
   <aside
     class:sheet={isSheet}
+    class:collapsed={isCollapsed}
     aria-label={panelStrings.detailsLabel(name)}
     style:inline-size={width === 0 ? null : `${width - MARGIN_PX}px`}
   >
@@ -133,9 +138,20 @@
               </p>{/if}
           </div>
         {/if}
+        {#if width === 0}
+          <button
+            type="button"
+            class="icon-button"
+            aria-label={collapseLabel}
+            title={collapseLabel}
+            onclick={() => (wantsMap = !wantsMap)}
+          >
+            <Icon name={isCollapsed ? "chevron" : "map"} />
+          </button>
+        {/if}
         <button
           type="button"
-          class="icon-button"
+          class="icon-button json"
           aria-label={panelStrings.json}
           aria-pressed={isRaw}
           title={panelStrings.json}
@@ -240,6 +256,15 @@
     position: fixed;
     inset: 6px;
     inline-size: auto;
+  }
+
+  .collapsed {
+    inset-block-end: auto;
+  }
+
+  .collapsed :is(.body, .json),
+  .collapsed header > :global(:not(.title)) {
+    display: none;
   }
 
   @keyframes enter {

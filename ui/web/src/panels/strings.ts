@@ -42,6 +42,8 @@ export const panelStrings = {
   download: "Download",
 
   back: "Back",
+  collapse: "Show the neighbours on the map",
+  expand: "Show the details",
   stale: {
     suspect: (age: string): string =>
       `No data for ${age}. The host may be busy, or a network link may be down. This is the last known state.`,
