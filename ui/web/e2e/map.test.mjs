@@ -51,6 +51,15 @@ test("findings appear only if there is something, and a click shows exactly thei
   await waitForTexts(page, [/^\d+%$/]);
 });
 
+test("in a view of groups, the findings count the members", async () => {
+  await page.goto(`${url}#/containers-by-image`);
+  await button("Busiest").waitFor();
+  mock.update({ ...mock.byName("api"), troubles: ["unhealthy"] });
+  await button("1 in trouble: api unhealthy").waitFor();
+  await button("Busiest").click();
+  await button("Show in Containers").waitFor();
+});
+
 test("more hops show more neighbours, and a badge counts the hidden ones", async () => {
   await open();
   await select("client");
@@ -87,6 +96,18 @@ test("on a phone, the search and the button that closes the details stay usable"
   assert.ok(x + width < 375);
   await page.keyboard.press("d");
   await page.locator("#details:focus").waitFor();
+});
+
+test("on a phone, the details make room for the map and the choice of hops", async () => {
+  await page.setViewportSize({ width: 390, height: 800 });
+  await open();
+  await select("client");
+  await button("Show the neighbours on the map").click();
+  await button("2 hops").click();
+  await waitForTexts(page, ["api"], ["redis"]);
+  await assertAccessible();
+  await button("Show the details").click();
+  await panel("client").getByRole("table", { name: "Uses" }).waitFor();
 });
 
 test("ports are at the server's end of an edge", async () => {

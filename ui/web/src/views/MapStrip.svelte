@@ -1,5 +1,8 @@
 <script lang="ts">
   import { findingsOf, type Finding } from "../model/findings";
+  import type { NodeSummary } from "../model/protocol";
+  import { liveUrl } from "../net/api";
+  import { watchMembers } from "../net/members";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
   import { strings } from "../strings";
@@ -24,15 +27,30 @@
 
   const ICONS = { silent: "clock", trouble: "warn", new: "plus", busiest: "up" } as const;
 
+  /** The topology whose nodes the findings count. */
+  const topologyId = $derived(session.family?.id ?? session.state.view.topologyId);
+  /** The stream of the members. Empty if the nodes on the map are no groups. */
+  const membersUrl = $derived.by(() => {
+    const { view } = session.state;
+    return topologyId === view.topologyId ? "" : liveUrl(document.baseURI, topologyId, view.options);
+  });
+  let members = $state.raw<ReadonlyMap<string, NodeSummary>>();
+  $effect(() => {
+    members = undefined;
+    return membersUrl === ""
+      ? undefined
+      : watchMembers(membersUrl, session.jobs, (nodes) => (members = nodes));
+  });
+
   /** The findings read all nodes, so they follow the clock only in steps of ten seconds. */
   const coarseMs = $derived(nowMs - (nowMs % 10_000));
-  const findings = $derived(findingsOf([...session.allNodes.values()], coarseMs));
+  const findings = $derived(findingsOf([...(members ?? session.allNodes).values()], coarseMs));
 
   function show(finding: Finding): void {
     if ("search" in finding) return session.toggleFilter(finding.search);
-    session.open({ topologyId: session.shown.view.topologyId, id: finding.id }, true);
+    session.open({ topologyId, id: finding.id }, true);
     session.setQuery("");
-    session.setMetric(finding.metricId);
+    if (!members) session.setMetric(finding.metricId);
   }
 </script>
 

@@ -1,0 +1,37 @@
+/**
+ * The nodes of a view such as "by image" are groups. They have no state, no age and no metrics. So the findings of such a view come from
+ * the members of the groups, which are the nodes of the main topology.
+ */
+import { LiveNodes } from "../model/live";
+import type { NodeSummary } from "../model/protocol";
+import { INITIAL, reduce } from "../model/state";
+import type { JobQueue, Steps } from "../model/steps";
+import { LiveStream } from "./live";
+
+/** Calls `onChange` with all nodes of the stream at `url` after each of its messages. Returns a function that stops this. */
+export function watchMembers(
+  url: string,
+  jobs: JobQueue,
+  onChange: (nodes: ReadonlyMap<string, NodeSummary>) => void,
+): () => void {
+  const nodes = new LiveNodes();
+  let state = INITIAL;
+  let isOpen = true;
+  function* apply(message: unknown): Steps {
+    const diff = yield* nodes.apply(message);
+    if (!diff || !isOpen) return;
+    state = reduce(state, { type: "diff", topologyId: state.view.topologyId, diff });
+    onChange(state.nodes);
+  }
+  // The stream of the map reports the state of the connection.
+  const ignore = (): void => undefined;
+  const stream = new LiveStream(url, {
+    onUp: ignore,
+    onLost: ignore,
+    onMessage: (message) => jobs.add(apply(message)),
+  });
+  return () => {
+    stream.close();
+    isOpen = false;
+  };
+}
