@@ -204,7 +204,7 @@ export class Session {
     const options = related ? view.options : (this.remembered[topologyId] ?? {});
     // Other nodes have other columns.
     const table = { ...DEFAULT_TABLE, isOpen: view.table.isOpen };
-    this.navigate({ ...view, topologyId, options, cards: [], unfolded: [], spot: "", table });
+    this.navigate({ ...view, topologyId, options, cards: [], unfolded: [], table });
   }
 
   setOption(groupId: string, value: string): void {
@@ -292,7 +292,7 @@ export class Session {
   }
 
   setGrouping(grouping: Grouping): void {
-    this.navigate({ ...this.state.view, grouping, unfolded: [], spot: "" }, "replace");
+    this.navigate({ ...this.state.view, grouping, unfolded: [] }, "replace");
   }
 
   setSpot(spot: string): void {
@@ -354,7 +354,15 @@ export class Session {
 
   private navigate(wanted: View, how: "push" | "replace" = "push"): void {
     // A path belongs to the node at which it begins.
-    const view = sameCard(topCard(wanted), this.card) ? wanted : { ...wanted, pathTo: "" };
+    const pathTo = sameCard(topCard(wanted), this.card) ? wanted.pathTo : "";
+    // A spot belongs to one layout.
+    const layoutOf = ({ topologyId, grouping, onlyFound, query }: View): string =>
+      [topologyId, grouping, onlyFound ? query : ""].join();
+    const view = {
+      ...wanted,
+      pathTo,
+      spot: layoutOf(wanted) === layoutOf(this.state.view) ? wanted.spot : "",
+    };
     const hash = formatHash(view);
     if (hash === location.hash) return;
     if (how === "push") history.pushState(null, "", hash);

@@ -383,7 +383,11 @@ export class MapView {
   /** Shows the whole map after a change of options, unless the user has moved or zoomed it. */
   private fitAnew(): void {
     this.refit = false;
-    if (!this.touched) this.fit();
+    if (this.touched) return;
+    // The filter of a link arrives after its first map.
+    const linked = cameraAt(this.spot, this.scene.items);
+    if (linked) this.touch(linked);
+    else this.fit();
   }
 
   private fitAtOnce(): void {
