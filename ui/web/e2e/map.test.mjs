@@ -110,6 +110,15 @@ test("on a phone, the details make room for the map and the choice of hops", asy
   await panel("client").getByRole("table", { name: "Uses" }).waitFor();
 });
 
+test("on a phone, a hint at new nodes outside the screen is visible beside long findings", async () => {
+  mock.update({ ...mock.byName("api"), troubles: ["restarting", "unhealthy", "out of memory"] });
+  await page.setViewportSize({ width: 390, height: 800 });
+  await open();
+  mock.add(...Array.from({ length: 60 }, (_, i) => container(`lone-${i}`)));
+  const { x, width } = await button("out of view").boundingBox();
+  assert.ok(x + width < 390);
+});
+
 test("ports are at the server's end of an edge", async () => {
   mock.edgeStats.set("api>redis", { ports: [6379] }).set("web>api", { ports: [80, 443, 9000] });
   await open();
@@ -144,7 +153,8 @@ test("the link contains the box that a click has opened", async () => {
   const projects = Array.from({ length: 200 }, (_, i) => `p${i}`);
   mock.add(...projects.flatMap((project) => ["a", "b"].map((end) => container(project + end, { project }))));
   await page.goto(url);
-  await clickText(page, "p77", -10);
+  // The click goes below the nodes of the box.
+  await clickText(page, "p77", -28);
   await waitForTexts(page, ["p77a"]);
   await page.waitForURL(/at=/);
   await page.reload();
@@ -170,6 +180,21 @@ test("containers that live for seconds are one node that stays in place", async 
     if (run > 1) seen.add(await placeOf(`curl ×${run}`).then(({ x, y }) => `${x},${y}`));
   }
   assert.equal(seen.size, 1);
+});
+
+test("a new client is above its server, also if its first edge comes later", async () => {
+  // The node must still wait if a busy machine delays its edge. So long timers never end.
+  await page.addInitScript(() => {
+    const { setTimeout } = window;
+    window.setTimeout = (run, ms) => (ms > 1000 ? 0 : setTimeout(run, ms));
+  });
+  await open();
+  const late = container("late");
+  mock.add(late);
+  await node("late").waitFor({ state: "attached" });
+  mock.update({ ...late, adjacency: [mock.byName("api").id] });
+  const all = await places();
+  assert.ok(Number(all.late[1]) < Number(all.api[1]));
 });
 
 test("a renamed node has its new name on the map", async () => {

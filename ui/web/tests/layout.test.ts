@@ -246,6 +246,17 @@ test("clients outside the cluster are at the left, servers at the right", () => 
   expect(at(placed, "out").x).toBeGreaterThan(at(placed, "b").x + WIDTH);
 });
 
+test("on a high screen, new servers outside the cluster are below the map", () => {
+  const withServers = (...servers: string[]): IndexGraph =>
+    indexGraph(
+      [...["a", "b"].map(layoutNode), ...servers.map((id) => ({ ...layoutNode(id), box: RIGHT }))],
+      ["b", ...servers].map((id): Edge => ["a", id]),
+    );
+  const first = place(tidy(withServers(), 0.5), withServers("s3"), 0.5);
+  const second = place(first, withServers("s3", "mail"), 0.5);
+  for (const id of ["s3", "mail"]) expect(at(second, id).y, id).toBeGreaterThan(at(second, "b").y + WIDTH);
+});
+
 test("a new node is near its neighbours: below clients, above servers", () => {
   const before = tidy(graph("a>b b>c"));
   const placed = place(before, graph("a>b b>c a>new old>b"));

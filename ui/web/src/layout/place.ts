@@ -254,6 +254,11 @@ class Placement {
     if (box === FREE && this.newNeighbours(vertex).length > 0) return null;
     const others = this.cells(box);
     const map = this.bounds();
+    // On a high screen, the things outside the cluster are in rows above and below the map.
+    if ((box === LEFT || box === RIGHT) && this.aspect < 1) {
+      const top = others[0]?.top ?? (box === LEFT ? map.top - LAYER_PITCH : map.bottom + AREA_GAP);
+      return { point: { x: (map.left + map.right) / 2, y: top + HEAD }, way: box === LEFT ? -1 : 1 };
+    }
     if (box === LEFT || box === RIGHT) {
       const side = box === LEFT ? map.left - AREA_GAP - width / 2 : map.right + AREA_GAP + width / 2;
       const x = others.length > 0 ? (at(others, 0).left + at(others, 0).right) / 2 : side;

@@ -262,6 +262,11 @@
     inset-block-end: auto;
   }
 
+  .collapsed header {
+    padding-block: 18px;
+    border: 0;
+  }
+
   .collapsed :is(.body, .json),
   .collapsed header > :global(:not(.title)) {
     display: none;

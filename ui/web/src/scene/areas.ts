@@ -66,6 +66,10 @@ export function drawTitles(frame: Frame): Bounds[] {
     const note = isClosed ? String(area.count) : area.host;
     const withNote = used + textWidth(ctx, noteFont, note);
     const hasNote = withNote <= room;
+    const width = hasNote ? withNote : used - NOTE_GAP;
+    // Lines avoid the title, but on a small map it is larger than its place.
+    ctx.fillStyle = palette.area;
+    if (!isClosed) ctx.fillRect(left + inset, y - size / 2, width, size);
     ctx.font = font;
     ctx.fillStyle = palette.text;
     ctx.fillText(title, left + inset, y);
@@ -74,7 +78,7 @@ export function drawTitles(frame: Frame): Bounds[] {
       ctx.fillStyle = palette.muted;
       ctx.fillText(note, left + inset + used, y);
     }
-    return [{ left, right: left + inset + (hasNote ? withNote : used), top, bottom: y + size / 2 }];
+    return [{ left, right: left + inset + width + NOTE_GAP, top, bottom: y + size / 2 }];
   });
 }
 

@@ -27,6 +27,8 @@ const FIT_ZOOM_MAX = 1.6;
 const MARGIN = { left: 24, right: 72, top: 46, bottom: 48 };
 /** On narrow screens, the space at the left and at the right is at most this share of the width. */
 const MARGIN_SHARE = { left: 0.03, right: 0.14 };
+/** On screens that are higher than wide, the last row has the names of clouds. They need this much more space in pixels. */
+const CLOUD_NAMES = 20;
 
 export function centre(viewport: Viewport): Point {
   return { x: (viewport.width - viewport.covered) / 2, y: viewport.height / 2 };
@@ -61,12 +63,13 @@ export function panBy(camera: Camera, dx: number, dy: number): Camera {
 }
 
 /** The part of the screen that the whole map may fill, as distances from the sides. */
-function margins(viewport: Viewport): { left: number; right: number; width: number; height: number } {
+function margins(viewport: Viewport): Record<"left" | "right" | "bottom" | "width" | "height", number> {
   const free = viewport.width - viewport.covered;
   const left = Math.min(MARGIN.left, free * MARGIN_SHARE.left);
   const right = Math.min(MARGIN.right, free * MARGIN_SHARE.right);
-  const height = viewport.height - MARGIN.top - MARGIN.bottom;
-  return { left, right, width: Math.max(80, free - left - right), height: Math.max(80, height) };
+  const bottom = MARGIN.bottom + (viewport.width < viewport.height ? CLOUD_NAMES : 0);
+  const height = viewport.height - MARGIN.top - bottom;
+  return { left, right, bottom, width: Math.max(80, free - left - right), height: Math.max(80, height) };
 }
 
 /** Ratio of width to height of the space for the whole map. */
@@ -78,7 +81,7 @@ export function aspectOf(viewport: Viewport): number {
 /** The camera that shows all of `bounds`. The map is in the centre, or further left if the zoom buttons would cover it. */
 export function fit(bounds: Bounds, viewport: Viewport): Camera {
   const free = viewport.width - viewport.covered;
-  const { left, right, width, height } = margins(viewport);
+  const { left, right, bottom, width, height } = margins(viewport);
   const across = width / Math.max(1, bounds.right - bounds.left);
   const down = height / Math.max(1, bounds.bottom - bounds.top);
   const zoom = clamp(Math.min(across, down), ZOOM_MIN, FIT_ZOOM_MAX);
@@ -86,7 +89,7 @@ export function fit(bounds: Bounds, viewport: Viewport): Camera {
   const aside = clamp(half - (free / 2 - right), 0, (right - left) / 2);
   return {
     x: (bounds.left + bounds.right) / 2 + aside / zoom,
-    y: (bounds.top + bounds.bottom) / 2 + (MARGIN.bottom - MARGIN.top) / 2 / zoom,
+    y: (bounds.top + bounds.bottom) / 2 + (bottom - MARGIN.top) / 2 / zoom,
     zoom,
   };
 }

@@ -259,8 +259,10 @@ export class MapView {
 
   /** Whether a node will be on the screen when all animations have ended. */
   isOnScreen(item: SceneNode): boolean {
-    const at = toScreen(this.flight?.to ?? this.camera, this.viewport, item.to);
-    return at.x >= 0 && at.y >= 0 && at.x <= this.viewport.width && at.y <= this.viewport.height;
+    const camera = this.flight?.to ?? this.camera;
+    const { width, height } = this.viewport;
+    const { x, y } = toScreen(camera, this.viewport, item.to);
+    return Math.min(x, y, width - x, height - y) >= NODE_RADIUS * camera.zoom;
   }
 
   zoomIn(): void {
@@ -412,7 +414,7 @@ export class MapView {
     this.framed = true;
   }
 
-  /** Number of nodes that will be outside the screen when all animations have ended. */
+  /** Number of nodes that will not be completely on the screen when all animations have ended. */
   private outside(): number {
     let count = 0;
     for (const item of this.scene.items.values()) {

@@ -71,6 +71,9 @@
       ><Icon name={ICONS[finding.kind]} size={13} /><span>{finding.text}</span></button
     >
   {/each}
+</div>
+<!-- The hints have their own row, because the findings can fill the first one. -->
+<div class="strip" class:second={findings.length > 0} style:max-inline-size="calc(100% - {covered}px)">
   {#if outside > 0}
     <button type="button" class="hint" onclick={() => map?.fit()}
       ><Icon name="fit" size={13} />{strings.outside(outside)}</button
@@ -93,6 +96,10 @@
     padding: 4px 16px;
     overflow-x: auto;
     scrollbar-width: none;
+  }
+
+  .second {
+    inset-block-start: 40px;
   }
 
   button {

@@ -100,6 +100,14 @@
     pointer-events: none;
   }
 
+  /* The map can be behind these texts. */
+  .lines,
+  .counts {
+    border-radius: var(--radius);
+    background: var(--bg);
+    box-shadow: 0 0 0 4px var(--bg);
+  }
+
   .lines {
     pointer-events: auto;
     display: flex;
