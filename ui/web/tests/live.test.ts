@@ -4,7 +4,7 @@ import { NO_EDGE_STATS } from "../src/model/edges";
 import { LiveNodes } from "../src/model/live";
 import type { Diff } from "../src/model/protocol";
 import { detailUrl, liveUrl } from "../src/net/api";
-import { LiveStream } from "../src/net/live";
+import { LiveStream, SILENCE_MAX_MS } from "../src/net/live";
 import { retryDelayMs } from "../src/net/retry";
 import { finish } from "./fixtures";
 
@@ -37,7 +37,7 @@ let answers: Response[] = [];
 beforeEach(() => {
   FakeSocket.all = [];
   answers = [];
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"] });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date"] });
   vi.stubGlobal("WebSocket", FakeSocket);
   vi.stubGlobal("fetch", () => {
     const answer = answers.shift();
@@ -61,6 +61,21 @@ function connect(): { stream: LiveStream; log: unknown[] } {
   });
   return { stream, log };
 }
+
+test("a silent connection is replaced, and the map does not count as lost", async () => {
+  const { stream, log } = connect();
+  last().onopen?.();
+  vi.advanceTimersByTime(SILENCE_MAX_MS / 2);
+  await last().send('{"position":"a.7"}');
+  await vi.waitFor(() => expect(log.length).toBe(2), { interval: 1, timeout: 20_000 });
+  vi.advanceTimersByTime(SILENCE_MAX_MS / 2);
+  expect(FakeSocket.all.length).toBe(1);
+  vi.advanceTimersByTime(SILENCE_MAX_MS);
+  expect(FakeSocket.all.map(({ url }) => url.endsWith("since=a.7"))).toEqual([false, true]);
+  expect(log).toEqual(["up", { position: "a.7" }]);
+  stream.close();
+  expect(vi.getTimerCount()).toBe(0);
+});
 
 test("after a break, the stream continues from the last message", async () => {
   const { log } = connect();

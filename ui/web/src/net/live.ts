@@ -3,6 +3,13 @@ import { fields, text } from "../model/parse";
 import { openEvents, openSocket, type Connect, type Connection } from "./connection";
 import { retryDelayMs } from "./retry";
 
+/**
+ * A connection can die without an event, for example while a laptop sleeps, and scripts cannot see pings. So a connection is replaced
+ * after this time without a message. The peer gives up on a message after 60 s, so this never interrupts one that would arrive.
+ */
+export const SILENCE_MAX_MS = 70_000;
+const SILENCE_CHECK_MS = 10_000;
+
 export interface LiveEvents {
   /** Connected. `blocked` says whether this was possible only without a WebSocket. */
   onUp(blocked: boolean): void;
@@ -19,6 +26,9 @@ export class LiveStream {
   private closed = false;
   /** Position of the last message. Empty before the first one. */
   private position = "";
+  /** When the connection was opened or had its last message. Unlike timers, `Date.now()` advances during sleep. */
+  private heardMs = 0;
+  private readonly silenceCheck = setInterval(() => this.replaceIfSilent(), SILENCE_CHECK_MS);
 
   /** `url` begins with `http`. */
   constructor(
@@ -32,6 +42,7 @@ export class LiveStream {
   close(): void {
     this.closed = true;
     clearTimeout(this.timer);
+    clearInterval(this.silenceCheck);
     this.connection?.close();
   }
 
@@ -50,10 +61,19 @@ export class LiveStream {
     connection.close();
   }
 
+  /** A quiet view is silent too. So the stream counts as lost only if the new connection fails. */
+  private replaceIfSilent(): void {
+    const { connection } = this;
+    if (!connection || Date.now() - this.heardMs < SILENCE_MAX_MS) return;
+    this.connect(openSocket);
+    connection.close();
+  }
+
   /** Each attempt tries a WebSocket first. If it does not open, a proxy may block it, so the next step is to request events. */
   private connect(open: Connect): void {
     const url = new URL(this.url);
     if (this.position !== "") url.searchParams.set("since", this.position);
+    this.heardMs = Date.now();
     let opened = false;
     const isCurrent = (): boolean => this.connection === connection && !this.closed;
     const connection = open(url.href, {
@@ -76,6 +96,7 @@ export class LiveStream {
   }
 
   private receive(data: string): void {
+    this.heardMs = Date.now();
     let message: unknown;
     try {
       message = JSON.parse(data);
