@@ -237,3 +237,22 @@ for (const count of [10, 50, 150, 300]) {
     assert.equal(names.length, shapes.size - clouds.length, "each container or stack has its name");
   });
 }
+
+test("the map stays sharp on a monitor with more pixels", async () => {
+  await open();
+  const cdp = await page.context().newCDPSession(page);
+  const hasRatio = (ratio) => {
+    const canvas = document.querySelector("canvas");
+    return canvas.width === ratio * canvas.clientWidth;
+  };
+  await page.waitForFunction(hasRatio, 1);
+  await cdp.send("Emulation.setDeviceMetricsOverride", {
+    ...page.viewportSize(),
+    deviceScaleFactor: 2,
+    mobile: false,
+  });
+  // The emulation of a monitor does not evaluate media queries again. This does.
+  await page.emulateMedia({ contrast: "more" });
+  await page.waitForFunction(hasRatio, 2);
+  await cdp.detach();
+});

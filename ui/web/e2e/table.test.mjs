@@ -94,7 +94,7 @@ test("columns can be chosen, and the file contains them with exact values", asyn
   ]);
   assert.equal(file.suggestedFilename(), "Containers.csv");
   const lines = (await readFile(await file.path(), "utf8")).split("\r\n");
-  assert.equal(lines[0], "Name,Memory (B),ID");
+  assert.equal(lines[0], "\uFEFFName,Memory (B),ID");
   assert.match(lines[1], /^api,\d+(\.\d+)?,[0-9a-f]{64}$/);
   assert.equal(lines.length, 6);
 });

@@ -113,6 +113,7 @@ test("CSV quotes what would break a line, and contains no formulas", () => {
     ['a "b"\nc', '"a ""b""\nc"'],
     ["-1.5", "-1.5"],
     ["=1+1", "'=1+1"],
+    ["x;=1+1", "x;'=1+1"],
     ["@sum(a,b)", '"\'@sum(a,b)"'],
     ["", ""],
   ];

@@ -24,7 +24,8 @@ const CLICK_PX = 4;
  */
 const WHEEL_ZOOM = 0.0016;
 const PINCH_ZOOM = 0.011;
-const LINE_PX = 16;
+/** Pixels of each `deltaMode`: pixel, line and page. A notch of a wheel is 120 pixels, three lines or one page. */
+const WHEEL_UNIT_PX = [1, 40, 120];
 
 /** Wheel events belong to one gesture until there is a pause of this length. */
 const GESTURE_PAUSE_MS = 200;
@@ -104,7 +105,7 @@ export class Gestures {
     const isPan = event.timeStamp < this.scrolling.untilMs ? this.scrolling.isPan : isOfTouchpad(event);
     this.scrolling = { isPan, untilMs: event.timeStamp + GESTURE_PAUSE_MS };
     if (isPan && !event.ctrlKey) return this.events.pan(-event.deltaX, -event.deltaY);
-    const pixels = event.deltaMode === WheelEvent.DOM_DELTA_LINE ? event.deltaY * LINE_PX : event.deltaY;
+    const pixels = event.deltaY * (WHEEL_UNIT_PX[event.deltaMode] ?? 1);
     const speed = event.ctrlKey ? PINCH_ZOOM : WHEEL_ZOOM;
     this.events.zoom(at(event), Math.exp(-Math.max(-240, Math.min(240, pixels)) * speed));
   }

@@ -15,6 +15,9 @@ const LABEL_PX = 13;
 /** Maximum width of a name on a small map, in pixels. There, a name may be wider than the place of its node. */
 const SPARSE_WIDTH_MAX = 100;
 
+/** Maximum width of the name under the pointer, in pixels. */
+const POINTED_WIDTH_MAX = 360;
+
 /** A name that is cut to less than this width says nothing. */
 const CUT_WIDTH_MIN = 36;
 
@@ -74,7 +77,7 @@ function linesOf(
   const isPointedAt = owner.id === (scene.focus.hover ?? scene.focus.keyboard);
   const size = Math.min(14, Math.max(TEXT_PX_MIN, LABEL_PX * zoom));
   const cell = (owner.width + GAP_X) * zoom - 3;
-  const room = isPointedAt ? Infinity : isSparse ? SPARSE_WIDTH_MAX : cell;
+  const room = isPointedAt ? POINTED_WIDTH_MAX : isSparse ? SPARSE_WIDTH_MAX : cell;
   const { x, y } = onScreen(owner);
   const line = (whole: string, font: string, colour: string, top: number, width: number): Label => {
     const text = fitText(ctx, font, whole, width);

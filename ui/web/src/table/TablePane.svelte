@@ -15,7 +15,7 @@
   import { SteadyRows } from "../views/steady-rows.svelte";
   import ColumnMenu from "./ColumnMenu.svelte";
   import { columnsOf, textOf, type Column, type Context } from "./columns";
-  import { toCsv } from "./csv";
+  import { BYTE_ORDER_MARK, toCsv } from "./csv";
   import { formatOrder, orderOf, sorted } from "./order";
   import { tableStrings } from "./strings";
 
@@ -148,7 +148,16 @@
       node.label,
       ...columns.map((column) => String(column.valueOf(node, context))),
     ]);
-    saveFile(`${session.title}.csv`, new Blob([toCsv([head, ...lines])], { type: "text/csv" }));
+    saveFile(
+      `${session.title}.csv`,
+      new Blob([BYTE_ORDER_MARK, toCsv([head, ...lines])], { type: "text/csv" }),
+    );
+  }
+
+  /** A name that does not fit is cut before its end, because the ends of long names differ most. */
+  function partsOf(name: string): [string, string] {
+    const [, start = name, end = ""] = /^(.{16,}\S)(\S.{7})$/u.exec(name) ?? [];
+    return [start, end];
   }
 
   function silentFor(node: NodeSummary): string {
@@ -197,6 +206,7 @@
         {#if first > 0}<tr class="gap" aria-hidden="true" style:block-size="{first * ROW_PX}px"></tr>{/if}
         {#each visible as node, i (node.id)}
           {@const silent = silentFor(node)}
+          {@const [start, end] = partsOf(node.label)}
           <tr
             id="row-{first + i}"
             data-row={node.id}
@@ -215,7 +225,7 @@
                   stale={node.stale?.state ?? null}
                   colour={map?.colourOf(node, theme.name)}
                 />
-                <span>{node.label}</span>
+                <span>{start}</span>{#if end !== ""}<span class="end">{end}</span>{/if}
                 {#if silent !== ""}<span class="silent">{silent}</span>{/if}
               </span>
             </th>
@@ -342,6 +352,11 @@
   .name > span {
     overflow: hidden;
     text-overflow: ellipsis;
+  }
+
+  .name > .end {
+    flex: none;
+    margin-inline-start: -7px;
   }
 
   .name > .silent {

@@ -62,6 +62,7 @@
       : null,
   );
   let size = $state.raw({ width: 0, height: 0 });
+  let pixelRatio = $state(devicePixelRatio);
   /** Whether the tooltip is to the left of the pointer, because it has more room there. */
   const toLeft = $derived(pointer.x > size.width / 2);
   /** Whether the tooltip is above the pointer. */
@@ -90,7 +91,7 @@
       if (!entry) return;
       const { width, height } = entry.contentRect;
       size = { width, height };
-      view.resize(width, height, devicePixelRatio);
+      pixelRatio = devicePixelRatio;
     });
     observer.observe(pane);
     const motion = matchMedia("(prefers-reduced-motion: reduce)");
@@ -103,6 +104,16 @@
       view.destroy();
       map = undefined;
     };
+  });
+
+  // The ratio changes when the window moves to another monitor.
+  $effect(() => {
+    const resolution = matchMedia(`(resolution: ${pixelRatio}dppx)`);
+    resolution.onchange = () => (pixelRatio = devicePixelRatio);
+    return () => (resolution.onchange = null);
+  });
+  $effect(() => {
+    if (size.width > 0) map?.resize(size.width, size.height, pixelRatio);
   });
 
   const { options, loaded } = $derived(session.shown);
