@@ -204,7 +204,9 @@ export class MapView {
       const waiting = [...this.scene.newIds].filter((id) => content.folding.shown.has(id));
       const found = same && !isOtherChoice ? newOnMap(before.folding, content.folding) : [];
       this.scene.newIds = new Set([...waiting, ...found]);
-      this.arrivals.add(found.filter((id) => !this.scene.items.has(id)));
+      // On a filtered map, most edges lead to hidden nodes, so waiting would not help.
+      if (!same || isRegrouped || isOtherChoice || content.filter !== "") this.arrivals.clear();
+      else this.arrivals.update(before.folding, content.folding);
       const isOtherFilter = same && before.filter !== content.filter;
       if (isRegrouped || isOtherFilter) this.touched = false;
       this.queueLayout(isOtherFilter && content.filter !== "");
@@ -329,7 +331,7 @@ export class MapView {
     if (!this.content?.loaded || this.content.nodes.size + this.scene.items.size === 0) return;
     if (layout !== layoutId(this.content)) return;
     const { graph, folding } = this.content;
-    const nodes = this.arrivals.ready(this.content.nodes, graph);
+    const nodes = this.arrivals.ready(this.content.nodes, graph, folding);
     const index = new Map([...nodes.keys()].map((id, i) => [id, i]));
     const edges: number[] = [];
     yield* each(index, ([id, from]) => {
