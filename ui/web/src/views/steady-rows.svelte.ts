@@ -1,3 +1,4 @@
+import { on } from "svelte/events";
 import { HeldOrder } from "../model/held-order";
 import type { Sort } from "../model/sort";
 
@@ -9,10 +10,11 @@ export class SteadyRows {
 
   /** An attachment for the element of the table. Its listeners end with the element. */
   readonly watch = (table: HTMLElement): void => {
-    table.addEventListener("pointerenter", () => (this.isPointed = true));
-    table.addEventListener("pointerleave", () => (this.isPointed = false));
-    table.addEventListener("focusin", () => (this.isFocused = true));
-    table.addEventListener("focusout", () => (this.isFocused = false));
+    // Removing a focused row causes an event while Svelte updates the page. Only listeners from `on` may change state then.
+    on(table, "pointerenter", () => (this.isPointed = true));
+    on(table, "pointerleave", () => (this.isPointed = false));
+    on(table, "focusin", () => (this.isFocused = true));
+    on(table, "focusout", () => (this.isFocused = false));
   };
 
   /** The rows in the order to show. `sorted` has the current order, and `question` is what the user wants to see. */
