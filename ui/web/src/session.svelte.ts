@@ -24,6 +24,7 @@ import { JobQueue, type Steps } from "./model/steps";
 import { DEFAULT_TABLE, type TableView } from "./model/table-view";
 import {
   formatHash,
+  layoutOf,
   LINE_MODES,
   openCard,
   parseHash,
@@ -355,9 +356,6 @@ export class Session {
   private navigate(wanted: View, how: "push" | "replace" = "push"): void {
     // A path belongs to the node at which it begins.
     const pathTo = sameCard(topCard(wanted), this.card) ? wanted.pathTo : "";
-    // A spot belongs to one layout.
-    const layoutOf = ({ topologyId, grouping, onlyFound, query }: View): string =>
-      [topologyId, grouping, onlyFound ? query : ""].join();
     const view = {
       ...wanted,
       pathTo,

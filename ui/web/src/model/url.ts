@@ -163,6 +163,11 @@ export function formatHash(view: View): string {
   return `#/${encodeURIComponent(view.topologyId)}${search === "" ? "" : `?${search}`}`;
 }
 
+/** Views with the same result have the same layout. A spot belongs to one layout. */
+export function layoutOf({ topologyId, grouping, onlyFound, query }: View): string {
+  return [topologyId, grouping, onlyFound ? query : ""].join();
+}
+
 /** Opens a card on top of the others. If it is already open, it moves to the top. */
 export function openCard(view: View, card: Card): View {
   const others = view.cards.filter((open) => !sameCard(open, card));

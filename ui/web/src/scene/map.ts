@@ -214,8 +214,12 @@ export class MapView {
     if (this.scene.refresh(content.nodes, this.fillLevels) || !same) this.draw();
   }
 
-  /** Shows the spot of a link. If the map is not there yet, this becomes its first camera. */
+  /**
+   * Shows the spot of a link. If the map is not there yet, this becomes its first camera. Call this also when the link gets another
+   * layout, so that it does not get a spot of the old one.
+   */
   setSpot(spot: string): void {
+    clearTimeout(this.restTimer);
     const camera = spot !== this.spot && cameraAt(spot, this.scene.items);
     this.spot = spot;
     if (camera) this.touch(camera);
@@ -387,7 +391,7 @@ export class MapView {
   /** Shows the whole map after a change of options, unless the user has moved or zoomed it. */
   private fitAnew(): void {
     this.refit = false;
-    if (this.touched) return;
+    if (this.touched) return this.reportSpot();
     // The filter of a link arrives after its first map.
     const linked = cameraAt(this.spot, this.scene.items);
     if (linked) this.touch(linked);
@@ -503,7 +507,8 @@ export class MapView {
     clearTimeout(this.restTimer);
     this.restTimer = setTimeout(() => {
       const spot = this.touched ? spotOf(this.flight?.to ?? this.camera, this.scene.items) : "";
-      if (this.framed && spot !== this.spot) this.events.onSpot((this.spot = spot));
+      // Before a refit, the spot of the link is still needed.
+      if (this.framed && !this.refit && spot !== this.spot) this.events.onSpot((this.spot = spot));
     }, REST_MS);
   }
 

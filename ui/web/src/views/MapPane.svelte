@@ -2,6 +2,7 @@
   import { strings } from "../strings";
   import { edgeKey, type Point } from "../layout/geometry";
   import { searchForGroup } from "../model/grouping";
+  import { layoutOf } from "../model/url";
   import { MapView, type MapElement } from "../scene/map";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
@@ -123,7 +124,11 @@
     const { mapNodes: nodes, mapGraph: graph, folding, filterQuery: filter } = session;
     map?.setContent({ topologyId, loaded, nodes, graph, folding, grouping, filter, options });
   });
-  $effect(() => map?.setSpot(session.state.view.spot));
+  const spot = $derived(session.state.view.spot);
+  const layout = $derived(layoutOf(session.state.view));
+  $effect(() => {
+    if (layout) map?.setSpot(spot);
+  });
   $effect(() => map?.setFillLevels(session.fillLevels));
   $effect(() => map?.setClock(nowMs));
   $effect(() => map?.setTheme(theme.name));
