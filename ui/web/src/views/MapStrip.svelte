@@ -34,12 +34,15 @@
     const { view } = session.state;
     return topologyId === view.topologyId ? "" : liveUrl(document.baseURI, topologyId, view.options);
   });
-  let members = $state.raw<ReadonlyMap<string, NodeSummary>>();
+  let received = $state.raw<{ url: string; nodes: ReadonlyMap<string, NodeSummary> }>();
+  const members = $derived(received?.url === membersUrl ? received.nodes : undefined);
+  /** Only the stream of the map notices a dead network soon. So the stream of the members ends and starts with it. */
+  const isLive = $derived(session.state.link.status === "live");
   $effect(() => {
-    members = undefined;
-    return membersUrl === ""
-      ? undefined
-      : watchMembers(membersUrl, session.jobs, (nodes) => (members = nodes));
+    const url = membersUrl;
+    if (url === "") received = undefined;
+    else if (isLive) return watchMembers(url, session.jobs, (nodes) => (received = { url, nodes }));
+    return undefined;
   });
 
   /** The findings read all nodes, so they follow the clock only in steps of ten seconds. */
