@@ -62,7 +62,9 @@ function compare({ nodes, edges, absent, peers, explain }) {
     ...(peers.length > 0 && rows.length !== peers.length
       ? [`${rows.length} peers instead of ${peers.length}`]
       : []),
-    ...items
+    // Other nodes can come and go all the time, and each new one waits a moment for its position.
+    ...[...nodes, ...edges.flat(), ...peers.map(([host]) => host)]
+      .flatMap(named)
       .filter((li) => li.dataset.x === undefined)
       .map((li) => `no position for node ${li.dataset.label}`),
   ];
