@@ -108,7 +108,7 @@ test("details belong to the card on top", () => {
   const card = { topologyId: "containers", id: "a" };
   const open = reduce(showing("a>b"), { type: "view", view: { ...VIEW, cards: [card] } });
   expect(open.detail).toEqual({ status: "loading", card });
-  const detail = { ...node("a"), children: [], connections: [], ports: [] };
+  const detail = { ...node("a"), children: [], connections: [], ports: [], tables: [] };
   const shown = reduce(open, { type: "detail", card, node: detail });
   expect(shown.detail).toEqual({ status: "shown", card, node: detail });
   expect(reduce(shown, { type: "detail", card, node: null }).detail).toEqual({
