@@ -26,20 +26,13 @@ const MAPS: Record<string, unknown[]> = {
 
 const parsed = (nodes: readonly unknown[]) => byId(nodes.flatMap((raw) => parseNode(raw) ?? []));
 
-/** Dagre needs seconds for the largest map on a busy machine. */
-const SLOW = { timeout: 30_000 };
-
-test.each(Object.entries(MAPS))(
-  "the map %s is readable and has no more crossings than dagre",
-  SLOW,
-  (_, nodes) => {
-    const map = mapOf(parsed(nodes));
-    const now = qualityOf(map);
-    expect(now).toMatchObject({ foreign: 0, overlaps: 0 });
-    expect(now.filledPercent).toBeGreaterThanOrEqual(55);
-    expect(now.crossings).toBeLessThanOrEqual(dagreCrossings(map));
-  },
-);
+test.each(Object.entries(MAPS))("the map %s is readable and has no more crossings than dagre", (_, nodes) => {
+  const map = mapOf(parsed(nodes));
+  const now = qualityOf(map);
+  expect(now).toMatchObject({ foreign: 0, overlaps: 0 });
+  expect(now.filledPercent).toBeGreaterThanOrEqual(55);
+  expect(now.crossings).toBeLessThanOrEqual(dagreCrossings(map));
+});
 
 /** `map-quality.json` has the measurements of the maps. If a map gets better, write the new measurements into it. */
 test.each(Object.entries<Quality>(baseline.maps))("the map %s is as readable as before", (name, known) => {
@@ -52,7 +45,6 @@ test.each(Object.entries<Quality>(baseline.maps))("the map %s is as readable as 
 
 test.each([10, 20, 50])(
   "other clusters of %i containers have at most one crossing more than dagre",
-  SLOW,
   (count) => {
     for (let seed = 1; seed <= 12; seed++) {
       const map = mapOf(parsed(cluster(count, seed)));
@@ -71,7 +63,7 @@ test("on a map of 1,000 containers, no visible edge passes a foreign node or box
   expect(qualityOf({ ...map, edges: visible(map.edges), curves: visible(map.curves) }).foreign).toBe(0);
 });
 
-test("no edge passes a foreign node or box while a cluster grows", SLOW, () => {
+test("no edge passes a foreign node or box while a cluster grows", () => {
   const service = new LayoutService();
   for (let count = 20; count <= 60; count++) {
     const map = mapOf(parsed(cluster(count)), DEFAULT_GROUPING, service);
