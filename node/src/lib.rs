@@ -202,8 +202,10 @@ pub async fn run(
     let (runtime_containers, known_containers) = watch::channel(probe::RuntimeContainers::default());
     let (addresses, summed_addresses) = watch::channel(Arc::default());
     let sums = connections::SumChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
+    let (viewed_at, viewers) = watch::channel(None);
     let threads = if config.probe {
-        start_probes(&config, mesh_addresses, updates, runtime_containers, sums, &stop, &mut tasks)?
+        let channels = ProbeChannels { updates, runtime_containers, sums, viewers: probe::Viewers::new(viewers) };
+        start_probes(&config, mesh_addresses, channels, &stop, &mut tasks)?
     } else {
         Vec::new()
     };
@@ -221,6 +223,7 @@ pub async fn run(
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);
     // The hosts of a demo have no peers that could send gauges.
     let app = if config.demo.is_some() { app } else { app.fetching_gauges(gauges) };
+    let app = app.reporting_viewers(viewed_at);
     ready(&peer);
     tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
     let result = until_stopped(&mut tasks, &stop).await;
@@ -322,13 +325,19 @@ fn host_controls(
     controls
 }
 
+/// The channels between the probes and the rest of the program.
+struct ProbeChannels {
+    updates: probe::UpdateSender,
+    runtime_containers: watch::Sender<probe::RuntimeContainers>,
+    sums: connections::SumChannels,
+    viewers: probe::Viewers,
+}
+
 /// Starts the configured probes. A probe that fails later does not end the peer.
 fn start_probes(
     config: &Config,
     mesh_addresses: Vec<SocketAddr>,
-    updates: probe::UpdateSender,
-    runtime_containers: watch::Sender<probe::RuntimeContainers>,
-    sums: connections::SumChannels,
+    ProbeChannels { updates, runtime_containers, sums, viewers }: ProbeChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> Result<Vec<thread::JoinHandle<()>>, RunError> {
@@ -348,6 +357,7 @@ fn start_probes(
         nudge_processes: process_trigger.clone(),
         remotes,
         sums,
+        viewers: viewers.clone(),
     };
     let joins = [
         host::spawn(host, updates.clone(), stop.clone()),
@@ -358,6 +368,7 @@ fn start_probes(
                 table,
                 unmeasured,
                 runtime_containers: runtime_containers.clone(),
+                viewers,
             },
             process_trigger.clone(),
             stop.clone(),

@@ -127,6 +127,7 @@ pub struct App {
     controls: Controls,
     summed_addresses: watch::Receiver<Arc<SummedAddresses>>,
     fetched_gauges: Option<mpsc::Sender<FetchedGauges>>,
+    viewed_at: watch::Sender<Option<std::time::Instant>>,
 }
 
 impl App {
@@ -142,13 +143,29 @@ impl App {
     ) -> Self {
         let controls = Controls::none(&about);
         let summed_addresses = watch::channel(Arc::default()).1;
-        Self { about, cluster, peers, registry, access, controls, summed_addresses, fetched_gauges: None }
+        Self {
+            about,
+            cluster,
+            peers,
+            registry,
+            access,
+            controls,
+            summed_addresses,
+            fetched_gauges: None,
+            viewed_at: watch::Sender::default(),
+        }
     }
 
     /// Lets details show the single addresses in the sums of this host.
     #[must_use]
     pub fn with_summed_addresses(self, summed_addresses: watch::Receiver<Arc<SummedAddresses>>) -> Self {
         Self { summed_addresses, ..self }
+    }
+
+    /// Sends the current time to `viewed_at` at least once a second while a client or a peer looks at the gauges of this host.
+    #[must_use]
+    pub fn reporting_viewers(self, viewed_at: watch::Sender<Option<std::time::Instant>>) -> Self {
+        Self { viewed_at, ..self }
     }
 
     /// Fetches the gauges of other hosts while somebody looks at the map. The receiver of `fetched` must put them into the cluster.

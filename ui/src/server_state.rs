@@ -75,6 +75,8 @@ pub(crate) struct ServerState {
     /// `None` if this peer fetches no gauges from other hosts.
     pub(crate) gauge_demand: Option<GaugeDemand>,
     pub(crate) container_states: ContainerStates,
+    /// See [`App::reporting_viewers`].
+    pub(crate) viewed_at: watch::Sender<Option<std::time::Instant>>,
     /// Changes of containers that have not ended.
     pub(crate) changes: Arc<RunningChanges>,
     pub(crate) terminals: Arc<TerminalPlaces>,
@@ -97,8 +99,14 @@ pub(crate) struct ServerState {
 }
 
 impl ServerState {
+    /// Reports that a client or a peer looks at the gauges of this host.
+    pub(crate) fn note_viewer(&self) {
+        self.viewed_at.send_replace(Some(std::time::Instant::now()));
+    }
+
     pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
-        let App { about, cluster, peers, registry, access, controls, summed_addresses, fetched_gauges } = app;
+        let App { about, cluster, peers, registry, access, controls, summed_addresses, fetched_gauges, viewed_at } =
+            app;
         let Controls { host, peers: peer_streams, operator, audit, .. } = controls;
         let logins = Logins {
             verifier: controls.verifier,
@@ -131,6 +139,7 @@ impl ServerState {
             gauge_demand: fetched_gauges.map(GaugeDemand::new),
             container_states: ContainerStates::default(),
             changes: Arc::default(),
+            viewed_at,
             terminals: Arc::default(),
             pipes: Arc::default(),
             logins,

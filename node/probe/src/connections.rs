@@ -42,7 +42,7 @@ use topology::{Netns, ProcessId};
 
 use super::process::SHORT_PROCESS;
 use super::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use super::{ProbeUpdate, ProcessTable, SourceId, UpdateSender};
+use super::{ProbeUpdate, ProcessTable, SourceId, UpdateSender, Viewers};
 use conntrack_source::ConntrackSource;
 use destroyed_source::DestroyedSocketSource;
 use ebpf_source::EbpfSource;
@@ -112,6 +112,8 @@ pub struct ConnectionProbeChannels {
     pub remotes: watch::Sender<Arc<RemoteAddresses>>,
     /// The channels for sums of Internet addresses.
     pub sums: SumChannels,
+    /// Without viewers, a host with many connections reads their byte counts less often.
+    pub viewers: Viewers,
 }
 
 /// Remote addresses of the host's flows, without the host's own addresses.
@@ -243,6 +245,7 @@ impl ConnectionProbe {
             self.channels.nudge.trigger_round_after(SECOND_ROUND_DELAY);
         }
         self.scanner.set_focus(focus);
+        self.scanner.set_watched(self.channels.viewers.are_present(now.clock));
         self.scanner.include_closed(!has_ebpf && !self.destroyed.is_active());
         let scans = self.scanner.scan(&self.namespaces, now.clock);
         let walked = self.owners.update_with(&scans.namespaces, &self.namespaces, || self.ebpf.holders());

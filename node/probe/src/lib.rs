@@ -18,6 +18,7 @@ pub mod process;
 mod runtime_containers;
 pub mod schedule;
 pub mod secrets;
+mod viewers;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -29,6 +30,7 @@ use topology::fact::{Fact, ProbeStatus, SourceStatus};
 use topology::gauges::Gauges;
 
 pub use runtime_containers::{ABSENT, ContainerInit, ContainerInits, RuntimeContainers};
+pub use viewers::Viewers;
 
 /// A source of facts. If two sources report the same fact, the source that is declared later in this enum has priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

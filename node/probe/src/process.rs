@@ -34,8 +34,10 @@ pub use scan::{Config, ProcessScanResult, ProcessScanner};
 pub use stat::ProcessStat;
 
 use crate::cgroup::UnmeasuredContainers;
-use crate::schedule::{self, EarlyRoundTrigger, ProbeSchedule, RoundReport};
-use crate::{ContainerInit, ContainerInits, ProbeUpdate, ProcessTable, RuntimeContainers, SourceId, UpdateSender};
+use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use crate::{
+    ContainerInit, ContainerInits, ProbeUpdate, ProcessTable, RuntimeContainers, SourceId, UpdateSender, Viewers,
+};
 
 /// Maximum number of processes per host. If there are more, the processes with the highest pids are left out, and the status
 /// gives their number.
@@ -65,6 +67,8 @@ pub struct ProcessProbeChannels {
     /// The containers that the container runtimes report. A started or ended container triggers an early scan. The probe adds the
     /// containers that it finds by their cgroups.
     pub runtime_containers: watch::Sender<RuntimeContainers>,
+    /// Without viewers, containers are measured less often.
+    pub viewers: Viewers,
 }
 
 /// Starts the probe. `nudge` triggers an early scan.
@@ -77,14 +81,16 @@ pub fn spawn(
     nudge: EarlyRoundTrigger,
     stop: CancellationToken,
 ) -> JoinHandle<()> {
-    let ProcessProbeChannels { updates, table, unmeasured, runtime_containers } = channels;
+    let ProcessProbeChannels { updates, table, unmeasured, runtime_containers, viewers } = channels;
     tokio::spawn(nudge_on_change(runtime_containers.subscribe(), nudge.clone(), stop.clone()));
     let schedule =
         ProbeSchedule { name: SourceId::Process, other_sources: &[], base: PROCESS_SCAN_INTERVAL, budget: BUDGET };
     schedule::spawn(schedule, updates, nudge, stop, move || {
         let mut scan = ProcessScanner::new(Config::new(proc_root.clone()));
         let (runtime_containers, table, unmeasured) = (runtime_containers.clone(), table.clone(), unmeasured.clone());
-        move |now| {
+        let viewers = viewers.clone();
+        move |now: ClockReading| {
+            scan.set_watched(viewers.are_present(now.clock));
             let containers = runtime_containers.borrow().clone();
             let scanned = scan.scan_once(now, &containers);
             if let Some(rows) = &scanned.table {

@@ -108,6 +108,7 @@ pub(super) fn fetch_for_screen(server: &Arc<ServerState>, hosts: &[HostId], dura
 
 /// Records a request and starts the tasks.
 fn request(server: &Arc<ServerState>, record: impl FnOnce(&mut DemandState)) {
+    server.note_viewer();
     let Some(demand) = &server.gauge_demand else { return };
     let mut state = lock(&demand.state);
     state.requested_at = Some(Instant::now());
@@ -144,6 +145,7 @@ pub(crate) async fn follow_demand(server: &Arc<ServerState>) {
     loop {
         demand.requested.notified().await;
         while demand.update(server) {
+            server.note_viewer();
             sleep(SELECTION_INTERVAL).await;
         }
     }

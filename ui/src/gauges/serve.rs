@@ -37,7 +37,10 @@ pub(crate) async fn serve(
     // A peer that does not read uses the memory of one part.
     let (body, mut parts) = mpsc::channel(1);
     server.tasks.clone().spawn(async move {
-        let current = || server.cluster.borrow().host(&own).map(|entry| entry.gauges.clone()).unwrap_or_default();
+        let current = || {
+            server.note_viewer();
+            server.cluster.borrow().host(&own).map(|entry| entry.gauges.clone()).unwrap_or_default()
+        };
         tokio::select! {
             () = server.stop.cancelled() => {}
             () = body.closed() => {}

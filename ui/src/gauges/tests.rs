@@ -160,6 +160,16 @@ async fn gauges_travel_from_the_first_request_until_some_time_after_the_last() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_request_counts_as_a_viewer_on_both_hosts() {
+    let (a, b) = two_peers();
+    let are_viewed = || [&a, &b].map(|peer| peer.server.viewed_at.borrow().is_some());
+    sleep(LINGER).await;
+    assert_eq!(are_viewed(), [false, false]);
+    fetch_for_answer(&a.server, &[]).await;
+    assert_eq!(are_viewed(), [true, true]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_live_view_gets_the_first_metrics_at_once_and_keeps_the_streams_open() {
     let (a, b) = two_peers();
     let key = LiveViewKey {

@@ -34,7 +34,7 @@ use super::sock_diag::{self, InetSocket, SocketQuery, SocketState};
 use crate::kernel_file;
 use cache::{NetnsCache, NetnsReadContext};
 use enter::{enter, on_a_thread};
-use tcp_info_schedule::{TcpInfoSchedule, intervals_per_reading};
+use tcp_info_schedule::{ReadingPace, TcpInfoSchedule};
 
 pub use cache::LOOK_UPS_MAX;
 pub use enter::run_in_netns;
@@ -219,6 +219,8 @@ impl NetnsScans {
 pub struct NetnsScanner {
     proc_root: PathBuf,
     tcp_info_schedule: TcpInfoSchedule,
+    pace: ReadingPace,
+    is_watched: bool,
     focus: NetnsScanFocus,
     includes_closed: bool,
     known: HashMap<Netns, NetnsCache>,
@@ -237,6 +239,8 @@ impl NetnsScanner {
         Self {
             proc_root: proc_root.to_owned(),
             tcp_info_schedule: TcpInfoSchedule::default(),
+            pace: ReadingPace::default(),
+            is_watched: true,
             focus: NetnsScanFocus::default(),
             includes_closed: true,
             known: HashMap::new(),
@@ -246,6 +250,11 @@ impl NetnsScanner {
     /// Sets the namespaces that every scan reads from now on.
     pub fn set_focus(&mut self, focus: NetnsScanFocus) {
         self.focus = focus;
+    }
+
+    /// Sets whether somebody looks at the figures of connections, which is the default.
+    pub fn set_watched(&mut self, is_watched: bool) {
+        self.is_watched = is_watched;
     }
 
     /// Sets whether the next scans include closed connections, mainly those in `TIME_WAIT`. They are not needed if another
@@ -267,17 +276,18 @@ impl NetnsScanner {
     /// function on the thread of an async task.
     pub fn scan(&mut self, namespaces: &NetnsProcesses, now: Instant) -> NetnsScans {
         let own = std::fs::metadata("/proc/thread-self/ns/net").map(|link| Netns(link.ino())).ok();
-        let every = intervals_per_reading(self.known.values().map(|known| known.connections.sockets.len()).sum());
-        let mut scans = NetnsScans { own, reading_interval: TCP_INFO_INTERVAL * every, ..NetnsScans::default() };
+        let sockets = self.known.values().map(|known| known.connections.sockets.len()).sum();
+        self.pace = self.tcp_info_schedule.pace(sockets, self.is_watched, now);
+        let mut scans = NetnsScans { own, reading_interval: self.pace.figures_interval, ..NetnsScans::default() };
         if let Some(netns) = own {
             let processes = namespaces.get(&netns).map_or(&[][..], Vec::as_slice);
-            if !self.take_unchanged(netns, processes, every, now, &mut scans) {
+            if !self.take_unchanged(netns, processes, now, &mut scans) {
                 self.scan_here(netns, None, now, &mut scans);
             }
         }
         let mut others = namespaces.iter().filter(|(netns, _)| Some(**netns) != own);
         let mut due: Vec<_> = others.by_ref().take(NAMESPACES_MAX).collect();
-        due.retain(|(netns, processes)| !self.take_unchanged(**netns, processes, every, now, &mut scans));
+        due.retain(|(netns, processes)| !self.take_unchanged(**netns, processes, now, &mut scans));
         if !due.is_empty() {
             let scan_due = || {
                 for (netns, processes) in due {
@@ -299,18 +309,11 @@ impl NetnsScanner {
     }
 
     /// Adds the remembered sockets of `netns` to `scans`, if this scan need not read the namespace. Returns whether it did.
-    fn take_unchanged(
-        &mut self,
-        netns: Netns,
-        processes: &[ProcessId],
-        every: u32,
-        now: Instant,
-        scans: &mut NetnsScans,
-    ) -> bool {
+    fn take_unchanged(&mut self, netns: Netns, processes: &[ProcessId], now: Instant, scans: &mut NetnsScans) -> bool {
         let interval = self.tcp_info_schedule.count(netns, now);
         let Some(known) = self.known.get_mut(&netns) else { return false };
         known.take_processes(processes, interval);
-        let can_wait = self.focus.is_calm(netns) && known.can_wait(netns, interval, every, now);
+        let can_wait = self.focus.is_calm(netns) && known.can_wait(netns, interval, self.pace.every, now);
         if can_wait {
             scans.take(known, netns, SocketDifference::Unchanged);
         }
@@ -367,6 +370,7 @@ impl NetnsScanner {
             datagrams,
             now,
             interval,
+            figures_age_min: self.pace.figures_age_min,
             limit,
             includes_closed,
             is_calm,

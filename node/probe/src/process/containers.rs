@@ -27,6 +27,9 @@ const CONTAINERS_OF_OTHERS_MAX: usize = CONTAINERS_MAX / 2;
 /// ever change. An idle container can only lose memory to the kernel.
 const MEMORY_MEASUREMENTS: u32 = 10;
 
+/// While nobody watches, a container is measured once in this number of regular scans. That is every ten seconds.
+const UNWATCHED_SCANS: u32 = 5;
+
 /// Containers that were found by the names of their cgroups.
 #[derive(Debug)]
 pub(super) struct CgroupContainers {
@@ -39,6 +42,8 @@ pub(super) struct CgroupContainers {
     boot_id: String,
     /// Whether containers were left out because of a limit.
     is_full: bool,
+    /// Whether somebody looks at the gauges.
+    pub(super) is_watched: bool,
 }
 
 #[derive(Debug)]
@@ -57,6 +62,10 @@ struct CgroupContainer {
     memory_max: Option<u64>,
     /// Number of measurements so far.
     measurements: u32,
+    /// The result of the last measurement, if it has a CPU usage. The first measurement has none.
+    usage: Option<ContainerUsage>,
+    /// Number of scans that have repeated `usage`.
+    repetitions: u32,
     /// The process that started first.
     init: Option<ProcessId>,
 }
@@ -80,6 +89,7 @@ impl CgroupContainers {
             tracked: BTreeMap::new(),
             boot_id: fs::read_to_string(proc_root.join("sys/kernel/random/boot_id")).unwrap_or_default(),
             is_full: false,
+            is_watched: true,
         };
         containers.find_mounts(proc_root);
         containers
@@ -161,6 +171,8 @@ impl CgroupContainers {
                 memory: None,
                 memory_max: None,
                 measurements: 0,
+                usage: None,
+                repetitions: 0,
                 init: None,
             };
             self.tracked.insert(id.clone(), tracked);
@@ -235,7 +247,8 @@ impl CgroupContainers {
         let mut unmeasured: BTreeSet<ContainerId> = expected.cloned().collect();
         let mut rows = Vec::with_capacity(self.tracked.len());
         for (id, container) in &mut self.tracked {
-            match container.measure(&mut self.reader, now, capacity) {
+            let repeated = if self.is_watched { None } else { container.repeat() };
+            match repeated.or_else(|| container.measure(&mut self.reader, now, capacity)) {
                 Some(row) => {
                     unmeasured.remove(id);
                     rows.push((id.prefix(), row));
@@ -259,6 +272,7 @@ impl CgroupContainers {
     }
 }
 
+#[derive(Clone, Copy, Debug)]
 struct ContainerUsage {
     cpu: u32,
     memory_kib: u64,
@@ -266,12 +280,19 @@ struct ContainerUsage {
 }
 
 impl CgroupContainer {
+    /// The last result, unless it has been used for [`UNWATCHED_SCANS`].
+    fn repeat(&mut self) -> Option<ContainerUsage> {
+        self.repetitions = self.repetitions.saturating_add(1);
+        self.usage.filter(|_| self.repetitions < UNWATCHED_SCANS)
+    }
+
     fn measure(
         &mut self,
         reader: &mut CgroupUsageReader,
         now: Instant,
         capacity: HostCapacity,
     ) -> Option<ContainerUsage> {
+        (self.usage, self.repetitions) = (None, 0);
         let used = reader.cpu(&self.dirs)?;
         let before = self.cpu.replace((now, used));
         if self.measurements.is_multiple_of(MEMORY_MEASUREMENTS) {
@@ -287,6 +308,8 @@ impl CgroupContainer {
             rate(used.saturating_sub(before), now.saturating_duration_since(then), capacity.cpus)
         });
         let max = self.memory_max.map_or(capacity.memory_bytes, |max| max.min(capacity.memory_bytes));
-        Some(ContainerUsage { cpu, memory_kib: memory / 1024, memory_max_kib: max / 1024 })
+        let usage = ContainerUsage { cpu, memory_kib: memory / 1024, memory_max_kib: max / 1024 };
+        self.usage = before.map(|_| usage);
+        Some(usage)
     }
 }

@@ -137,6 +137,12 @@ impl ProcessScanner {
         }
     }
 
+    /// Sets whether somebody looks at the gauges, which is the default. If not, only every fifth regular scan measures a
+    /// container. The other scans repeat its last values.
+    pub fn set_watched(&mut self, is_watched: bool) {
+        self.containers.is_watched = is_watched;
+    }
+
     /// Scans once. An early scan, between two regular ones, finds new processes but measures nothing.
     pub fn scan_once(&mut self, now: ClockReading, runtime_containers: &RuntimeContainers) -> ProcessScanResult {
         let mut procfs = match self.procfs.take().map_or_else(|| Procfs::open(&self.config.proc_root), Ok) {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use probe::process::{self, COMMAND_LINE_BYTES_MAX, Config, ProcessProbeChannels, ProcessScanResult, ProcessScanner};
 use probe::schedule::{ClockReading, EarlyRoundTrigger, read_clocks};
-use probe::{ContainerInit, ContainerInits, ProbeUpdate, RuntimeContainers, SourceId};
+use probe::{ContainerInit, ContainerInits, ProbeUpdate, RuntimeContainers, SourceId, Viewers};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use topology::fact::{Container, ContainerState, Fact, Process, SourceState};
@@ -174,6 +174,24 @@ fn without_a_memory_controller_the_cpu_is_still_measured() {
     let (_, gauges) = scan.scan_once(later(now, BEAT), &none()).gauges.expect("gauges");
     let row = gauges.containers.binary_search(&id(WEB).prefix()).expect("a row");
     assert_eq!((gauges.cpu[row], gauges.memory_kib[row]), (10_000, 0));
+}
+
+#[test]
+fn without_viewers_every_fifth_scan_measures_a_container() {
+    let tree = tree_with_cgroups();
+    let (mut scan, mut now) = (scan(tree.root()), read_clocks());
+    let mut cpu = |is_watched: bool, used_ms: u32| {
+        let file = format!("cgroup/unified/system.slice/docker-{WEB}.scope/cpu.stat");
+        tree.write(&file, format!("usage_usec {used_ms}000\n").as_bytes());
+        now = later(now, BEAT);
+        scan.set_watched(is_watched);
+        let (_, gauges) = scan.scan_once(now, &none()).gauges.expect("gauges");
+        gauges.cpu[gauges.containers.binary_search(&id(WEB).prefix()).expect("a row")]
+    };
+    let [_, first, rest @ ..] = [0, 400, 400, 4400, 4400, 4400, 4400].map(|used_ms| cpu(false, used_ms));
+    assert!(first > 0, "a new container is measured twice");
+    assert_eq!(rest, [first, first, first, first, 2 * first], "the mean of ten seconds");
+    assert_eq!(cpu(true, 4400), 0, "a viewer gets new values from the next scan");
 }
 
 #[test]
@@ -504,7 +522,8 @@ async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
     let (unmeasured, missing) = watch::channel(Arc::default());
     let (containers, known) = watch::channel(RuntimeContainers::default());
     let stop = CancellationToken::new();
-    let channels = ProcessProbeChannels { updates, table, unmeasured, runtime_containers: containers.clone() };
+    let viewers = Viewers::new(watch::channel(None).1);
+    let channels = ProcessProbeChannels { updates, table, unmeasured, runtime_containers: containers.clone(), viewers };
     let probe = process::spawn(debian(), channels, EarlyRoundTrigger::default(), stop.clone());
     let mut said = Vec::new();
     while said.len() < 4 {

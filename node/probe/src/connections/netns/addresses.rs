@@ -41,9 +41,10 @@ impl NetnsAddresses {
         Arc::clone(&self.networks)
     }
 
-    /// Whether it is time to read the addresses again. Does not check for sockets with an unknown address.
+    /// Whether the namespace has no addresses yet, and it is time to read them again. All other reads wait for the next turn of
+    /// the namespace.
     pub(super) fn are_awaited(&self, now: Instant) -> bool {
-        self.is_due(now, [].iter())
+        self.networks.is_empty() && self.is_due(now, [].iter())
     }
 
     /// Reads the addresses of the namespace this thread is in, if they are due. An unknown local address in `sockets` makes

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use topology::fact::Protocol;
 use topology::{Netns, ProcessId};
@@ -102,6 +102,8 @@ pub(super) struct NetnsReadContext<'a> {
     pub(super) now: Instant,
     /// Number of the current interval of the [`TcpInfoSchedule`](super::TcpInfoSchedule).
     pub(super) interval: u64,
+    /// Figures of unchanged connections are not read again before they have this age.
+    pub(super) figures_age_min: Duration,
     /// Maximum number of sockets to read.
     pub(super) limit: usize,
     /// Whether to include closed connections.
@@ -120,7 +122,7 @@ pub(super) struct CachedTcpConnections {
     has_unaccepted: bool,
     /// Number of the interval in which the last dump was made.
     pub(super) dumped: u64,
-    /// Number of the interval in which the figures were last read.
+    /// Number of the interval in which the namespace was last read.
     interval: Option<u64>,
     /// When the figures were read. They can be older than the scan that returns them.
     read_at: Option<Instant>,
@@ -161,17 +163,18 @@ impl CachedTcpConnections {
         listeners: &[InetSocket],
         dumped: &mut usize,
     ) -> Result<SocketDifference, NetlinkError> {
-        let is_figures_due = self.interval != Some(here.interval);
+        let is_new_interval = self.interval != Some(here.interval);
         self.interval = Some(here.interval);
         // Another source reports the connections that came and ended, so the figures of open connections can wait for the
         // next interval. An unaccepted connection cannot wait, because its process is not known yet.
-        if here.is_calm && !is_figures_due && !self.has_unaccepted {
+        if here.is_calm && !is_new_interval && !self.has_unaccepted {
             return Ok(SocketDifference::Unchanged);
         }
         if self.holds(&here) {
             self.looked_at = Some(here.now);
             let open = self.sockets.iter().filter(|socket| socket.is_open()).count();
-            if open == 0 || !is_figures_due {
+            let are_young = |at| here.now.saturating_duration_since(at) < here.figures_age_min;
+            if open == 0 || !is_new_interval || self.read_at.is_some_and(are_young) {
                 return Ok(SocketDifference::Unchanged);
             }
             if open <= LOOK_UPS_MAX {

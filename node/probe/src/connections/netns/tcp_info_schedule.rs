@@ -13,9 +13,19 @@ pub const TCP_INFO_INTERVAL: Duration = Duration::from_secs(5);
 /// socket, and would be the largest cost of such a host.
 const MANY_SOCKETS: usize = 1000;
 
-/// The number of intervals between two readings of a namespace on a host with this number of TCP sockets.
-pub(super) fn intervals_per_reading(sockets: usize) -> u32 {
-    if sockets > MANY_SOCKETS { 2 } else { 1 }
+/// Interval at which a host with [`MANY_SOCKETS`] reads the figures while nobody watches. Counts of connections stay exact, and rates become
+/// means over this interval.
+const UNWATCHED_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How often the namespaces without new connections are read.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ReadingPace {
+    /// Number of intervals between two readings of a namespace.
+    pub(super) every: u32,
+    /// A reading leaves out the figures if they are younger than this.
+    pub(super) figures_age_min: Duration,
+    /// Maximum time between two readings of the figures of a connection.
+    pub(super) figures_interval: Duration,
 }
 
 /// Whether `netns` had its turn after interval `last`, up to interval `now`, if it has one turn in `every` intervals.
@@ -29,9 +39,26 @@ pub(super) fn had_turn(netns: Netns, last: u64, now: u64, every: u32) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct TcpInfoSchedule {
     start: Option<Instant>,
+    /// The last time at which [`UNWATCHED_INTERVAL`] applied.
+    slowed_at: Option<Instant>,
 }
 
 impl TcpInfoSchedule {
+    /// The pace for a host with this number of TCP sockets.
+    pub(super) fn pace(&mut self, sockets: usize, is_watched: bool, now: Instant) -> ReadingPace {
+        let every = if sockets > MANY_SOCKETS { 2 } else { 1 };
+        let interval = TCP_INFO_INTERVAL * every;
+        let is_slowed = sockets > MANY_SOCKETS && !is_watched;
+        self.slowed_at = is_slowed.then_some(now).or(self.slowed_at);
+        // After a viewer has come, a namespace keeps its old figures until its next turn.
+        let has_old_figures = self.slowed_at.is_some_and(|at| now.saturating_duration_since(at) < 2 * interval);
+        ReadingPace {
+            every,
+            figures_age_min: if is_slowed { UNWATCHED_INTERVAL.saturating_sub(interval / 2) } else { Duration::ZERO },
+            figures_interval: if has_old_figures { UNWATCHED_INTERVAL } else { interval },
+        }
+    }
+
     /// Number of the interval that `netns` is in at time `now`.
     pub(super) fn count(&mut self, netns: Netns, now: Instant) -> u64 {
         let since = now.saturating_duration_since(*self.start.get_or_insert(now));
@@ -51,6 +78,23 @@ fn scatter(netns: Netns) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_many_sockets_without_a_viewer_are_read_once_a_minute() {
+        let (mut schedule, start) = (TcpInfoSchedule::default(), Instant::now());
+        let cases = [
+            // columns: second, sockets, whether somebody watches, expected minimum age and interval of the figures
+            (0, 1000, false, (0, 5)),
+            (1, 1001, true, (0, 10)),
+            (2, 1001, false, (55, 60)),
+            (3, 1001, true, (0, 60)),
+            (22, 1001, true, (0, 10)),
+        ];
+        for (second, sockets, is_watched, want) in cases {
+            let pace = schedule.pace(sockets, is_watched, start + Duration::from_secs(second));
+            assert_eq!((pace.figures_age_min.as_secs(), pace.figures_interval.as_secs()), want, "second {second}");
+        }
+    }
 
     #[test]
     fn each_namespace_is_due_once_per_interval_at_its_own_time() {

@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, UdpSocket};
 use std::process::Command;
 
+use rustix::process::{Resource, Rlimit};
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 
 use super::*;
@@ -297,6 +298,36 @@ fn figures_of_a_quiet_namespace_are_read_once_per_interval() {
             assert_eq!(changed.freshness, SocketDifference::Figures);
             let client = find_socket(changed, &trio.client);
             assert_eq!(client.figures.map(|figures| figures.received), Some(4000));
+        },
+    );
+}
+
+#[test]
+fn without_viewers_the_figures_of_many_connections_are_read_once_a_minute() {
+    with_new_netns(
+        || {
+            addresses_up();
+            // Connections that wait for `accept` would be dumped in each scan.
+            let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+            let pair = |_| (TcpStream::connect(listener.local_addr().unwrap()).unwrap(), listener.accept().unwrap().0);
+            let limit = rustix::process::getrlimit(Resource::Nofile);
+            rustix::process::setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }).unwrap();
+            (0..501).map(pair).collect::<Vec<_>>()
+        },
+        |thread, _pairs| {
+            let netns = of(Path::new(PROC), thread).unwrap();
+            let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
+            let (mut scanner, start) = (NetnsScanner::new(Path::new(PROC)), Instant::now());
+            scanner.set_focus(NetnsScanFocus::Only(HashSet::new()));
+            let mut readings = |seconds: std::ops::Range<u64>, is_watched| {
+                scanner.set_watched(is_watched);
+                let scans = seconds.map(|second| scanner.scan(&namespaces, start + Duration::from_secs(second)));
+                let there = scans.flat_map(|scans| scans.namespaces).filter(|scan| scan.netns == netns);
+                there.map(|scan| scan.read_at).collect::<HashSet<_>>().len() - 1
+            };
+            readings(0..30, true);
+            assert_eq!(readings(30..151, false), 2);
+            assert_eq!(readings(151..212, true), 6);
         },
     );
 }
