@@ -16,6 +16,7 @@ mod dial_back;
 mod gauges;
 mod local_facts;
 mod mesh_report;
+mod new_relations;
 mod publish;
 mod revoked_logins;
 

@@ -8,20 +8,23 @@ use bytes::Bytes;
 use gossip::mesh::{Mesh, Time};
 use gossip::{Backlog, EntryKey, Priority, PublishQueue};
 use rustix::time::{ClockId, clock_gettime};
-use topology::fact::{Fact, FlowKey, FlowOwner};
+use topology::fact::{Fact, Flow, FlowKey, FlowOwner};
 use topology::graph::FactChange;
 use topology::{FactKey, ProcessId, codec};
 use tracing::warn;
 
 use super::Hub;
+use super::new_relations::NewRelations;
 
 pub(super) const HOST: Priority = Priority::Urgent(0);
 const CONTAINERS: Priority = Priority::Urgent(1);
 const LISTENERS: Priority = Priority::Urgent(2);
 /// New flows of processes that are older than [`LASTING`].
 const NEW_EDGES: Priority = Priority::Urgent(3);
+/// The other new flows, if they are among the first of their relation.
+const NEW_RELATIONS: Priority = Priority::Urgent(4);
 
-/// A younger process may be a short command, such as a health check. Its flows are not urgent.
+/// A younger process may be a short command, such as a health check. Most of its flows are not urgent.
 const LASTING: Duration = Duration::from_secs(10);
 
 /// Maximum number of flows of young processes that become urgent later. Further ones stay lazy.
@@ -39,6 +42,7 @@ pub(super) struct Publisher {
     queue: PublishQueue,
     /// New flows of young processes, each with the time at which it becomes urgent if it still waits.
     young_flows: BTreeSet<(Time, FlowKey)>,
+    new_relations: NewRelations,
     is_delayed: bool,
 }
 
@@ -61,7 +65,7 @@ impl Hub {
 
 impl Publisher {
     pub(super) fn new(queue: PublishQueue) -> Self {
-        Self { queue, young_flows: BTreeSet::new(), is_delayed: false }
+        Self { queue, young_flows: BTreeSet::new(), new_relations: NewRelations::default(), is_delayed: false }
     }
 
     /// The time at which [`Hub::publish`] can publish waiting changes.
@@ -93,7 +97,7 @@ impl Publisher {
                 listener.owners.iter().for_each(|owner| self.raise(&FactKey::Process(*owner), LISTENERS));
                 LISTENERS
             }
-            (FactKey::Flow(flow), _) if is_new() => self.priority_of_new_flow(now, uptime, *flow),
+            (_, Some(Fact::Flow(flow))) if is_new() => self.priority_of_new_flow(now, uptime, flow),
             _ => Priority::Lazy,
         };
         let value = fact.map(|fact| Bytes::from(codec::encode(fact)));
@@ -107,36 +111,39 @@ impl Publisher {
         }
     }
 
-    fn priority_of_new_flow(&mut self, now: Time, uptime: Duration, flow: FlowKey) -> Priority {
-        let until_lasting = match flow.owner {
-            FlowOwner::Process(process) => (start_time(process) + LASTING).saturating_sub(uptime),
-            FlowOwner::Netns(_) => return Priority::Lazy,
-        };
-        if until_lasting.is_zero() {
-            self.raise_flow(flow);
-            return NEW_EDGES;
+    fn priority_of_new_flow(&mut self, now: Time, uptime: Duration, flow: &Flow) -> Priority {
+        if let FlowOwner::Process(process) = flow.key.owner {
+            let until_lasting = (start_time(process) + LASTING).saturating_sub(uptime);
+            if until_lasting.is_zero() {
+                self.raise_flow(flow.key, NEW_EDGES);
+                return NEW_EDGES;
+            }
+            if self.young_flows.len() < YOUNG_FLOWS_MAX {
+                self.young_flows.insert((now + until_lasting, flow.key));
+            }
         }
-        if self.young_flows.len() < YOUNG_FLOWS_MAX {
-            self.young_flows.insert((now + until_lasting, flow));
+        if !self.new_relations.admit(now, flow) {
+            return Priority::Lazy;
         }
-        Priority::Lazy
+        self.raise_flow(flow.key, NEW_RELATIONS);
+        NEW_RELATIONS
     }
 
     fn publish(&mut self, now: Time, mesh: &mut Mesh) {
         while let Some(&(_, flow)) = self.young_flows.first().filter(|(at, _)| *at <= now) {
             self.young_flows.pop_first();
-            self.raise_flow(flow);
+            self.raise_flow(flow, NEW_EDGES);
         }
         self.queue.publish(now, mesh);
     }
 
     /// Makes a flow urgent, together with the facts that other hosts need for its edge.
-    fn raise_flow(&mut self, flow: FlowKey) {
+    fn raise_flow(&mut self, flow: FlowKey, priority: Priority) {
         if let FlowOwner::Process(process) = flow.owner {
-            self.raise(&FactKey::Process(process), NEW_EDGES);
+            self.raise(&FactKey::Process(process), priority);
         }
-        self.raise(&FactKey::RemoteName(flow.remote), NEW_EDGES);
-        self.raise(&FactKey::Flow(flow), NEW_EDGES);
+        self.raise(&FactKey::RemoteName(flow.remote), priority);
+        self.raise(&FactKey::Flow(flow), priority);
     }
 
     fn raise(&mut self, key: &FactKey, priority: Priority) {
@@ -176,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_new_flow_is_urgent_when_its_process_is_ten_seconds_old() {
+    fn a_flow_of_a_known_relation_is_urgent_when_its_process_is_ten_seconds_old() {
         let (now, uptime) = (Duration::from_secs(500), Duration::from_secs(100));
         let started_at =
             |seconds| FlowOwner::Process(ProcessId { pid: 7, start: seconds * procfs::ticks_per_second() });
@@ -190,7 +197,11 @@ mod tests {
             let mut publisher = Publisher::new(PublishQueue::new(ReplicaLimits::default(), now));
             let remote = [192, 0, 2, 1].into();
             let flow = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port: 80 };
-            assert_eq!(publisher.priority_of_new_flow(now, uptime, flow), want, "{owner:?}");
+            let flow = Flow::new(flow, 0, Netns(1), topology::Timestamp(0));
+            let first = publisher.priority_of_new_flow(now, uptime, &flow);
+            assert_eq!(first, want.min(NEW_RELATIONS), "the first flow of a relation is always urgent");
+            while publisher.new_relations.admit(now, &flow) {}
+            assert_eq!(publisher.priority_of_new_flow(now, uptime, &flow), want, "{owner:?}");
             assert_eq!(publisher.young_flows.first().map(|(at, _)| at.as_secs()), urgent_at, "{owner:?}");
         }
     }
