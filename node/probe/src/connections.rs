@@ -201,7 +201,7 @@ impl ConnectionProbe {
             classifiers: NetnsClassifiers::default(),
             ebpf: EbpfSource::new(proc_root, sources.ebpf),
             destroyed: DestroyedSocketSource::new(proc_root),
-            conntrack: ConntrackSource::new(proc_root, sources.conntrack, stop),
+            conntrack: ConntrackSource::new(proc_root, sources.conntrack, channels.nudge.clone(), stop),
             tracker: Tracker::default(),
             sums: Sums::default(),
             table: Arc::default(),
@@ -238,7 +238,7 @@ impl ConnectionProbe {
         }
         // The eBPF reports are taken before the scan. In the opposite order, the scan could list a connection as open
         // although its end is reported in the same round.
-        let mut ended = self.ebpf.take(now.clock, &self.channels.nudge, &mut updates);
+        let mut ended = self.ebpf.take(now.clock, &self.channels, &mut updates);
         let has_ebpf = self.ebpf.is_active();
         let (focus, is_triggered) = self.ebpf.scan_focus();
         if is_triggered {
@@ -246,6 +246,7 @@ impl ConnectionProbe {
         }
         self.scanner.set_focus(focus);
         self.scanner.set_watched(self.channels.viewers.are_present(now.clock));
+        self.scanner.expect_udp_sockets(&self.conntrack.take_new_udp_addresses(now.clock));
         self.scanner.include_closed(!has_ebpf && !self.destroyed.is_active());
         let scans = self.scanner.scan(&self.namespaces, now.clock);
         let walked = self.owners.update_with(&scans.namespaces, &self.namespaces, || self.ebpf.holders());

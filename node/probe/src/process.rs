@@ -8,7 +8,7 @@
 
 mod containers;
 mod coverage;
-mod cpu_clock;
+pub(crate) mod cpu_clock;
 mod details;
 mod display_name;
 mod procfs;

@@ -20,6 +20,7 @@
 mod filter;
 mod follower;
 mod listener;
+mod new_udp;
 mod parse;
 mod reader;
 mod table;

@@ -1,7 +1,7 @@
 //! The conntrack source: finds out where translated connections lead, and lists the UDP flows, even those without a
 //! connected socket.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use topology::fact::{Protocol, SourceState, SourceStatus};
 
 use super::conntrack::{self, ConntrackEntry, ConntrackFollower, ConntrackTable};
-use crate::schedule::share;
+use crate::schedule::{EarlyRoundTrigger, share};
 use crate::{ProbeUpdate, SourceId};
 
 /// Explains what is missing on the map without conntrack.
@@ -21,6 +21,9 @@ const MISSING_WITHOUT_CONNTRACK: &str = "connections through published ports, se
 
 /// Interval at which UDP flows are listed.
 const UDP_FLOWS_INTERVAL: Duration = Duration::from_secs(2);
+
+/// After a new UDP relation, each round in this time lists the UDP flows. A later round finds the process if it is new too.
+const NEW_UDP_TIME: Duration = Duration::from_millis(900);
 
 /// Interval at which the [`AddressPairIndex`] of a large table is rebuilt.
 const INDEX_INTERVAL: Duration = Duration::from_secs(2);
@@ -39,6 +42,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(10);
 pub(super) struct ConntrackSource {
     proc_root: PathBuf,
     is_wanted: bool,
+    nudge: EarlyRoundTrigger,
     stop: CancellationToken,
     runtime: Handle,
     follower: Option<ConntrackFollower>,
@@ -47,6 +51,8 @@ pub(super) struct ConntrackSource {
     reported_cpu_time: Duration,
     reported_at: Option<Instant>,
     listed_at: Option<Instant>,
+    /// Time of the last round with a new UDP relation.
+    new_udp_at: Option<Instant>,
     likely: AddressPairIndex,
     generation: u64,
     resyncs: u64,
@@ -55,10 +61,11 @@ pub(super) struct ConntrackSource {
 impl ConntrackSource {
     /// # Panics
     /// Outside a tokio runtime.
-    pub(super) fn new(proc_root: &Path, is_wanted: bool, stop: &CancellationToken) -> Self {
+    pub(super) fn new(proc_root: &Path, is_wanted: bool, nudge: EarlyRoundTrigger, stop: &CancellationToken) -> Self {
         Self {
             proc_root: proc_root.to_owned(),
             is_wanted,
+            nudge,
             stop: stop.clone(),
             runtime: Handle::current(),
             follower: None,
@@ -67,6 +74,7 @@ impl ConntrackSource {
             reported_cpu_time: Duration::ZERO,
             reported_at: None,
             listed_at: None,
+            new_udp_at: None,
             likely: AddressPairIndex::default(),
             generation: 0,
             resyncs: 0,
@@ -76,6 +84,15 @@ impl ConntrackSource {
     /// A number that grows each time the results of earlier translation look-ups may have become wrong.
     pub(super) fn generation(&self) -> u64 {
         self.generation
+    }
+
+    /// Takes the addresses of the clients and servers of new UDP relations. Such a relation triggers an early round.
+    pub(super) fn take_new_udp_addresses(&mut self, now: Instant) -> HashSet<IpAddr> {
+        let addresses = self.follower.as_ref().map(ConntrackFollower::take_new_udp_addresses).unwrap_or_default();
+        if !addresses.is_empty() {
+            self.new_udp_at = Some(now);
+        }
+        addresses
     }
 
     /// Starts the source in the first call, and reports its state if it changed.
@@ -109,7 +126,7 @@ impl ConntrackSource {
     fn start(&mut self) -> std::io::Result<()> {
         if self.follower.is_none() {
             let _in_runtime = self.runtime.enter();
-            self.follower = Some(conntrack::spawn(&self.proc_root, &self.stop)?);
+            self.follower = Some(conntrack::spawn(&self.proc_root, self.nudge.clone(), &self.stop)?);
         }
         Ok(())
     }
@@ -139,7 +156,8 @@ impl ConntrackSource {
         if needs_index && self.likely.is_due(now, table.len()) {
             self.likely = AddressPairIndex::of(&table, now);
         }
-        let is_due = self.listed_at.is_none_or(|at| now.saturating_duration_since(at) >= UDP_FLOWS_INTERVAL);
+        let is_due = self.listed_at.is_none_or(|at| now.saturating_duration_since(at) >= UDP_FLOWS_INTERVAL)
+            || self.new_udp_at.is_some_and(|at| now.saturating_duration_since(at) < NEW_UDP_TIME);
         let udp_flows = is_due.then(|| {
             self.listed_at = Some(now);
             table.entries().filter(|entry| entry.original.protocol != Protocol::Tcp).map(udp_flow).collect()

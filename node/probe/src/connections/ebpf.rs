@@ -12,6 +12,7 @@
 //! faster than a walk through `/proc`.
 
 mod decode;
+mod series_clients;
 mod tracer;
 mod watch;
 
@@ -19,7 +20,7 @@ use std::io;
 use std::time::Duration;
 
 pub use tracer::{NewConnectionEvents, Tracer};
-pub use watch::{Watcher, watch};
+pub use watch::{TracerNews, Watcher, watch};
 
 /// Maximum number of rows in a list of socket holders, 24 bytes each. A holder is a process that has the socket open.
 pub const HOLDERS_MAX: usize = 500_000;

@@ -9,11 +9,12 @@ use flows::EndedConnections;
 use topology::fact::{SourceState, SourceStatus};
 use topology::{Netns, ProcessId};
 
-use super::ebpf::{self, Tracer, Watcher};
+use super::ConnectionProbeChannels;
+use super::ebpf::{self, Tracer, TracerNews, Watcher};
 use super::loss::LOSS_SHOWN;
 use super::netns::{NAMESPACES_MAX, NetnsScanFocus};
 use crate::backoff::Backoff;
-use crate::schedule::{EarlyRoundTrigger, share};
+use crate::schedule::share;
 use crate::{ProbeUpdate, SourceId};
 
 /// Interval between two reports of the CPU time.
@@ -95,18 +96,18 @@ impl EbpfSource {
     }
 
     /// The connections that ended since the last call. Adds the state of the source to `updates` if it changed. Loads the
-    /// program if it does not run and a new attempt is due. The running program triggers early rounds through `nudge`.
+    /// program if it does not run and a new attempt is due. The running program triggers early rounds through `channels`.
     pub(super) fn take(
         &mut self,
         now: Instant,
-        nudge: &EarlyRoundTrigger,
+        channels: &ConnectionProbeChannels,
         updates: &mut Vec<ProbeUpdate>,
     ) -> Vec<EndedConnections> {
         let mut source = SourceStatus { state: SourceState::Ok, mode: "tp_btf".to_owned(), reason: String::new() };
         if !self.is_wanted {
             source = off("disabled", format!("switched off by --no-ebpf: {MISSING_WITHOUT_EBPF}"));
         } else if self.tracer.is_none() && self.backoff.is_due(now) {
-            if let Err(reason) = self.load(now, nudge) {
+            if let Err(reason) = self.load(now, channels) {
                 source = off("", format!("{reason}; {MISSING_WITHOUT_EBPF}"));
             }
         } else if self.tracer.is_none() {
@@ -139,17 +140,21 @@ impl EbpfSource {
         ended
     }
 
-    fn load(&mut self, now: Instant, nudge: &EarlyRoundTrigger) -> Result<(), String> {
-        let (nudge, changed) = (nudge.clone(), Arc::clone(&self.changed_namespaces));
+    fn load(&mut self, now: Instant, channels: &ConnectionProbeChannels) -> Result<(), String> {
+        let (nudge, nudge_processes) = (channels.nudge.clone(), channels.nudge_processes.clone());
+        let changed = Arc::clone(&self.changed_namespaces);
         let loaded = Tracer::load(&self.proc_root).map_err(|error| error.to_string());
         let watched = loaded.and_then(|(tracer, reports)| {
-            let watched = ebpf::watch(reports, move |namespaces| {
+            let watched = ebpf::watch(reports, move |TracerNews { namespaces, has_new_process }| {
                 let mut changed = changed.lock().unwrap_or_else(PoisonError::into_inner);
                 // A scan reads at most `NAMESPACES_MAX` namespaces, so more are not needed here.
                 let room = NAMESPACES_MAX.saturating_sub(changed.len());
                 changed.extend(namespaces.iter().take(room));
                 drop(changed);
                 nudge.trigger_early_round();
+                if has_new_process {
+                    nudge_processes.trigger_early_round();
+                }
             });
             let watcher = watched.map_err(|error| error.to_string())?;
             Ok((tracer, watcher))

@@ -8,16 +8,19 @@
 //! quiet most of the time. So the kernel's [`counters`] are read first, and connections are dumped only if the counters have
 //! changed. Traffic changes no counter. Figures such as byte counts are therefore read at an interval,
 //! [`TCP_INFO_INTERVAL`]. If another source reports the namespaces with new connections ([`NetnsScanFocus`]), all other
-//! namespaces are read only once per interval, and idle ones twice a minute.
+//! namespaces are read only once per interval, and idle ones twice a minute. If their processes do not run at all,
+//! they are read even less often, but at once when a process runs again.
 
 mod addresses;
 mod cache;
 mod counters;
 mod enter;
 mod proc_net;
+mod sleep;
 mod tcp_info_schedule;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -32,6 +35,7 @@ use topology::{Netns, ProcessId};
 use super::netlink::{DumpExtent, NetlinkError};
 use super::sock_diag::{self, InetSocket, SocketQuery, SocketState};
 use crate::kernel_file;
+use crate::process::cpu_clock;
 use cache::{NetnsCache, NetnsReadContext};
 use enter::{enter, on_a_thread};
 use tcp_info_schedule::{ReadingPace, TcpInfoSchedule};
@@ -218,6 +222,8 @@ impl NetnsScans {
 /// Scans network namespaces. Remembers their sockets and counters, so that it can skip quiet namespaces.
 pub struct NetnsScanner {
     proc_root: PathBuf,
+    /// Whether the CPU clocks of the processes can be read.
+    has_cpu_clocks: bool,
     tcp_info_schedule: TcpInfoSchedule,
     pace: ReadingPace,
     is_watched: bool,
@@ -238,6 +244,7 @@ impl NetnsScanner {
     pub fn new(proc_root: &Path) -> Self {
         Self {
             proc_root: proc_root.to_owned(),
+            has_cpu_clocks: cpu_clock::knows_pids_of(proc_root),
             tcp_info_schedule: TcpInfoSchedule::default(),
             pace: ReadingPace::default(),
             is_watched: true,
@@ -264,6 +271,19 @@ impl NetnsScanner {
         self.includes_closed = includes_closed;
     }
 
+    /// Makes the next scan read the UDP sockets of the namespaces that have one of these addresses. A loopback address stands for
+    /// our own namespace.
+    pub fn expect_udp_sockets(&mut self, addresses: &HashSet<IpAddr>) {
+        if addresses.is_empty() {
+            return;
+        }
+        let own = addresses.iter().any(IpAddr::is_loopback).then(own_netns).flatten();
+        for (netns, known) in &mut self.known {
+            let has_address = known.addresses.networks().iter().any(|network| addresses.contains(&network.address));
+            known.datagrams.are_outdated |= has_address || Some(*netns) == own;
+        }
+    }
+
     /// Forgets a namespace. Call this when a new namespace has the same number.
     pub fn forget(&mut self, netns: Netns) {
         self.known.remove(&netns);
@@ -275,7 +295,7 @@ impl NetnsScanner {
     /// Blocks for about a millisecond, plus a millisecond for each namespace whose connections changed. Do not call this
     /// function on the thread of an async task.
     pub fn scan(&mut self, namespaces: &NetnsProcesses, now: Instant) -> NetnsScans {
-        let own = std::fs::metadata("/proc/thread-self/ns/net").map(|link| Netns(link.ino())).ok();
+        let own = own_netns();
         let sockets = self.known.values().map(|known| known.connections.sockets.len()).sum();
         self.pace = self.tcp_info_schedule.pace(sockets, self.is_watched, now);
         let mut scans = NetnsScans { own, reading_interval: self.pace.figures_interval, ..NetnsScans::default() };
@@ -313,6 +333,9 @@ impl NetnsScanner {
         let interval = self.tcp_info_schedule.count(netns, now);
         let Some(known) = self.known.get_mut(&netns) else { return false };
         known.take_processes(processes, interval);
+        let may_sleep = self.has_cpu_clocks && known.connections.sockets.is_empty();
+        let clocks = may_sleep.then(|| sleep::read_clocks(processes)).flatten();
+        known.datagrams.are_outdated |= known.sleep.observe(clocks, now);
         let can_wait = self.focus.is_calm(netns) && known.can_wait(netns, interval, self.pace.every, now);
         if can_wait {
             scans.take(known, netns, SocketDifference::Unchanged);
@@ -425,6 +448,11 @@ impl NetnsScanner {
             Err(error) => scans.add_problem(NetnsProblem::ProcNet(error)),
         }
     }
+}
+
+/// The namespace this thread is in.
+fn own_netns() -> Option<Netns> {
+    std::fs::metadata("/proc/thread-self/ns/net").map(|link| Netns(link.ino())).ok()
 }
 
 /// Client port range of the namespace this thread is in. `/proc/sys/net` always shows the settings of the reader's

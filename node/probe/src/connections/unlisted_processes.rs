@@ -24,7 +24,7 @@ pub(super) fn find<'a>(
     running.map(|(_, id)| id).collect()
 }
 
-fn is_running(proc_root: &Path, id: ProcessId) -> bool {
+pub(super) fn is_running(proc_root: &Path, id: ProcessId) -> bool {
     match kernel_file::read(&proc_root.join(format!("{}/stat", id.pid))) {
         Ok(line) => ProcessStat::parse(line.as_bytes()).is_some_and(|stat| stat.start == id.start && !stat.has_ended()),
         // The name of a process can contain any bytes.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rustix::fd::OwnedFd;
-use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawDir, fstatfs, openat, readlinkat, readlinkat_raw, statat};
+use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawDir, fstatfs, openat, readlinkat_raw, statat};
 use rustix::io::Errno;
 
 use super::cpu_clock::{self, CpuClockReading};
@@ -56,9 +56,7 @@ impl Procfs {
         let is_procfs = fstatfs(&dir).is_ok_and(|stat| u64::try_from(stat.f_type) == Ok(PROC_MAGIC));
         let own = statat(&dir, "self/fd", AtFlags::empty());
         let fd_size_counts = is_procfs && own.is_ok_and(|stat| stat.st_size > 0);
-        let link = readlinkat(&dir, "self", Vec::new());
-        let has_our_pids =
-            is_procfs && link.is_ok_and(|pid| pid.as_bytes() == std::process::id().to_string().as_bytes());
+        let has_our_pids = is_procfs && cpu_clock::knows_pids_of(root);
         Ok(Self { dir, fd_size_counts, has_our_pids, path: String::new() })
     }
 

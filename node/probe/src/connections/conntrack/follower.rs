@@ -4,12 +4,14 @@
 mod schedule;
 mod session;
 
+use std::collections::HashSet;
 use std::io;
+use std::net::IpAddr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
@@ -18,8 +20,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::fact::SourceState;
 
 use super::ConntrackTable;
+use super::new_udp::NewUdpRelations;
 use crate::backoff::Backoff;
 use crate::connections::netlink::DumpExtent;
+use crate::schedule::EarlyRoundTrigger;
 use session::{ConntrackSession, ConntrackSessionError};
 
 /// State of the conntrack source.
@@ -63,6 +67,12 @@ impl ConntrackFollower {
         self.shared.table()
     }
 
+    /// Takes the addresses of the clients and servers of new UDP relations.
+    #[must_use]
+    pub fn take_new_udp_addresses(&self) -> HashSet<IpAddr> {
+        self.shared.new_udp().take_addresses()
+    }
+
     /// Current state of the source. The thread sends a new value when the state changes, and at most once a second if only
     /// the CPU time has changed. The channel is closed when the thread has ended.
     #[must_use]
@@ -75,6 +85,8 @@ impl ConntrackFollower {
 /// `stop` is cancelled or when the last [`ConntrackFollower`] is dropped. Cancelling and dropping do not wait for the
 /// thread, which may have to finish a dump first.
 ///
+/// A new UDP relation triggers an early round through `nudge`.
+///
 /// After a failure or a panic the thread tries again: first after a second, then after growing pauses of up to five minutes.
 /// [`ConntrackFollower::health`] gives the reason.
 ///
@@ -83,9 +95,9 @@ impl ConntrackFollower {
 ///
 /// # Panics
 /// Outside a tokio runtime.
-pub fn spawn(proc_root: &Path, stop: &CancellationToken) -> io::Result<ConntrackFollower> {
+pub fn spawn(proc_root: &Path, nudge: EarlyRoundTrigger, stop: &CancellationToken) -> io::Result<ConntrackFollower> {
     let wakeup = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-    let shared = Arc::new(SharedConntrackTable { table: Mutex::default(), wakeup, is_stopped: AtomicBool::new(false) });
+    let shared = Arc::new(SharedConntrackTable::new(wakeup, nudge));
     let (health_sender, health) = watch::channel(ConntrackHealth::at_start());
     let (of_thread, proc_root) = (Arc::clone(&shared), proc_root.to_owned());
     std::thread::Builder::new().name("scope-conntrack".to_owned()).spawn(move || {
@@ -119,12 +131,22 @@ impl Drop for StopFollowerOnDrop {
 #[derive(Debug)]
 struct SharedConntrackTable {
     table: Mutex<ConntrackTable>,
+    new_udp: Mutex<NewUdpRelations>,
+    nudge: EarlyRoundTrigger,
     /// An eventfd. It becomes readable when the thread must stop.
     wakeup: OwnedFd,
     is_stopped: AtomicBool,
 }
 
 impl SharedConntrackTable {
+    fn new(wakeup: OwnedFd, nudge: EarlyRoundTrigger) -> Self {
+        Self { table: Mutex::default(), new_udp: Mutex::default(), nudge, wakeup, is_stopped: AtomicBool::new(false) }
+    }
+
+    fn new_udp(&self) -> MutexGuard<'_, NewUdpRelations> {
+        self.new_udp.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Locks the table. If a thread panicked while it held the lock, the table may be inconsistent and is replaced by an
     /// empty one.
     fn table(&self) -> MutexGuard<'_, ConntrackTable> {
@@ -236,7 +258,7 @@ mod tests {
     #[test]
     fn after_a_panic_a_new_session_continues_with_an_empty_table() {
         let wakeup = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK).expect("a file descriptor is free");
-        let shared = SharedConntrackTable { table: Mutex::default(), wakeup, is_stopped: AtomicBool::new(false) };
+        let shared = SharedConntrackTable::new(wakeup, EarlyRoundTrigger::default());
         let (health_sender, health) = watch::channel(ConntrackHealth { losses: 3, ..ConntrackHealth::at_start() });
         let begun = AtomicU32::new(0);
         let begin = || {

@@ -17,6 +17,8 @@ pub(super) type RelationBytes = [u8; 72];
 pub(super) type FiguresBytes = [u8; 40];
 /// `struct holder`.
 pub(super) type HolderBytes = [u8; 24];
+/// `struct client`.
+pub(super) type ClientBytes = [u8; 24];
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
@@ -46,6 +48,11 @@ impl Ticks {
 /// The inode of a socket and the process that holds it. `None` if the process is outside our pid namespace.
 pub(super) fn holder(bytes: &HolderBytes, ticks: Ticks) -> Option<(u64, ProcessId)> {
     Some((u64::from_ne_bytes(at(bytes, 0)), ticks.process(&at(bytes, 8))?))
+}
+
+/// The network namespace and the process of a client. `None` if the process is outside our pid namespace.
+pub(super) fn client(bytes: &ClientBytes, ticks: Ticks) -> Option<(Netns, ProcessId)> {
+    Some((Netns(u64::from_ne_bytes(at(bytes, 16))), ticks.process(&at(bytes, 0))?))
 }
 
 /// The process in `relation`, which is a key of the map of ended connections.

@@ -22,8 +22,9 @@
  * until it releases the lock. So the program stores the current task only if the lock is owned.
  *
  * Two common loads consist of new relations only: short processes that connect to one server, and a server with many
- * clients. Such relations form a series. Only the start of a series wakes user space. For its other relations, the next drain
- * returns the network namespace.
+ * clients. Such relations form a series, which is one edge on the map. Only the start of a series causes a scan at once. For
+ * the further clients of a server, the next drain returns the network namespace. Further short processes go to
+ * `series_clients`, and user space checks whether they are really short.
  *
  * The state TIME_WAIT never appears here: the kernel moves the connection to a smaller socket, and closes the original
  * socket at once.
@@ -181,7 +182,18 @@ struct {
 	NUMBER(max_entries, RING_BYTES);
 } reports SECTION(".maps");
 
-/* The network namespaces in which a series has a new relation. Each drain reads them. */
+/* A young process that continues a series. */
+struct client {
+	struct process process;
+	u64 netns;
+};
+
+struct {
+	NUMBER(type, RINGBUF);
+	NUMBER(max_entries, RING_BYTES);
+} series_clients SECTION(".maps");
+
+/* The network namespaces in which the series of a server has a new relation. Each drain reads them. */
 struct {
 	NUMBER(type, RINGBUF);
 	NUMBER(max_entries, RING_BYTES);
@@ -368,13 +380,79 @@ INLINE u32 age_of(const struct relation *relation, int marks)
 #define KEY_OF_SERIES 1
 #define KEY_OF_SERIES_REPORT 2
 
-/* Turns a relation into the key of its series: without the process, and for a server without the client's address. */
-INLINE void make_series(struct relation *relation)
+INLINE int is_young(const struct process *process)
 {
+	return bpf_ktime_get_boot_ns() - process->start_ns < SHORT_PROCESS_NS;
+}
+
+/* Turns the relation of a young client into the key of its series. Its connections count for its nearest older ancestor. */
+INLINE void make_client_series(struct relation *relation)
+{
+	struct task *task = bpf_map_lookup_elem(&tasks, &relation->process);
+
 	__builtin_memset(&relation->process, 0, sizeof(relation->process));
-	if (relation->direction == INCOMING)
-		__builtin_memset(relation->remote, 0, sizeof(relation->remote));
 	relation->cookie = KEY_OF_SERIES;
+	if (!task)
+		return;
+#pragma clang loop unroll(full)
+	for (int i = ANCESTORS_MAX - 1; i >= 0; i--) {
+		if (!is_young(&task->ancestors[i]))
+			relation->process = task->ancestors[i];
+	}
+}
+
+/* Whether an address is a loopback address or belongs to a private network (RFC 1918, RFC 4193). */
+INLINE int is_private(const u8 address[16])
+{
+	const u8 *v4 = &address[12];
+
+	if (address[0])
+		return (address[0] & 0xfe) == 0xfc;
+	if (!address[10])
+		return 1; /* ::1 */
+	return v4[0] == 10 || v4[0] == 127 || (v4[0] == 172 && (v4[1] & 0xf0) == 16) || (v4[0] == 192 && v4[1] == 168);
+}
+
+/*
+ * Turns the relation of a server into the key of its series. Clients in private networks have their own series, because the
+ * map does not show them as the Internet.
+ */
+INLINE void make_server_series(struct relation *relation)
+{
+	u8 kind = is_private(relation->remote);
+
+	__builtin_memset(&relation->process, 0, sizeof(relation->process));
+	__builtin_memset(relation->remote, 0, sizeof(relation->remote));
+	relation->remote[0] = kind;
+	relation->cookie = KEY_OF_SERIES;
+}
+
+/* Reports a new relation of a client. Only short processes start and prolong a series: see `closed`. */
+INLINE void new_client_relation(struct relation *relation)
+{
+	struct client client = { .process = relation->process, .netns = relation->netns };
+
+	make_client_series(relation);
+	if (!is_young(&client.process) || age_of(relation, 0) >= SERIES_DRAINS)
+		report_change(relation->netns);
+	else if (bpf_ringbuf_output(&series_clients, &client, sizeof(client), 0))
+		count(LOST_REPORTS);
+}
+
+/* Reports a new relation of a server. Each one starts or prolongs a series. */
+INLINE void new_server_relation(struct relation *relation)
+{
+	u32 netns = relation->netns;
+
+	make_server_series(relation);
+	if (age_of(relation, 1) >= SERIES_DRAINS) {
+		report_change(netns);
+		return;
+	}
+	/* One report for each series and drain is enough. */
+	relation->cookie = KEY_OF_SERIES_REPORT;
+	if (age_of(relation, 1) && bpf_ringbuf_output(&series_reports, &netns, sizeof(netns), BPF_RB_NO_WAKEUP))
+		count(LOST_REPORTS);
 }
 
 /* Reports the first connection of a relation in a while. */
@@ -387,17 +465,10 @@ INLINE void established(struct sock *sk)
 		return;
 	if (age_of(&relation, 1) < QUIET_DRAINS)
 		return;
-	make_series(&relation);
-	/* Each new client continues the series of a server. Only short processes continue a series of clients: see `closed`. */
-	if (age_of(&relation, relation.direction == INCOMING) >= SERIES_DRAINS) {
-		report_change(relation.netns);
-		return;
-	}
-	/* One report for each series and drain is enough. */
-	relation.cookie = KEY_OF_SERIES_REPORT;
-	u32 netns = relation.netns;
-	if (age_of(&relation, 1) && bpf_ringbuf_output(&series_reports, &netns, sizeof(netns), BPF_RB_NO_WAKEUP))
-		count(LOST_REPORTS);
+	if (relation.direction == INCOMING)
+		new_server_relation(&relation);
+	else
+		new_client_relation(&relation);
 }
 
 /* A process starts or stops listening. */
@@ -460,8 +531,8 @@ INLINE void closed(struct sock *sk, int state)
 		return;
 	relation.cookie = sk->__sk_common.skc_cookie.counter;
 	add_ended(&relation, sk);
-	if (opened.direction == OUTGOING && bpf_ktime_get_boot_ns() - opened.process.start_ns < SHORT_PROCESS_NS) {
-		make_series(&relation);
+	if (opened.direction == OUTGOING && is_young(&opened.process)) {
+		make_client_series(&relation);
 		age_of(&relation, 1);
 	}
 }

@@ -22,6 +22,7 @@ use flows::{EndedConnections, Task};
 use topology::{Netns, ProcessId};
 
 use super::decode::{self, Ticks};
+use super::series_clients::SeriesClients;
 use super::{Drained, HOLDERS_MAX, LoadError, ReadError};
 use account::Account;
 
@@ -53,7 +54,7 @@ pub struct Tracer {
     /// The counter `ENDED` at the last exchange of the maps.
     ended_count: u64,
     /// The namespaces in which a series has new relations.
-    series: NewConnectionEvents,
+    series: RingBuf<MapData>,
     counters: PerCpuArray<MapData, u64>,
     tasks: BpfMap<MapData, decode::ProcessBytes, decode::TaskBytes>,
     ticks: Ticks,
@@ -95,16 +96,18 @@ impl Tracer {
         let btf = Btf::from_sys_fs().map_err(|error| LoadError::NoBtf(chain(&error)))?;
         loader.btf(Some(&btf)).verifier_log_level(VerifierLogLevel::DEBUG);
         let program = loader.override_global("PID_NAMESPACE", &pid_namespace, true).load(OBJECT);
-        let started = program.map_err(Failure::from).and_then(|program| Self::start(program, &btf));
+        let started = program.map_err(Failure::from).and_then(|program| Self::start(program, &btf, proc_root));
         started.map_err(|failure| load_error(&*failure))
     }
 
-    fn start(mut program: Ebpf, btf: &Btf) -> Result<(Self, NewConnectionEvents), Failure> {
+    fn start(mut program: Ebpf, btf: &Btf, proc_root: &Path) -> Result<(Self, NewConnectionEvents), Failure> {
         let ended_maps: [EndedMap; 2] = [take(&mut program, "ended_a")?, take(&mut program, "ended_b")?];
         let mut active_map_slot: ArrayOfMaps<MapData, EndedMap> = take(&mut program, "ended")?;
         active_map_slot.set(0, &ended_maps[0], 0)?;
-        let reports = NewConnectionEvents(take(&mut program, "reports")?);
-        let series = NewConnectionEvents(take(&mut program, "series_reports")?);
+        let ticks = Ticks { per_second: rustix::param::clock_ticks_per_second() };
+        let clients = SeriesClients::new(take(&mut program, "series_clients")?, proc_root.to_owned(), ticks);
+        let reports = NewConnectionEvents { reports: take(&mut program, "reports")?, clients };
+        let series = take(&mut program, "series_reports")?;
         let drains = take(&mut program, "drains")?;
         let counters = take(&mut program, "counters")?;
         let tasks = take(&mut program, "tasks")?;
@@ -120,7 +123,7 @@ impl Tracer {
             series,
             counters,
             tasks,
-            ticks: Ticks { per_second: rustix::param::clock_ticks_per_second() },
+            ticks,
             drained: Drained::default(),
             account,
             program,
@@ -160,10 +163,10 @@ impl Tracer {
         Ok(self.drained)
     }
 
-    /// Takes the network namespaces with new connections that caused no [`NewConnectionEvents`], because they continue a
-    /// series: short processes that connect to one server, or new clients of a server. Call it after [`Tracer::drain`].
+    /// Takes the network namespaces with new connections that caused no [`NewConnectionEvents`], because they continue the
+    /// series of a server's new clients. Call it after [`Tracer::drain`].
     pub fn take_series(&mut self) -> Vec<Netns> {
-        self.series.clear()
+        take_namespaces(&mut self.series)
     }
 
     /// Makes the program write to the other map. Returns the index of the map that it wrote to before. The kernel completes
@@ -258,7 +261,10 @@ fn read_to(file: impl Read, bytes_max: usize) -> io::Result<(Vec<u8>, bool)> {
 
 /// Reports that something is new in a network namespace: a process starts or stops listening, or has its first connection to
 /// or from an address in a while. The descriptor is readable until [`clear`](Self::clear) is called.
-pub struct NewConnectionEvents(RingBuf<MapData>);
+pub struct NewConnectionEvents {
+    reports: RingBuf<MapData>,
+    pub(super) clients: SeriesClients,
+}
 
 impl fmt::Debug for NewConnectionEvents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -269,19 +275,29 @@ impl fmt::Debug for NewConnectionEvents {
 impl NewConnectionEvents {
     /// Takes all reports, and returns their network namespaces, sorted. Some are missing if the ring buffer was full.
     pub fn clear(&mut self) -> Vec<Netns> {
-        let mut namespaces = Vec::new();
-        while let Some(item) = self.0.next() {
-            namespaces.extend(item.first_chunk().map(|bytes| Netns(u32::from_ne_bytes(*bytes).into())));
-        }
-        namespaces.sort_unstable();
-        namespaces.dedup();
-        namespaces
+        take_namespaces(&mut self.reports)
     }
+
+    /// Returns the namespaces of the processes that continued a series of short clients before the previous call, and still
+    /// run. Such processes cause no report.
+    pub fn check_series_clients(&mut self) -> Vec<Netns> {
+        self.clients.check()
+    }
+}
+
+fn take_namespaces(reports: &mut RingBuf<MapData>) -> Vec<Netns> {
+    let mut namespaces = Vec::new();
+    while let Some(item) = reports.next() {
+        namespaces.extend(item.first_chunk().map(|bytes| Netns(u32::from_ne_bytes(*bytes).into())));
+    }
+    namespaces.sort_unstable();
+    namespaces.dedup();
+    namespaces
 }
 
 impl AsFd for NewConnectionEvents {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.0.as_fd()
+        self.reports.as_fd()
     }
 }
 

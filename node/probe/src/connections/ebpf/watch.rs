@@ -1,16 +1,17 @@
 //! A thread that calls a function when the tracer reports something new, but at most once per 50 ms.
 
 use std::io;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use rustix::io::Errno;
 use topology::Netns;
 
 use super::NewConnectionEvents;
+use crate::connections::PROCESS_SCAN_DELAY;
 
 /// Minimum time between two calls. Reports in between are combined into one call.
 const GAP: Duration = Duration::from_millis(50);
@@ -22,32 +23,60 @@ pub struct Watcher {
     thread: Option<JoinHandle<()>>,
 }
 
-/// Calls `wake` with the network namespaces in which the tracer found something new. The first call is immediate, and two
-/// calls are at least 50 ms apart.
+/// What the tracer has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TracerNews {
+    /// The network namespaces in which something is new.
+    pub namespaces: Vec<Netns>,
+    /// Whether a new process has a connection, and is old enough for the process table.
+    pub has_new_process: bool,
+}
+
+/// Calls `wake` when the tracer finds something new. The first call is immediate, and two calls are at least 50 ms apart.
 ///
 /// # Errors
 /// If the thread or its file descriptor cannot be created.
-pub fn watch(mut reports: NewConnectionEvents, mut wake: impl FnMut(&[Netns]) + Send + 'static) -> io::Result<Watcher> {
+pub fn watch(reports: NewConnectionEvents, wake: impl FnMut(TracerNews) + Send + 'static) -> io::Result<Watcher> {
     let stop = Arc::new(eventfd(0, EventfdFlags::CLOEXEC)?);
     let stopped = Arc::clone(&stop);
-    let thread = std::thread::Builder::new().name("scope-ebpf".to_owned()).spawn(move || {
-        while wait(&stopped, Some(&reports), None) == Ok(false) {
-            wake(&reports.clear());
-            if wait(&stopped, None, Some(GAP)) != Ok(false) {
-                return;
-            }
-        }
-    })?;
+    let thread =
+        std::thread::Builder::new().name("scope-ebpf".to_owned()).spawn(move || run(&stopped, reports, wake))?;
     Ok(Watcher { stop, thread: Some(thread) })
 }
 
-/// Waits for reports, or for `timeout`. Returns whether the thread must stop.
-fn wait(stop: &OwnedFd, reports: Option<&NewConnectionEvents>, timeout: Option<Duration>) -> Result<bool, Errno> {
-    let timeout = timeout.and_then(|timeout| Timespec::try_from(timeout).ok());
-    let mut waiting = vec![PollFd::new(stop, PollFlags::IN)];
-    if let Some(reports) = reports {
-        waiting.push(PollFd::from_borrowed_fd(reports.as_fd(), PollFlags::IN));
+fn run(stop: &OwnedFd, mut reports: NewConnectionEvents, mut wake: impl FnMut(TracerNews)) {
+    // The time of the next check of series clients. Until then, further clients do not wake the thread.
+    let mut check_at: Option<Instant> = None;
+    loop {
+        let readable = [reports.as_fd()].into_iter().chain(check_at.is_none().then(|| reports.clients.as_fd()));
+        if wait(stop, readable, check_at.map(|at| at.saturating_duration_since(Instant::now()))) != Ok(false) {
+            return;
+        }
+        let mut news = TracerNews::default();
+        if check_at.is_none_or(|at| at <= Instant::now()) {
+            news.namespaces = reports.check_series_clients();
+            news.has_new_process = !news.namespaces.is_empty();
+            check_at = reports.clients.are_waiting().then(|| Instant::now() + PROCESS_SCAN_DELAY);
+        }
+        news.namespaces.extend(reports.clear());
+        if !news.namespaces.is_empty() {
+            wake(news);
+            if wait(stop, [], Some(GAP)) != Ok(false) {
+                return;
+            }
+        }
     }
+}
+
+/// Waits until one of the descriptors is readable, or for `timeout`. Returns whether the thread must stop.
+fn wait<'a>(
+    stop: &'a OwnedFd,
+    readable: impl IntoIterator<Item = BorrowedFd<'a>>,
+    timeout: Option<Duration>,
+) -> Result<bool, Errno> {
+    let timeout = timeout.and_then(|timeout| Timespec::try_from(timeout).ok());
+    let descriptors = [stop.as_fd()].into_iter().chain(readable);
+    let mut waiting: Vec<_> = descriptors.map(|it| PollFd::from_borrowed_fd(it, PollFlags::IN)).collect();
     loop {
         match poll(&mut waiting, timeout.as_ref()) {
             Ok(_) => return Ok(!waiting[0].revents().is_empty()),

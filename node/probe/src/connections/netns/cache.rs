@@ -10,6 +10,7 @@ use topology::{Netns, ProcessId};
 
 use super::addresses::NetnsAddresses;
 use super::counters::NetnsTcpCounters;
+use super::sleep::NetnsSleep;
 use super::tcp_info_schedule::had_turn;
 use super::{EPHEMERAL_DEFAULT, NetnsScan, SocketDifference, SocketSource, ephemeral, proc_net};
 use crate::connections::netlink::{DumpExtent, NetlinkError};
@@ -24,9 +25,11 @@ pub(super) const REDUMP_INTERVALS: u64 = 60;
 pub(super) const UDP_REDUMP_INTERVALS: u64 = 2;
 /// A namespace without TCP connections is idle after this many intervals without a new process or a changed socket.
 pub(super) const IDLE_AFTER_INTERVALS: u64 = 3;
-/// An idle namespace is read once in this many intervals, which is half a minute. No source reports its new UDP sockets and
-/// addresses, so it cannot be left out for ever.
+/// An idle namespace is read once in this many intervals, which is half a minute. No source reports all its new UDP sockets
+/// and addresses, so it cannot be left out for ever.
 pub(super) const IDLE_INTERVALS: u32 = 6;
+/// Replaces [`IDLE_INTERVALS`] while no process of the namespace runs. This is two minutes. Only its addresses can change then.
+const ASLEEP_INTERVALS: u32 = 24;
 /// Maximum number of open connections whose figures (byte counts and round-trip time) are read one by one, at 1 to 1.2 µs
 /// each. For more connections, one dump is cheaper. A dump walks the socket table of the whole machine (about 1 ms for
 /// 262,144 buckets) and takes 0.8 µs per connection. The costs are equal at about 3,000 connections, or fewer on a machine
@@ -42,6 +45,7 @@ pub(super) struct NetnsCache {
     pub(super) connections: CachedTcpConnections,
     pub(super) datagrams: CachedUdpSockets,
     pub(super) addresses: NetnsAddresses,
+    pub(super) sleep: NetnsSleep,
     /// Number of the last interval with a new process, a new connection or a changed socket.
     pub(super) active_in: u64,
     /// Start time of the youngest process so far.
@@ -60,9 +64,10 @@ impl NetnsCache {
     /// Whether a scan in this `interval` can skip `netns`, if the namespace has no new connection. A namespace that is not
     /// idle is read once in `every` intervals.
     pub(super) fn can_wait(&self, netns: Netns, interval: u64, every: u32, now: Instant) -> bool {
-        let Some(last) = self.connections.interval else { return false };
+        let Some(last) = self.connections.interval.filter(|_| !self.datagrams.are_outdated) else { return false };
         if self.connections.sockets.is_empty() && last.saturating_sub(self.active_in) >= IDLE_AFTER_INTERVALS {
-            return !had_turn(netns, last, interval, IDLE_INTERVALS);
+            let every = if self.sleep.is_asleep(now) { ASLEEP_INTERVALS } else { IDLE_INTERVALS };
+            return !had_turn(netns, last, interval, every);
         }
         !had_turn(netns, last, interval, every) && !self.connections.has_unaccepted && !self.addresses.are_awaited(now)
     }
@@ -240,6 +245,8 @@ fn has_unaccepted(connections: &[InetSocket]) -> bool {
 pub(super) struct CachedUdpSockets {
     /// Number of sockets in use just before the dump.
     in_use: Option<u64>,
+    /// Whether the namespace probably has a new socket.
+    pub(super) are_outdated: bool,
     /// Number of the interval in which the last dump was made.
     dumped: u64,
     pub(super) extent: DumpExtent,
@@ -249,7 +256,8 @@ pub(super) struct CachedUdpSockets {
 impl CachedUdpSockets {
     /// Dumps the sockets if they may have changed.
     pub(super) fn update(&mut self, here: NetnsReadContext<'_>) -> SocketDifference {
-        let is_known = self.in_use.is_some() && self.in_use == here.datagrams;
+        let is_known =
+            !std::mem::take(&mut self.are_outdated) && self.in_use.is_some() && self.in_use == here.datagrams;
         if is_known && here.interval - self.dumped < UDP_REDUMP_INTERVALS {
             return SocketDifference::Unchanged;
         }

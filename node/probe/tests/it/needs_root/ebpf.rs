@@ -401,6 +401,37 @@ fn only_the_first_of_many_new_clients_wakes_the_reader() {
 }
 
 #[test]
+fn a_client_in_a_series_is_news_only_if_it_still_runs_at_the_second_check() {
+    in_new_netns(|netns| {
+        let (_tracer, mut news) = load();
+        let listener = listen(Ipv4Addr::LOCALHOST, 0);
+        let start = |rest: &str| {
+            let script = format!("exec 3<>/dev/tcp/127.0.0.1/{}; {rest}", local(&listener).port());
+            let child = Command::new("bash").args(["-c", &script]).spawn().expect("it starts");
+            drop(listener.accept().expect("connected"));
+            child
+        };
+        // On a busy machine, a process can be too slow for a series. Then the test tries again.
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            assert!(Instant::now() < deadline, "no client has continued a series");
+            for _ in 0..2 {
+                start("").wait().expect("it ended");
+            }
+            assert!(![(); 2].map(|()| news.check_series_clients()).concat().contains(&netns), "short clients");
+            news.clear();
+            let mut lasting = start("exec sleep 600");
+            let is_reported = news.clear().contains(&netns);
+            let checks = [(); 3].map(|()| news.check_series_clients().contains(&netns));
+            lasting.kill().and_then(|()| lasting.wait()).expect("ended");
+            if !is_reported {
+                break assert_eq!(checks, [false, true, false]);
+            }
+        }
+    });
+}
+
+#[test]
 fn a_listener_that_opens_or_closes_is_news() {
     in_new_netns(|netns| {
         let (_tracer, mut news) = load();
@@ -419,9 +450,9 @@ fn a_watcher_reports_namespaces_with_news_until_it_is_dropped() {
     in_new_netns(|netns| {
         let (_tracer, news) = load();
         let (tell, told) = mpsc::channel();
-        let watcher = watch(news, move |namespaces| {
+        let watcher = watch(news, move |news| {
             // The test may no longer receive.
-            let _ = tell.send(namespaces.to_vec());
+            let _ = tell.send(news.namespaces);
         });
         let deadline = Instant::now() + PATIENCE;
         drop(connect_to(&listen(Ipv4Addr::LOCALHOST, 0)));

@@ -173,8 +173,11 @@ impl<'a> ConntrackSession<'a> {
             return;
         }
         let now = Instant::now();
-        let mut table = self.shared.table();
+        let (mut table, mut new_udp) = (self.shared.table(), self.shared.new_udp());
         for change in self.changes.drain(..) {
+            if new_udp.observe(&change, now) {
+                self.shared.nudge.trigger_early_round();
+            }
             table.apply(change, now);
         }
     }

@@ -378,6 +378,24 @@ fn udp_sockets_are_read_again_although_their_number_is_the_same() {
 }
 
 #[test]
+fn an_expected_udp_socket_is_read_at_once() {
+    with_new_netns(addresses_up, |thread, ()| {
+        let netns = of(Path::new(PROC), thread).unwrap();
+        let namespaces = NetnsProcesses::from([(netns, vec![process(thread)])]);
+        let (mut scanner, now) = (NetnsScanner::new(Path::new(PROC)), Instant::now());
+        scanner.set_focus(with_own(&[]));
+        let mut udp_sockets = |address: [u8; 4]| {
+            scanner.expect_udp_sockets(&[address.into()].into());
+            let scans = scanner.scan(&namespaces, now).namespaces;
+            scans.iter().find(|scan| scan.netns == netns).expect("scanned").datagrams.len()
+        };
+        assert_eq!(udp_sockets([172, 20, 0, 5]), 0);
+        let _socket = run_in_netns(Path::new(PROC), netns, thread, || UdpSocket::bind("0.0.0.0:53").unwrap()).unwrap();
+        assert_eq!([[172, 20, 0, 6], [172, 20, 0, 5]].map(&mut udp_sockets), [0, 1]);
+    });
+}
+
+#[test]
 fn a_namespace_has_its_own_addresses() {
     with_new_netns(
         || (),

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use probe::connections::conntrack::{ConntrackFollower, ConntrackHealth, spawn};
+use probe::schedule::EarlyRoundTrigger;
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -29,7 +30,7 @@ impl Following {
         let (runtime, its_stop) = (tokio::runtime::Handle::current(), stop.clone());
         let follower = place.run(move || {
             let _entered = runtime.enter();
-            spawn(&proc_root, &its_stop).expect("threads and descriptors are left")
+            spawn(&proc_root, EarlyRoundTrigger::default(), &its_stop).expect("threads and descriptors are left")
         });
         Self { follower, stop }
     }
