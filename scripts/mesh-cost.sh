@@ -11,7 +11,7 @@
 #   OLD           absolute path of an older build of scope, which is measured too
 #   DURATION=300  seconds for which each load is measured
 #   WARM_UP=90    seconds between the start of a load and its measurement
-#   SAMPLES=30    number of containers and of edges in `waits`
+#   SAMPLES=30    number of containers and of each kind of edge in `waits`
 #   MEASURED_PROGRAM   absolute path of another build of scope, which is measured as the new one
 set -euo pipefail
 

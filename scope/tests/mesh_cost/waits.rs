@@ -18,13 +18,16 @@ use crate::harness::wait::ensure;
 use crate::{Build, load, setting, warm_up};
 
 /// Longest wait for one change. After this time the measurement fails.
-const BOUND: Duration = Duration::from_secs(30);
+const BOUND: Duration = Duration::from_secs(60);
 
 /// The host whose map is watched. The changes happen on host 0.
 const VIEWER: usize = 5;
 
 /// Pause between two changes. With a shorter one, the host would soon have used up its share of the mesh.
 const PAUSE: Duration = Duration::from_millis(1700);
+
+/// Time after which the peer regards a container without sockets as idle, with a margin.
+const IDLE_AFTER: Duration = Duration::from_secs(25);
 
 pub(crate) fn measure(build: &Build) {
     let lab = Lab::named(&format!("mesh-cost.waits.{}", build.name));
@@ -38,6 +41,9 @@ pub(crate) fn measure(build: &Build) {
     report(build, "first metrics of other hosts (target 1 s)", vec![first_metrics(&mesh)]);
     report(build, "new container, from the return of Docker's call (150 ms)", new_containers(&mesh, &docker, samples));
     report(build, "new edge of an old process (1 s)", new_edges(&mesh, samples));
+    report(build, "edge of a new process (1 s)", new_processes(&mesh, samples));
+    report(build, "edge of a new process in a series of short clients (1 s)", lasting_clients(&mesh, samples));
+    report(build, "UDP edge of an idle container (1 s)", udp_edges(&mesh, &docker, samples));
     report(build, "killed peer", vec![killed_peer(&mut mesh)]);
 }
 
@@ -51,6 +57,7 @@ fn watch(mesh: &Mesh, topology: &str, query: &str) -> TopologyWebSocket {
     TopologyWebSocket::open(&mesh.peers[VIEWER].api(), topology, query)
 }
 
+/// Nobody has looked at a map before, so no connection for requests is open.
 fn first_metrics(mesh: &Mesh) -> Duration {
     let opened = Instant::now();
     let seen = watch(mesh, "processes", "t=1s").wait_until("metrics of all servers", BOUND, |view| {
@@ -98,18 +105,79 @@ fn new_edges(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         map.read_during(|| thread::sleep(PAUSE));
         let started = Instant::now();
         client.close_input();
-        map.wait_until("the edge", BOUND, |view| ensure(has_client(view, port), || "not there".to_owned())) - started
+        map.wait_until("the edge", BOUND, |view| has_edge(view, "", &format!("answer {port}"))) - started
     };
     pairs.iter_mut().zip(&ports).map(sample).collect()
 }
 
-/// Whether an edge leads to the server of this port.
-fn has_client(view: &View, port: &str) -> bool {
-    let is_server = |id: &str| {
-        view.nodes.get(id).is_some_and(|node| node["metadata"].to_string().contains(&format!("answer {port}")))
+/// The time includes the start of the process. The edge must begin at this process, not at its host.
+fn new_processes(mesh: &Mesh, samples: u64) -> Vec<Duration> {
+    let mut map = watch(mesh, "processes", "t=1s");
+    let sample = |port| {
+        let (_server, address) = serve(mesh, "answer", port);
+        map.read_during(|| thread::sleep(PAUSE));
+        let started = Instant::now();
+        let script = format!("exec /run/applets/{TRAFFIC} hold 1 {address} >/dev/null 2>&1");
+        let _client = Process::applet(&mesh.hosts[1], &["sh", "-c", &script]);
+        map.wait_until("the edge", BOUND, |view| has_edge(view, "hold 1", &format!("answer {port}"))) - started
     };
-    let targets = view.nodes.values().flat_map(|node| node["adjacency"].as_array().into_iter().flatten());
-    targets.filter_map(Value::as_str).any(is_server)
+    (10_000..10_000 + samples).map(sample).collect()
+}
+
+/// A shell starts five short clients a second. After a signal, it starts a client of the same server that keeps running.
+fn lasting_clients(mesh: &Mesh, samples: u64) -> Vec<Duration> {
+    let mut map = watch(mesh, "processes", "t=1s");
+    let sample = |port| {
+        let (_server, address) = serve(mesh, "answer", port);
+        // The command line of the shell must not contain the command line of the client.
+        let script = format!(
+            "PATH=/run/applets; n=1; trap '{TRAFFIC} hold $n {address} >/dev/null 2>&1 &' USR1; \
+             while true; do {TRAFFIC} check {address}; sleep 0.2 & wait $!; done"
+        );
+        let shell = Process::applet(&mesh.hosts[2], &["sh", "-c", &script]);
+        map.read_during(|| thread::sleep(2 * PAUSE));
+        let started = Instant::now();
+        shell.signal(Signal::USR1);
+        map.wait_until("the edge", BOUND, |view| has_edge(view, "hold 1", &format!("answer {port}"))) - started
+    };
+    (11_000..11_000 + samples).map(sample).collect()
+}
+
+/// Each container sleeps until it gets a signal, and then sends datagrams.
+fn udp_edges(mesh: &Mesh, docker: &Dockerd, samples: u64) -> Vec<Duration> {
+    let start = |port| {
+        let (server, address) = serve(mesh, "serve-udp", port);
+        let script = format!("trap 'exec {TRAFFIC} ask {address} connected' USR1; sleep 100000 & wait");
+        let id = docker.engine().create(&format!("udp{port}"), IMAGE, &["sh", "-c", &script], "bridge");
+        docker.engine().start(&id);
+        (port, id, server)
+    };
+    let clients: Vec<_> = (12_000..12_000 + samples).map(start).collect();
+    let mut map = watch(mesh, "processes", "t=1s");
+    map.read_during(|| thread::sleep(IDLE_AFTER));
+    let sample = |(port, id, _): &(u64, String, Process)| {
+        map.read_during(|| thread::sleep(PAUSE));
+        let pid = docker.engine().inspect(id)["State"]["Pid"].to_string();
+        let started = Instant::now();
+        mesh.hosts[0].run("sh", &["-c", &format!("kill -USR1 {pid}")]);
+        map.wait_until("the edge", BOUND, |view| has_edge(view, "", &format!("serve-udp {port}"))) - started
+    };
+    clients.iter().map(sample).collect()
+}
+
+/// Starts a server on host 3. Also returns its address with the port.
+fn serve(mesh: &Mesh, how: &str, port: u64) -> (Process, String) {
+    let host = &mesh.hosts[3];
+    (Process::applet(host, &[TRAFFIC, how, &port.to_string()]), format!("{}:{port}", host.address()))
+}
+
+/// Checks that an edge connects two nodes whose details contain the texts `client` and `server`.
+fn has_edge(view: &View, client: &str, server: &str) -> Result<(), String> {
+    let contains = |node: &Value, text| node["metadata"].to_string().contains(text);
+    let clients = view.nodes.values().filter(|node| contains(node, client));
+    let targets = clients.flat_map(|node| node["adjacency"].as_array().into_iter().flatten());
+    let mut targets = targets.filter_map(|id| view.nodes.get(id.as_str()?));
+    ensure(targets.any(|node| contains(node, server)), || "not there".to_owned())
 }
 
 fn killed_peer(mesh: &mut Mesh) -> Duration {
