@@ -1,28 +1,25 @@
 //! Streams between the web servers of two hosts. They carry the requests that only the other host can answer.
 
+mod callers;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
 use gossip::PeerId;
 use gossip_net::swarm::{IncomingRequestStream, RequestOpener, RequestStreamError};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use topology::HostId;
 use tracing::debug;
 use ui::MeshReport;
 use ui::peers::{LinkDirection, PeerReport};
 use ui::remote::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 
+pub(crate) use callers::DIAL_BACKS_MAX;
+
 /// Time to wait for the addresses of a peer. The report about the mesh is updated every second.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(3);
-
-/// Maximum number of peers that this one dials back at the same time. As many further calls wait.
-pub(crate) const DIAL_BACKS_MAX: usize = 64;
-
-/// Each dial back keeps its place for this time after its end. So other peers cannot cause dials at any rate.
-const DIAL_BACK_PAUSE: Duration = Duration::from_secs(1);
 
 /// Opens streams to the peers of the mesh.
 #[derive(Clone)]
@@ -38,18 +35,16 @@ impl MeshStreams {
     }
 
     /// Dials each peer that has asked for it, so that this peer can be reached. Returns when the channel is closed.
-    pub(crate) async fn answer_calls(self, mut callers: mpsc::Receiver<PeerId>) {
-        let callers = stream::poll_fn(|cx| callers.poll_recv(cx));
-        callers.for_each_concurrent(DIAL_BACKS_MAX, |peer| self.dial_back(peer)).await;
+    pub(crate) async fn answer_calls(self, callers: mpsc::Receiver<PeerId>) {
+        callers::answer(callers, |peer| self.dial_back(peer)).await;
     }
 
-    async fn dial_back(&self, peer: PeerId) {
+    /// Returns whether the peer was reached.
+    async fn dial_back(&self, peer: PeerId) -> bool {
         let host = HostId::new(&peer.to_string()).expect("a peer id is base58");
         let addresses = self.target(&host).await.map(|target| target.addresses).unwrap_or_default();
-        if let Err(reason) = self.opener.dial_back(peer, addresses).await {
-            debug!(%peer, %reason, "cannot dial back");
-        }
-        sleep(DIAL_BACK_PAUSE).await;
+        let dialled = self.opener.dial_back(peer, addresses).await;
+        dialled.inspect_err(|reason| debug!(%peer, %reason, "cannot dial back")).is_ok()
     }
 
     async fn target(&self, host: &HostId) -> Option<Target> {
