@@ -56,12 +56,17 @@ impl MeshStreams {
         find(&self.mesh.borrow())
     }
 
-    async fn stream(&self, host: HostId) -> Result<Box<dyn ByteStream>, PeerUnreachable> {
+    async fn stream(&self, host: HostId, may_call: bool) -> Result<Box<dyn ByteStream>, PeerUnreachable> {
         let target = self.target(&host).await;
         let (Some(Target { name, addresses }), Ok(peer)) = (target, host.as_str().parse::<PeerId>()) else {
             return Err(PeerUnreachable(format!("no host with the peer ID {host} is known")));
         };
-        match self.opener.open(peer, addresses).await {
+        let opened = if may_call {
+            self.opener.open(peer, addresses).await
+        } else {
+            self.opener.open_without_call(peer, addresses).await
+        };
+        match opened {
             Ok(stream) => Ok(Box::new(stream)),
             Err(error) => Err(unreachable(&name, &error)),
         }
@@ -70,7 +75,11 @@ impl MeshStreams {
 
 impl PeerStreams for MeshStreams {
     fn open(&self, peer: &HostId) -> PeerStreamFuture<'_> {
-        Box::pin(self.stream(peer.clone()))
+        Box::pin(self.stream(peer.clone(), true))
+    }
+
+    fn open_without_call(&self, peer: &HostId) -> PeerStreamFuture<'_> {
+        Box::pin(self.stream(peer.clone(), false))
     }
 }
 

@@ -15,7 +15,7 @@ use tracing::debug;
 
 use crate::connection::BUFFER_BYTES_MAX;
 use crate::error::{ApiError, quoted};
-use crate::remote::PeerUnreachable;
+use crate::remote::{PeerStreamFuture, PeerUnreachable};
 use crate::server_state::ServerState;
 
 /// Time limit for opening a stream to another peer.
@@ -37,7 +37,16 @@ struct Nonce {
 
 impl<'a> PeerConnection<'a> {
     pub(crate) async fn open(server: &ServerState, host: &'a HostId) -> Result<Self, ApiError> {
-        let stream = timeout(OPEN_DEADLINE, server.peer_streams.open(host)).await.unwrap_or_else(|_| {
+        Self::over(server.peer_streams.open(host), server, host).await
+    }
+
+    /// A connection over a stream that is being opened.
+    pub(crate) async fn over(
+        stream: PeerStreamFuture<'_>,
+        server: &ServerState,
+        host: &'a HostId,
+    ) -> Result<Self, ApiError> {
+        let stream = timeout(OPEN_DEADLINE, stream).await.unwrap_or_else(|_| {
             Err(PeerUnreachable(format!("{host} cannot be reached within {} s", OPEN_DEADLINE.as_secs())))
         })?;
         let opened = http1::Builder::new().max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream)).await;

@@ -18,6 +18,11 @@ pub type PeerStreamFuture<'a> = Pin<Box<dyn Future<Output = Result<Box<dyn ByteS
 pub trait PeerStreams: Send + Sync + 'static {
     /// Opens a stream to a peer. Needs at most ten seconds.
     fn open(&self, peer: &HostId) -> PeerStreamFuture<'_>;
+
+    /// Like [`PeerStreams::open`], but does not ask the peer to dial back. So it causes no traffic in the mesh.
+    fn open_without_call(&self, peer: &HostId) -> PeerStreamFuture<'_> {
+        self.open(peer)
+    }
 }
 
 /// Why no stream to a peer could be opened. The text names the host and the addresses that were tried.

@@ -17,6 +17,9 @@ use crate::peer_connection::PeerConnection;
 /// Number of containers on the host `b`. Its container `n` uses `n` hundredths of a percent, but container 1 uses 90 %.
 const CONTAINERS: u32 = 2 * TOP_ROWS as u32 + 10;
 
+/// A host that can be reached only if it dials back.
+const HIDDEN: &str = "hidden";
+
 const HOT: &str = "/api/search/containers?q=cpu%3E50";
 
 /// A viewer of idle hosts and of the host `b`, and a client of the viewer.
@@ -37,6 +40,10 @@ impl PeerStreams for Hosts {
     fn open(&self, host: &HostId) -> PeerStreamFuture<'_> {
         self.opened.fetch_add(1, Ordering::Relaxed);
         if host.as_str() == "b" { self.b.open(host) } else { self.others.open(host) }
+    }
+
+    fn open_without_call(&self, host: &HostId) -> PeerStreamFuture<'_> {
+        if host.as_str() == HIDDEN { Box::pin(std::future::pending()) } else { self.open(host) }
     }
 }
 
@@ -140,6 +147,17 @@ async fn a_search_waits_only_briefly_for_a_host_that_fails_and_says_so() {
         let (mesh, started) = (Mesh::start(HOSTS_MAX, b).await, Instant::now());
         assert_eq!(mesh.get(HOT).await["incomplete"], "the result may be incomplete: 1 host sent no metrics");
         assert!(started.elapsed() < SEARCH_WAIT);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_is_asked_to_dial_back_for_its_top_entries_only_in_a_small_cluster() {
+    for (idle_hosts, want) in [(HOSTS_MAX, true), (2 * HOSTS_MAX, false)] {
+        let mesh = Mesh::start(idle_hosts, b()).await;
+        mesh.viewer.write(|writer| writer.apply(&host(HIDDEN), []));
+        mesh.get(HOT).await;
+        let is_top = mesh.viewer.server.cluster.borrow().host(&host(HIDDEN)).map(|entry| entry.gauges.is_top());
+        assert_eq!(is_top, Some(want), "{idle_hosts} idle hosts");
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
@@ -24,7 +24,7 @@ use gossip::PeerId;
 /// Maximum time to open a stream. This is enough to try all addresses, unless an old connection was tried first.
 const OPEN_MAX: Duration = Duration::from_secs(9);
 
-/// If all addresses of a peer fail earlier, the peer has this time to dial back. The time begins with the dial.
+/// Time for which a peer can still dial back after all its addresses have failed. It begins with the first request that may call.
 const DIAL_BACK_MAX: Duration = Duration::from_secs(4);
 
 /// Maximum number of connections. To open another one, the idle connection that was not used for the longest time is
@@ -55,6 +55,8 @@ struct OpenerState {
 struct OutgoingConnection {
     opener: StreamOpener,
     used_at: Instant,
+    /// Is cancelled by the first request that may call the peer.
+    may_call: CancellationToken,
 }
 
 /// Why no stream to a peer could be opened.
@@ -105,17 +107,35 @@ impl RequestOpener {
     ///
     /// # Errors
     /// See [`RequestStreamError`].
-    pub async fn open(
+    pub async fn open(&self, peer: PeerId, addresses: Vec<SocketAddr>) -> Result<RequestStream, RequestStreamError> {
+        self.open_stream(peer, addresses, true).await
+    }
+
+    /// Like [`RequestOpener::open`], but does not ask the peer to dial back. A call reaches all peers of the mesh, so it is too
+    /// expensive for regular requests to many peers.
+    ///
+    /// # Errors
+    /// See [`RequestStreamError`].
+    pub async fn open_without_call(
+        &self,
+        peer: PeerId,
+        addresses: Vec<SocketAddr>,
+    ) -> Result<RequestStream, RequestStreamError> {
+        self.open_stream(peer, addresses, false).await
+    }
+
+    async fn open_stream(
         &self,
         peer: PeerId,
         mut addresses: Vec<SocketAddr>,
+        may_call: bool,
     ) -> Result<RequestStream, RequestStreamError> {
         addresses.truncate(ADDRESSES_MAX);
         let unreachable = |reason| RequestStreamError::Unreachable { addresses: addresses.clone(), reason };
         if peer == self.0.us {
             return Err(unreachable(DialError::Itself));
         }
-        let opened = self.0.stop.run_until_cancelled(timeout(OPEN_MAX, self.0.open(peer, &addresses)));
+        let opened = self.0.stop.run_until_cancelled(timeout(OPEN_MAX, self.0.open(peer, &addresses, may_call)));
         match opened.await {
             None => Err(RequestStreamError::Stopped),
             Some(Err(_)) => Err(unreachable(DialError::Timeout)),
@@ -157,13 +177,18 @@ impl RequestOpener {
 }
 
 impl OpenerState {
-    async fn open(self: &Arc<Self>, peer: PeerId, addresses: &[SocketAddr]) -> Result<RequestStream, StreamRefusal> {
-        let (opener, is_new) = self.connection(peer, addresses)?;
+    async fn open(
+        self: &Arc<Self>,
+        peer: PeerId,
+        addresses: &[SocketAddr],
+        may_call: bool,
+    ) -> Result<RequestStream, StreamRefusal> {
+        let (opener, is_new) = self.connection(peer, addresses, may_call)?;
         match opener.open().await {
             // The connection has just been closed, or the peer has restarted. A new connection may work.
             Err(StreamRefusal::Broken(_)) if !is_new => {
                 self.forget(peer, &opener);
-                self.connection(peer, addresses)?.0.open().await
+                self.connection(peer, addresses, may_call)?.0.open().await
             }
             result => result,
         }
@@ -174,13 +199,20 @@ impl OpenerState {
         self: &Arc<Self>,
         peer: PeerId,
         addresses: &[SocketAddr],
+        may_call: bool,
     ) -> Result<(StreamOpener, bool), StreamRefusal> {
         let now = Instant::now();
+        let join = |connection: &mut OutgoingConnection| {
+            connection.used_at = now;
+            if may_call {
+                connection.may_call.cancel();
+            }
+            connection.opener.clone()
+        };
         let mut connections = self.connections();
         connections.retain(|_, it| !it.opener.is_closed());
         if let Some(connection) = connections.get_mut(&peer) {
-            connection.used_at = now;
-            return Ok((connection.opener.clone(), false));
+            return Ok((join(connection), false));
         }
         if connections.len() >= CONNECTIONS_MAX {
             let unused = connections.iter().filter(|(_, it)| it.opener.is_idle()).min_by_key(|(_, it)| it.used_at);
@@ -189,8 +221,16 @@ impl OpenerState {
         }
         let limits = ConnectionLimits::new(self.limits.clone());
         let (opener, calls) = StreamOpener::new(limits.clone());
-        connections.insert(peer, OutgoingConnection { opener: opener.clone(), used_at: now });
-        self.tasks.spawn(self.clone().run_connection(peer, addresses.to_vec(), calls, limits));
+        let mut connection = OutgoingConnection { opener, used_at: now, may_call: CancellationToken::new() };
+        let opener = join(&mut connection);
+        self.tasks.spawn(self.clone().run_connection(
+            peer,
+            addresses.to_vec(),
+            connection.may_call.clone(),
+            calls,
+            limits,
+        ));
+        connections.insert(peer, connection);
         Ok((opener, true))
     }
 
@@ -199,11 +239,12 @@ impl OpenerState {
         self: Arc<Self>,
         peer: PeerId,
         addresses: Vec<SocketAddr>,
+        may_call: CancellationToken,
         calls: mpsc::Receiver<StreamCall>,
         limits: ConnectionLimits,
     ) {
         let (idle_max, stop) = (self.idle_max, self.stop.clone());
-        let connected = stop.run_until_cancelled(self.connect(peer, &addresses)).await;
+        let connected = stop.run_until_cancelled(self.connect(peer, &addresses, &may_call)).await;
         match connected {
             Some(Ok(connection)) => {
                 ConnectionTask::new(connection, ConnectionRole::Opener(calls), limits, idle_max).run(stop).await;
@@ -213,15 +254,22 @@ impl OpenerState {
         }
     }
 
-    /// Dials a peer. Also asks it to dial back, as soon as the dial fails or gets no answer, or at once if the peer had to dial
-    /// back the last time. Returns the first connection.
-    async fn connect(&self, peer: PeerId, addresses: &[SocketAddr]) -> Result<AuthenticatedConnection, DialError> {
-        let (deadline, has_failed) = (Instant::now() + DIAL_BACK_MAX, CancellationToken::new());
+    /// Dials a peer, and returns the first connection. If a request allows it, also asks the peer to dial back. This happens when the
+    /// dial fails or gets no answer, or at once if the peer had to dial back the last time.
+    async fn connect(
+        &self,
+        peer: PeerId,
+        addresses: &[SocketAddr],
+        may_call: &CancellationToken,
+    ) -> Result<AuthenticatedConnection, DialError> {
+        let (allowed_at, has_failed) = (OnceLock::new(), CancellationToken::new());
         let dialing = self.dialer.dial(peer, addresses, Purpose::Request, || has_failed.cancel());
         if !self.dial_backs.are_carried() || self.dialer.own_addresses.borrow().is_empty() {
             return dialing.await;
         }
         let mut dialled_back = pin!(async {
+            may_call.cancelled().await;
+            allowed_at.get_or_init(Instant::now);
             if !self.dial_backs.has_dialled_back(peer) {
                 has_failed.cancelled().await;
             }
@@ -236,8 +284,10 @@ impl OpenerState {
                 self.dial_backs.forget(peer);
                 Ok(connection)
             }
+            Err(reason) if !may_call.is_cancelled() => Err(reason),
             Err(reason) => {
                 has_failed.cancel();
+                let deadline = *allowed_at.get_or_init(Instant::now) + DIAL_BACK_MAX;
                 timeout_at(deadline, dialled_back).await.map_err(|_| reason)
             }
         }

@@ -320,6 +320,20 @@ async fn a_call_without_an_answer_is_withdrawn_and_the_next_one_is_not_urgent() 
     }
 }
 
+#[tokio::test(start_paused = true)] // so the test does not have to wait
+async fn a_peer_is_called_only_if_one_of_the_waiting_requests_allows_it() {
+    let a = SwarmPeer::new().await;
+    a.swarm.addresses.clone().wait_for(|addresses| !addresses.is_empty()).await.unwrap();
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let addresses = || vec![silent.local_addr().unwrap()];
+    let somebody = PeerId::try_from(Keypair::generate_ed25519().public()).unwrap();
+    let (requests, calls) = (&a.swarm.requests, a.swarm.requests.dial_back_calls());
+    requests.open_without_call(somebody, addresses()).await.unwrap_err();
+    assert!(!calls.has_changed().unwrap());
+    let _ = tokio::join!(requests.open_without_call(somebody, addresses()), requests.open(somebody, addresses()));
+    assert!(calls.has_changed().unwrap());
+}
+
 #[tokio::test]
 async fn requests_are_refused_if_nobody_handles_them() {
     let (a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
