@@ -300,6 +300,10 @@ async fn a_peer_that_cannot_be_dialled_dials_back() {
 async fn a_peer_that_can_be_dialled_is_not_called() {
     let (a, mut b) = (SwarmPeer::new().await, SwarmPeer::new().await);
     let calls = a.swarm.requests.dial_back_calls();
+    // A slow handshake would cause a call, so the clock stands still. A paused clock does not jump while a blocking task runs.
+    let (_running, ended) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || ended.recv_timeout(Duration::from_secs(60)));
+    tokio::time::pause();
     a.stream_to(&mut b).await;
     assert!(!calls.has_changed().unwrap());
 }
