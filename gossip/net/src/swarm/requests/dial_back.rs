@@ -15,7 +15,7 @@ use gossip::PeerId;
 /// Maximum number of peers whose last answer is remembered. If there are more, all answers are forgotten.
 const REMEMBERED_MAX: usize = 4096;
 
-/// The wish that another peer dials this one.
+/// Asks another peer to dial this one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DialBackCall {
     /// Each call has a new number.
