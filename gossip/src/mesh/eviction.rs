@@ -1,19 +1,18 @@
-//! Forgets peers to make room for new peers and their facts, if a limit is reached. Each host has a share of the table
-//! and of the memory, and each peer counts for the share of one host. If there was a link to the peer, this is the
-//! peer's own host. Otherwise, it is the host of the neighbour that announced the peer. Peers that are gone are
+//! Chooses the peers to forget, to make room for new peers and their facts, if a limit is reached. Each host has a share
+//! of the table and of the memory, and each peer counts for the share of one host. If there was a link to the peer, this
+//! is the peer's own host. Otherwise, it is the host of the neighbour that announced the peer. Peers that are gone are
 //! forgotten first, and then peers of the host with the largest share. So a host that invents peers can only replace
 //! peers that it invented itself. A host can fill only a part of the memory, see [`host_bytes_max`].
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use super::liveness::PeerLiveness;
+use super::context::Context;
+use super::liveness::{Liveness, PeerLiveness};
 use super::peer_index::PeerIndex;
-use super::peer_table::PeerEntry;
 use super::reached_limits::ReachedLimit;
-use super::{Mesh, Time};
+use super::replication::Replication;
 use crate::ReplicaLimits;
-use crate::message::Message;
 
 /// Where a new peer was learned from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +34,7 @@ impl PeerSource {
 /// The part of the memory that the data from one host can fill. The rest is reserved for other hosts. The part must be large,
 /// because a new peer may learn of the whole mesh from one neighbour, and all these facts then count for this neighbour.
 /// 500 hosts with many containers take about 300 MB, and `scope` has 512 MiB for the facts of all hosts.
-fn host_bytes_max(bytes_max: usize) -> usize {
+pub(super) fn host_bytes_max(bytes_max: usize) -> usize {
     bytes_max / 4 * 3
 }
 
@@ -49,97 +48,81 @@ pub(super) enum Droppable {
 }
 
 impl Droppable {
-    fn origin(self) -> PeerIndex {
+    pub(super) fn origin(self) -> PeerIndex {
         match self {
             Droppable::Peer(ix) | Droppable::Parts(ix) => ix,
         }
     }
 }
 
-impl Mesh {
-    /// Forgets a peer to make room for a new one in the full table. Returns the row of the forgotten peer, or `None` if the
-    /// new peer must wait.
-    pub(super) fn evict_for_peer(&mut self, now: Time, source: PeerSource) -> Option<PeerIndex> {
+/// Whether new data fits into the memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Room {
+    Enough,
+    /// Drop this, and ask again.
+    Drop(Droppable),
+    /// The host already uses too much.
+    Lacking,
+}
+
+/// Chooses what to drop, and records the limits that were reached. The caller drops it.
+pub(super) struct Eviction<'a> {
+    pub(super) cx: &'a mut Context,
+    pub(super) limits: ReplicaLimits,
+    pub(super) replication: &'a Replication,
+    pub(super) liveness: &'a Liveness,
+}
+
+impl Eviction<'_> {
+    /// The peer to forget, so that a new one fits into the full table. `None` if the new peer must wait.
+    pub(super) fn for_peer(&mut self, source: PeerSource) -> Option<Droppable> {
         let mut shares = Shares::default();
-        for (ix, peer) in self.peers.named().filter(|(_, peer)| peer.forgotten_version.is_none()) {
+        for (ix, peer) in self.cx.peers.named().filter(|(_, peer)| peer.forgotten_version.is_none()) {
             shares.add(Droppable::Peer(ix), peer.learned_from, 1);
         }
         if let Some(host) = shares.largest() {
-            let peers_max = self.config.limits.origins_max;
-            self.reached_limits.record(now, ReachedLimit::Peers { host, peers_max });
+            let peers_max = self.limits.origins_max;
+            self.cx.reached_limits.record(self.cx.now, ReachedLimit::Peers { host, peers_max });
         }
         let used = match source {
             PeerSource::Connected(_) => 0,
             PeerSource::Announced(host) => shares.of(host),
         };
-        let dropped = self.least_entitled(&shares, used + 1, None)?;
-        self.evict(now, dropped);
-        Some(dropped.origin())
+        self.least_entitled(&shares, used + 1, None)
     }
 
-    /// Frees memory until there is room for `bytes` more bytes from `host`. Never drops `needed`. Returns `false` if this is not
-    /// possible, because the host already uses too much.
-    pub(super) fn evict_for_memory(&mut self, now: Time, host: IpAddr, bytes: usize, needed: Droppable) -> bool {
-        let bytes_max = self.config.limits.bytes_max;
+    /// Whether there is room for `bytes` more bytes from `host`. Never chooses `needed`.
+    pub(super) fn for_memory(&mut self, host: IpAddr, bytes: usize, needed: Droppable) -> Room {
+        let (now, bytes_max) = (self.cx.now, self.limits.bytes_max);
         let host_bytes_max = host_bytes_max(bytes_max);
-        loop {
-            let total = self.replica.bytes() + self.collected_bytes() + bytes;
-            if total <= host_bytes_max {
-                return true;
+        let total = self.replication.total_bytes() + bytes;
+        if total <= host_bytes_max {
+            return Room::Enough;
+        }
+        let shares = self.memory_shares();
+        let used = shares.of(host) + bytes;
+        let dropped = if used > host_bytes_max {
+            self.cx.reached_limits.record(now, ReachedLimit::HostMemory { host, bytes_max: host_bytes_max });
+            self.largest_gone_peer(&shares, host, needed)
+        } else if total > bytes_max {
+            if let Some(host) = shares.largest() {
+                self.cx.reached_limits.record(now, ReachedLimit::Memory { host, bytes_max });
             }
-            let shares = self.memory_shares();
-            let used = shares.of(host) + bytes;
-            let dropped = if used > host_bytes_max {
-                self.reached_limits.record(now, ReachedLimit::HostMemory { host, bytes_max: host_bytes_max });
-                self.largest_gone_peer(&shares, host, needed)
-            } else if total > bytes_max {
-                if let Some(host) = shares.largest() {
-                    self.reached_limits.record(now, ReachedLimit::Memory { host, bytes_max });
-                }
-                self.least_entitled(&shares, used, Some(needed))
-            } else {
-                return true;
-            };
-            let Some(dropped) = dropped else { return false };
-            self.evict(now, dropped);
-        }
-    }
-
-    /// Maximum size of the replica after a change of the peer in row `ix`. It ensures that the facts from the host of this
-    /// peer stay within their share.
-    pub(super) fn replica_bytes_max(&self, ix: PeerIndex) -> usize {
-        let ReplicaLimits { bytes_max, bytes_per_origin_max, .. } = self.config.limits;
-        let host_bytes_max = host_bytes_max(bytes_max);
-        if self.replica.bytes() + bytes_per_origin_max <= host_bytes_max {
-            return bytes_max; // No host can exceed its share yet, so the exact share is not needed.
-        }
-        let host = self.peers[ix].learned_from;
-        let from_host = self.peers.named().filter(|(_, peer)| peer.learned_from == host);
-        let from_host: usize = from_host.map(|(_, peer)| self.held_bytes(peer)).sum();
-        bytes_max.min(host_bytes_max + self.replica.bytes() - from_host)
-    }
-
-    /// Memory of all collected parts of intervals.
-    fn collected_bytes(&self) -> usize {
-        self.peers
-            .named()
-            .filter_map(|(_, peer)| peer.replication.parts.as_ref())
-            .map(|collected| collected.parts.bytes())
-            .sum()
-    }
-
-    fn held_bytes(&self, peer: &PeerEntry) -> usize {
-        self.replica.origin(peer.id).map_or(0, |origin| origin.footprint().bytes)
+            self.least_entitled(&shares, used, Some(needed))
+        } else {
+            return Room::Enough;
+        };
+        dropped.map_or(Room::Lacking, Room::Drop)
     }
 
     /// The facts of a peer count for the host that the peer was learned from. Collected parts are not verified yet, so they
     /// count for the hosts that sent them.
     fn memory_shares(&self) -> Shares {
         let mut shares = Shares::default();
-        for (ix, peer) in self.peers.named() {
-            shares.add(Droppable::Peer(ix), peer.learned_from, self.held_bytes(peer));
-            for (host, bytes) in peer.replication.parts.iter().flat_map(|collected| &collected.bytes_from) {
-                shares.add(Droppable::Parts(ix), *host, *bytes);
+        for (ix, peer) in self.cx.peers.named() {
+            shares.add(Droppable::Peer(ix), peer.learned_from, self.replication.held_bytes(peer.id));
+            for (host, bytes) in self.replication.collected_bytes(ix) {
+                shares.add(Droppable::Parts(ix), host, bytes);
             }
         }
         shares
@@ -151,8 +134,8 @@ impl Mesh {
     /// Otherwise, two hosts could replace each other's peers for ever.
     fn least_entitled(&self, shares: &Shares, used: usize, needed: Option<Droppable>) -> Option<Droppable> {
         let candidates = shares.items.iter().filter_map(|&SharedItem { what, host, size }| {
-            let peer = &self.peers[what.origin()];
-            let (share, is_gone) = (shares.of(host), self.detector.life(what.origin()) == PeerLiveness::Gone);
+            let peer = &self.cx.peers[what.origin()];
+            let (share, is_gone) = (shares.of(host), self.liveness.life(what.origin()) == PeerLiveness::Gone);
             let is_free = Some(what) != needed && self.may_drop(what);
             (is_free && (is_gone || share - size >= used)).then_some((is_gone, share, peer.known_since, what))
         });
@@ -162,7 +145,7 @@ impl Mesh {
     /// Of all peers that were learned from `host` and are gone, the one that takes the most memory.
     fn largest_gone_peer(&self, shares: &Shares, host: IpAddr, needed: Droppable) -> Option<Droppable> {
         let gone = shares.items.iter().filter(|item| {
-            let is_gone = self.detector.life(item.what.origin()) == PeerLiveness::Gone;
+            let is_gone = self.liveness.life(item.what.origin()) == PeerLiveness::Gone;
             item.host == host && is_gone && item.what != needed && self.may_drop(item.what)
         });
         gone.max_by_key(|item| item.size).map(|item| item.what)
@@ -170,25 +153,8 @@ impl Mesh {
 
     fn may_drop(&self, what: Droppable) -> bool {
         match what {
-            Droppable::Peer(ix) => !self.links.contains_key(&ix),
+            Droppable::Peer(ix) => !self.cx.links.contains_key(&ix),
             Droppable::Parts(_) => true,
-        }
-    }
-
-    fn evict(&mut self, now: Time, what: Droppable) {
-        match what {
-            Droppable::Peer(ix) => {
-                if let Some(parent) = self.peers[ix].tree.parent() {
-                    self.queue_origin_message(now, parent, ix, |handle| Message::Prune { handle });
-                }
-                self.forget(now, ix);
-            }
-            Droppable::Parts(ix) => {
-                self.peers[ix].replication.parts = None;
-                if let Some(pull) = self.peers[ix].replication.pull {
-                    self.pause_requests(now, pull.via, ix);
-                }
-            }
         }
     }
 }

@@ -1,5 +1,4 @@
-//! Decides which peers are alive. The types here know no links and no messages. [`heartbeats`](super::heartbeats) connects
-//! them to the rest of the mesh.
+//! Decides which peers are alive. This part sends and receives keep-alives, heartbeats, reports and roll calls.
 //!
 //! A mesh without failures is almost silent. Each step below costs more than the previous one, and starts only if the
 //! previous one has failed.
@@ -23,18 +22,28 @@
 
 mod failure_detector;
 mod keep_alive;
+mod messages;
 mod own_heartbeats;
 mod roll_calls;
 
 use std::time::Duration;
 
-pub(super) use failure_detector::{FailureDetector, HeartbeatOutcome, LivenessEvent, ReportOutcome};
+use super::Time;
+use super::context::Context;
+use super::peer_index::{LOCAL_PEER, PeerIndex};
+use crate::OriginId;
+use crate::peer_record::PeerRecord;
+use crate::signing::Heartbeat;
+
 pub(super) use keep_alive::{KEEP_ALIVE_EVERY, KeepAlive};
-pub(super) use own_heartbeats::OwnHeartbeats;
+pub(super) use messages::{Evidence, choose_watchers, send_keep_alives};
+
+use failure_detector::{DetectorEvent, FailureDetector};
+use own_heartbeats::OwnHeartbeats;
 
 /// Longest time in which a peer sends neither a version nor a heartbeat. It is longer than the interval at which a host
 /// publishes its summary, so a host at rest needs no heartbeats.
-pub(super) const BEAT_EVERY: Duration = Duration::from_secs(45);
+const BEAT_EVERY: Duration = Duration::from_secs(45);
 
 /// Liveness of a peer, as the local peer sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -46,3 +55,191 @@ pub enum PeerLiveness {
     /// The peer has been suspect for a long time.
     Gone,
 }
+
+/// Something that the rest of the mesh must handle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LivenessEvent {
+    /// The liveness of a peer has changed, or the peer is new.
+    Changed(PeerIndex, PeerLiveness),
+    /// The peer has been silent for so long that it must be forgotten.
+    Expired(PeerIndex),
+}
+
+/// The heartbeat chain of the local peer is used up.
+#[derive(Debug)]
+pub(super) struct ChainUsedUp;
+
+/// The liveness of all other peers, and the heartbeats of the local peer.
+#[derive(Debug)]
+pub(super) struct Liveness {
+    detector: FailureDetector,
+    own: OwnHeartbeats,
+    forget_after: Duration,
+}
+
+impl Liveness {
+    pub(super) fn new(cx: &mut Context, origin: OriginId, forget_after: Duration) -> Liveness {
+        let own = OwnHeartbeats::new(cx.now, &mut cx.rng, origin, 0, BEAT_EVERY.min(forget_after / 4));
+        Liveness { detector: FailureDetector::new(forget_after), own, forget_after }
+    }
+
+    /// Sends the reports and roll calls that are needed, and returns the next event for other parts.
+    pub(super) fn poll_event(&mut self, cx: &mut Context) -> Option<LivenessEvent> {
+        loop {
+            match self.detector.poll_event()? {
+                DetectorEvent::Changed(ix, life) => return Some(LivenessEvent::Changed(ix, life)),
+                DetectorEvent::Expired(ix) if cx.links.contains_key(&ix) => {}
+                DetectorEvent::Expired(ix) => return Some(LivenessEvent::Expired(ix)),
+                DetectorEvent::Lost(ix) => messages::report(cx, ix),
+                DetectorEvent::RollCallNeeded => self.start_roll_call(cx),
+            }
+        }
+    }
+
+    // What other parts ask.
+
+    /// A peer that is forgotten, or has not proven that it exists, counts as gone.
+    pub(super) fn life(&self, ix: PeerIndex) -> PeerLiveness {
+        if ix == LOCAL_PEER { PeerLiveness::Live } else { self.detector.life(ix) }
+    }
+
+    /// Whether there is a report about the peer without an answer.
+    pub(super) fn is_lost(&self, ix: PeerIndex) -> bool {
+        self.detector.is_lost(ix)
+    }
+
+    /// Time of the last sign of life of another peer.
+    pub(super) fn heard_at(&self, ix: PeerIndex) -> Time {
+        self.detector.heard_at(ix)
+    }
+
+    /// When a silent peer has probably stopped.
+    pub(super) fn stopped_at(&self, ix: PeerIndex) -> Time {
+        self.detector.stopped_at(ix)
+    }
+
+    /// Time since the last sign of life of a peer. Zero for the local peer.
+    pub(super) fn silence(&self, now: Time, ix: PeerIndex) -> Duration {
+        if ix == LOCAL_PEER { Duration::ZERO } else { now.saturating_sub(self.detector.heard_at(ix)) }
+    }
+
+    /// Whether half of the time has passed after which a silent peer is forgotten.
+    pub(super) fn is_half_forgotten(&self, now: Time, ix: PeerIndex) -> bool {
+        self.silence(now, ix) > self.forget_after / 2
+    }
+
+    fn last_heartbeat(&self, ix: PeerIndex) -> Option<Heartbeat> {
+        if ix == LOCAL_PEER { Some(self.own.last()) } else { self.detector.last_heartbeat(ix) }
+    }
+
+    // What other parts report.
+
+    /// Gives a row to a new peer, whose last sign of life was at `heard_at`.
+    pub(super) fn assign(&mut self, ix: PeerIndex, heard_at: Time) {
+        self.detector.assign(ix, heard_at);
+    }
+
+    /// Starts to report the liveness of a peer.
+    pub(super) fn track(&mut self, now: Time, ix: PeerIndex) {
+        self.detector.track(now, ix);
+    }
+
+    pub(super) fn forget(&mut self, cx: &mut Context, ix: PeerIndex) {
+        self.detector.forget(ix);
+        for link in cx.links.values_mut() {
+            // If the peer returns, send `Message::Name` again, because this message contains the time since the last sign of
+            // life.
+            link.origin_state_mut(ix).named_epoch = None;
+        }
+    }
+
+    pub(super) fn on_peer_record(&mut self, ix: PeerIndex, origin: OriginId, record: &PeerRecord) {
+        self.detector.on_peer_record(ix, origin, record);
+    }
+
+    /// Records that a peer was alive at the time `at`.
+    pub(super) fn on_sign_of_life(&mut self, now: Time, ix: PeerIndex, at: Time) {
+        self.detector.on_sign_of_life(now, ix, at);
+    }
+
+    pub(super) fn on_connected(&mut self, now: Time, ix: PeerIndex) {
+        self.detector.on_connected(now, ix);
+    }
+
+    /// Any frame proves that its sender is alive.
+    pub(super) fn on_frame(&mut self, cx: &mut Context, via: PeerIndex, frame_bytes: usize) {
+        let now = cx.now;
+        cx.link(via).keep_alive.on_frame_received(now);
+        if cx.link(via).greeted.is_some() {
+            self.detector.on_frame(now, via);
+        }
+        cx.links.values_mut().for_each(|link| link.keep_alive.on_traffic(now, frame_bytes));
+    }
+
+    pub(super) fn on_link_failed(&mut self, now: Time, ix: PeerIndex) {
+        self.detector.on_link_failed(now, ix);
+    }
+
+    // Time.
+
+    /// The next time at which [`Liveness::check_deadlines`] or [`Liveness::send_due_heartbeat`] has work.
+    pub(super) fn timeout(&self, cx: &Context) -> Time {
+        let keep_alives = cx.links.values().filter_map(|link| link.keep_alive.deadline());
+        keep_alives.fold(self.detector.next_check().min(self.own.due_at()), Time::min)
+    }
+
+    /// Applies the time limits of keep-alives, reports and roll calls.
+    pub(super) fn check_deadlines(&mut self, cx: &mut Context) {
+        for (&ix, link) in &mut cx.links {
+            if link.keep_alive.take_late(cx.now) {
+                self.detector.on_link_failed(cx.now, ix);
+            }
+        }
+        if self.detector.next_check() <= cx.now {
+            self.detector.check(cx.now);
+        }
+    }
+
+    /// Maintenance: applies the longer time limits.
+    pub(super) fn round(&mut self, now: Time) {
+        self.detector.check(now);
+    }
+
+    // The local peer.
+
+    pub(super) fn send_due_heartbeat(&mut self, cx: &mut Context) -> Result<(), ChainUsedUp> {
+        if self.own.due_at() <= cx.now {
+            self.own.advance(cx.now).ok_or(ChainUsedUp)?;
+            self.spread_heartbeat(cx, LOCAL_PEER);
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_version_published(&mut self, now: Time) {
+        self.own.on_version_published(now);
+    }
+
+    /// Starts the next heartbeat chain of a run. The caller must publish the peer record.
+    pub(super) fn next_chain(&mut self, cx: &mut Context, origin: OriginId) {
+        self.own = OwnHeartbeats::new(cx.now, &mut cx.rng, origin, self.own.chain().number() + 1, self.own.every());
+    }
+
+    /// Starts the first heartbeat chain of a new run. The caller must publish the peer record.
+    pub(super) fn restart(&mut self, cx: &mut Context, origin: OriginId) {
+        self.own = OwnHeartbeats::new(cx.now, &mut cx.rng, origin, 0, self.own.every());
+    }
+
+    /// The record of the local peer, with the anchor of its chain.
+    pub(super) fn peer_record(&self, config: &super::Config) -> PeerRecord {
+        PeerRecord {
+            agent: config.agent.clone(),
+            addresses: config.addresses.clone(),
+            chain: self.own.chain().number(),
+            anchor: self.own.chain().anchor(),
+            beat_ms: self.own.every().as_millis().try_into().unwrap_or(u32::MAX),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

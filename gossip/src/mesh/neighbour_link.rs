@@ -8,10 +8,31 @@ use super::liveness::KeepAlive;
 use super::origin_queue::OriginQueue;
 use super::peer_index::PeerIndex;
 use super::peer_table::OriginVersion;
-use super::{LAZY_TICK, Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN, WINDOW_FOR, next_multiple};
+use super::timers::next_multiple;
+use super::{LAZY_TICK, Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN};
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::network::network;
 use crate::{Epoch, PeerId};
+
+/// On a slow connection, the send window is the amount of data that the connection transmits in this time. So
+/// heartbeats do not wait much longer than this behind other data.
+const WINDOW_FOR: Duration = Duration::from_millis(250);
+
+/// Neighbours with few faults are preferred. To ignore small differences, the number of faults is divided by this constant
+/// before the comparison. An unanswered request counts as one fault. A late version, and data that could not be verified,
+/// each count as this number of faults. The number of faults decreases by one each second.
+pub(super) const FAULTS_STEP: u32 = 4;
+
+/// A neighbour that sends too many useless messages is disconnected. A useless message that is expensive to process
+/// counts as this number of messages.
+pub(super) const USELESS_STEP: u32 = 100;
+
+/// Maximum number of useless messages per second from a neighbour, for example announcements of known versions. Even a
+/// busy mesh causes fewer.
+const USELESS_MAX: u32 = 20_000;
+
+/// Maximum number of control messages that wait for a neighbour: a few for each possible origin.
+const CONTROL_MAX: usize = 16 * 1024;
 
 /// The link to a neighbour.
 #[derive(Debug)]
@@ -162,6 +183,23 @@ impl NeighbourLink {
             bytes_in: 0,
             bytes_out: 0,
         }
+    }
+
+    /// Whether the neighbour sends more useless messages than an ordinary error can cause.
+    pub(super) fn is_flooded(&self) -> bool {
+        self.useless > USELESS_MAX || self.control.len() > CONTROL_MAX
+    }
+
+    /// Called in each round of maintenance.
+    pub(super) fn forgive(&mut self) {
+        self.faults = self.faults.saturating_sub(1);
+        self.useless = 0;
+    }
+
+    /// Records that the neighbour holds at least this version of an origin.
+    pub(super) fn holds(&mut self, ix: PeerIndex, version: OriginVersion) {
+        let of = self.origin_state_mut(ix);
+        of.held_version = of.held_version.max(version);
     }
 
     pub(super) fn was_useful(&mut self) {

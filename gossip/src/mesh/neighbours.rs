@@ -1,5 +1,8 @@
 //! Decides which peers to dial and which links to keep. The **wanted neighbours** of a peer are those that
-//! [`rings`](super::rings) chooses.
+//! [`rings`] chooses.
+
+mod dialler;
+mod rings;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -7,13 +10,16 @@ use std::time::Duration;
 
 use rand::seq::IteratorRandom as _;
 
-use super::dialler::HintFailure;
-use super::liveness::PeerLiveness;
+use super::context::Context;
 use super::neighbour_link::NeighbourLink;
-use super::peer_index::{LOCAL_PEER, PeerIndex};
-use super::{DisconnectReason, Mesh, Output, ProtocolViolation, Time, Timer};
+use super::peer_index::{LOCAL_PEER, PeerIndex, Rows};
+use super::timers::Timer;
+use super::{Output, PeerLiveness, Time};
 use crate::PeerId;
 use crate::message::Message;
+
+use dialler::{Dialler, HintFailure};
+use rings::{NeighbourRings, RingPositions, ring_positions};
 
 /// Time limit for the hello message of a new neighbour.
 const HELLO_FOR: Duration = Duration::from_secs(10);
@@ -49,179 +55,256 @@ const GONE_DIALS: usize = 2;
 /// other peer dials too.
 const THEIR_TURN: Duration = Duration::from_millis(1500);
 
-impl Mesh {
-    /// Adds addresses from discovery and dials them.
-    pub(super) fn found(&mut self, now: Time, addresses: Vec<SocketAddr>) {
-        self.dialler.add_hints(now, addresses);
-        self.dial_hints(now);
+/// The choice of neighbours, and the dials.
+#[derive(Debug)]
+pub(super) struct Neighbours {
+    local: PeerId,
+    places: Rows<RingPositions>,
+    rings: NeighbourRings,
+    dialler: Dialler,
+    /// Time of the earliest scheduled [`Timer::Neighbours`].
+    next_check: Option<Time>,
+}
+
+impl Neighbours {
+    pub(super) fn new(local: PeerId) -> Neighbours {
+        let mut places = Rows::default();
+        places[LOCAL_PEER] = ring_positions(local);
+        Neighbours { local, places, rings: NeighbourRings::new(local), dialler: Dialler::default(), next_check: None }
     }
 
-    pub(super) fn dial_failed(&mut self, now: Time, peer: Option<PeerId>, addresses: &[SocketAddr], itself: bool) {
-        let failure = match (itself, self.links.is_empty()) {
+    /// Number of live peers, including the local one.
+    pub(super) fn live_peers(&self) -> usize {
+        self.rings.len()
+    }
+
+    /// The next peer on the first ring.
+    pub(super) fn successor(&self) -> Option<PeerIndex> {
+        self.rings.successor(self.local, &self.places[LOCAL_PEER])
+    }
+
+    /// Whether no dial has failed.
+    pub(super) fn is_at_rest(&self, cx: &Context) -> bool {
+        cx.peers.others().all(|(ix, _)| !self.dialler.is_failing(ix))
+    }
+
+    /// Gives a row to a new peer.
+    pub(super) fn assign(&mut self, ix: PeerIndex, peer: PeerId) {
+        self.places.assign(ix);
+        self.places[ix] = ring_positions(peer);
+        self.dialler.reset(ix);
+    }
+
+    pub(super) fn forget(&mut self, cx: &mut Context, ix: PeerIndex) {
+        self.rings.remove(cx.peers[ix].id, &self.places[ix]);
+        self.choose_again(cx);
+    }
+
+    pub(super) fn on_liveness_changed(&mut self, cx: &mut Context, ix: PeerIndex, life: PeerLiveness) {
+        let (peer, places) = (cx.peers[ix].id, &self.places[ix]);
+        let differs = match life {
+            PeerLiveness::Live => self.rings.insert(peer, places, ix),
+            PeerLiveness::Suspect | PeerLiveness::Gone => self.rings.remove(peer, places),
+        };
+        if differs {
+            self.choose_again(cx);
+        }
+    }
+
+    /// Refuses links to a peer for some time.
+    pub(super) fn ban(&mut self, now: Time, ix: PeerIndex) {
+        self.dialler.ban(now, ix);
+    }
+
+    pub(super) fn is_banned(&self, now: Time, ix: PeerIndex) -> bool {
+        self.dialler.is_banned(now, ix)
+    }
+
+    pub(super) fn on_link_up(&mut self, cx: &mut Context, ix: PeerIndex, address: SocketAddr, dialed: bool) {
+        self.dialler.on_link_up(cx.now, ix, address, dialed);
+        self.choose_again(cx);
+    }
+
+    pub(super) fn on_hello(&mut self, cx: &mut Context, via: PeerIndex, keep: bool) {
+        cx.link(via).keep_theirs = keep;
+        self.dialler.on_hello(via);
+    }
+
+    /// Adds addresses from discovery and dials them.
+    pub(super) fn on_found(
+        &mut self,
+        cx: &mut Context,
+        addresses: Vec<SocketAddr>,
+        life: impl Fn(PeerIndex) -> PeerLiveness,
+    ) {
+        self.dialler.add_hints(cx.now, addresses);
+        self.dial_hints(cx, life);
+    }
+
+    /// The dial of these addresses has failed. `itself` says whether they belong to the local peer.
+    pub(super) fn on_addresses_failed(&mut self, cx: &mut Context, addresses: &[SocketAddr], itself: bool) {
+        let failure = match (itself, cx.links.is_empty()) {
             (true, _) => HintFailure::Itself,
             (false, true) => HintFailure::WithoutLinks,
             (false, false) => HintFailure::WithLinks,
         };
         for &address in addresses {
-            if let Some(next) = self.dialler.on_hint_failed(now, &mut self.rng, address, failure) {
-                self.look_after_neighbours_by(next);
+            if let Some(next) = self.dialler.on_hint_failed(cx.now, &mut cx.rng, address, failure) {
+                self.check_by(cx, next);
             }
         }
-        if let Some(ix) = peer.and_then(|peer| self.peers.find(peer)) {
-            let (life, silence) = (self.detector.life(ix), self.silence_of(now, ix));
-            self.dialler.on_dial_failed(now, &mut self.rng, ix, life, silence);
-        }
+    }
+
+    /// The dial of a known peer has failed. `silence` is the time since its last sign of life.
+    pub(super) fn on_dial_failed(&mut self, cx: &mut Context, ix: PeerIndex, life: PeerLiveness, silence: Duration) {
+        self.dialler.on_dial_failed(cx.now, &mut cx.rng, ix, life, silence);
     }
 
     /// Schedules a new choice of neighbours. Called when the living peers or the links have changed.
-    pub(super) fn neighbours_changed(&mut self, now: Time) {
-        self.look_after_neighbours_by(now + SETTLE);
+    pub(super) fn choose_again(&mut self, cx: &mut Context) {
+        self.check_by(cx, cx.now + SETTLE);
     }
 
-    fn look_after_neighbours_by(&mut self, at: Time) {
-        if at < self.next_neighbours {
-            self.next_neighbours = at;
-            self.schedule_timer(at, Timer::Neighbours);
+    fn check_by(&mut self, cx: &mut Context, at: Time) {
+        if self.next_check.is_none_or(|next| at < next) {
+            self.next_check = Some(at);
+            cx.timers.schedule(at, Timer::Neighbours);
         }
     }
 
-    pub(super) fn neighbours_due(&mut self, now: Time, at: Time) {
-        if self.next_neighbours == at {
-            self.next_neighbours = Time::MAX;
-            self.look_after_neighbours(now);
-        }
+    /// Whether the timer that was scheduled for the time `at` is still needed.
+    pub(super) fn take_timer(&mut self, at: Time) -> bool {
+        self.next_check.take_if(|next| *next == at).is_some()
     }
 
-    /// Dials missing neighbours, closes unnecessary links, and tries silent peers again.
-    pub(super) fn look_after_neighbours(&mut self, now: Time) {
-        let wanted = self.rings.neighbours(self.origin.peer, &self.peers[LOCAL_PEER].places);
-        self.drop_the_silent(now);
-        self.update_wanted_links(now, &wanted);
-        self.choose_watchers();
-        let missing: Vec<PeerIndex> = wanted.into_iter().filter(|ix| !self.links.contains_key(ix)).collect();
-        for ix in missing {
-            let since = self.dialler.mark_missing(now, ix);
-            let is_our_turn = self.origin.peer < self.peers[ix].id || since + THEIR_TURN <= now;
-            if is_our_turn {
-                self.dial(now, ix);
-            } else {
-                self.look_after_neighbours_by(since + THEIR_TURN);
-            }
-        }
-        self.dial_the_silent(now);
-        self.dial_hints(now);
+    fn wanted(&self) -> BTreeSet<PeerIndex> {
+        self.rings.neighbours(self.local, &self.places[LOCAL_PEER])
     }
 
-    /// Disconnects peers that have sent no hello in time.
-    fn drop_the_silent(&mut self, now: Time) {
-        let is_rude = |link: &NeighbourLink| link.greeted.is_none() && link.since + HELLO_FOR <= now;
-        let rude: Vec<PeerIndex> = self.links.iter().filter(|(_, link)| is_rude(link)).map(|(ix, _)| *ix).collect();
-        for ix in rude {
-            self.disconnect_violator(now, ix, ProtocolViolation::OutOfTurn);
-        }
-    }
-
-    fn update_wanted_links(&mut self, now: Time, wanted: &BTreeSet<PeerIndex>) {
-        let has_few = self.links.len() <= LINKS_MIN;
-        let reserved = self.reserved_links(now, wanted);
-        let patience = if self.links.len() > CROWD { UNWANTED_IN_CROWD_FOR } else { UNWANTED_FOR };
+    /// Tells the neighbours which links this peer wants to keep. Returns the links that the caller must close.
+    pub(super) fn review_links(&mut self, cx: &mut Context) -> Vec<PeerIndex> {
+        let wanted = &self.wanted();
+        let has_few = cx.links.len() <= LINKS_MIN;
+        let reserved = self.reserved_links(cx, wanted);
+        let patience = if cx.links.len() > CROWD { UNWANTED_IN_CROWD_FOR } else { UNWANTED_FOR };
         let mut next = None;
         let mut unwanted = Vec::new();
-        for (&ix, link) in &mut self.links {
+        for (&ix, link) in &mut cx.links {
             let keep = has_few || wanted.contains(&ix) || reserved.contains(&ix);
             if std::mem::replace(&mut link.keep_ours, keep) != keep {
                 link.control.push(Message::Keep(keep));
-                self.ready.insert(ix);
+                cx.ready.insert(ix);
             }
             if keep || link.keep_theirs || link.greeted.is_none() {
                 link.unwanted_since = None;
             } else {
-                let until = *link.unwanted_since.get_or_insert(now) + patience;
-                match until <= now {
+                let until = *link.unwanted_since.get_or_insert(cx.now) + patience;
+                match until <= cx.now {
                     true => unwanted.push(ix),
                     false => next = Some(next.map_or(until, |next: Time| next.min(until))),
                 }
             }
         }
         if let Some(next) = next {
-            self.look_after_neighbours_by(next);
+            self.check_by(cx, next);
         }
-        for ix in unwanted {
-            self.hang_up(now, ix, DisconnectReason::Unwanted);
-        }
+        unwanted
     }
 
     /// Links that stay open although their peers are not wanted neighbours. A malicious host can announce invented
     /// peers and connect with many keys, until all wanted neighbours belong to this host. The reserved links ensure
     /// that it still cannot separate this peer from the mesh. Links to different hosts are preferred. But several links
     /// to one host are possible, because several real peers can share one address.
-    fn reserved_links(&self, now: Time, wanted: &BTreeSet<PeerIndex>) -> BTreeSet<PeerIndex> {
-        let linked: Vec<IpAddr> = wanted.iter().filter_map(|ix| Some(self.links.get(ix)?.host)).collect();
+    fn reserved_links(&self, cx: &Context, wanted: &BTreeSet<PeerIndex>) -> BTreeSet<PeerIndex> {
+        let linked: Vec<IpAddr> = wanted.iter().filter_map(|ix| Some(cx.links.get(ix)?.host)).collect();
         let hosts = linked.iter().collect::<BTreeSet<_>>().len();
         if hosts >= LINKS_MIN {
             return BTreeSet::new();
         }
-        let (places, turns) = match self.are_unreachable(now, wanted) {
+        let (places, turns) = match self.are_unreachable(cx, wanted) {
             true => (RESERVED_LINKS, usize::MAX),
             // Most wanted neighbours are on the same few hosts.
             false if linked.len() >= LINKS_MIN => (LINKS_MIN - hosts, 1),
             // The other wanted neighbours will soon be connected.
             false => return BTreeSet::new(),
         };
-        let others = self.links.iter().filter(|(ix, link)| !wanted.contains(ix) && link.greeted.is_some());
-        let mut others: Vec<_> = others.map(|(ix, link)| (self.older_links(*ix, link), link.since, *ix)).collect();
+        let others = cx.links.iter().filter(|(ix, link)| !wanted.contains(ix) && link.greeted.is_some());
+        let mut others: Vec<_> = others.map(|(ix, link)| (older_links(cx, *ix, link), link.since, *ix)).collect();
         others.sort_unstable();
         others.into_iter().filter(|(turn, ..)| *turn < turns).take(places).map(|(.., ix)| ix).collect()
-    }
-
-    /// Number of links to the same host that are older than this one.
-    fn older_links(&self, ix: PeerIndex, link: &NeighbourLink) -> usize {
-        let is_older =
-            |other: PeerIndex, of: &NeighbourLink| of.host == link.host && (of.since, other) < (link.since, ix);
-        self.links.iter().filter(|(other, of)| is_older(**other, of)).count()
     }
 
     /// Whether several wanted neighbours cannot be reached. A neighbour that was connected before is not counted,
     /// because it can probably be reached again. But for each host, only one such neighbour is left out of the count,
     /// because a malicious host can connect with many keys.
-    fn are_unreachable(&self, now: Time, wanted: &BTreeSet<PeerIndex>) -> bool {
-        let missing = wanted.iter().copied().filter(|ix| !self.links.contains_key(ix));
-        let late = missing.filter(|ix| self.dialler.missing_since(*ix).is_some_and(|at| at + UNREACHABLE_AFTER <= now));
+    fn are_unreachable(&self, cx: &Context, wanted: &BTreeSet<PeerIndex>) -> bool {
+        let missing = wanted.iter().copied().filter(|ix| !cx.links.contains_key(ix));
+        let late =
+            missing.filter(|ix| self.dialler.missing_since(*ix).is_some_and(|at| at + UNREACHABLE_AFTER <= cx.now));
         let (reached, never): (Vec<_>, Vec<_>) = late.partition(|ix| self.dialler.was_reached(*ix));
-        let hosts: BTreeSet<IpAddr> = reached.iter().map(|ix| self.peers[*ix].learned_from).collect();
+        let hosts: BTreeSet<IpAddr> = reached.iter().map(|ix| cx.peers[*ix].learned_from).collect();
         never.len() + reached.len() - hosts.len() >= LINKS_MIN
     }
 
-    fn dial_the_silent(&mut self, now: Time) {
-        let silent = self.peers.others().filter(|(ix, _)| {
-            self.detector.life(*ix) != PeerLiveness::Live
-                && self.dialler.is_free(now, *ix)
-                && !self.links.contains_key(ix)
+    /// Dials missing neighbours, silent peers and discovered addresses.
+    pub(super) fn dial_missing(&mut self, cx: &mut Context, life: impl Fn(PeerIndex) -> PeerLiveness) {
+        let missing: Vec<PeerIndex> = self.wanted().into_iter().filter(|ix| !cx.links.contains_key(ix)).collect();
+        for ix in missing {
+            let since = self.dialler.mark_missing(cx.now, ix);
+            let is_our_turn = self.local < cx.peers[ix].id || since + THEIR_TURN <= cx.now;
+            if is_our_turn {
+                self.dial(cx, ix);
+            } else {
+                self.check_by(cx, since + THEIR_TURN);
+            }
+        }
+        self.dial_the_silent(cx, &life);
+        self.dial_hints(cx, life);
+    }
+
+    fn dial_the_silent(&mut self, cx: &mut Context, life: impl Fn(PeerIndex) -> PeerLiveness) {
+        let silent = cx.peers.others().filter(|(ix, _)| {
+            life(*ix) != PeerLiveness::Live && self.dialler.is_free(cx.now, *ix) && !cx.links.contains_key(ix)
         });
-        let silent: Vec<PeerIndex> = silent.map(|(ix, _)| ix).sample(&mut self.rng, GONE_DIALS);
+        let silent: Vec<PeerIndex> = silent.map(|(ix, _)| ix).sample(&mut cx.rng, GONE_DIALS);
         for ix in silent {
-            self.dial(now, ix);
+            self.dial(cx, ix);
         }
     }
 
-    fn dial(&mut self, now: Time, ix: PeerIndex) {
-        let peer = &self.peers[ix];
+    fn dial(&mut self, cx: &mut Context, ix: PeerIndex) {
+        let peer = &cx.peers[ix];
         let published = peer.roster.as_ref().map_or(&[][..], |roster| &roster.addresses);
-        if let Some(addresses) = self.dialler.start_dial(now, ix, published) {
-            self.outputs.push_back(Output::Dial { peer: Some(peer.id), addresses });
+        if let Some(addresses) = self.dialler.start_dial(cx.now, ix, published) {
+            cx.outputs.push_back(Output::Dial { peer: Some(peer.id), addresses });
         }
     }
 
     /// Dials discovered addresses, except those of this peer and of known live peers.
-    fn dial_hints(&mut self, now: Time) {
-        let (peers, detector) = (&self.peers, &self.detector);
-        let is_live = |ix: PeerIndex| ix == LOCAL_PEER || detector.life(ix) == PeerLiveness::Live;
+    fn dial_hints(&mut self, cx: &mut Context, life: impl Fn(PeerIndex) -> PeerLiveness) {
+        let peers = &cx.peers;
+        let is_live = |ix: PeerIndex| life(ix) == PeerLiveness::Live;
         let is_known = |address: SocketAddr, found_there: Option<PeerIndex>| {
             let has_it = |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|it| it.addresses.contains(&address));
             found_there.is_some_and(is_live) || peers.all().any(|ix| is_live(ix) && has_it(ix))
         };
-        for address in self.dialler.start_hint_dials(now, is_known) {
-            self.outputs.push_back(Output::Dial { peer: None, addresses: vec![address] });
+        for address in self.dialler.start_hint_dials(cx.now, is_known) {
+            cx.outputs.push_back(Output::Dial { peer: None, addresses: vec![address] });
         }
     }
 }
+
+/// The neighbours that have sent no hello in time.
+pub(super) fn without_hello(cx: &Context) -> Vec<PeerIndex> {
+    let is_late = |link: &NeighbourLink| link.greeted.is_none() && link.since + HELLO_FOR <= cx.now;
+    cx.links.iter().filter(|(_, link)| is_late(link)).map(|(ix, _)| *ix).collect()
+}
+
+/// Number of links to the same host that are older than this one.
+fn older_links(cx: &Context, ix: PeerIndex, link: &NeighbourLink) -> usize {
+    let is_older = |other: PeerIndex, of: &NeighbourLink| of.host == link.host && (of.since, other) < (link.since, ix);
+    cx.links.iter().filter(|(other, of)| is_older(**other, of)).count()
+}
+
+#[cfg(test)]
+mod tests;

@@ -4,10 +4,8 @@ use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::{Index, IndexMut};
 
+use super::Time;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
-use super::replication::Replication;
-use super::tree_position::TreePosition;
-use super::{Time, rings};
 use crate::peer_record::PeerRecord;
 use crate::{Epoch, PeerId, Version};
 
@@ -18,13 +16,11 @@ pub(super) struct OriginVersion {
     pub(super) version: Version,
 }
 
-/// One row of the table. The failure detector and the dialler have their own rows with the same [`PeerIndex`].
+/// One row of the table. Each part of the mesh has its own rows with the same [`PeerIndex`].
 #[derive(Debug)]
 pub(super) struct PeerEntry {
     pub(super) id: PeerId,
     pub(super) held_version: OriginVersion,
-    pub(super) replication: Replication,
-    pub(super) tree: TreePosition,
 
     /// The host that the peer was learned from, see [`PeerSource`](super::eviction::PeerSource).
     pub(super) learned_from: IpAddr,
@@ -37,10 +33,6 @@ pub(super) struct PeerEntry {
     pub(super) roster: Option<Box<PeerRecord>>,
     /// The version held when the peer was forgotten. `None` if the peer is not forgotten.
     pub(super) forgotten_version: Option<OriginVersion>,
-
-    pub(super) places: rings::RingPositions,
-    /// Time of the earliest scheduled timer of this peer. `Time::MAX` if there is none.
-    pub(super) armed: Time,
 }
 
 impl PeerEntry {
@@ -48,22 +40,13 @@ impl PeerEntry {
         PeerEntry {
             id,
             held_version: OriginVersion::default(),
-            replication: Replication::default(),
-            tree: TreePosition::default(),
             learned_from,
             known_since: now,
             is_proven: false,
             last_heard_by_neighbours: Time::ZERO,
             roster: None,
             forgotten_version: None,
-            places: rings::ring_positions(id),
-            armed: Time::MAX,
         }
-    }
-
-    /// Whether changes of the origin were requested from a neighbour: it is the parent, or there is an open request to it.
-    pub(super) fn is_source(&self, via: PeerIndex) -> bool {
-        self.tree.parent() == Some(via) || self.replication.pull.is_some_and(|pull| pull.via == via)
     }
 }
 
@@ -132,10 +115,6 @@ impl PeerTable {
     /// All rows except that of the local peer.
     pub(super) fn named(&self) -> impl Iterator<Item = (PeerIndex, &PeerEntry)> {
         self.all().zip(&self.rows).skip(1)
-    }
-
-    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut PeerEntry> {
-        self.rows.iter_mut()
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::{Mesh, Time};
+use super::Time;
 use crate::PeerId;
 
 /// Time for which a limit is reported after it was last reached.
@@ -93,12 +93,9 @@ impl ReachedLimits {
     pub(super) fn drop_old(&mut self, now: Time) {
         self.0.retain(|_, at| *at + REPORTED_FOR > now);
     }
-}
 
-impl Mesh {
-    /// The limits that were reached in the last five minutes. Peers or facts may be missing because of them.
-    pub fn reached_limits(&self) -> impl Iterator<Item = ReachedLimit> {
-        self.reached_limits.0.keys().copied()
+    pub(super) fn iter(&self) -> impl Iterator<Item = ReachedLimit> {
+        self.0.keys().copied()
     }
 }
 

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::liveness::PeerLiveness;
-use super::peer_index::LOCAL_PEER;
-use super::{Mesh, ProtocolViolation, Time};
+use super::peer_index::{LOCAL_PEER, PeerIndex};
+use super::{Mesh, ProtocolViolation, ReachedLimit, Time};
 use crate::{OriginId, Version};
 
 pub use crate::wire::MessageByteCounts;
@@ -101,28 +101,41 @@ pub struct LinkStatus {
 }
 
 impl Mesh {
+    /// Statistics since the start.
+    #[must_use]
+    pub fn counters(&self) -> &MeshCounters {
+        &self.cx.counters
+    }
+
+    /// Number of live peers, including this one.
+    #[must_use]
+    pub fn live_peers(&self) -> usize {
+        self.neighbours.live_peers()
+    }
+
+    /// The limits that were reached in the last five minutes. Peers or facts may be missing because of them.
+    pub fn reached_limits(&self) -> impl Iterator<Item = ReachedLimit> {
+        self.cx.reached_limits.iter()
+    }
+
     /// Liveness of a peer. An unknown peer counts as gone.
     #[must_use]
     pub fn life(&self, peer: crate::PeerId) -> PeerLiveness {
-        self.peers.find(peer).map_or(PeerLiveness::Gone, |ix| self.life_of(ix))
-    }
-
-    fn life_of(&self, ix: super::PeerIndex) -> PeerLiveness {
-        if ix == LOCAL_PEER { PeerLiveness::Live } else { self.detector.life(ix) }
+        self.cx.peers.find(peer).map_or(PeerLiveness::Gone, |ix| self.liveness.life(ix))
     }
 
     /// Time since a silent peer has probably stopped. An unknown peer counts as silent since the start of [`Time`].
     #[must_use]
     pub fn silence(&self, now: Time, peer: crate::PeerId) -> Duration {
-        self.peers.find(peer).map_or(now, |ix| now.saturating_sub(self.detector.stopped_at(ix)))
+        self.cx.peers.find(peer).map_or(now, |ix| now.saturating_sub(self.liveness.stopped_at(ix)))
     }
 
     /// Status of all known peers, except forgotten ones. The local peer is first.
     #[must_use]
     pub fn peers(&self, now: Time) -> Vec<PeerStatus> {
-        let me = (LOCAL_PEER, &self.peers[LOCAL_PEER]);
-        let status = |(ix, peer): (super::PeerIndex, &super::peer_table::PeerEntry)| {
-            let of = self.links.values().map(|link| link.origin_state(ix).held_version).max().unwrap_or_default();
+        let me = (LOCAL_PEER, &self.cx.peers[LOCAL_PEER]);
+        let status = |(ix, peer): (PeerIndex, &super::peer_table::PeerEntry)| {
+            let of = self.cx.links.values().map(|link| link.origin_state(ix).held_version).max().unwrap_or_default();
             let is_ahead = ix != LOCAL_PEER && of > peer.held_version;
             let same_run = of.epoch == peer.held_version.epoch;
             let lag = if same_run { of.version.0.saturating_sub(peer.held_version.version.0) } else { of.version.0 };
@@ -130,11 +143,11 @@ impl Mesh {
                 origin: OriginId { peer: peer.id, epoch: peer.held_version.epoch },
                 version: peer.held_version.version,
                 lag: if is_ahead { lag } else { 0 },
-                life: self.life_of(ix),
-                silent: self.silence_of(now, ix),
+                life: self.liveness.life(ix),
+                silent: self.liveness.silence(now, ix),
                 agent: peer.roster.as_ref().map(|roster| roster.agent.clone()).unwrap_or_default(),
                 addresses: peer.roster.as_ref().map(|roster| roster.addresses.clone()).unwrap_or_default(),
-                link: self.links.get(&ix).map(|link| LinkStatus {
+                link: self.cx.links.get(&ix).map(|link| LinkStatus {
                     address: link.address,
                     dialed: link.dialed,
                     age: now.saturating_sub(link.since),
@@ -144,6 +157,6 @@ impl Mesh {
                 }),
             }
         };
-        std::iter::once(me).chain(self.peers.others()).map(status).collect()
+        std::iter::once(me).chain(self.cx.peers.others()).map(status).collect()
     }
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use super::roll_calls::RollCalls;
 use super::{BEAT_EVERY, KEEP_ALIVE_EVERY, PeerLiveness};
 use crate::OriginId;
+use crate::mesh::Time;
 use crate::mesh::peer_index::PeerIndex;
-use crate::mesh::{Time, next_multiple};
+use crate::mesh::timers::next_multiple;
 use crate::peer_record::PeerRecord;
 use crate::signing::{ForgedHeartbeat, Heartbeat, HeartbeatVerdict, HeartbeatVerifier};
 
@@ -26,9 +27,9 @@ const GONE_AFTER: Duration = Duration::from_secs(30);
 /// Deadlines are rounded up to a multiple of this time, because each check visits all peers.
 const CHECK_STEP: Duration = Duration::from_millis(25);
 
-/// Something that the rest of the mesh must handle.
+/// A result of the failure detector.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::mesh) enum LivenessEvent {
+pub(super) enum DetectorEvent {
     /// The liveness of a peer has changed, or the peer is new.
     Changed(PeerIndex, PeerLiveness),
     /// All neighbours must get a report that this peer is lost.
@@ -41,7 +42,7 @@ pub(in crate::mesh) enum LivenessEvent {
 
 /// The meaning of a heartbeat that is not forged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::mesh) enum HeartbeatOutcome {
+pub(super) enum HeartbeatOutcome {
     /// The heartbeat is known, or cannot be verified yet.
     Useless,
     /// The heartbeat is new.
@@ -52,7 +53,7 @@ pub(in crate::mesh) enum HeartbeatOutcome {
 
 /// The meaning of a report that is not forged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::mesh) enum ReportOutcome {
+pub(super) enum ReportOutcome {
     /// The sender lacks the last heartbeat.
     Outdated,
     /// The sender waits for the next heartbeat.
@@ -114,70 +115,70 @@ impl Row {
 
 /// The liveness of all other peers, by their rows in the peer table.
 #[derive(Debug)]
-pub(in crate::mesh) struct FailureDetector {
+pub(super) struct FailureDetector {
     rows: Vec<Row>,
     roll_calls: RollCalls,
     forget_after: Duration,
     next_check: Time,
-    events: VecDeque<LivenessEvent>,
+    events: VecDeque<DetectorEvent>,
 }
 
 impl FailureDetector {
-    pub(in crate::mesh) fn new(forget_after: Duration) -> FailureDetector {
+    pub(super) fn new(forget_after: Duration) -> FailureDetector {
         let (rows, events) = (vec![Row::new(Time::ZERO)], VecDeque::new());
         FailureDetector { rows, roll_calls: RollCalls::default(), forget_after, next_check: Time::MAX, events }
     }
 
     /// Gives a row to a new peer, whose last sign of life was at `heard_at`.
-    pub(in crate::mesh) fn assign(&mut self, ix: PeerIndex, heard_at: Time) {
+    pub(super) fn assign(&mut self, ix: PeerIndex, heard_at: Time) {
         self.rows.resize(self.rows.len().max(ix.0 as usize + 1), Row::new(heard_at));
         *self.row_mut(ix) = Row::new(heard_at);
     }
 
     /// Starts to report the liveness of a peer.
-    pub(in crate::mesh) fn track(&mut self, now: Time, ix: PeerIndex) {
+    pub(super) fn track(&mut self, now: Time, ix: PeerIndex) {
         let life = self.row(ix).life_at(now);
         self.row_mut(ix).life = Some(life);
-        self.events.push_back(LivenessEvent::Changed(ix, life));
+        self.events.push_back(DetectorEvent::Changed(ix, life));
     }
 
     /// Stops to report the liveness of a peer. Its heartbeats can still be verified.
-    pub(in crate::mesh) fn forget(&mut self, ix: PeerIndex) {
+    pub(super) fn forget(&mut self, ix: PeerIndex) {
         let row = self.row_mut(ix);
         (row.life, row.loss, row.report_again_at) = (None, None, None);
     }
 
     /// A peer that is not tracked counts as gone.
-    pub(in crate::mesh) fn life(&self, ix: PeerIndex) -> PeerLiveness {
+    pub(super) fn life(&self, ix: PeerIndex) -> PeerLiveness {
         self.row(ix).life.unwrap_or(PeerLiveness::Gone)
     }
 
-    pub(in crate::mesh) fn heard_at(&self, ix: PeerIndex) -> Time {
+    pub(super) fn heard_at(&self, ix: PeerIndex) -> Time {
         self.row(ix).heard_at
     }
 
     /// When a silent peer has probably stopped. Its last sign of life can be much older, because only its watcher gets keep-alives.
-    pub(in crate::mesh) fn stopped_at(&self, ix: PeerIndex) -> Time {
+    pub(super) fn stopped_at(&self, ix: PeerIndex) -> Time {
         let row = self.row(ix);
         let reported_at = row.loss.map(|loss| loss.since).filter(|since| *since < row.overdue_at());
         row.heard_at.max(reported_at.unwrap_or_default().saturating_sub(KEEP_ALIVE_EVERY))
     }
 
-    pub(in crate::mesh) fn is_lost(&self, ix: PeerIndex) -> bool {
+    pub(super) fn is_lost(&self, ix: PeerIndex) -> bool {
         self.row(ix).loss.is_some()
     }
 
     /// The last heartbeat of a peer, or the anchor of its chain. `None` if its peer record is unknown.
-    pub(in crate::mesh) fn last_heartbeat(&self, ix: PeerIndex) -> Option<Heartbeat> {
+    pub(super) fn last_heartbeat(&self, ix: PeerIndex) -> Option<Heartbeat> {
         self.row(ix).chain.map(|(.., verifier)| verifier.last())
     }
 
-    pub(in crate::mesh) fn is_roll_call_open(&self) -> bool {
+    pub(super) fn is_roll_call_open(&self) -> bool {
         self.roll_calls.deadline().is_some()
     }
 
     /// Takes the chain of a peer from its record. A new chain answers a report, as a heartbeat does.
-    pub(in crate::mesh) fn on_peer_record(&mut self, ix: PeerIndex, origin: OriginId, record: &PeerRecord) {
+    pub(super) fn on_peer_record(&mut self, ix: PeerIndex, origin: OriginId, record: &PeerRecord) {
         let row = self.row_mut(ix);
         let known = row.chain.map(|(origin, anchor, verifier)| (origin, anchor, verifier.last().chain));
         if known != Some((origin, record.anchor, record.chain)) {
@@ -190,7 +191,7 @@ impl FailureDetector {
 
     /// Records a sign of life at the time `at`. It answers a report only if it is too new to have been on its way when the
     /// peer stopped.
-    pub(in crate::mesh) fn on_sign_of_life(&mut self, now: Time, ix: PeerIndex, at: Time) {
+    pub(super) fn on_sign_of_life(&mut self, now: Time, ix: PeerIndex, at: Time) {
         let row = self.row_mut(ix);
         row.heard_at = row.heard_at.max(at);
         row.loss.take_if(|loss| loss.since + TRANSIT_MAX < at);
@@ -198,7 +199,7 @@ impl FailureDetector {
     }
 
     /// Records a frame from the peer itself.
-    pub(in crate::mesh) fn on_frame(&mut self, now: Time, ix: PeerIndex) {
+    pub(super) fn on_frame(&mut self, now: Time, ix: PeerIndex) {
         let row = self.row_mut(ix);
         row.report_again_at = None;
         row.loss.take_if(|loss| loss.cause == LossCause::Link);
@@ -206,13 +207,13 @@ impl FailureDetector {
     }
 
     /// Records a new link. A connected peer is alive, even if other peers have reported it as lost.
-    pub(in crate::mesh) fn on_connected(&mut self, now: Time, ix: PeerIndex) {
+    pub(super) fn on_connected(&mut self, now: Time, ix: PeerIndex) {
         self.row_mut(ix).loss = None;
         self.on_frame(now, ix);
     }
 
     /// The link to a peer broke, or its keep-alive is late.
-    pub(in crate::mesh) fn on_link_failed(&mut self, now: Time, ix: PeerIndex) {
+    pub(super) fn on_link_failed(&mut self, now: Time, ix: PeerIndex) {
         if self.life(ix) == PeerLiveness::Live {
             self.mark_lost(now, ix, LossCause::Link);
             let row = self.row_mut(ix);
@@ -222,7 +223,7 @@ impl FailureDetector {
     }
 
     /// Verifies a heartbeat of a run. A new heartbeat of a tracked peer is a sign of life, and answers a report.
-    pub(in crate::mesh) fn on_heartbeat(
+    pub(super) fn on_heartbeat(
         &mut self,
         now: Time,
         ix: PeerIndex,
@@ -240,7 +241,7 @@ impl FailureDetector {
     }
 
     /// Handles a report that a peer is lost, and that `beat` is its last heartbeat.
-    pub(in crate::mesh) fn on_report(
+    pub(super) fn on_report(
         &mut self,
         now: Time,
         ix: PeerIndex,
@@ -259,7 +260,7 @@ impl FailureDetector {
                     loss.since = now;
                 }
                 // The neighbours must learn that this heartbeat does not answer their reports.
-                self.events.push_back(LivenessEvent::Lost(ix));
+                self.events.push_back(DetectorEvent::Lost(ix));
             }
             Some(_) => self.mark_lost(now, ix, LossCause::Report),
         }
@@ -267,7 +268,7 @@ impl FailureDetector {
     }
 
     /// Takes part in a roll call. If it is new, returns `true`, and the caller must forward it and send a heartbeat.
-    pub(in crate::mesh) fn on_roll_call(&mut self, now: Time, id: u64) -> bool {
+    pub(super) fn on_roll_call(&mut self, now: Time, id: u64) -> bool {
         let is_new = self.roll_calls.join(now, id);
         if let Some(deadline) = self.roll_calls.deadline() {
             self.check_by(deadline);
@@ -277,12 +278,12 @@ impl FailureDetector {
 
     /// When [`FailureDetector::check`] is due because of a report or a roll call. For the longer time limits, the caller
     /// must also check every few seconds.
-    pub(in crate::mesh) fn next_check(&self) -> Time {
+    pub(super) fn next_check(&self) -> Time {
         self.next_check
     }
 
     /// Applies all time limits.
-    pub(in crate::mesh) fn check(&mut self, now: Time) {
+    pub(super) fn check(&mut self, now: Time) {
         self.next_check = Time::MAX;
         let called_at = self.roll_calls.close(now);
         let mut needs_roll_call = false;
@@ -293,14 +294,14 @@ impl FailureDetector {
             }
         }
         if needs_roll_call {
-            self.events.push_back(LivenessEvent::RollCallNeeded);
+            self.events.push_back(DetectorEvent::RollCallNeeded);
         }
         if let Some(deadline) = self.roll_calls.deadline() {
             self.check_by(deadline);
         }
     }
 
-    pub(in crate::mesh) fn poll_event(&mut self) -> Option<LivenessEvent> {
+    pub(super) fn poll_event(&mut self) -> Option<DetectorEvent> {
         self.events.pop_front()
     }
 
@@ -318,7 +319,7 @@ impl FailureDetector {
         let soon_overdue = Some(row.overdue_at()).filter(|at| *at <= now + KEEP_ALIVE_EVERY);
         let deadlines = [row.loss.map(|loss| loss.since + SUSPECT_AFTER), row.report_again_at, soon_overdue];
         if now.saturating_sub(row.heard_at) > self.forget_after {
-            self.events.push_back(LivenessEvent::Expired(ix));
+            self.events.push_back(DetectorEvent::Expired(ix));
         }
         deadlines.into_iter().flatten().filter(|at| *at > now).for_each(|at| self.check_by(at));
     }
@@ -339,7 +340,7 @@ impl FailureDetector {
         let row = self.row_mut(ix);
         if row.life.is_some() && row.loss.is_none() {
             row.loss = Some(Loss { since: now, cause });
-            self.events.push_back(LivenessEvent::Lost(ix));
+            self.events.push_back(DetectorEvent::Lost(ix));
             self.check_by(now + ROLL_CALL_AFTER);
         }
     }
@@ -349,7 +350,7 @@ impl FailureDetector {
         let life = row.life_at(now);
         if row.life.is_some_and(|before| before != life) {
             row.life = Some(life);
-            self.events.push_back(LivenessEvent::Changed(ix, life));
+            self.events.push_back(DetectorEvent::Changed(ix, life));
         }
     }
 

@@ -14,7 +14,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 
 /// Creates the heartbeats of the local peer, and decides when the next one is due.
 #[derive(Debug)]
-pub(in crate::mesh) struct OwnHeartbeats {
+pub(super) struct OwnHeartbeats {
     chain: HeartbeatChain,
     last: Heartbeat,
     every: Duration,
@@ -27,7 +27,7 @@ pub(in crate::mesh) struct OwnHeartbeats {
 
 impl OwnHeartbeats {
     /// Starts the chain with this number. A heartbeat is due after a silence of `every`.
-    pub(in crate::mesh) fn new(
+    pub(super) fn new(
         now: Time,
         rng: &mut ChaCha8Rng,
         origin: OriginId,
@@ -39,35 +39,35 @@ impl OwnHeartbeats {
         OwnHeartbeats { chain, last, every, sign_of_life_at: now, pause_until: now, is_requested: false }
     }
 
-    pub(in crate::mesh) fn chain(&self) -> &HeartbeatChain {
+    pub(super) fn chain(&self) -> &HeartbeatChain {
         &self.chain
     }
 
-    pub(in crate::mesh) fn every(&self) -> Duration {
+    pub(super) fn every(&self) -> Duration {
         self.every
     }
 
     /// The last heartbeat. Before the first one, this is the anchor with a count of 0.
-    pub(in crate::mesh) fn last(&self) -> Heartbeat {
+    pub(super) fn last(&self) -> Heartbeat {
         self.last
     }
 
     /// A new version replaces the regular heartbeat, but not a requested one.
-    pub(in crate::mesh) fn on_version_published(&mut self, now: Time) {
+    pub(super) fn on_version_published(&mut self, now: Time) {
         self.sign_of_life_at = now;
     }
 
     /// Makes the next heartbeat due as soon as possible.
-    pub(in crate::mesh) fn request(&mut self) {
+    pub(super) fn request(&mut self) {
         self.is_requested = true;
     }
 
-    pub(in crate::mesh) fn due_at(&self) -> Time {
+    pub(super) fn due_at(&self) -> Time {
         if self.is_requested { self.pause_until } else { self.sign_of_life_at + self.every }
     }
 
     /// Creates the next heartbeat. `None` if the chain is used up.
-    pub(in crate::mesh) fn advance(&mut self, now: Time) -> Option<Heartbeat> {
+    pub(super) fn advance(&mut self, now: Time) -> Option<Heartbeat> {
         self.last = self.chain.beat(self.last.count + 1)?;
         self.sign_of_life_at = now;
         self.pause_until = now + PAUSE_MIN;

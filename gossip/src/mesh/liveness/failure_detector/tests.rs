@@ -1,4 +1,4 @@
-use super::LivenessEvent::{Changed, Lost, RollCallNeeded};
+use super::DetectorEvent::{Changed, Lost, RollCallNeeded};
 use super::PeerLiveness::{Gone, Live, Suspect};
 use super::*;
 use crate::signing::HeartbeatChain;
@@ -35,7 +35,7 @@ fn detector(peers: &[PeerIndex]) -> FailureDetector {
 }
 
 /// Runs the checks that the detector asks for up to a time, and one at this time. Returns all events.
-fn events_until(detector: &mut FailureDetector, until_ms: u64) -> Vec<LivenessEvent> {
+fn events_until(detector: &mut FailureDetector, until_ms: u64) -> Vec<DetectorEvent> {
     while detector.next_check() < ms(until_ms) {
         detector.check(detector.next_check());
     }

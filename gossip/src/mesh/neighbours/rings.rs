@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest as _, Sha256};
 
-use super::peer_index::{LOCAL_PEER, PeerIndex};
 use crate::PeerId;
+use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
 
 /// In a mesh with at most this number of living peers, all peers are neighbours.
 pub(super) const FULL_MESH_MAX: usize = 6;

@@ -1,5 +1,5 @@
 //! Decides when a peer or a discovered address may be dialled: limits the number of dials, and pauses after failures.
-//! [`neighbours`](super::neighbours) decides which peers are needed.
+//! [`neighbours`](super) decides which peers are needed.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,10 +8,9 @@ use std::time::Duration;
 use rand::RngExt as _;
 use rand::rngs::ChaCha8Rng;
 
-use super::Time;
-use super::liveness::PeerLiveness;
-use super::peer_index::PeerIndex;
 use crate::backoff;
+use crate::mesh::peer_index::PeerIndex;
+use crate::mesh::{PeerLiveness, Time};
 
 /// Time for which connections to a peer are refused after it violated the protocol.
 const BAN: Duration = Duration::from_secs(60);

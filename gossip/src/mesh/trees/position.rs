@@ -1,7 +1,12 @@
 //! The place of the local peer in the tree of one origin: its parent, and the rules for replacing the parent.
 
-use super::peer_index::PeerIndex;
-use super::{LAZY_PARENT_DELAY_MAX, PARENT_DELAY_MAX, Time, Urgency};
+use std::time::Duration;
+
+use crate::mesh::peer_index::PeerIndex;
+use crate::mesh::{PARENT_DELAY_MAX, Time, Urgency};
+
+/// Like [`PARENT_DELAY_MAX`], but for a lazy change.
+const LAZY_PARENT_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// Number of late versions in a row after which the parent is replaced.
 const MISSES_MAX: u8 = 2;

@@ -1,0 +1,70 @@
+use super::*;
+use crate::Epoch;
+use crate::mesh::ProtocolViolation;
+use crate::message::Message;
+use crate::signing::HeartbeatChain;
+
+const A: PeerIndex = PeerIndex(1);
+const B: PeerIndex = PeerIndex(2);
+const FAR: PeerIndex = PeerIndex(3);
+const EPOCH: Epoch = Epoch(1);
+
+fn chain(cx: &Context, ix: PeerIndex) -> HeartbeatChain {
+    HeartbeatChain::new(&[5; 32], OriginId { peer: cx.peers[ix].id, epoch: EPOCH }, 0)
+}
+
+/// A peer with the neighbours `A` and `B`. It knows four more peers.
+fn peer() -> (Liveness, Context) {
+    let mut cx = Context::for_test(6, 2);
+    let origin = OriginId { peer: cx.peers[LOCAL_PEER].id, epoch: EPOCH };
+    let mut liveness = Liveness::new(&mut cx, origin, Duration::from_secs(600));
+    for ix in cx.peers.all().skip(1) {
+        let anchor = chain(&cx, ix).anchor();
+        let record = PeerRecord { agent: String::new(), addresses: Vec::new(), chain: 0, anchor, beat_ms: 45_000 };
+        liveness.assign(ix, cx.now);
+        liveness.on_peer_record(ix, OriginId { peer: cx.peers[ix].id, epoch: EPOCH }, &record);
+        liveness.track(cx.now, ix);
+        assert_eq!(liveness.poll_event(&mut cx), Some(LivenessEvent::Changed(ix, PeerLiveness::Live)));
+    }
+    (liveness, cx)
+}
+
+/// Removes the origins whose heartbeat or report waits for a neighbour.
+fn queued(cx: &mut Context, to: PeerIndex) -> Vec<PeerIndex> {
+    std::iter::from_fn(|| cx.link(to).beats.pop()).collect()
+}
+
+#[test]
+fn a_report_goes_to_all_neighbours_and_the_answer_to_the_reporter() {
+    let (mut liveness, mut cx) = peer();
+    let [first, second] = [1, 2].map(|count| chain(&cx, FAR).beat(count).unwrap());
+    assert_eq!(liveness.on_lost(&mut cx, A, FAR, EPOCH, first), Ok(Evidence::Nothing));
+    assert_eq!(liveness.poll_event(&mut cx), None);
+    assert_eq!([A, B].map(|to| queued(&mut cx, to)), [[FAR], [FAR]]);
+    assert!(matches!(liveness.heartbeat_message(FAR), Some(Message::Lost { beat, .. }) if beat == first));
+
+    assert_eq!(liveness.on_heartbeat(&mut cx, B, FAR, EPOCH, second), Ok(Evidence::Alive { is_overdue: false }));
+    liveness.forward_heartbeat(&mut cx, B, FAR);
+    assert_eq!([A, B].map(|to| queued(&mut cx, to)), [vec![FAR], vec![]]);
+    assert!(matches!(liveness.heartbeat_message(FAR), Some(Message::Beat { beat, .. }) if beat == second));
+}
+
+#[test]
+fn a_roll_call_is_forwarded_once_and_answered() {
+    let (mut liveness, mut cx) = peer();
+    cx.link(B).origin_state_mut(LOCAL_PEER).is_child = true;
+    liveness.on_roll_call(&mut cx, 7);
+    liveness.on_roll_call(&mut cx, 7);
+    liveness.send_due_heartbeat(&mut cx).unwrap();
+    assert_eq!(cx.link(B).control, [Message::RollCall { id: 7 }]);
+    assert_eq!(queued(&mut cx, B), [LOCAL_PEER]);
+}
+
+#[test]
+fn forged_heartbeats_for_four_origins_are_a_violation() {
+    let (mut liveness, mut cx) = peer();
+    let forged = Heartbeat { chain: 0, count: 1, proof: [0; 8] };
+    let outcomes = [3, 4, 5, 6].map(|ix| liveness.on_heartbeat(&mut cx, A, PeerIndex(ix), EPOCH, forged));
+    assert_eq!(outcomes[..3], [Ok(Evidence::Forged); 3]);
+    assert_eq!(outcomes[3], Err(ProtocolViolation::Forged));
+}

@@ -1,0 +1,88 @@
+//! Gives each expired timer to its part, and runs the regular maintenance of all parts.
+
+use std::time::Duration;
+
+use super::liveness::{self, KEEP_ALIVE_EVERY};
+use super::timers::{Timer, next_multiple};
+use super::trees::Trees;
+use super::{DisconnectReason, Mesh, PeerLiveness, ProtocolViolation, neighbours};
+
+/// Interval of the maintenance in `Mesh::round`. A mesh at rest does it only together with the keep-alives.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Mesh {
+    pub(super) fn start_timers(&mut self) {
+        self.repeat(MAINTENANCE_INTERVAL, Timer::Round);
+        self.repeat(KEEP_ALIVE_EVERY, Timer::KeepAlive);
+    }
+
+    fn repeat(&mut self, interval: Duration, timer: Timer) {
+        self.cx.timers.schedule(next_multiple(self.cx.now, interval), timer);
+    }
+
+    pub(super) fn run_timers(&mut self) {
+        while let Some((at, timer)) = self.cx.timers.pop_due(self.cx.now) {
+            match timer {
+                Timer::Tree(ix) => self.with_trees(|trees, cx| trees.on_timer(cx, at, ix)),
+                Timer::Link(ix) if self.cx.links.get(&ix).is_some_and(|link| link.due == Some(at)) => {
+                    self.cx.ready.insert(ix);
+                }
+                Timer::Neighbours if self.neighbours.take_timer(at) => self.look_after_neighbours(),
+                Timer::Link(_) | Timer::Neighbours => {}
+                Timer::Round => self.round(),
+                Timer::KeepAlive => {
+                    liveness::send_keep_alives(&mut self.cx);
+                    self.repeat(KEEP_ALIVE_EVERY, Timer::KeepAlive);
+                }
+            }
+        }
+    }
+
+    /// Applies the time limits of the liveness. They change with each frame, so they have no timers.
+    pub(super) fn run_liveness(&mut self) {
+        self.liveness.check_deadlines(&mut self.cx);
+        self.handle_liveness_events();
+        if self.liveness.send_due_heartbeat(&mut self.cx).is_err() {
+            self.new_chain();
+        }
+    }
+
+    /// Maintenance, every one or two seconds. Because it runs rarely, it may loop over all peers.
+    fn round(&mut self) {
+        let now = self.cx.now;
+        self.liveness.round(now);
+        self.handle_liveness_events();
+        self.replication.drop_old(now);
+        self.with_trees(Trees::round);
+        self.look_after_neighbours();
+        self.add_waiting_peers();
+        self.cx.budgets.drop_unused(now);
+        self.cx.reached_limits.drop_old(now);
+        for link in self.cx.links.values_mut() {
+            link.forgive();
+        }
+        self.replication.round(&mut self.cx);
+        self.repeat(if self.is_at_rest() { KEEP_ALIVE_EVERY } else { MAINTENANCE_INTERVAL }, Timer::Round);
+    }
+
+    /// Whether the maintenance has nothing to repair.
+    fn is_at_rest(&self) -> bool {
+        let cx = &self.cx;
+        self.trees.is_at_rest(cx)
+            && self.neighbours.is_at_rest(cx)
+            && cx.links.values().all(|link| link.faults == 0 && link.waiting.is_empty())
+            && cx.peers.others().all(|(ix, _)| self.liveness.life(ix) == PeerLiveness::Live)
+    }
+
+    /// Closes unnecessary links, chooses the watcher, and dials missing neighbours.
+    fn look_after_neighbours(&mut self) {
+        for ix in neighbours::without_hello(&self.cx) {
+            self.disconnect_violator(ix, ProtocolViolation::OutOfTurn);
+        }
+        for ix in self.neighbours.review_links(&mut self.cx) {
+            self.hang_up(ix, DisconnectReason::Unwanted);
+        }
+        liveness::choose_watchers(&mut self.cx, self.neighbours.successor());
+        self.neighbours.dial_missing(&mut self.cx, |ix| self.liveness.life(ix));
+    }
+}

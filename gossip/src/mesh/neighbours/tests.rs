@@ -1,0 +1,58 @@
+use super::*;
+use crate::peer_record::PeerRecord;
+
+/// All peers are live. Each has published an address whose port is its row.
+fn neighbours(cx: &mut Context) -> Neighbours {
+    let mut neighbours = Neighbours::new(cx.peers[LOCAL_PEER].id);
+    for ix in cx.peers.all().skip(1) {
+        let addresses = vec![address(ix.0)];
+        let record = PeerRecord { agent: String::new(), addresses, chain: 0, anchor: [0; 8], beat_ms: 0 };
+        cx.peers[ix].roster = Some(Box::new(record));
+        neighbours.assign(ix, cx.peers[ix].id);
+        neighbours.on_liveness_changed(cx, ix, PeerLiveness::Live);
+    }
+    neighbours
+}
+
+fn address(port: u32) -> SocketAddr {
+    SocketAddr::from(([192, 0, 2, 1], port.try_into().unwrap()))
+}
+
+fn dialled_ports(cx: &mut Context) -> Vec<u16> {
+    let port = |output| match output {
+        Output::Dial { addresses, .. } => addresses[0].port(),
+        other => panic!("unexpected {other:?}"),
+    };
+    cx.outputs.drain(..).map(port).collect()
+}
+
+#[test]
+fn missing_neighbours_are_dialled_once() {
+    let mut cx = Context::for_test(3, 1);
+    let mut neighbours = neighbours(&mut cx);
+    for want in [vec![2, 3], vec![]] {
+        neighbours.dial_missing(&mut cx, |_| PeerLiveness::Live);
+        assert_eq!(dialled_ports(&mut cx), want);
+    }
+}
+
+#[test]
+fn a_found_address_of_a_live_peer_is_not_dialled() {
+    let mut cx = Context::for_test(1, 0);
+    neighbours(&mut cx).on_found(&mut cx, vec![address(1), address(9)], |_| PeerLiveness::Live);
+    assert_eq!(dialled_ports(&mut cx), [9]);
+}
+
+#[test]
+fn a_link_is_closed_a_second_after_neither_side_wants_it() {
+    let mut cx = Context::for_test(12, 12);
+    let mut neighbours = neighbours(&mut cx);
+    let mut unwanted: Vec<PeerIndex> = cx.neighbours();
+    unwanted.retain(|ix| !neighbours.wanted().contains(ix));
+    let kept_by_them = unwanted.pop();
+    cx.links.iter_mut().for_each(|(ix, link)| link.keep_theirs = Some(*ix) == kept_by_them);
+    assert_eq!(neighbours.review_links(&mut cx), []);
+    assert_eq!(cx.link(unwanted[0]).control, [Message::Keep(false)]);
+    cx.now += UNWANTED_FOR;
+    assert_eq!(neighbours.review_links(&mut cx), unwanted);
+}
