@@ -86,8 +86,9 @@
 //!   cannot be reached. Otherwise, invented peers could replace all real neighbours of a peer, and separate it from the
 //!   mesh.
 //!
-//! These rules do not cover false reports and needless roll calls. They make no live peer suspect, but they cause traffic: each peer
-//! answers up to five reports and one roll call a second.
+//! Each host also has a budget for roll calls that no loss explains. False reports have none: they are not signed, so an honest
+//! relay looks like their author, and a dropped report would make a live peer suspect there. Each peer answers up to five
+//! reports a second. A member that really falls silent again and again can still cause a roll call each second.
 //!
 //! [`Mesh::reached_limits`] returns the limits that were reached.
 

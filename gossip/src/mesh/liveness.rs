@@ -9,7 +9,8 @@
 //!    peer that is alive answers with a new [`Heartbeat`](crate::signing::Heartbeat), which only this peer can create.
 //!    Without an answer, the peer is suspect after a second.
 //! 3. **Roll call.** A peer that does not answer may not be the only one: its own watcher may have failed too, or the network
-//!    may be split. So all peers send a heartbeat, and each peer reports those whose heartbeat it misses.
+//!    may be split. So all peers send a heartbeat, and each peer reports those whose heartbeat it misses. It does so only if it
+//!    knows of a new loss itself. So a late or false roll call causes no reports.
 //!
 //! ```text
 //!  0 s          2.5 s        3 s          3.5 s       3.8 s             4.8 s

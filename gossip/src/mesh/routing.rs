@@ -56,7 +56,7 @@ impl Mesh {
             Message::Keep(keep) => link.keep_theirs = keep,
             Message::KeepAlive { watch } => link.keep_alive.is_watched = watch,
             Message::Lazy => link.incoming_urgency = Urgency::Lazy,
-            Message::RollCall { id } => self.liveness.on_roll_call(&mut self.cx, id),
+            Message::RollCall { id } => self.liveness.on_roll_call(&mut self.cx, via, id),
             Message::Digest(theirs) => self.replication.on_digest(&mut self.cx, via, theirs),
             Message::Have { handle, .. }
             | Message::Want { handle, .. }

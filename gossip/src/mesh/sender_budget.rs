@@ -1,5 +1,6 @@
 //! Limits what one host can add to the memory of this peer: the number of new peers that it announces, and the memory that
-//! its data takes after decompression. A host with many keys or connections still counts as one host.
+//! its data takes after decompression. Also limits its needless roll calls. A host with many keys or connections still counts
+//! as one host.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -33,6 +34,11 @@ const EXTRA_BYTES: usize = 16 * 1024 * 1024;
 /// Memory beyond [`MEMORY_PER_RECEIVED_BYTE`] that a host can take per second after it has used up [`EXTRA_BYTES`].
 const EXTRA_BYTES_PER_SECOND: u32 = 256 * 1024;
 
+/// A host can send three needless roll calls at once, and then one per minute. So in the long run, it causes fewer heartbeats
+/// than the peers send anyway. The tokens are seconds.
+const ROLL_CALL_TOKENS: usize = 60;
+const ROLL_CALLS: BucketSize = BucketSize { tokens: 3 * ROLL_CALL_TOKENS, per_second: 1 };
+
 /// Maximum number of stored budgets. If there is no room for another budget, the budget that will be full again first
 /// is dropped. A host without a stored budget has a full budget.
 const BUDGETS_MAX: usize = 4096;
@@ -45,12 +51,13 @@ pub(super) struct SenderBudgets {
     peers: BucketSize,
 }
 
-/// The amounts that a host can still add to the memory of this peer.
+/// The amounts that a host can still use.
 #[derive(Debug, Clone, Copy, Default)]
 struct SenderBudget {
     peers: TokenBucket,
     data_bytes: TokenBucket,
     extra_bytes: TokenBucket,
+    roll_calls: TokenBucket,
 }
 
 const DATA: BucketSize = BucketSize { tokens: DATA_BYTES, per_second: DATA_BYTES_PER_SECOND };
@@ -66,11 +73,12 @@ impl SenderBudgets {
     /// Uses the budget for one new peer. Returns whether the host may announce it now.
     pub(super) fn take_peer(&mut self, now: Time, host: IpAddr) -> bool {
         let size = self.peers;
-        let is_allowed = self.of(host).peers.tokens(now, size) > 0;
-        if is_allowed {
-            self.of(host).peers.take(now, 1, size);
-        }
-        is_allowed
+        self.of(host).peers.try_take(now, 1, size)
+    }
+
+    /// Uses the budget for one needless roll call. Returns whether the host may send it now.
+    pub(super) fn take_roll_call(&mut self, now: Time, host: IpAddr) -> bool {
+        self.of(host).roll_calls.try_take(now, ROLL_CALL_TOKENS, ROLL_CALLS)
     }
 
     /// Memory that a payload of this length may take now.
@@ -113,7 +121,7 @@ impl SenderBudgets {
 
 impl SenderBudget {
     fn full_at(&self) -> Time {
-        self.peers.full_at.max(self.data_bytes.full_at).max(self.extra_bytes.full_at)
+        self.peers.full_at.max(self.data_bytes.full_at).max(self.extra_bytes.full_at).max(self.roll_calls.full_at)
     }
 }
 
@@ -134,6 +142,15 @@ impl TokenBucket {
     fn tokens(self, now: Time, size: BucketSize) -> usize {
         let missing = self.full_at.saturating_sub(now).as_secs_f64() * f64::from(size.per_second);
         size.tokens.saturating_sub(missing as usize)
+    }
+
+    /// Takes the tokens only if the bucket has them. Returns whether it had.
+    fn try_take(&mut self, now: Time, tokens: usize, size: BucketSize) -> bool {
+        let has_them = self.tokens(now, size) >= tokens;
+        if has_them {
+            self.take(now, tokens, size);
+        }
+        has_them
     }
 
     fn take(&mut self, now: Time, tokens: usize, size: BucketSize) {

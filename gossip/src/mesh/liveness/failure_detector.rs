@@ -1,6 +1,7 @@
 //! Derives the liveness of each other peer from its signs of life and from reports that it is lost.
 
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::roll_calls::RollCalls;
@@ -20,6 +21,10 @@ const SUSPECT_AFTER: Duration = Duration::from_secs(1);
 
 /// Time without an answer after which the neighbour of a lost peer starts a roll call.
 const ROLL_CALL_AFTER: Duration = Duration::from_millis(500);
+
+/// Time without an answer after which a peer expects a roll call. It is shorter than [`ROLL_CALL_AFTER`], because a report
+/// travels more slowly than a roll call.
+const ROLL_CALL_EXPECTED_AFTER: Duration = Duration::from_millis(350);
 
 /// Time without an answer after which a lost peer counts as gone.
 const GONE_AFTER: Duration = Duration::from_secs(30);
@@ -267,6 +272,17 @@ impl FailureDetector {
         Ok(ReportOutcome::Current)
     }
 
+    /// Whether a roll call is new, although this peer knows no loss that explains it.
+    pub(super) fn is_roll_call_needless(&self, now: Time, id: u64) -> bool {
+        self.roll_calls.is_new(now, id)
+            && !self.has_loss_from(&(self.roll_calls.last_at()..=now.saturating_sub(ROLL_CALL_EXPECTED_AFTER)))
+    }
+
+    /// Whether a report from this time is still without an answer.
+    fn has_loss_from(&self, time: &RangeInclusive<Time>) -> bool {
+        self.rows.iter().filter_map(|row| row.loss).any(|loss| time.contains(&loss.since))
+    }
+
     /// Takes part in a roll call. If it is new, returns `true`, and the caller must forward it and send a heartbeat.
     pub(super) fn on_roll_call(&mut self, now: Time, id: u64) -> bool {
         let is_new = self.roll_calls.join(now, id);
@@ -285,7 +301,8 @@ impl FailureDetector {
     /// Applies all time limits.
     pub(super) fn check(&mut self, now: Time) {
         self.next_check = Time::MAX;
-        let called_at = self.roll_calls.close(now);
+        // A roll call without a new loss is late or false. Other peers may have ignored it, so their silence means nothing.
+        let called_at = self.roll_calls.close(now).filter(|time| self.has_loss_from(time)).map(|time| *time.end());
         let mut needs_roll_call = false;
         for ix in (0..).map(PeerIndex).take(self.rows.len()) {
             if self.row(ix).life.is_some() {

@@ -105,10 +105,20 @@ impl Liveness {
 
     pub(super) fn start_roll_call(&mut self, cx: &mut Context) {
         let id = cx.rng.random();
-        self.on_roll_call(cx, id);
+        self.join_roll_call(cx, id);
     }
 
-    pub(in crate::mesh) fn on_roll_call(&mut self, cx: &mut Context, id: u64) {
+    /// Takes part in the roll call of a neighbour. Each host has a small budget for roll calls that no loss explains.
+    pub(in crate::mesh) fn on_roll_call(&mut self, cx: &mut Context, via: PeerIndex, id: u64) {
+        let host = cx.link(via).host;
+        if self.detector.is_roll_call_needless(cx.now, id) && !cx.budgets.take_roll_call(cx.now, host) {
+            cx.link(via).useless += USELESS_STEP;
+        } else {
+            self.join_roll_call(cx, id);
+        }
+    }
+
+    fn join_roll_call(&mut self, cx: &mut Context, id: u64) {
         if self.detector.on_roll_call(cx.now, id) {
             for to in cx.neighbours() {
                 cx.queue_message(to, Message::RollCall { id });

@@ -1,6 +1,7 @@
 //! Limits how often roll calls happen, and ensures that each one ends.
 
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::mesh::Time;
@@ -22,6 +23,8 @@ const IDS_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct RollCalls {
     started_at: Option<Time>,
+    /// Start of the roll call before the last one.
+    previous_at: Time,
     /// Whether the answers to the last roll call are not evaluated yet.
     is_open: bool,
     ids: VecDeque<u64>,
@@ -30,17 +33,25 @@ pub(super) struct RollCalls {
 impl RollCalls {
     /// Takes part in a roll call. Returns `false` if it is not new.
     pub(super) fn join(&mut self, now: Time, id: u64) -> bool {
-        if self.ids.contains(&id) {
-            return false;
+        let is_new = self.is_new(now, id);
+        if !self.ids.contains(&id) {
+            self.ids.truncate(IDS_MAX - 1);
+            self.ids.push_front(id);
         }
-        self.ids.truncate(IDS_MAX - 1);
-        self.ids.push_front(id);
-        let is_new = self.started_at.is_none_or(|at| at + MERGE_WITHIN <= now);
         if is_new {
-            self.started_at = Some(now);
+            self.previous_at = self.started_at.replace(now).unwrap_or_default();
             self.is_open = true;
         }
         is_new
+    }
+
+    pub(super) fn is_new(&self, now: Time, id: u64) -> bool {
+        !self.ids.contains(&id) && self.started_at.is_none_or(|at| at + MERGE_WITHIN <= now)
+    }
+
+    /// Start of the last roll call. Zero if there was none.
+    pub(super) fn last_at(&self) -> Time {
+        self.started_at.unwrap_or_default()
     }
 
     pub(super) fn has_started_since(&self, since: Time) -> bool {
@@ -57,11 +68,11 @@ impl RollCalls {
         self.started_at.filter(|_| self.is_open).map(|at| at + ANSWER_WITHIN)
     }
 
-    /// Closes the open roll call if its time is over, and returns its start.
-    pub(super) fn close(&mut self, now: Time) -> Option<Time> {
+    /// Closes the open roll call if its time is over, and returns the time from the previous start to its own.
+    pub(super) fn close(&mut self, now: Time) -> Option<RangeInclusive<Time>> {
         self.deadline().filter(|deadline| *deadline <= now)?;
         self.is_open = false;
-        self.started_at
+        Some(self.previous_at..=self.last_at())
     }
 }
 

@@ -53,11 +53,35 @@ fn a_report_goes_to_all_neighbours_and_the_answer_to_the_reporter() {
 fn a_roll_call_is_forwarded_once_and_answered() {
     let (mut liveness, mut cx) = peer();
     cx.link(B).origin_state_mut(LOCAL_PEER).is_child = true;
-    liveness.on_roll_call(&mut cx, 7);
-    liveness.on_roll_call(&mut cx, 7);
+    liveness.on_roll_call(&mut cx, A, 7);
+    liveness.on_roll_call(&mut cx, B, 7);
     liveness.send_due_heartbeat(&mut cx).unwrap();
     assert_eq!(cx.link(B).control, [Message::RollCall { id: 7 }]);
     assert_eq!(queued(&mut cx, B), [LOCAL_PEER]);
+}
+
+/// Whether the peer forwards a roll call that a neighbour sends at this second.
+fn joins(liveness: &mut Liveness, cx: &mut Context, via: PeerIndex, second: u64) -> bool {
+    cx.now = Time::from_secs(second);
+    liveness.on_roll_call(cx, via, second);
+    cx.link(B).control.pop().is_some()
+}
+
+#[test]
+fn each_host_can_cause_three_needless_roll_calls_and_then_one_per_minute() {
+    let (mut liveness, mut cx) = peer();
+    let joined: Vec<u64> = (10..=150).step_by(2).filter(|second| joins(&mut liveness, &mut cx, A, *second)).collect();
+    assert_eq!(joined, [10, 12, 14, 70, 130]);
+    assert!(joins(&mut liveness, &mut cx, B, 150), "the same roll call counts if another host sends it");
+}
+
+#[test]
+fn each_loss_allows_one_roll_call_without_a_budget() {
+    let (mut liveness, mut cx) = peer();
+    assert_eq!([2, 4, 6, 8].map(|second| joins(&mut liveness, &mut cx, A, second)), [true, true, true, false]);
+    let last = chain(&cx, FAR).beat(1).unwrap();
+    liveness.on_lost(&mut cx, A, FAR, EPOCH, last).unwrap();
+    assert_eq!([8, 9, 11].map(|second| joins(&mut liveness, &mut cx, A, second)), [false, true, false]);
 }
 
 #[test]

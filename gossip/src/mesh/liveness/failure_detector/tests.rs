@@ -6,6 +6,7 @@ use crate::{Epoch, PeerId};
 
 const A: PeerIndex = PeerIndex(1);
 const B: PeerIndex = PeerIndex(2);
+const DEAD: PeerIndex = PeerIndex(3);
 const ORIGIN: OriginId = OriginId { peer: PeerId::from_bytes([1; 32]), epoch: Epoch(1) };
 
 fn ms(ms: u64) -> Time {
@@ -96,11 +97,23 @@ fn a_relay_that_passes_on_each_answer_as_a_report_cannot_make_a_peer_suspect() {
 
 #[test]
 fn a_peer_that_misses_a_roll_call_is_reported() {
-    let mut detector = detector(&[A, B]);
+    let mut detector = detector(&[A, B, DEAD]);
+    detector.on_report(ms(500), DEAD, ORIGIN, beat(1)).unwrap();
     assert!(detector.on_roll_call(ms(1000), 7));
     assert_eq!(detector.on_heartbeat(ms(1100), A, ORIGIN, beat(1)), Ok(HeartbeatOutcome::New));
-    assert_eq!(events_until(&mut detector, 2000), [Lost(B)]);
+    assert_eq!(events_until(&mut detector, 2000), [Lost(DEAD), Changed(DEAD, Suspect), Lost(B)]);
     assert_eq!(detector.on_heartbeat(ms(2000), B, ORIGIN, beat(1)), Ok(HeartbeatOutcome::Overdue));
+    assert_eq!(events_until(&mut detector, 5000), []);
+}
+
+#[test]
+fn a_late_roll_call_causes_no_reports() {
+    let mut detector = detector(&[A, DEAD]);
+    detector.on_report(ms(500), DEAD, ORIGIN, beat(1)).unwrap();
+    detector.on_roll_call(ms(1000), 7);
+    detector.on_heartbeat(ms(1100), A, ORIGIN, beat(1)).unwrap();
+    events_until(&mut detector, 2000);
+    assert!(detector.on_roll_call(ms(2010), 8), "a second neighbour of the dead peer has called over a slow link");
     assert_eq!(events_until(&mut detector, 5000), []);
 }
 
