@@ -27,7 +27,10 @@
 //! - **Failed parents.** If the link to a parent breaks, the child sends a graft to another neighbour.
 //! - **Late parents.** A parent is late if another neighbour has announced a version, and the parent does not deliver
 //!   it within [`PARENT_DELAY_MAX`]. The child then requests the version from a neighbour that holds it. After two late
-//!   versions in a row, the neighbour that delivered the second late version becomes the parent.
+//!   versions in a row, the neighbour that delivered the second late version becomes the parent. If the request gets no
+//!   answer, the child soon asks another neighbour.
+//! - **New trees.** Until a parent has pushed a version, the tree may be cut off from its origin. So the child does not wait:
+//!   it requests an urgent version as soon as another neighbour announces it.
 //! - **Slow parents.** If the parent delivers a version in time, but after another neighbour has announced it, the other
 //!   neighbour becomes the parent. So trees follow the fast paths.
 //! - **No queues of old changes.** For each neighbour, a peer stores only which origins have unsent changes, not the changes

@@ -147,14 +147,17 @@ impl Trees {
         if self.origins[ix].armed.take_if(|armed| *armed == at).is_none() {
             return;
         }
-        if let Some(pull) = self.origins[ix].pull.filter(|pull| pull.until <= cx.now) {
-            self.on_pull_timeout(cx, ix, pull);
+        match self.origins[ix].pull {
+            Some(pull) if pull.until <= cx.now => self.on_pull_timeout(cx, ix, pull),
+            _ => self.move_late_request(cx, ix),
         }
         if self.origins[ix].position.waits_until.take_if(|until| *until <= cx.now).is_some() {
-            self.catch_up(cx, ix); // the parent is late
+            self.on_late_parent(cx, ix);
         }
         let origin = &self.origins[ix];
-        if let Some(next) = origin.pull.map(|pull| pull.until).into_iter().chain(origin.position.waits_until).min() {
+        if let Some(next) =
+            origin.pull.map(|pull| pull.next_deadline(cx.now)).into_iter().chain(origin.position.waits_until).min()
+        {
             self.arm(cx, next, ix);
         }
     }
@@ -230,11 +233,17 @@ impl Trees {
             return self.graft(cx, via, ix);
         }
         if self.origins[ix].pull.is_some() {
-            return;
+            return self.move_late_request(cx, ix);
         }
         let urgency = cx.link(via).origin_state(ix).urgency;
         match self.origins[ix].position.on_announcement(cx.now, via, urgency) {
-            AnnouncementOutcome::Graft => self.graft(cx, via, ix),
+            AnnouncementOutcome::Graft => {
+                self.graft(cx, via, ix);
+                // The first transfer of an origin can be large, so it gets the whole time limit.
+                if cx.peers[ix].held_version.version > Version::ZERO {
+                    self.make_movable(cx, ix, 0);
+                }
+            }
             AnnouncementOutcome::WaitUntil(until) => self.arm(cx, until, ix),
         }
     }

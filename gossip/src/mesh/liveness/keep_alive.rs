@@ -23,11 +23,19 @@ pub(in crate::mesh) struct KeepAlive {
     sent_at: Time,
     /// When the last frame arrived. `None` after the following silence was reported.
     received_at: Option<Time>,
+    /// When the last large frame arrived on any link.
+    congested_at: Time,
 }
 
 impl KeepAlive {
     pub(in crate::mesh) fn new(now: Time) -> KeepAlive {
-        KeepAlive { is_watcher: false, is_watched: false, sent_at: now, received_at: Some(now) }
+        KeepAlive {
+            is_watcher: false,
+            is_watched: false,
+            sent_at: now,
+            received_at: Some(now),
+            congested_at: Time::ZERO,
+        }
     }
 
     pub(in crate::mesh) fn sent_at(&self) -> Time {
@@ -46,7 +54,13 @@ impl KeepAlive {
     pub(in crate::mesh) fn on_traffic(&mut self, now: Time, frame_bytes: usize) {
         if frame_bytes >= CONGESTED_FRAME_BYTES {
             self.received_at = self.received_at.map(|_| now);
+            self.congested_at = now;
         }
+    }
+
+    /// Whether a large frame has arrived on any link after this time. Other frames may then be late.
+    pub(in crate::mesh) fn is_congested_since(&self, since: Time) -> bool {
+        self.congested_at > since
     }
 
     /// Whether to send a keep-alive now. The caller asks every [`KEEP_ALIVE_EVERY`].

@@ -36,6 +36,9 @@ pub(super) struct TreePosition {
     /// Whether the parent was chosen at random and has delivered nothing yet. It may get its changes from this peer, over
     /// several hops. Then it will never deliver.
     is_untried: bool,
+    /// Whether a parent has ever pushed a version without a request. A tree that grew while the mesh formed may be cut off from
+    /// its origin, because many links closed afterwards. A quiet mesh finds this out only with the next version.
+    has_worked: bool,
     /// Number of versions in a row that the parent delivered late.
     misses: u8,
     /// No request for the origin is sent before this time.
@@ -79,14 +82,17 @@ impl TreePosition {
         if self.is_untried || self.parent.is_none_or(|parent| parent == via) {
             return AnnouncementOutcome::Graft;
         }
-        let is_urgent = urgency == Urgency::Urgent;
-        let until = now + if is_urgent { PARENT_DELAY_MAX } else { LAZY_PARENT_DELAY_MAX };
+        let until = match urgency {
+            Urgency::Urgent if !self.has_worked => now,
+            Urgency::Urgent => now + PARENT_DELAY_MAX,
+            Urgency::Lazy => now + LAZY_PARENT_DELAY_MAX,
+        };
         if let Some(earlier) = self.waits_until.filter(|earlier| *earlier <= until) {
             return AnnouncementOutcome::WaitUntil(earlier);
         }
         self.waits_until = Some(until);
         // The order in which lazy messages arrive says little about the speed of their paths.
-        self.announced_by = is_urgent.then_some(via);
+        self.announced_by = (urgency == Urgency::Urgent).then_some(via);
         AnnouncementOutcome::WaitUntil(until)
     }
 
@@ -100,11 +106,13 @@ impl TreePosition {
             // if `announced_by` were the parent, it would have delivered the version earlier.
             Some(parent) if parent == via => {
                 (self.misses, self.is_untried) = (0, false);
+                self.has_worked |= !was_requested;
                 DeliveryOutcome { late_parent: None, graft: announced_by }
             }
             Some(parent) if was_requested => {
                 self.misses = self.misses.saturating_add(1);
-                DeliveryOutcome { late_parent: Some(parent), graft: (self.misses >= MISSES_MAX).then_some(via) }
+                let is_replaced = self.misses >= MISSES_MAX || !self.has_worked;
+                DeliveryOutcome { late_parent: Some(parent), graft: is_replaced.then_some(via) }
             }
             Some(_) => DeliveryOutcome::default(),
         }
@@ -120,7 +128,7 @@ mod tests {
     const OTHER: PeerIndex = PeerIndex(2);
 
     fn child() -> TreePosition {
-        TreePosition { parent: Some(PARENT), ..TreePosition::default() }
+        TreePosition { parent: Some(PARENT), has_worked: true, ..TreePosition::default() }
     }
 
     #[test]

@@ -14,6 +14,13 @@ use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
 pub(super) const PULL_TIMEOUT: Duration = Duration::from_secs(4);
 const PULL_RTTS: u32 = 4;
 
+/// A late version is requested from another neighbour if the asked one does not answer within this time plus
+/// [`PULL_RTTS`] round trip times. Its link may have fallen silent, or it may not have the version.
+pub(super) const MOVE_AFTER: Duration = Duration::from_millis(250);
+
+/// How often a request may move. If the links are only slow, each move causes a needless copy.
+const MOVES_MAX: u8 = 2;
+
 /// Maximum number of open requests to one neighbour. Further requests wait or go to another neighbour.
 pub(super) const PULLS_MAX: usize = 64;
 
@@ -28,6 +35,16 @@ pub(super) struct PendingPull {
     pub(super) until: Time,
     /// Value of `NeighbourLink::useful` when the request was sent, or when its time limit was last extended.
     pub(super) useful: u64,
+    /// From this time on, the request may move to another neighbour, see [`MOVE_AFTER`].
+    movable_from: Option<Time>,
+    /// How often the request has moved.
+    moves: u8,
+}
+
+impl PendingPull {
+    pub(super) fn next_deadline(self, now: Time) -> Time {
+        self.movable_from.filter(|from| *from > now).unwrap_or(self.until)
+    }
 }
 
 impl Trees {
@@ -51,20 +68,31 @@ impl Trees {
             && cx.links.get(&via).is_some_and(|link| !link.is_paused(cx.now, ix))
     }
 
-    /// Requests changes of an origin if a neighbour holds a newer version. Prefers neighbours with few faults, then
-    /// those with few open requests.
+    /// Requests changes of an origin if a neighbour holds a newer version.
     pub(super) fn catch_up(&mut self, cx: &mut Context, ix: PeerIndex) {
-        let peer = &cx.peers[ix];
-        if ix == LOCAL_PEER || self.origins[ix].pull.is_some() {
-            return;
+        if ix != LOCAL_PEER
+            && self.origins[ix].pull.is_none()
+            && let Some(via) = self.best_source(cx, ix, None)
+        {
+            self.request(cx, via, ix);
         }
+    }
+
+    /// A neighbour that holds a newer version. Prefers neighbours with few faults, then those with few open requests.
+    fn best_source(&self, cx: &Context, ix: PeerIndex, except: Option<PeerIndex>) -> Option<PeerIndex> {
+        let peer = &cx.peers[ix];
         let at = peer.forgotten_version.unwrap_or(peer.held_version);
         let has_more = cx
             .links
             .iter()
+            .filter(|(via, _)| Some(**via) != except)
             .filter(|(via, link)| link.origin_state(ix).held_version > at && self.may_request(cx, **via, ix));
         let best = has_more.min_by_key(|(via, link)| (link.faults / FAULTS_STEP, link.pulls, **via));
-        let Some(via) = best.map(|(via, _)| *via) else { return };
+        best.map(|(via, _)| *via)
+    }
+
+    /// Requests the changes that a neighbour holds. It becomes the parent if there is no other.
+    fn request(&mut self, cx: &mut Context, via: PeerIndex, ix: PeerIndex) {
         match self.origins[ix].position.parent() {
             Some(parent) if parent != via && cx.links.contains_key(&parent) => self.want(cx, via, ix),
             _ => self.graft(cx, via, ix),
@@ -95,7 +123,7 @@ impl Trees {
         let (useful, rtt) = cx.links.get(&via).map_or((0, None), |link| (link.useful, link.rtt));
         let until = cx.now + PULL_TIMEOUT + PULL_RTTS * rtt.unwrap_or_default();
         self.origins[ix].position.waits_until = None;
-        self.origins[ix].pull = Some(PendingPull { via, asked: cx.now, until, useful });
+        self.origins[ix].pull = Some(PendingPull { via, asked: cx.now, until, useful, movable_from: None, moves: 0 });
         self.backlog.remove(&ix);
         self.arm(cx, until, ix);
     }
@@ -140,6 +168,34 @@ impl Trees {
         }
         for ix in ended {
             self.catch_up(cx, ix);
+        }
+    }
+
+    /// Requests a version that the parent did not deliver in time.
+    pub(super) fn on_late_parent(&mut self, cx: &mut Context, ix: PeerIndex) {
+        self.catch_up(cx, ix);
+        self.make_movable(cx, ix, 0);
+    }
+
+    /// Moves the open request to another neighbour, if the answer is late and no large frames explain this.
+    pub(super) fn move_late_request(&mut self, cx: &mut Context, ix: PeerIndex) {
+        if let Some(pull) = self.origins[ix].pull
+            && pull.movable_from.is_some_and(|from| from <= cx.now)
+            && cx.links.get(&pull.via).is_some_and(|link| !link.keep_alive.is_congested_since(pull.asked))
+            && let Some(other) = self.best_source(cx, ix, Some(pull.via))
+        {
+            cx.link(pull.via).faults += FAULTS_STEP;
+            self.request(cx, other, ix);
+            self.make_movable(cx, ix, pull.moves + 1);
+        }
+    }
+
+    /// Allows the request that was just sent to move, unless it has moved too often.
+    pub(super) fn make_movable(&mut self, cx: &mut Context, ix: PeerIndex, moves: u8) {
+        if let Some(pull) = self.origins[ix].pull.as_mut().filter(|pull| pull.asked == cx.now && moves < MOVES_MAX) {
+            let from = pull.until - PULL_TIMEOUT + MOVE_AFTER;
+            (pull.movable_from, pull.moves) = (Some(from), moves);
+            self.arm(cx, from, ix);
         }
     }
 

@@ -78,10 +78,40 @@ fn a_late_version_is_requested_and_the_second_one_replaces_the_parent() {
 }
 
 #[test]
+fn the_first_urgent_version_does_not_wait_for_the_parent() {
+    let mut peer = Peer::joined();
+    peer.have(B, 2);
+    assert_eq!(peer.wait(Time::ZERO), [(B, Want)], "the parent stays, because the neighbour may not deliver");
+}
+
+#[test]
+fn a_late_version_is_soon_requested_from_another_neighbour_unless_large_frames_delay_the_answer() {
+    for (frame_bytes, want) in [(100, vec![(C, Want)]), (64_000, vec![])] {
+        let mut peer = Peer::settled();
+        peer.have(B, 3);
+        peer.have(C, 3);
+        assert_eq!(peer.wait(PARENT_DELAY_MAX), [(B, Want)]);
+        peer.cx.link(B).keep_alive.on_traffic(PARENT_DELAY_MAX + Time::from_millis(1), frame_bytes);
+        assert_eq!(peer.wait(pulls::MOVE_AFTER), want);
+    }
+}
+
+#[test]
+fn an_unanswered_request_moves_when_another_neighbour_has_the_version_but_only_twice() {
+    let mut peer = Peer::settled();
+    peer.have(B, 3);
+    assert_eq!(peer.wait(PARENT_DELAY_MAX), [(B, Want)]);
+    assert_eq!(peer.wait(pulls::MOVE_AFTER), []);
+    assert_eq!(peer.have(C, 3), [(C, Want)]);
+    assert_eq!([(); 3].map(|()| peer.wait(pulls::MOVE_AFTER)), [vec![(B, Want)], vec![], vec![]]);
+}
+
+#[test]
 fn a_request_without_an_answer_goes_to_another_neighbour() {
     let mut peer = Peer::settled();
     assert_eq!(peer.have(A, 3), [(A, Graft)]);
     assert_eq!(peer.have(B, 3), []);
+    peer.cx.link(A).keep_alive.on_traffic(Time::from_millis(1), 64_000);
     assert_eq!(peer.wait(PULL_TIMEOUT / 2), []);
     assert_eq!(peer.wait(PULL_TIMEOUT / 2), [(B, Graft)]);
 }
