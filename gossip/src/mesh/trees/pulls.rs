@@ -183,6 +183,7 @@ impl Trees {
             && pull.movable_from.is_some_and(|from| from <= cx.now)
             && cx.links.get(&pull.via).is_some_and(|link| !link.keep_alive.is_congested_since(pull.asked))
             && let Some(other) = self.best_source(cx, ix, Some(pull.via))
+            && cx.links[&other].pulls < PULLS_MAX
         {
             cx.link(pull.via).faults += FAULTS_STEP;
             self.request(cx, other, ix);

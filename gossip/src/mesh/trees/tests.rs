@@ -107,6 +107,17 @@ fn an_unanswered_request_moves_when_another_neighbour_has_the_version_but_only_t
 }
 
 #[test]
+fn a_neighbour_that_cannot_take_a_request_causes_no_faults_for_the_asked_one() {
+    let mut peer = Peer::settled();
+    peer.have(B, 3);
+    assert_eq!(peer.wait(PARENT_DELAY_MAX), [(B, Want)]);
+    assert_eq!(peer.wait(pulls::MOVE_AFTER), []);
+    peer.cx.link(C).pulls = PULLS_MAX;
+    assert_eq!(peer.have(C, 3), []);
+    assert_eq!(peer.cx.link(B).faults, 0);
+}
+
+#[test]
 fn a_request_without_an_answer_goes_to_another_neighbour() {
     let mut peer = Peer::settled();
     assert_eq!(peer.have(A, 3), [(A, Graft)]);
