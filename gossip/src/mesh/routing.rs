@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::context::Context;
 use super::eviction::Droppable;
 use super::liveness::{Evidence, LivenessEvent};
-use super::neighbour_link::{AnnouncedPeer, HandleTarget};
+use super::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
 use super::peer_index::PeerIndex;
 use super::peer_table::OriginVersion;
 use super::replication::{Attempt, CompleteInterval, Push, Reception};
@@ -31,11 +31,12 @@ impl Mesh {
             if let Err(offence) = message.and_then(|message| self.on_message(via, message)) {
                 return self.disconnect_violator(via, offence);
             }
-            if !self.cx.links.contains_key(&via) {
-                return;
+            // A large frame can hold many expensive messages, so a flood ends it early.
+            if self.cx.links.get(&via).is_none_or(NeighbourLink::is_flooded) {
+                break;
             }
         }
-        if self.cx.link(via).is_flooded() {
+        if self.cx.links.get(&via).is_some_and(NeighbourLink::is_flooded) {
             self.disconnect_violator(via, ProtocolViolation::Flood);
         }
     }

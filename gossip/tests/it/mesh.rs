@@ -392,6 +392,25 @@ fn a_neighbour_that_sends_malformed_frames_is_disconnected() {
 }
 
 #[test]
+fn a_flood_of_roll_calls_is_not_read_to_the_end_of_its_frame() {
+    let stranger = peer_of(&Keypair::generate_ed25519());
+    let mut frame = Vec::new();
+    wire::encode(&Message::Hello { origin: OriginId { peer: stranger, epoch: Epoch(1) }, keep: true }, &mut frame);
+    let mut peer = start(Keypair::generate_ed25519(), 0, 1, Time::ZERO);
+    peer.mesh.handle(Time::ZERO, Input::Up { peer: stranger, address: address(9), dialed: false });
+    // The first three roll calls use up the budget.
+    for id in 0..3 {
+        wire::encode(&Message::RollCall { id }, &mut frame);
+        let frame = std::mem::take(&mut frame).into();
+        peer.mesh.handle(Time::from_secs(id), Input::Received { from: stranger, frame });
+    }
+    (3..1000).for_each(|id| wire::encode(&Message::RollCall { id }, &mut frame));
+    frame.push(0xff); // unreadable
+    peer.mesh.handle(Time::from_secs(3), Input::Received { from: stranger, frame: frame.into() });
+    assert_eq!(hung_up(&mut peer.mesh), Some(DisconnectReason::Misbehaved(ProtocolViolation::Flood)));
+}
+
+#[test]
 fn only_some_of_many_found_addresses_are_dialled_at_once() {
     let mut peer = start(Keypair::generate_ed25519(), 0, 1, Time::ZERO);
     let found: Vec<SocketAddr> = (1..200).map(|port| SocketAddr::from(([192, 0, 2, 1], port))).collect();
