@@ -89,9 +89,10 @@
 //!   cannot be reached. Otherwise, invented peers could replace all real neighbours of a peer, and separate it from the
 //!   mesh.
 //!
-//! Each host also has a budget for roll calls that no loss explains. False reports have none: they are not signed, so an honest
-//! relay looks like their author, and a dropped report would make a live peer suspect there. Each peer answers up to five
-//! reports a second. A member that really falls silent again and again can still cause a roll call each second.
+//! Each host also has a budget for roll calls that no loss explains. False reports have no budget. They are not signed,
+//! so a peer cannot tell their author from an honest relay. If it dropped a report, the relay would get no answer and suspect a
+//! live peer. Each peer answers up to five reports a second. A peer that falls silent again and again can still cause a roll
+//! call each second.
 //!
 //! [`Mesh::reached_limits`] returns the limits that were reached.
 

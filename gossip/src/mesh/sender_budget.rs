@@ -34,8 +34,8 @@ const EXTRA_BYTES: usize = 16 * 1024 * 1024;
 /// Memory beyond [`MEMORY_PER_RECEIVED_BYTE`] that a host can take per second after it has used up [`EXTRA_BYTES`].
 const EXTRA_BYTES_PER_SECOND: u32 = 256 * 1024;
 
-/// A host can send three needless roll calls at once, and then one per minute. So in the long run, it causes fewer heartbeats
-/// than the peers send anyway. The tokens are seconds.
+/// A host can send three needless roll calls at once, and then one per minute. Each peer keeps its own budgets, so a host
+/// with links to many peers can cause more. A roll call costs 60 tokens, and the host gets one token per second.
 const ROLL_CALL_TOKENS: usize = 60;
 const ROLL_CALLS: BucketSize = BucketSize { tokens: 3 * ROLL_CALL_TOKENS, per_second: 1 };
 

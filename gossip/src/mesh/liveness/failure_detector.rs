@@ -278,7 +278,7 @@ impl FailureDetector {
             && !self.has_loss_from(&(self.roll_calls.last_at()..=now.saturating_sub(ROLL_CALL_EXPECTED_AFTER)))
     }
 
-    /// Whether a report from this time is still without an answer.
+    /// Whether a peer was lost within this range of time, and has not answered yet.
     fn has_loss_from(&self, time: &RangeInclusive<Time>) -> bool {
         self.rows.iter().filter_map(|row| row.loss).any(|loss| time.contains(&loss.since))
     }

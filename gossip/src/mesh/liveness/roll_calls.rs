@@ -68,7 +68,8 @@ impl RollCalls {
         self.started_at.filter(|_| self.is_open).map(|at| at + ANSWER_WITHIN)
     }
 
-    /// Closes the open roll call if its time is over, and returns the time from the previous start to its own.
+    /// Closes the open roll call if its time is over. Returns the range from the start of the previous roll call to the start
+    /// of this one.
     pub(super) fn close(&mut self, now: Time) -> Option<RangeInclusive<Time>> {
         self.deadline().filter(|deadline| *deadline <= now)?;
         self.is_open = false;

@@ -42,6 +42,7 @@ pub(super) struct PendingPull {
 }
 
 impl PendingPull {
+    /// When the request may move. After that time, when it times out.
     pub(super) fn next_deadline(self, now: Time) -> Time {
         self.movable_from.filter(|from| *from > now).unwrap_or(self.until)
     }
