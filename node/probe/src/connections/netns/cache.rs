@@ -66,7 +66,7 @@ impl NetnsCache {
     pub(super) fn can_wait(&self, netns: Netns, interval: u64, every: u32, now: Instant) -> bool {
         let Some(last) = self.connections.interval.filter(|_| !self.datagrams.are_outdated) else { return false };
         if self.connections.sockets.is_empty() && last.saturating_sub(self.active_in) >= IDLE_AFTER_INTERVALS {
-            let every = if self.sleep.is_asleep(now) { ASLEEP_INTERVALS } else { IDLE_INTERVALS };
+            let every = if self.sleep.is_asleep() { ASLEEP_INTERVALS } else { IDLE_INTERVALS };
             return !had_turn(netns, last, interval, every);
         }
         !had_turn(netns, last, interval, every) && !self.connections.has_unaccepted && !self.addresses.are_awaited(now)

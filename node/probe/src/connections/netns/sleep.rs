@@ -13,10 +13,11 @@ const ASLEEP_AFTER: Duration = Duration::from_secs(15);
 /// A namespace with more processes never sleeps. One of them would probably run anyway.
 const PROCESSES_MAX: usize = 8;
 
-/// Reads the CPU clocks of processes in our own pid namespace. `None` if a clock is unknown.
+/// Reads the CPU clocks of processes in our own pid namespace. `None` if a clock is unknown, or if the list is
+/// empty or too long.
 pub(super) fn read_clocks(processes: &[ProcessId]) -> Option<CpuClockReading> {
     let clocks = processes.iter().map(|process| cpu_clock::read(process.pid));
-    (processes.len() <= PROCESSES_MAX).then(|| clocks.sum()).flatten()
+    (1..=PROCESSES_MAX).contains(&processes.len()).then(|| clocks.sum()).flatten()
 }
 
 /// When the processes of a namespace last ran.
@@ -24,21 +25,24 @@ pub(super) fn read_clocks(processes: &[ProcessId]) -> Option<CpuClockReading> {
 pub(super) struct NetnsSleep {
     clocks: Option<CpuClockReading>,
     ran_at: Option<Instant>,
+    is_asleep: bool,
 }
 
 impl NetnsSleep {
     /// Takes a result of [`read_clocks`]. Returns whether the namespace has just woken up.
     pub(super) fn observe(&mut self, clocks: Option<CpuClockReading>, now: Instant) -> bool {
         let has_run = std::mem::replace(&mut self.clocks, clocks) != clocks || clocks.is_none();
-        let has_woken = has_run && clocks.is_some() && self.is_asleep(now);
+        let has_woken = has_run && clocks.is_some() && self.is_asleep;
         if has_run {
             self.ran_at = Some(now);
         }
+        self.is_asleep = self.ran_at.is_some_and(|at| now.saturating_duration_since(at) >= ASLEEP_AFTER);
         has_woken
     }
 
-    pub(super) fn is_asleep(&self, now: Instant) -> bool {
-        self.ran_at.is_some_and(|at| now.saturating_duration_since(at) >= ASLEEP_AFTER)
+    /// Whether the namespace slept at the last call of [`observe`](Self::observe).
+    pub(super) fn is_asleep(&self) -> bool {
+        self.is_asleep
     }
 }
 
@@ -56,13 +60,19 @@ mod tests {
             (29, Some(2), false, true),
             (30, Some(3), true, false),
             (31, Some(4), false, false),
-            (50, None, false, false),
+            (51, Some(5), false, false), // an overloaded probe has long pauses between its scans
             (70, None, false, false),
+            (90, None, false, false),
         ];
         for (second, clocks, wakes, sleeps) in cases {
             let now = start + Duration::from_secs(second);
             let has_woken = sleep.observe(clocks.map(CpuClockReading), now);
-            assert_eq!((has_woken, sleep.is_asleep(now)), (wakes, sleeps), "second {second}");
+            assert_eq!((has_woken, sleep.is_asleep()), (wakes, sleeps), "second {second}");
         }
+    }
+
+    #[test]
+    fn a_namespace_without_known_processes_has_no_clocks() {
+        assert_eq!(read_clocks(&[]), None);
     }
 }

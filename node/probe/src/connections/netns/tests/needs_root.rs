@@ -2,9 +2,9 @@
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, UdpSocket};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
-use rustix::process::{Resource, Rlimit};
+use rustix::process::{Pid, Resource, Rlimit, Signal, WaitOptions, kill_process, waitpid};
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 
 use super::*;
@@ -130,6 +130,39 @@ fn an_idle_namespace_is_read_twice_a_minute_until_it_has_a_new_process() {
         visits(11..30, &[old]);
         assert_eq!(visits(30..90, &[old]), 2);
         assert!(visits(90..105, &[old, new]) >= 3);
+    });
+}
+
+#[test]
+fn a_sleeping_namespace_is_read_every_two_minutes_and_when_it_wakes_up() {
+    let start_cat = || {
+        addresses_up();
+        Command::new("cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap()
+    };
+    with_new_netns(start_cat, |thread, mut cat| {
+        let (netns, pid) = (of(Path::new(PROC), thread).unwrap(), Pid::from_child(&cat));
+        let stop = || {
+            kill_process(pid, Signal::STOP).unwrap();
+            waitpid(Some(pid), WaitOptions::UNTRACED).unwrap();
+            // The kernel answers only when the stopped process has left its CPU. Its CPU clock is final then.
+            std::fs::read(format!("{PROC}/{}/syscall", pid.as_raw_nonzero())).unwrap();
+        };
+        stop();
+        let namespaces = NetnsProcesses::from([(netns, vec![process(cat.id())])]);
+        let (mut scanner, start) = (NetnsScanner::new(Path::new(PROC)), Instant::now());
+        scanner.set_focus(with_own(&[]));
+        let mut visits = |seconds: std::ops::Range<u64>| -> usize {
+            seconds.map(|second| scanner.scan(&namespaces, start + Duration::from_secs(second)).visited - 1).sum()
+        };
+        visits(0..60);
+        let asleep = visits(60..300);
+        kill_process(pid, Signal::CONT).unwrap();
+        cat.stdin.as_mut().unwrap().write_all(b"x").unwrap();
+        cat.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        stop();
+        let awake = visits(300..301);
+        cat.kill().and_then(|()| cat.wait()).unwrap();
+        assert_eq!((asleep, awake), (2, 1));
     });
 }
 
