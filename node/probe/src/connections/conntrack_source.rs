@@ -25,6 +25,10 @@ const UDP_FLOWS_INTERVAL: Duration = Duration::from_secs(2);
 /// After a new UDP relation, each round in this time lists the UDP flows. A later round finds the process if it is new too.
 const NEW_UDP_TIME: Duration = Duration::from_millis(900);
 
+/// With more UDP flows than this, a new relation causes no extra lists. Otherwise a flood of datagrams from outside could make
+/// many rounds list a full table.
+const FEW_UDP_FLOWS: usize = 2_000;
+
 /// Interval at which the [`AddressPairIndex`] of a large table is rebuilt.
 const INDEX_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -50,9 +54,7 @@ pub(super) struct ConntrackSource {
     published_losses: Option<u64>,
     reported_cpu_time: Duration,
     reported_at: Option<Instant>,
-    listed_at: Option<Instant>,
-    /// Time of the last round with a new UDP relation.
-    new_udp_at: Option<Instant>,
+    udp_schedule: UdpListSchedule,
     likely: AddressPairIndex,
     generation: u64,
     resyncs: u64,
@@ -73,8 +75,7 @@ impl ConntrackSource {
             published_losses: None,
             reported_cpu_time: Duration::ZERO,
             reported_at: None,
-            listed_at: None,
-            new_udp_at: None,
+            udp_schedule: UdpListSchedule::default(),
             likely: AddressPairIndex::default(),
             generation: 0,
             resyncs: 0,
@@ -90,7 +91,7 @@ impl ConntrackSource {
     pub(super) fn take_new_udp_addresses(&mut self, now: Instant) -> HashSet<IpAddr> {
         let addresses = self.follower.as_ref().map(ConntrackFollower::take_new_udp_addresses).unwrap_or_default();
         if !addresses.is_empty() {
-            self.new_udp_at = Some(now);
+            self.udp_schedule.new_relation_at = Some(now);
         }
         addresses
     }
@@ -156,17 +157,35 @@ impl ConntrackSource {
         if needs_index && self.likely.is_due(now, table.len()) {
             self.likely = AddressPairIndex::of(&table, now);
         }
-        let is_due = self.listed_at.is_none_or(|at| now.saturating_duration_since(at) >= UDP_FLOWS_INTERVAL)
-            || self.new_udp_at.is_some_and(|at| now.saturating_duration_since(at) < NEW_UDP_TIME);
-        let udp_flows = is_due.then(|| {
-            self.listed_at = Some(now);
-            table.entries().filter(|entry| entry.original.protocol != Protocol::Tcp).map(udp_flow).collect()
+        let udp_flows = self.udp_schedule.is_due(now).then(|| {
+            let entries = table.entries().filter(|entry| entry.original.protocol != Protocol::Tcp);
+            let flows: Vec<_> = entries.map(udp_flow).collect();
+            (self.udp_schedule.listed_at, self.udp_schedule.flows) = (Some(now), flows.len());
+            flows
         });
         let is_stale = self.likely.is_stale(now, table.len());
         take(
             &CurrentTranslations { table: &table, likely: &self.likely, is_stale, generation: self.generation },
             udp_flows,
         )
+    }
+}
+
+/// Decides which rounds list the UDP flows.
+#[derive(Debug, Default)]
+struct UdpListSchedule {
+    listed_at: Option<Instant>,
+    /// Number of flows in the last list.
+    flows: usize,
+    /// Time of the last round with a new UDP relation.
+    new_relation_at: Option<Instant>,
+}
+
+impl UdpListSchedule {
+    fn is_due(&self, now: Instant) -> bool {
+        let age = |at| now.saturating_duration_since(at);
+        let has_new_relation = self.new_relation_at.is_some_and(|at| age(at) < NEW_UDP_TIME);
+        self.listed_at.is_none_or(|at| age(at) >= UDP_FLOWS_INTERVAL) || has_new_relation && self.flows <= FEW_UDP_FLOWS
     }
 }
 
@@ -297,6 +316,22 @@ mod tests {
 
     fn at(text: &str) -> SocketAddr {
         text.parse().expect("an address")
+    }
+
+    #[test]
+    fn a_new_udp_relation_causes_extra_lists_only_if_they_are_short() {
+        let start = Instant::now();
+        let cases = [
+            // columns: flows in the last list, milliseconds since this list and a new relation, whether a list is due
+            (FEW_UDP_FLOWS, 100, true),
+            (FEW_UDP_FLOWS, 1000, false),
+            (FEW_UDP_FLOWS + 1, 100, false),
+            (FEW_UDP_FLOWS + 1, 2000, true),
+        ];
+        for (flows, ms, want) in cases {
+            let schedule = UdpListSchedule { listed_at: Some(start), flows, new_relation_at: Some(start) };
+            assert_eq!(schedule.is_due(start + Duration::from_millis(ms)), want, "{flows} flows, {ms} ms");
+        }
     }
 
     /// A translated connection: client, requested address, server, and the client's address as the server sees it.
