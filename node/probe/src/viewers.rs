@@ -1,5 +1,5 @@
 //! Tells the probes whether somebody looks at the gauges of this host. Without viewers, the probes read the expensive gauges
-//! less often. Facts never depend on viewers.
+//! less often. They find processes and connections as fast as with a viewer.
 
 use std::time::{Duration, Instant};
 

@@ -8,8 +8,8 @@
 //! quiet most of the time. So the kernel's [`counters`] are read first, and connections are dumped only if the counters have
 //! changed. Traffic changes no counter. Figures such as byte counts are therefore read at an interval,
 //! [`TCP_INFO_INTERVAL`]. If another source reports the namespaces with new connections ([`NetnsScanFocus`]), all other
-//! namespaces are read only once per interval, and idle ones twice a minute. If their processes do not run at all,
-//! they are read even less often, but at once when a process runs again.
+//! namespaces are read only once per interval, and idle ones twice a minute. An idle namespace whose processes do not run is
+//! read every two minutes, and as soon as a process runs again.
 
 mod addresses;
 mod cache;

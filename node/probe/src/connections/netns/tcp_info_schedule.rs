@@ -13,8 +13,8 @@ pub const TCP_INFO_INTERVAL: Duration = Duration::from_secs(5);
 /// socket, and would be the largest cost of such a host.
 const MANY_SOCKETS: usize = 1000;
 
-/// Interval at which a host with [`MANY_SOCKETS`] reads the figures while nobody watches. Counts of connections stay exact, and rates become
-/// means over this interval.
+/// Interval at which a host with [`MANY_SOCKETS`] reads the figures while nobody watches. Counts of connections stay exact,
+/// and rates become means over this interval.
 const UNWATCHED_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How often the namespaces without new connections are read.
