@@ -231,7 +231,7 @@ test("edges of stale nodes are drawn separately, and labels change only with the
   ]);
   for (let ms = 0; ms <= 500; ms += 100) scene.tick(ms);
   scene.setClock(15_000);
-  scene.refresh(stale, new Map());
+  finish(scene.refresh(stale, new Map()));
   const drawList = buildDrawList(scene, { x: 150, y: 140, zoom: 1 }, { width: 800, height: 600, covered: 0 });
   const names = (edges: readonly { from: { id: string }; to: { id: string } }[]): string[] =>
     edges.map(({ from, to }) => `${from.id}>${to.id}`);
@@ -465,7 +465,9 @@ test("a path follows the direction of the edges if it can", () => {
 test("the history of a node has two minutes of its CPU usage", () => {
   const scene = sceneOf("a");
   for (let second = 1; second <= 200; second++) {
-    scene.refresh(byId([node("a", { metrics: [{ id: "cpu", label: "CPU", value: second }] })]), new Map());
+    finish(
+      scene.refresh(byId([node("a", { metrics: [{ id: "cpu", label: "CPU", value: second }] })]), new Map()),
+    );
     scene.setClock(second * 1000);
     scene.sample();
   }

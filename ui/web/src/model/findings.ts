@@ -4,6 +4,7 @@ import { formatMetricShort } from "./format";
 import { groupOf } from "./grouping";
 import { cpuOf } from "./metrics";
 import type { NodeSummary } from "./protocol";
+import type { Steps } from "./steps";
 
 export type Finding =
   /** `search` finds exactly the nodes that the text counts. */
@@ -16,10 +17,14 @@ const NEW_MINUTES = 10;
 const BUSY_PERCENT_MIN = 0.5;
 
 /** At most one finding of each kind. `nowMs` is by the peer's clock. */
-export function findingsOf(nodes: readonly NodeSummary[], nowMs: number): Finding[] {
-  return [inTrouble(nodes), silent(nodes), recent(nodes, nowMs), busiest(nodes)].filter(
-    (one) => one !== null,
-  );
+export function* findingsOf(nodes: readonly NodeSummary[], nowMs: number): Steps<Finding[]> {
+  const findings: Finding[] = [];
+  for (const find of [inTrouble, silent, recent, busiest]) {
+    yield;
+    const finding = find(nodes, nowMs);
+    if (finding) findings.push(finding);
+  }
+  return findings;
 }
 
 function silent(nodes: readonly NodeSummary[]): Finding | null {

@@ -1,6 +1,7 @@
 /** A peer fetches all metrics of only some hosts. The page tells it which hosts are on the screen (`GET api/screen`). */
 import { fields, wholeNumber } from "./parse";
 import type { NodeSummary } from "./protocol";
+import { each, type Steps } from "./steps";
 
 /** Maximum number of other hosts from which a peer fetches all metrics. */
 export const HOSTS_MAX = 64;
@@ -15,13 +16,13 @@ export interface Summaries {
 }
 
 /** The peer ids of the hosts that have the most of these nodes. */
-export function largestHosts(nodes: readonly NodeSummary[]): string[] {
+export function* largestHosts(nodes: Iterable<NodeSummary>): Steps<string[]> {
   const counts = new Map<string, number>();
-  for (const node of nodes) {
+  yield* each(nodes, (node) => {
     for (const { id } of [node, ...node.parents]) {
       if (id.endsWith(HOST_SUFFIX)) counts.set(id, (counts.get(id) ?? 0) + 1);
     }
-  }
+  });
   const largest = [...counts].sort(([, a], [, b]) => b - a).slice(0, HOSTS_MAX);
   return largest.map(([id]) => id.slice(0, -HOST_SUFFIX.length));
 }

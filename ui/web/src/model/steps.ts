@@ -21,6 +21,10 @@ export function* each<T>(items: Iterable<T>, visit: (item: T, index: number) => 
   }
 }
 
+function* withResult<T>(job: Steps<T>, onResult: (result: T) => void): Steps {
+  onResult(yield* job);
+}
+
 /** Runs jobs one after another, in the order in which they were added. No job starts before the one before it has ended. */
 export class JobQueue {
   private readonly jobs: Steps[] = [];
@@ -34,6 +38,11 @@ export class JobQueue {
   /** Each job starts in a new task, so the page has already reacted to the result of the job before it. */
   add(job: Steps): void {
     if (this.jobs.push(job) === 1) this.channel.port2.postMessage(0);
+  }
+
+  /** Adds a job, and returns its result. */
+  run<T>(job: Steps<T>): Promise<T> {
+    return new Promise((resolve) => this.add(withResult(job, resolve)));
   }
 
   private runSlice(): void {

@@ -85,9 +85,8 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
   const isClosed = areBoxesClosed(radius, scene.areas.length);
   const nodes: SceneNode[] = [];
   const isNamed = (item: SceneNode): boolean => !isClosed || !item.area || scene.standsOut(item);
-  const { all, uncovered } = scene.byImportance();
   // Closed boxes show no dots.
-  for (const item of isClosed && radius < DOT_RADIUS ? uncovered : all) {
+  for (const item of scene.byImportance(isClosed && radius < DOT_RADIUS ? "uncovered" : "all")) {
     if (item.x < left - margin || item.x > right + margin) continue;
     if (item.y < top - margin || item.y > bottom + margin) continue;
     nodes.push(item);

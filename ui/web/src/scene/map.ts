@@ -211,7 +211,8 @@ export class MapView {
       if (isRegrouped || isOtherFilter) this.touched = false;
       this.queueLayout(isOtherFilter && content.filter !== "");
     }
-    if (this.scene.refresh(content.nodes, this.fillLevels) || !same) this.draw();
+    if (!same) this.draw();
+    this.jobs.add(this.refresh());
   }
 
   /**
@@ -228,7 +229,7 @@ export class MapView {
   setFillLevels(fillLevels: ReadonlyMap<string, FillLevel>): void {
     if (fillLevels.size + this.fillLevels.size === 0) return;
     this.fillLevels = fillLevels;
-    if (this.content && this.scene.refresh(this.content.nodes, fillLevels)) this.draw();
+    this.jobs.add(this.refresh());
   }
 
   /** Changes how edges look. Nothing moves. */
@@ -282,6 +283,10 @@ export class MapView {
   tidy(): void {
     this.events.onTidy();
     this.queueLayout(true);
+  }
+
+  private *refresh(): Steps {
+    if (this.content && (yield* this.scene.refresh(this.content.nodes, this.fillLevels))) this.draw();
   }
 
   private *styleEdges(edgeStats: StatsByEdge, lines: LineMode): Steps {
@@ -364,12 +369,12 @@ export class MapView {
     const selected = this.selectedItem();
     const before = selected && { x: selected.x, y: selected.y };
     yield* this.scene.place(request.nodes, edges, reply, nodes, graph, folding);
-    this.scene.refresh(nodes, this.fillLevels);
     const empty = this.scene.items.size === 0;
     if (!this.framed && !empty) this.frameAll();
     else if (this.refit && !empty && ids.length === nodes.size) this.fitAnew();
     else if (reply.fresh && !empty) this.follow(before, whole);
     this.draw();
+    yield* this.refresh();
     if (reply.isDraft) this.queueLayout(false);
     const places = new Map<string, Point>();
     yield* each(ids, (id, i) => places.set(id, { x: reply.xy[2 * i] ?? 0, y: reply.xy[2 * i + 1] ?? 0 }));

@@ -66,7 +66,7 @@ export class Scene {
   /** The current time by the peer's clock. Ages are computed with it. */
   private clockMs = 0;
   private sampledPeriod = 0;
-  private ranking: { all: SceneNode[]; uncovered: SceneNode[] } | null = null;
+  private ranking: Partial<Record<"all" | "uncovered", SceneNode[]>> = {};
   /** Whether a node may be fading in or out. Otherwise a frame need not visit all nodes. */
   private isFading = false;
   private lastTick = 0;
@@ -78,7 +78,7 @@ export class Scene {
     this.areas = [];
     this.focus = NO_FOCUS;
     this.emphasis = NO_EMPHASIS;
-    this.ranking = null;
+    this.ranking = {};
     this.hoverEdge = null;
     this.selectedEdge = null;
     this.graph = null;
@@ -89,26 +89,29 @@ export class Scene {
   }
 
   /** Updates labels, shapes and metrics of existing nodes. Returns whether any of them can look different now. */
-  refresh(nodes: ReadonlyMap<string, NodeSummary>, fillLevels: ReadonlyMap<string, FillLevel>): boolean {
+  *refresh(
+    nodes: ReadonlyMap<string, NodeSummary>,
+    fillLevels: ReadonlyMap<string, FillLevel>,
+  ): Steps<boolean> {
     let changed = false;
-    for (const item of this.items.values()) {
+    yield* each(this.items.values(), (item) => {
       const node = nodes.get(item.id);
       const level = fillLevels.get(item.id) ?? null;
       changed ||= level?.level !== item.level?.level || level?.value !== item.level?.value;
       if (level?.format !== item.level?.format) item.history = [];
       item.level = level;
-      if (!node || node === item.node) continue;
+      if (!node || node === item.node) return;
       // New metrics make a copy of a node, with the same list of metadata. A changed node has a new list.
       const before = item.node;
       item.node = node;
       const isSame = node.metadata === before.metadata && node.labelMinor === before.labelMinor;
-      if (isSame && node.label === before.label && node.troubles.join() === before.troubles.join()) continue;
+      if (isSame && node.label === before.label && node.troubles.join() === before.troubles.join()) return;
       changed = true;
-      this.ranking = null;
+      this.ranking = {};
       item.status = statusOf(node, this.clockMs);
       item.outline = outlineOf(node.shape);
       item.colour = this.colourOf(node);
-    }
+    });
     return changed;
   }
 
@@ -232,7 +235,7 @@ export class Scene {
       this.items.get(id ?? "")?.gone === false ? id : null;
     const known = { ...focus, hover: onMap(focus.hover), selected: onMap(focus.selected) };
     this.emphasis = this.graph ? emphasisOf(known, ends, this.graph) : NO_EMPHASIS;
-    this.ranking = null;
+    this.ranking = {};
     this.isFading = true;
     for (const item of this.items.values()) {
       item.shadeTo = this.emphasis.nodes.has(item.id) ? 1 : this.emphasis.othersShade;
@@ -253,20 +256,18 @@ export class Scene {
    * The nodes, the most important first. If there is no room for all names, the first nodes get theirs. `uncovered` has only those
    * that a closed box does not cover.
    */
-  byImportance(): Readonly<Record<"all" | "uncovered", readonly SceneNode[]>> {
-    if (this.ranking) return this.ranking;
+  byImportance(which: "all" | "uncovered"): readonly SceneNode[] {
     const { hover, keyboard, selected } = this.focus;
     const rankOf = ({ id, status }: SceneNode): number => {
       if (id === (hover ?? keyboard)) return 4;
       if (id === selected) return 3;
       return this.emphasis.nodes.has(id) ? 2 : Number(status.isInTrouble);
     };
-    const all = [...this.items.values()]
+    return (this.ranking[which] ??= [...this.items.values()]
+      .filter((item) => which === "all" || !item.area || this.standsOut(item))
       .map((item) => ({ item, rank: rankOf(item) }))
       .sort((a, b) => b.rank - a.rank || b.item.degree - a.item.degree)
-      .map(({ item }) => item);
-    this.ranking = { all, uncovered: all.filter((item) => !item.area || this.standsOut(item)) };
-    return this.ranking;
+      .map(({ item }) => item));
   }
 
   /** Advances all animations to `nowMs`. Returns whether any of them is still running. */
@@ -429,7 +430,7 @@ export class Scene {
     item.presence = towards(item.presence, item.gone ? 0 : 1, step);
     if (item.gone && item.presence <= 0) {
       this.items.delete(item.id);
-      this.ranking = null;
+      this.ranking = {};
       this.cells = null;
     }
   }

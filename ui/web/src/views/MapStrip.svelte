@@ -47,7 +47,11 @@
 
   /** The findings read all nodes, so they follow the clock only in steps of ten seconds. */
   const coarseMs = $derived(nowMs - (nowMs % 10_000));
-  const findings = $derived(findingsOf([...(members ?? session.allNodes).values()], coarseMs));
+  let findings = $state.raw<Finding[]>([]);
+  $effect(() => {
+    const nodes = [...(members ?? session.allNodes).values()];
+    void session.jobs.run(findingsOf(nodes, coarseMs)).then((found) => (findings = found));
+  });
 
   function show(finding: Finding): void {
     if ("search" in finding) return session.toggleFilter(finding.search);

@@ -2,6 +2,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import { sentence } from "../model/format";
+  import type { NodeSummary } from "../model/protocol";
   import { HOSTS_MAX, largestHosts, parseSummaries, type Summaries } from "../model/screen";
   import { get, pathUrl, poll } from "../net/api";
   import type { MapView } from "../scene/map";
@@ -23,10 +24,16 @@
 
   $effect(() => (isLarge ? untrack(() => poll(SCREEN_INTERVAL_MS, reportScreen)) : undefined));
 
+  function* nodesOnScreen(): Generator<NodeSummary> {
+    const { folding, nodes } = session;
+    for (const item of map?.scene.items.values() ?? []) {
+      const members = map?.isOnScreen(item) ? folding.shown.get(item.id)?.members : undefined;
+      yield* members?.flatMap((id) => nodes.get(id) ?? []) ?? [];
+    }
+  }
+
   async function reportScreen(signal: AbortSignal): Promise<void> {
-    const shown = [...(map?.scene.items.values() ?? [])].filter((item) => map?.isOnScreen(item));
-    const ids = shown.flatMap(({ id }) => session.folding.shown.get(id)?.members ?? []);
-    const hosts = largestHosts(ids.flatMap((id) => session.nodes.get(id) ?? []));
+    const hosts = await session.jobs.run(largestHosts(nodesOnScreen()));
     const query = new URLSearchParams({ hosts: hosts.join() }).toString();
     const answer = await get(pathUrl(document.baseURI, `api/screen?${query}`), signal);
     summaries = answer.type === "ok" ? parseSummaries(answer.body) : undefined;
