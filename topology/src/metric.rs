@@ -96,7 +96,7 @@ pub(crate) enum Measured {
 }
 
 impl Measured {
-    /// What the nodes of a view, or the members of its groups, are.
+    /// The kind of the nodes of a view, or of the members of its groups.
     pub(crate) fn in_view(kind: ViewKind) -> Option<Self> {
         match kind {
             ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {

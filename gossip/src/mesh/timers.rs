@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::Time;
 use super::peer_index::PeerIndex;
 
-/// What is due. Timers with the same time expire in this order.
+/// The purpose of a timer. Timers with the same time expire in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timer {
     /// A time limit in the tree of this origin.

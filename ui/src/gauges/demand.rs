@@ -64,7 +64,7 @@ struct Attention {
     until: Reverse<Instant>,
 }
 
-/// How much is fetched from a host.
+/// The part of the gauges that is fetched from a host.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Extent {
     All,

@@ -1,4 +1,4 @@
-//! What happens to the tree and the open request after a neighbour has sent changes.
+//! Updates the tree and the open request after a neighbour has sent changes.
 
 use super::{Request, Trees, announce_version};
 use crate::mesh::Time;
@@ -12,7 +12,7 @@ const REFUSED_FOR: Time = Time::from_secs(10);
 /// Pause before an origin is requested again from a neighbour whose data took too much memory.
 const PAUSED_FOR: Time = Time::from_secs(10);
 
-/// What became of the changes that a neighbour sent.
+/// The result of changes that a neighbour sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::mesh) enum Delivery {
     /// The replica holds a new version.

@@ -18,7 +18,7 @@ const PULL_RTTS: u32 = 4;
 /// [`PULL_RTTS`] round trip times. Its link may have fallen silent, or it may not have the version.
 pub(super) const MOVE_AFTER: Duration = Duration::from_millis(250);
 
-/// How often a request may move. If the links are only slow, each move causes a needless copy.
+/// Maximum number of moves of a request. If the links are only slow, each move causes a needless copy.
 const MOVES_MAX: u8 = 2;
 
 /// Maximum number of open requests to one neighbour. Further requests wait or go to another neighbour.
@@ -37,7 +37,7 @@ pub(super) struct PendingPull {
     pub(super) useful: u64,
     /// From this time on, the request may move to another neighbour, see [`MOVE_AFTER`].
     movable_from: Option<Time>,
-    /// How often the request has moved.
+    /// Number of moves so far.
     moves: u8,
 }
 

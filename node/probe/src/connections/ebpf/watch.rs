@@ -23,7 +23,7 @@ pub struct Watcher {
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the tracer has found.
+/// The findings of the tracer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TracerNews {
     /// The network namespaces in which something is new.

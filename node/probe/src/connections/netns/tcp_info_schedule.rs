@@ -17,7 +17,7 @@ const MANY_SOCKETS: usize = 1000;
 /// and rates become means over this interval.
 const UNWATCHED_INTERVAL: Duration = Duration::from_secs(60);
 
-/// How often the namespaces without new connections are read.
+/// The schedule for reading namespaces without new connections.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReadingPace {
     /// Number of intervals between two readings of a namespace.
