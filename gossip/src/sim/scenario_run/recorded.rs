@@ -15,7 +15,8 @@ impl ScenarioRun {
     pub(super) fn recorded(&mut self, mix: LoadMix) {
         self.start_replays(mix);
         let is_large = self.world.settings.hosts > 200;
-        self.world.run_for(if is_large { 15 * SECOND } else { MINUTE });
+        // The first version of each origin repairs its tree, which costs extra bytes once. At rest, this takes half a minute.
+        self.world.run_for(if is_large && !matches!(mix, LoadMix::Rest) { 15 * SECOND } else { MINUTE });
         let (spread, usage) = self.measure(|stage| stage.world.run_for(if is_large { 30 * SECOND } else { MINUTE }));
         let hosts = f64::from(self.world.settings.hosts);
         // All bytes that one host sends, another one receives.
