@@ -61,7 +61,12 @@ fn row(peer: &PeerReport) -> PeerTableRow {
             ReportedLiveness::Suspect => format!("suspect, last heard {last_heard} ago"),
             ReportedLiveness::Gone => format!("gone, last heard {last_heard} ago"),
         },
-        if peer.lag == 0 { "up to date".to_owned() } else { format!("{} versions behind", peer.lag) },
+        match (peer.lag, peer.life) {
+            (0, ReportedLiveness::Live) => "up to date".to_owned(),
+            // A silent peer may have changes that nobody knows of.
+            (0, _) => String::new(),
+            (lag, _) => format!("{lag} versions behind"),
+        },
         peer.link.and_then(|link| link.rtt).map(|rtt| format!("{:.1} ms", rtt.as_secs_f64() * 1e3)).unwrap_or_default(),
     ]
 }
@@ -147,8 +152,8 @@ mod tests {
             "    everyone who can reach this port can join: protect it with `scope secret new`",
             "    another machine uses this key",
             "  beta                 …lebeta  192.0.2.2:4030  live                          12 versions behind  0.4 ms",
-            "  gamma-long           …legamm  192.0.2.7:4030  suspect, last heard 12 s ago  up to date",
-            r"  evil\u001b[2J\u202e  …leevil  192.0.2.7:4030  gone, last heard 3 min ago    up to date",
+            "  gamma-long           …legamm  192.0.2.7:4030  suspect, last heard 12 s ago",
+            r"  evil\u001b[2J\u202e  …leevil  192.0.2.7:4030  gone, last heard 3 min ago",
             "  look-up of scope.weave.local: no such name",
         ];
         assert_eq!(lines(&report), want);

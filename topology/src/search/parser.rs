@@ -188,7 +188,7 @@ impl<'a> Parser<'a> {
                 let pattern = self.pattern(field.example)?;
                 let choices = text.choices();
                 if !choices.is_empty() && !choices.contains(&pattern.as_str()) {
-                    return self.error(start, format!("{name} is one of {}", choices.join(", ")));
+                    return self.error(start, format!("the values of `{name}` are {}", choices.join(", ")));
                 }
                 Ok(Term::Text { fields: vec![(name, text)], pattern })
             }

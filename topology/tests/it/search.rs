@@ -265,7 +265,7 @@ fn an_error_names_the_place_and_the_way_out() {
         ("web \"two words", 5, "this quote is not closed: add a \" after the text"),
         ("\"\"", 1, "there is no text between these quotes"),
         ("a (b or c", 3, "this parenthesis is not closed: add a ), or write the text in quotes"),
-        ("state:runing", 7, "state is one of created, running, paused, restarting, removing, exited, dead"),
+        ("state:runing", 7, "the values of `state` are created, running, paused, restarting, removing, exited, dead"),
         ("port:http", 6, "a number is needed here, for example port:443"),
         ("port:80/tcp", 6, "a number is needed here, for example port:443"),
         (

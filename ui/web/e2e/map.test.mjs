@@ -60,6 +60,14 @@ test("in a view of groups, the findings count the members", async () => {
   await button("Show in Containers").waitFor();
 });
 
+test("in a view of groups, a click on a silent host shows its containers", async () => {
+  mock.update({ ...mock.byName("redis"), stale: { state: "gone", since: new Date().toISOString() } });
+  await page.goto(`${url}#/containers-by-image`);
+  await button("tokyo is silent").click();
+  await page.waitForURL(/#\/containers\?/);
+  await waitForNodes(["redis"]);
+});
+
 test("more hops show more neighbours, and a badge counts the hidden ones", async () => {
   await open();
   await select("client");

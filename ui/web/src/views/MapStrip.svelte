@@ -54,6 +54,8 @@
   });
 
   function show(finding: Finding): void {
+    // A group is stale only if all its members are. So the search would find nothing among the groups.
+    if (finding.kind === "silent" && finding.search !== session.filterQuery) session.openTopology(topologyId);
     if ("search" in finding) return session.toggleFilter(finding.search);
     session.open({ topologyId, id: finding.id }, true);
     session.setQuery("");
