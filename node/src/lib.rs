@@ -186,10 +186,11 @@ pub async fn run(
     let (hub, HubChannels { updates, gauges, cluster, peers }) =
         Hub::new(mesh, started, links, mesh_status, metrics, epoch_raiser(identity), (revoked_logins, dial_back));
     let mut tasks = JoinSet::new();
-    // The hub has its own thread, so that a burst of facts does not delay HTTP requests.
-    let (runtime, stopped) = (Handle::current(), stop.clone());
+    // The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers. Otherwise
+    // each timer would wake two threads.
+    let stopped = stop.clone();
     tasks.spawn_blocking(move || {
-        runtime.block_on(hub.run(stopped));
+        tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(hub.run(stopped));
         Ok(())
     });
     for task in network {
