@@ -49,7 +49,10 @@
 
   $effect(() => {
     const off = new AbortController();
-    void session.searchFields(off.signal).then((known) => (fields = known));
+    void session.searchFields(off.signal).then((known) => {
+      // An aborted request has no fields. The suggestions would disappear until the next answer.
+      if (!off.signal.aborted) fields = known;
+    });
     return () => off.abort();
   });
   $effect(() => {
