@@ -1,4 +1,4 @@
-//! What the caller gives to the [`Mesh`] and gets from it.
+//! The configuration, the inputs and the outputs of the [`Mesh`].
 
 use std::net::SocketAddr;
 use std::time::Duration;

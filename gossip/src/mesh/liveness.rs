@@ -97,7 +97,7 @@ impl Liveness {
         }
     }
 
-    // What other parts ask.
+    // Queries for the other parts of the mesh.
 
     /// A peer that is forgotten, or has not proven that it exists, counts as gone.
     pub(super) fn life(&self, ix: PeerIndex) -> PeerLiveness {
@@ -133,7 +133,7 @@ impl Liveness {
         if ix == LOCAL_PEER { Some(self.own.last()) } else { self.detector.last_heartbeat(ix) }
     }
 
-    // What other parts report.
+    // Events from the other parts of the mesh.
 
     /// Gives a row to a new peer, whose last sign of life was at `heard_at`.
     pub(super) fn assign(&mut self, ix: PeerIndex, heard_at: Time) {

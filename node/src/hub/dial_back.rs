@@ -76,7 +76,7 @@ impl DialBackSync {
     }
 }
 
-/// The priority of a new call. Counts the call in `rested_at`, unless it is lazy.
+/// The priority of a new call. A call that is not lazy uses a part of the burst, so it makes `rested_at` later.
 fn take_priority(rested_at: &mut Time, now: Time, call: DialBackCall) -> Priority {
     let (burst, priority) = if call.is_repeated { (BURST_OF_REPEATED, Priority::Correction) } else { (BURST, HOST) };
     let later = now.max(*rested_at) + CALL_INTERVAL;

@@ -1,4 +1,4 @@
-//! Decides which new flows of young processes people wait for. The first flows of a relation are a new edge on the map. Later
+//! Decides which new flows of young processes are urgent. The first flows of a relation are a new edge on the map. Later
 //! flows usually come from a program that is started again and again.
 
 use std::collections::BTreeMap;

@@ -22,7 +22,7 @@ const URGENT_DELAY: Duration = Duration::from_millis(10);
 /// because the heartbeats also look forged if two machines use the same key by mistake.
 const FORGED_MAX: usize = 3;
 
-/// What a heartbeat or a report from a neighbour shows.
+/// The conclusion about a peer from a heartbeat or from a report of a neighbour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::mesh) enum Evidence {
     /// Nothing that other parts need to know.

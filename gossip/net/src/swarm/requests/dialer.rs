@@ -90,7 +90,7 @@ impl RequestDialer {
     }
 }
 
-/// Ranks an error. The error that another peer answered ranks lowest, because it says little about the wanted peer.
+/// Ranks an error. An answer from the wrong peer ranks lowest, because it says little about the wanted peer.
 fn ranked(reason: DialError) -> (bool, DialError) {
     (!matches!(reason, DialError::WrongPeer { .. }), reason)
 }

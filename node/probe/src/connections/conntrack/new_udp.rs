@@ -19,7 +19,7 @@ const RELATIONS_MAX: usize = 4096;
 /// Regular rounds find the other relations.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// After a quiet time, this number of relations need no interval.
+/// Number of relations that can count as new at once, after a quiet time.
 const REPORT_BURST: u32 = 32;
 
 /// The client's address, the address that it sends to, and whether the server has answered. The first answer is news too,
