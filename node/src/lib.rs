@@ -133,8 +133,8 @@ pub enum RunError {
     /// Logins or controls cannot be set up.
     #[error(transparent)]
     Controls(#[from] ControlSetupError),
-    /// The thread that observes a container runtime cannot be started.
-    #[error("cannot start the thread that follows a container runtime: {0}")]
+    /// A thread cannot be started.
+    #[error("cannot start a thread: {0}")]
     Thread(io::Error),
     /// The HTTP server failed.
     #[error("the HTTP server failed: {0}")]
@@ -169,8 +169,10 @@ pub async fn run(
     };
     let setup = ControlSetup::open(&config, &identity, &peer)?;
     let revoked_logins = hub::RevokedLoginSync::new(setup.revoked.clone(), setup.verifier.clone());
+    let network_thread = network::NetworkThread::spawn().map_err(RunError::Thread)?;
+    let starting = network_thread.run(network::start(network, config.mesh.discovery.clone(), stop.clone()));
     let network::StartedNetwork { mut links, listen, request_opener, incoming_requests, tasks: network } =
-        network::start(network, config.mesh.discovery.clone(), &stop).await?;
+        starting.await.map_err(RunError::Failed)??;
     let (mesh, started) = mesh(&config, &identity, agent, links.addresses());
     let mesh_addresses = listen.clone();
     let mesh_status = hub::LocalMeshStatus {

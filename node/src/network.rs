@@ -1,7 +1,9 @@
 //! Connects the [hub](crate::hub) to the network: the libp2p driver of the mesh, and discovery.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use gossip::mesh::{DisconnectReason, Input, Output, PeerLiveness, PeerStatus};
@@ -9,9 +11,10 @@ use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
 use gossip_net::swarm::{
     self, DialError, IncomingRequestStream, NetworkCommand, NetworkEvent, RequestOpener, SwarmHandle, SwarmStartError,
 };
+use tokio::runtime::{self, Handle};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
 
 /// Maximum number of discovery results that wait for the hub. Each result is the list of addresses from one lookup.
@@ -62,6 +65,30 @@ pub(crate) struct StartedNetwork {
     pub(crate) tasks: Vec<JoinHandle<()>>,
 }
 
+/// The thread of the network tasks. It ends when this value is dropped.
+///
+/// On a runtime with several workers, each frame would also wake a second worker. And a slow HTTP request could delay
+/// keep-alives.
+pub(crate) struct NetworkThread {
+    runtime: Handle,
+    _running: DropGuard,
+}
+
+impl NetworkThread {
+    pub(crate) fn spawn() -> io::Result<NetworkThread> {
+        let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
+        let dropped = CancellationToken::new();
+        let network = NetworkThread { runtime: runtime.handle().clone(), _running: dropped.clone().drop_guard() };
+        thread::Builder::new().name("scope-network".to_owned()).spawn(move || runtime.block_on(dropped.cancelled()))?;
+        Ok(network)
+    }
+
+    /// Runs `work` on this thread. The tasks that it spawns run there too.
+    pub(crate) fn run<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+        self.runtime.spawn(work)
+    }
+}
+
 /// Starts to listen and to search for peers.
 ///
 /// # Errors
@@ -69,14 +96,14 @@ pub(crate) struct StartedNetwork {
 pub(crate) async fn start(
     swarm: swarm::Config,
     discovery: discovery::Config,
-    stop: &CancellationToken,
+    stop: CancellationToken,
 ) -> Result<StartedNetwork, SwarmStartError> {
     let SwarmHandle { listens, addresses, commands, events, requests, incoming_requests, task, .. } =
         swarm::start(swarm, stop.clone()).await?;
     let (found_out, found) = mpsc::channel(FOUND_MAX);
     let (view, seen) = watch::channel(MeshAddresses::default());
     let (status_out, status) = watch::channel(DiscoveryStatus::default());
-    let looking = tokio::spawn(discovery::run(discovery, found_out, seen, status_out, stop.clone()));
+    let looking = tokio::spawn(discovery::run(discovery, found_out, seen, status_out, stop));
     let links = NetworkChannels {
         events,
         commands: Some(commands),

@@ -25,7 +25,7 @@ use crate::memory;
 use crate::run_file::RunFile;
 use crate::service;
 
-/// Number of threads for HTTP and the mesh. Probes and the hub have their own threads.
+/// Number of threads for HTTP. The probes, the hub and the network have their own threads.
 const WORKERS: usize = 2;
 
 /// Number of files that a peer may open. The limits of the web page and of the mesh allow about 1,500 connections. Most
