@@ -94,14 +94,14 @@
     "/": () => document.getElementById("search")?.focus(),
     "?": () => (helpOpen = true),
     d: () => document.getElementById("details")?.focus(),
-    f: () => shownMap?.fit(),
+    f: () => shownMap?.viewpoint.fit(),
     t: () => shownMap?.tidy(),
     l: () => session.nextLineMode(),
     p: () => (session.peersOpen ? closePeers() : session.setPeersOpen(true)),
     v: () => session.setTableOpen(!isTable),
-    "+": () => shownMap?.zoomIn(),
-    "=": () => shownMap?.zoomIn(),
-    "-": () => shownMap?.zoomOut(),
+    "+": () => shownMap?.viewpoint.zoomBy(1),
+    "=": () => shownMap?.viewpoint.zoomBy(1),
+    "-": () => shownMap?.viewpoint.zoomBy(-1),
     Escape: escape,
   };
 

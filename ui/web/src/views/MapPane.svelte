@@ -127,12 +127,12 @@
   const spot = $derived(session.state.view.spot);
   const layout = $derived(layoutOf(session.state.view));
   $effect(() => {
-    if (layout) map?.setSpot(spot);
+    if (layout) map?.viewpoint.setSpot(spot);
   });
   $effect(() => map?.setFillLevels(session.fillLevels));
   $effect(() => map?.setClock(nowMs));
   $effect(() => map?.setTheme(theme.name));
-  $effect(() => map?.cover(covered));
+  $effect(() => map?.viewpoint.cover(covered));
   $effect(() => map?.setEdgeStats(session.mapEdgeStats, session.lines));
   $effect(() => {
     const standIn = (id: string | null): string | null => id && session.standInOf(id);

@@ -84,7 +84,7 @@
 <!-- The hints have their own row, because the findings can fill the first one. -->
 <div class="strip" class:second={findings.length > 0} style:max-inline-size="calc(100% - {covered}px)">
   {#if outside > 0}
-    <button type="button" class="hint" onclick={() => map?.fit()}
+    <button type="button" class="hint" onclick={() => map?.viewpoint.fit()}
       ><Icon name="fit" size={13} />{strings.outside(outside)}</button
     >
   {/if}

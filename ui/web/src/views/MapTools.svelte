@@ -55,7 +55,7 @@
     class="icon-button"
     aria-label={strings.zoomIn}
     title="{strings.zoomIn} (+)"
-    onclick={() => map?.zoomIn()}
+    onclick={() => map?.viewpoint.zoomBy(1)}
   >
     <Icon name="plus" />
   </button>
@@ -64,7 +64,7 @@
     class="icon-button"
     aria-label={strings.zoomOut}
     title="{strings.zoomOut} (−)"
-    onclick={() => map?.zoomOut()}
+    onclick={() => map?.viewpoint.zoomBy(-1)}
   >
     <Icon name="minus" />
   </button>
@@ -73,7 +73,7 @@
     class="icon-button"
     aria-label={strings.fit}
     title="{strings.fit} (f)"
-    onclick={() => map?.fit()}
+    onclick={() => map?.viewpoint.fit()}
   >
     <Icon name="fit" />
   </button>

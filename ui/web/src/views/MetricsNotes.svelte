@@ -27,7 +27,7 @@
   function* nodesOnScreen(): Generator<NodeSummary> {
     const { folding, nodes } = session;
     for (const item of map?.scene.items.values() ?? []) {
-      const members = map?.isOnScreen(item) ? folding.shown.get(item.id)?.members : undefined;
+      const members = map?.viewpoint.isOnScreen(item) ? folding.shown.get(item.id)?.members : undefined;
       yield* members?.flatMap((id) => nodes.get(id) ?? []) ?? [];
     }
   }
