@@ -20,7 +20,7 @@ import { parsePeer, parseProbes, parseTopologies, type Diff, type Topology } fro
 import { idsOf, parseProblem, parseResult, parseSearchFields, type SearchField } from "./model/search";
 import { SeriesTracker } from "./model/series";
 import { defaultTopology, filterOf, flatten, INITIAL, reduce, type Action, type State } from "./model/state";
-import { JobQueue, type Steps } from "./model/steps";
+import { JobQueue, NEW_SLICE, type Steps } from "./model/steps";
 import { DEFAULT_TABLE, type TableView } from "./model/table-view";
 import {
   formatHash,
@@ -350,7 +350,9 @@ export class Session {
   private *updateModel(): Steps {
     this.isModelRequested = false;
     const { state, series } = this;
-    this.model = yield* nextModel(this.model, { state, series, opened: state.view.unfolded });
+    const model = yield* nextModel(this.model, { state, series, opened: state.view.unfolded });
+    yield NEW_SLICE; // the page reacts to the model in the same task
+    this.model = model;
   }
 
   private navigate(wanted: View, how: "push" | "replace" = "push"): void {

@@ -1,8 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { fold, MapNodes, NOTHING_SHOWN } from "../src/model/folding";
-import { Graph } from "../src/model/graph";
 import { Arrivals, EDGE_WAIT_MS } from "../src/scene/arrivals";
-import { byId, finish, node } from "./fixtures";
+import { byId, finish, node, graphOf } from "./fixtures";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -20,11 +19,11 @@ function mapWith(onDue = (): void => undefined): (text: string) => string[] {
       return node(id, { label: id.split("#")[0], rank: "app", parents: [{ id: "h;<host>" }], adjacency });
     });
     const all = byId(containers);
-    const folding = finish(fold(all, new Graph(all), "none"));
+    const folding = finish(fold(all, graphOf(all), "none"));
     const nodes = finish(new MapNodes(folding).of(all));
     arrivals.update(before, folding);
     before = folding;
-    return [...arrivals.ready(nodes, new Graph(nodes), folding).values()].map(({ label }) => label);
+    return [...arrivals.ready(nodes, graphOf(nodes), folding).values()].map(({ label }) => label);
   };
   show("db");
   return show;

@@ -1,4 +1,5 @@
 /** Builds nodes for tests. Each test only specifies the fields that it needs. */
+import { Graph } from "../src/model/graph";
 import { parseNode, type NodeSummary } from "../src/model/protocol";
 import type { Steps } from "../src/model/steps";
 
@@ -40,4 +41,8 @@ export function finish<T>(steps: Steps<T>): T {
     const step = steps.next();
     if (step.done) return step.value;
   }
+}
+
+export function graphOf(nodes: ReadonlyMap<string, NodeSummary>): Graph {
+  return finish(Graph.build(nodes));
 }

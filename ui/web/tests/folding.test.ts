@@ -2,10 +2,9 @@ import { expect, test } from "vitest";
 import { titleOf } from "../src/layout/boxes";
 import { edgeKey } from "../src/layout/geometry";
 import { fold, foldStats, MapNodes, type Folding, newOnMap, NOTHING_SHOWN } from "../src/model/folding";
-import { Graph } from "../src/model/graph";
 import { groupingChoices, groupOf } from "../src/model/grouping";
 import type { NodeSummary } from "../src/model/protocol";
-import { byId, node, finish } from "./fixtures";
+import { byId, node, finish, graphOf } from "./fixtures";
 
 /**
  * Builds containers from a text: `shop-api-1:node>shop-db-1` is a container of the image `node` that connects to `shop-db-1`. The
@@ -31,7 +30,7 @@ function containers(text: string): Map<string, NodeSummary> {
 }
 
 function folded(nodes: Map<string, NodeSummary>, opened: readonly string[] = []): Folding {
-  return finish(fold(nodes, new Graph(nodes), "project", opened));
+  return finish(fold(nodes, graphOf(nodes), "project", opened));
 }
 
 const labels = ({ shown }: Folding): string[] =>
@@ -204,7 +203,7 @@ test("the tag of a node is its host, or its project if the boxes are hosts", () 
   const nodes = containers("a-w-1:py a-w-2:py a-db:pg b-db:pg");
   nodes.get("a-w-2")?.parents.splice(0, 1, { id: "o", label: "osaka.example.org", topologyId: "hosts" });
   const tags = (grouping: string) =>
-    [...finish(fold(nodes, new Graph(nodes), grouping)).shown.values()].map(({ tag }) => tag);
+    [...finish(fold(nodes, graphOf(nodes), grouping)).shown.values()].map(({ tag }) => tag);
   expect(tags("project")).toEqual(["osaka +1", "tokyo", ""]);
   expect(tags("host")).toEqual(["a", "a", "a", "b"]);
 });

@@ -14,12 +14,11 @@ import {
 } from "../src/layout/geometry";
 import { LayoutService } from "../src/layout/messages";
 import { fold, MapNodes } from "../src/model/folding";
-import { Graph } from "../src/model/graph";
 import { DEFAULT_GROUPING } from "../src/model/grouping";
 import type { NodeSummary } from "../src/model/protocol";
 import { aspectOf, fit, type Viewport } from "../src/scene/camera";
 import { layoutNodes } from "../src/scene/request";
-import { finish } from "./fixtures";
+import { finish, graphOf } from "./fixtures";
 
 /** The map on a screen of 1280 × 800 pixels. */
 export const SCREEN: Viewport = { width: 1280, height: 672, covered: 0 };
@@ -56,9 +55,9 @@ export function mapOf(
   grouping = DEFAULT_GROUPING,
   service = new LayoutService(),
 ): MapLayout {
-  const folding = finish(fold(summaries, new Graph(summaries), grouping));
+  const folding = finish(fold(summaries, graphOf(summaries), grouping));
   const shown = finish(new MapNodes(folding).of(summaries));
-  const graph = new Graph(shown);
+  const graph = graphOf(shown);
   const nodes = finish(layoutNodes(shown, folding, (label) => label.length * CHAR_WIDTH));
   const indexOf = new Map(nodes.map(({ id }, i) => [id, i]));
   const edges = nodes.flatMap(({ id }, i) =>

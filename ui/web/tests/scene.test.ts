@@ -12,9 +12,9 @@ import { Scene } from "../src/scene/scene";
 import { outlineOf } from "../src/scene/shapes";
 import { cameraAt, spotOf } from "../src/scene/spot";
 import { shapePath } from "../src/scene/svg";
-import { Graph, listedNodes } from "../src/model/graph";
+import { listedNodes } from "../src/model/graph";
 import { fillLevels, metricChoices } from "../src/model/metrics";
-import { byId, chain, node, finish } from "./fixtures";
+import { byId, chain, node, finish, graphOf } from "./fixtures";
 
 const VIEWPORT: Viewport = { width: 1000, height: 600, covered: 200 };
 
@@ -98,7 +98,7 @@ test("a node that connects to itself has a loop outside its shape", () => {
 
 function sceneOf(text: string): Scene {
   const nodes = byId(chain(text));
-  const graph = new Graph(nodes);
+  const graph = graphOf(nodes);
   const ids = [...nodes.keys()];
   const edges = ids.flatMap((id) => graph.of(id).servers.map((to): [string, string] => [id, to]));
   const scene = new Scene();
@@ -140,7 +140,7 @@ test("a new node has a mark for a minute", () => {
   const ids = [...nodes.keys()];
   scene.setClock(1000);
   scene.newIds = new Set(["c"]);
-  finish(scene.place(ids.map(unboxed), [], replyWith(new Float64Array(6)), nodes, new Graph(nodes)));
+  finish(scene.place(ids.map(unboxed), [], replyWith(new Float64Array(6)), nodes, graphOf(nodes)));
   const marked = () =>
     [...scene.items.values()].filter((item) => item.newSinceMs !== null).map(({ id }) => id);
   expect(marked()).toEqual(["c"]);
@@ -154,7 +154,7 @@ test("a removed node fades out and is then deleted", () => {
   scene.tick(0);
   for (let ms = 100; ms <= 500; ms += 100) scene.tick(ms);
   const left = byId(chain("a"));
-  finish(scene.place([unboxed("a")], [], replyWith(Float64Array.of(0, 0)), left, new Graph(left)));
+  finish(scene.place([unboxed("a")], [], replyWith(Float64Array.of(0, 0)), left, graphOf(left)));
   expect(scene.items.get("b")?.gone).toBe(true);
   expect(scene.hit({ x: 150, y: 140 }, 0)).toBeNull();
   for (let ms = 600; ms <= 4000; ms += 100) scene.tick(ms);
@@ -175,7 +175,7 @@ test("zooming out reduces the detail, and nodes outside the screen are skipped",
 
 test("boxes are closed if their nodes are too small for labels", () => {
   const nodes = byId(chain("a>b a>c b>d c>d free>d"));
-  const graph = new Graph(nodes);
+  const graph = graphOf(nodes);
   const ids = [...nodes.keys()];
   const placed = ids.map((id) => ({
     id,
@@ -441,7 +441,7 @@ test("every shape has an outline, and unknown shapes are circles", () => {
 });
 
 test("the graph separates loops, and ignores duplicate edges and unknown nodes", () => {
-  const graph = new Graph(byId([node("a", { adjacency: ["a", "b", "b", "nobody"] }), node("b")]));
+  const graph = graphOf(byId([node("a", { adjacency: ["a", "b", "b", "nobody"] }), node("b")]));
   expect(graph.edgeCount).toBe(2);
   expect([...graph.loops]).toEqual(["a"]);
   expect(graph.of("b")).toEqual({ servers: [], clients: ["a"] });
@@ -450,7 +450,7 @@ test("the graph separates loops, and ignores duplicate edges and unknown nodes",
 });
 
 test("a path follows the direction of the edges if it can", () => {
-  const graph = new Graph(byId(chain("web>api api>queue queue>db watch>web watch>db cron>db lone")));
+  const graph = graphOf(byId(chain("web>api api>queue queue>db watch>web watch>db cron>db lone")));
   const cases = [
     ["web", "db", "web api queue db"],
     ["db", "web", "db queue api web"],
@@ -476,7 +476,7 @@ test("the history of a node has two minutes of its CPU usage", () => {
 
 test("the list of nodes prefers search results and well-connected nodes", () => {
   const nodes = byId(chain("hub>a hub>b hub>c lone"));
-  const graph = new Graph(nodes);
+  const graph = graphOf(nodes);
   expect(listedNodes(nodes, graph, null, 3).map(({ id }) => id)).toEqual(["a", "b", "hub"]);
   expect(listedNodes(nodes, graph, new Set(["lone"]), 2).map(({ id }) => id)).toEqual(["hub", "lone"]);
 });
@@ -508,7 +508,7 @@ test("a layout does not move the node that the user is dragging", () => {
   const scene = new Scene();
   const reply = { ...replyWith(Float64Array.of(0, 0, 0, 200)), curves: [new Float64Array(8)] };
   const place = (): void =>
-    finish(scene.place(["a", "b"].map(unboxed), [["a", "b"]], reply, nodes, new Graph(nodes)));
+    finish(scene.place(["a", "b"].map(unboxed), [["a", "b"]], reply, nodes, graphOf(nodes)));
   place();
   const item = scene.items.get("a");
   if (item) scene.drag(item, { x: 300, y: 0 });

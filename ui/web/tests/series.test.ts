@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import { fold } from "../src/model/folding";
-import { Graph } from "../src/model/graph";
 import { SeriesTracker, withSeries } from "../src/model/series";
-import { byId, node, finish } from "./fixtures";
+import { byId, node, finish, graphOf } from "./fixtures";
 
 /**
  * The names on the map after some events. `3+curl1` starts a process `curl` at second 3, `5-curl1` ends it, and `9=` only lets the
@@ -28,9 +27,7 @@ function mapAfter(events: string): string {
     for (const added of diff.nodes) nodes.set(added.id, added);
     for (const removed of diff.remove) nodes.delete(removed);
   }
-  const { shown } = finish(
-    fold(withSeries(nodes, tracker.shown), new Graph(nodes), "none", [], tracker.shown),
-  );
+  const { shown } = finish(fold(withSeries(nodes, tracker.shown), graphOf(nodes), "none", [], tracker.shown));
   return [...shown.values()]
     .filter(({ adjacency }) => adjacency.includes("web"))
     .map(({ label }) => label)

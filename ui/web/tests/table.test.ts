@@ -1,13 +1,12 @@
 import { expect, test } from "vitest";
 import { edgeKey } from "../src/layout/geometry";
-import { Graph } from "../src/model/graph";
 import { nodeTraffic } from "../src/model/node-traffic";
 import type { NodeSummary } from "../src/model/protocol";
 import { formatHash, parseHash } from "../src/model/url";
 import { columnsOf, textOf, type Context } from "../src/table/columns";
 import { toCsv } from "../src/table/csv";
 import { formatOrder, orderOf, sorted } from "../src/table/order";
-import { byId, node } from "./fixtures";
+import { byId, node, graphOf } from "./fixtures";
 
 const metric = (id: string, value: number, priority = 1) => ({
   id,
@@ -29,7 +28,7 @@ const NODES = [
 ];
 
 function contextOf(nodes: readonly NodeSummary[]): Context {
-  const graph = new Graph(byId(nodes));
+  const graph = graphOf(byId(nodes));
   const unknown = { open: null, sent: null, received: null, confirmed: true, fading: false, stale: null };
   const stats = new Map([
     [edgeKey("web", "db"), { ...unknown, open: 2, sent: 100, received: 2048 }],

@@ -68,7 +68,7 @@ export function* fold(
   yield* each(groups, ({ id, members }) => members.forEach((member) => standIns.set(member, id)));
   const replicas = countBy([...kinds.values()].map((kind) => kind.key));
   yield;
-  const hosts = hostsOfBoxes(nodes, kinds);
+  const hosts = yield* hostsOfBoxes(nodes, kinds);
   const shown = new Map<string, MapNode>();
   yield* each(groups, ({ id, members, label, tag }) => {
     const inside = members.flatMap((member) => nodes.get(member) ?? []);
@@ -246,16 +246,16 @@ function countBy(keys: readonly string[]): Map<string, number> {
 }
 
 /** For each box, the host of its nodes. Empty if they are on several hosts. */
-function hostsOfBoxes(
+function* hostsOfBoxes(
   nodes: ReadonlyMap<string, NodeSummary>,
   kinds: ReadonlyMap<string, Kind>,
-): Map<string, string> {
+): Steps<Map<string, string>> {
   const hosts = new Map<string, string>();
-  for (const { id, parents } of nodes.values()) {
+  yield* each(nodes.values(), ({ id, parents }) => {
     const box = kinds.get(id)?.box ?? "";
     const host = parents.find(({ topologyId }) => topologyId === "hosts")?.label;
     if (host !== undefined) hosts.set(box, (hosts.get(box) ?? host) === host ? host : "");
-  }
+  });
   return hosts;
 }
 

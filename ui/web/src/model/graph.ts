@@ -1,5 +1,6 @@
 /** The connections between the nodes of a map. */
 import type { NodeSummary } from "./protocol";
+import { each, type Steps } from "./steps";
 
 export interface Neighbours {
   /** Ids of the nodes that this node connects to, without the node itself. */
@@ -16,25 +17,27 @@ export class Graph {
   /** Nodes that connect to themselves. */
   readonly loops = new Set<string>();
   /** Number of edges, including loops. */
-  readonly edgeCount: number;
+  edgeCount = 0;
 
-  constructor(nodes: ReadonlyMap<string, NodeSummary>) {
-    let edges = 0;
-    for (const id of nodes.keys()) this.links.set(id, { servers: [], clients: [] });
-    for (const node of nodes.values()) {
-      for (const target of new Set(node.adjacency)) {
-        const to = this.links.get(target);
-        if (!to) continue;
-        edges += 1;
-        if (target === node.id) {
-          this.loops.add(target);
-          continue;
-        }
-        this.of(node.id).servers.push(target);
-        to.clients.push(node.id);
+  static *build(nodes: ReadonlyMap<string, NodeSummary>): Steps<Graph> {
+    const graph = new Graph();
+    yield* each(nodes.keys(), (id) => graph.links.set(id, { servers: [], clients: [] }));
+    yield* each(nodes.values(), (node) => graph.addEdges(node));
+    return graph;
+  }
+
+  private addEdges({ id, adjacency }: NodeSummary): void {
+    for (const target of new Set(adjacency)) {
+      const to = this.links.get(target);
+      if (!to) continue;
+      this.edgeCount += 1;
+      if (target === id) {
+        this.loops.add(target);
+        continue;
       }
+      this.of(id).servers.push(target);
+      to.clients.push(id);
     }
-    this.edgeCount = edges;
   }
 
   of(id: string): Neighbours {

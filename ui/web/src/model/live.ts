@@ -11,7 +11,7 @@ import {
   type NodeSummary,
   type Parent,
 } from "./protocol";
-import { each, type Steps } from "./steps";
+import { each, NEW_SLICE, type Steps } from "./steps";
 
 interface Column {
   metric: Metric;
@@ -99,6 +99,7 @@ export class LiveNodes {
     for (const column of list(f["metrics"], parseColumn)) yield* this.measure(column, changed);
     for (const [key, node] of changed) this.nodes.set(key, node);
     yield* this.measureEdges(outdated, f["edges"]);
+    yield NEW_SLICE; // the caller copies all nodes
     return { reset, nodes: [...changed.values()], remove, edgeStats: this.edgeStats };
   }
 

@@ -38,7 +38,7 @@ export interface MapModel extends MapInput {
 }
 
 const NO_NODES = INITIAL.nodes;
-const NO_GRAPH = new Graph(NO_NODES);
+const NO_GRAPH = new Graph();
 
 export const EMPTY_MODEL: MapModel = {
   state: INITIAL,
@@ -79,7 +79,7 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
   if (hasNewStructure) {
     next.ownCount = [...state.nodes.values()].filter(({ pseudo }) => !pseudo).length;
     yield;
-    next.graph = new Graph(next.nodes);
+    next.graph = yield* Graph.build(next.nodes);
     next.groupings = yield* groupingChoices(state.nodes);
   }
   if (hasNewNodes || hasNewFolding) {
@@ -88,7 +88,7 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
       next.folded = new MapNodes(yield* fold(next.unfolded, next.graph, state.view.grouping, opened, series));
     next.mapNodes = yield* next.folded.of(next.unfolded);
   }
-  if (hasNewFolding) next.mapGraph = new Graph(next.mapNodes);
+  if (hasNewFolding) next.mapGraph = yield* Graph.build(next.mapNodes);
   if (hasNewFolding || state.edgeStats !== before.state.edgeStats)
     next.mapEdgeStats = yield* foldStats(state.edgeStats, next.folded.folding);
   if (next.mapNodes !== before.mapNodes || state.view.metricId !== before.state.view.metricId)

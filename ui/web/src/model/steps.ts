@@ -4,13 +4,16 @@
  */
 
 /** A computation that can pause at each `yield`, and returns a `T`. */
-export type Steps<T = void> = Generator<void, T>;
+export type Steps<T = void> = Generator<typeof NEW_SLICE | undefined, T>;
 
 /** Number of items in one step. */
 const STEP_ITEMS = 128;
 
 /** Time after which a job pauses. A frame has 16 ms, and drawing needs the rest. */
-const SLICE_MS = 6;
+const SLICE_MS = 4;
+
+/** Yield this before a long step that cannot be divided. The step then starts a new slice. */
+export const NEW_SLICE = true;
 
 /** Calls `visit` for each item and its index. */
 export function* each<T>(items: Iterable<T>, visit: (item: T, index: number) => void): Steps {
@@ -48,9 +51,10 @@ export class JobQueue {
   private runSlice(): void {
     const endMs = performance.now() + SLICE_MS;
     try {
-      let isDone = false;
-      while (!isDone && performance.now() < endMs) isDone = this.jobs[0]?.next().done ?? true;
-      if (isDone) this.jobs.shift();
+      let step: IteratorResult<unknown> | undefined;
+      do step = this.jobs[0]?.next();
+      while (step?.done === false && step.value !== NEW_SLICE && performance.now() < endMs);
+      if (step?.done) this.jobs.shift();
     } finally {
       // A generator that has thrown an error returns `done` at its next call, so the queue continues.
       if (this.jobs.length > 0) this.channel.port2.postMessage(0);

@@ -11,7 +11,7 @@ import { newOnMap, type Folding } from "../model/folding";
 import { Graph } from "../model/graph";
 import type { FillLevel } from "../model/metrics";
 import type { NodeSummary } from "../model/protocol";
-import { each, type JobQueue, type Steps } from "../model/steps";
+import { each, NEW_SLICE, type JobQueue, type Steps } from "../model/steps";
 import type { LineMode } from "../model/url";
 import { aspectOf, toScreen } from "./camera";
 import { TITLE_HEIGHT } from "./areas";
@@ -235,14 +235,17 @@ export class MapView {
     if (layout !== layoutId(this.content)) return;
     const { graph, folding } = this.content;
     const nodes = this.arrivals.ready(this.content.nodes, graph, folding);
-    const index = new Map([...nodes.keys()].map((id, i) => [id, i]));
+    const index = new Map<string, number>();
+    yield* each(nodes.keys(), (id, i) => index.set(id, i));
     const edges: number[] = [];
     yield* each(index, ([id, from]) => {
       for (const server of graph.of(id).servers) edges.push(from, index.get(server) ?? from);
     });
+    const described = yield* layoutNodes(nodes, folding, (label) => labelWidth(this.ctx, label));
+    yield NEW_SLICE; // the worker gets a copy of all nodes
     this.layout.request({
       layout,
-      nodes: yield* layoutNodes(nodes, folding, (label) => labelWidth(this.ctx, label)),
+      nodes: described,
       edges: Uint32Array.from(edges),
       tidy,
       dragged,

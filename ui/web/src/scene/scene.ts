@@ -21,7 +21,7 @@ import { cpuOf, type FillLevel } from "../model/metrics";
 import { statusOf } from "../model/status";
 import type { NodeSummary } from "../model/protocol";
 import { NO_EDGE_STATS, type StatsByEdge } from "../model/edges";
-import { each, type Steps } from "../model/steps";
+import { each, NEW_SLICE, type Steps } from "../model/steps";
 import type { LineMode } from "../model/url";
 import { PLAIN_STYLE, styleOf, styleOfBundle } from "./edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
@@ -214,6 +214,7 @@ export class Scene {
     });
     const connected = yield* connect(items, edges, reply.curves, graph);
     yield* this.style(connected);
+    yield NEW_SLICE;
     for (const [id, item] of items) this.items.set(id, item);
     for (const item of this.items.values()) item.gone = !nodes.has(item.id);
     this.edges = connected;
