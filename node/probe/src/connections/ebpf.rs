@@ -35,7 +35,8 @@ pub fn missing_because() -> Option<&'static str> {
 /// Counters of the tracer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Drained {
-    /// Number of connections and processes that the tracer missed since it was loaded.
+    /// Number of connections and processes that the tracer missed since it was loaded. Each run that the kernel skipped
+    /// counts as one, although most runs end no connection.
     pub losses: u64,
     /// Number of state changes of TCP sockets since the tracer was loaded.
     pub events: u64,

@@ -176,7 +176,7 @@ impl EbpfSource {
     /// new fact (invariant I3 in ARCHITECTURE.md).
     fn degrade(&self, now: Instant, source: &mut SourceStatus) {
         let has_lost = self.lost_at.is_some_and(|at| now.saturating_duration_since(at) < LOSS_SHOWN);
-        let lost = has_lost.then_some("more connections ended than it could report: counts are too low");
+        let lost = has_lost.then_some("it has missed some events of sockets: counts of connections may be too low");
         let reasons: Vec<&str> = lost.into_iter().chain(self.holders_problem.as_deref()).collect();
         if !reasons.is_empty() {
             source.state = SourceState::Degraded;

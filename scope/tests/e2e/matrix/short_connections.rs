@@ -17,10 +17,6 @@ use crate::harness::wait::{ensure, wait_for};
 /// counted twice.
 const OFF_MAX: f64 = 1.0;
 
-/// Maximum number of connections that the BPF program may lose. On a busy machine, the kernel sometimes cannot give the
-/// program memory at once.
-const LOST_MAX: u64 = 10;
-
 /// Longest wait for the client, which needs ten seconds on an idle machine.
 const CLIENT_BOUND: Duration = Duration::from_secs(60);
 
@@ -51,8 +47,10 @@ fn a_thousand_connections_per_second_are_counted_with_one_percent_error_310() {
     note(&format!("the client opened {made} connections of 1 ms, the map counted {}", counted(&edge)));
     assert!(edge["seenBy"].as_array().is_some_and(|seen| seen.iter().any(|by| by == "eBPF")), "{edge}");
     let source = api.source("ebpf").expect("the source exists");
-    let lost = source["lost"].as_u64().unwrap_or_default();
-    assert!(lost <= LOST_MAX, "{source}");
+    // The kernel skips a run of the BPF program if it has interrupted another run on the same CPU. So a busy machine always has
+    // a few losses. They include the runs for other test hosts.
+    let lost = source["lost"].as_f64().expect("eBPF counts its losses");
+    assert!(100.0 * lost / f64::from(made) <= OFF_MAX, "{source}");
 }
 
 fn counted(edge: &Value) -> f64 {
