@@ -31,7 +31,11 @@ impl ProcessDetails {
         let mut denied = false;
         let mut is_denied = |error: ProcfsReadError| denied |= error == ProcfsReadError::Denied;
         let (name, command_line) = match procfs.read(pid, "cmdline", &mut buffer) {
-            Ok(arguments) => (display_name::name(arguments, comm), display_name::command_line(arguments)),
+            Ok(arguments) => {
+                let program = display_name::is_started_by_link(arguments).then(|| procfs.program(pid)).flatten();
+                let name = display_name::name(program.as_deref().unwrap_or(arguments), comm);
+                (name, display_name::command_line(arguments))
+            }
             Err(ProcfsReadError::Gone) => return None,
             Err(ProcfsReadError::Denied) => (display_name::name(b"", comm), String::new()),
         };

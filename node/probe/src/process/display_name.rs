@@ -25,13 +25,49 @@ pub(super) fn command_line(arguments: &[u8]) -> String {
 /// name that the kernel stores.
 #[must_use]
 pub(super) fn name(arguments: &[u8], comm: &[u8]) -> String {
-    let first = arguments.split(|b| *b == 0).next().unwrap_or_default();
-    let first = printable(masked(&text(trimmed(first))).as_bytes(), COMMAND_LINE_BYTES_MAX);
+    let first = printable(masked(&text(trimmed(program_argument(arguments)))).as_bytes(), COMMAND_LINE_BYTES_MAX);
     let name = if is_title(&first) { &first } else { program(&first, comm) };
     if name.is_empty() {
         return printable(comm, NAME_BYTES_MAX);
     }
     name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()
+}
+
+/// Whether the first argument is a link in `/proc`, such as `/proc/self/exe`. Then only the link `exe` of the process shows
+/// its program.
+pub(super) fn is_started_by_link(arguments: &[u8]) -> bool {
+    arguments.starts_with(b"/proc/") || arguments.starts_with(b"/dev/fd/")
+}
+
+/// The argument that names the program. This is the first one, unless it names the dynamic loader: `ld.so OPTIONS PROGRAM`.
+fn program_argument(arguments: &[u8]) -> &[u8] {
+    /// The options of the loader that have a value (ld.so(8)).
+    const WITH_VALUE: [&[u8]; 7] = [
+        b"--argv0",
+        b"--audit",
+        b"--glibc-hwcaps-mask",
+        b"--glibc-hwcaps-prepend",
+        b"--inhibit-rpath",
+        b"--library-path",
+        b"--preload",
+    ];
+    let mut rest = arguments.split(|b| *b == 0);
+    let first = rest.next().unwrap_or_default();
+    if !is_loader(base_name(&text(first))) {
+        return first;
+    }
+    while let Some(argument) = rest.next().filter(|argument| !argument.is_empty()) {
+        if WITH_VALUE.contains(&argument) {
+            rest.next();
+        } else if !argument.starts_with(b"--") {
+            return argument;
+        }
+    }
+    first
+}
+
+fn is_loader(name: &str) -> bool {
+    name == "ld.so" || (name.starts_with("ld-") && name.contains(".so"))
 }
 
 /// The name of a kernel thread: its comm in brackets. The comm of a worker ends with its current task
@@ -118,7 +154,11 @@ mod tests {
     #[test]
     fn a_process_has_the_name_that_people_use() {
         let chrome: &[u8] = b"/opt/google/chrome/chrome --type=renderer --dir=/a/b";
-        let cases: [(&[u8], &[u8], &str); 17] = [
+        let cases: [(&[u8], &[u8], &str); 21] = [
+            (b"/lib64/ld-linux-x86-64.so.2\0/opt/app\0-v\0", b"ld-linux-x86-64", "app"),
+            (b"/lib/ld-musl-aarch64.so.1\0--library-path\0/opt/lib\0--\0./app\0", b"ld-musl-aarch64", "app"),
+            (b"ld.so\0--inhibit-cache\0", b"ld.so", "ld.so"),
+            (b"ld\0main.o\0", b"ld", "ld"),
             (b"/usr/bin/python3\0app.py\0", b"python3", "python3"),
             (b"redis-server *:6379\0\0\0\0", b"redis-server", "redis-server"),
             (b"-bash\0", b"bash", "bash"),

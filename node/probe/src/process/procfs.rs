@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rustix::fd::OwnedFd;
-use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawDir, fstatfs, openat, readlinkat_raw, statat};
+use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawDir, fstatfs, openat, readlinkat, readlinkat_raw, statat};
 use rustix::io::Errno;
 
 use super::cpu_clock::{self, CpuClockReading};
@@ -114,6 +114,14 @@ impl Procfs {
         let text = std::str::from_utf8(target).unwrap_or_default();
         let inode = text.split_once(":[").and_then(|(_, rest)| rest.strip_suffix(']')?.parse().ok());
         inode.ok_or(ProcfsReadError::Gone)
+    }
+
+    /// The path of the file that a process executes. `None` if the process has ended, or without permission.
+    pub(super) fn program(&mut self, pid: u32) -> Option<Vec<u8>> {
+        self.path_of(pid, "exe");
+        let target = readlinkat(&self.dir, self.path.as_str(), Vec::new()).ok()?;
+        let path = target.as_bytes();
+        Some(path.strip_suffix(b" (deleted)").unwrap_or(path).to_vec())
     }
 
     /// Counts the open files of a process.

@@ -1,6 +1,9 @@
 use std::collections::BTreeMap;
+use std::io::{Read as _, Write as _};
 use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -609,6 +612,24 @@ fn a_missing_proc_gives_a_reason_and_is_scanned_once_it_is_back() {
     assert!(scanned.status.reason.contains("cannot read"), "{}", scanned.status.reason);
     std::fs::rename(&gone, tree.root()).expect("renamed");
     assert_eq!(processes(&missing.scan_once(later(now, BEAT), &none())).len(), 12);
+}
+
+#[test]
+fn a_program_that_was_started_through_a_link_in_proc_has_its_own_name() {
+    let mut command = std::process::Command::new("cat");
+    let mut child =
+        command.arg0("/proc/self/exe").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("a child");
+    // The echo shows that the program runs.
+    child.stdin.as_mut().expect("a pipe").write_all(b"x").expect("written");
+    child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("read");
+    let (mut scan, now) = (ProcessScanner::new(Config::new(PathBuf::from("/proc"))), read_clocks());
+    let deadline = Instant::now() + Duration::from_secs(20);
+    let found = (0..)
+        .take_while(|_| Instant::now() < deadline)
+        .find_map(|beat| processes(&scan.scan_once(later(now, BEAT * beat), &none())).remove(&child.id()));
+    child.wait().expect("it ends with its input");
+    let found = found.expect("a scan finds the child");
+    assert_eq!((&*found.name, &*found.command_line), ("cat", "/proc/self/exe"));
 }
 
 #[test]
