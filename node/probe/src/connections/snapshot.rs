@@ -1,11 +1,12 @@
 //! Converts the scan of a namespace to the snapshot that the tracker needs. Adds the direction and the process of each
 //! connection.
 
-use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::collections::{HashMap, HashSet};
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
 
 use flows::{SocketEnd, SocketSnapshot};
-use topology::fact::{Direction, Evidence, Listener, ListenerKey, Protocol};
+use topology::fact::{Direction, Evidence, InterfaceAddress, Listener, ListenerKey, Protocol};
 use topology::{Netns, ProcessId};
 
 use super::direction::DirectionClassifier;
@@ -55,8 +56,7 @@ impl NetnsClassifiers {
         let pair = self.0.entry(scan.netns).or_default();
         let (bound, connected): (Vec<InetSocket>, Vec<InetSocket>) =
             scan.datagrams.iter().partition(|socket| matches!(socket.state, SocketState::Bound { .. }));
-        let servers: Vec<InetSocket> =
-            bound.iter().filter(|socket| !scan.ephemeral.contains(&socket.local.port())).copied().collect();
+        let servers = udp_servers(&bound, &connected, &scan.ephemeral, &scan.networks);
         pair.listeners = scan.listeners.len() + servers.len();
         let listeners = listeners(scan.netns, scan.listeners.iter().chain(&servers), owners, listeners_max);
         let tcp = pair.tcp.classify(&scan.listeners, &scan.connections, &scan.ephemeral);
@@ -97,6 +97,27 @@ fn owner(socket: &InetSocket, owners: &SocketOwners) -> Option<ProcessId> {
     owners.of(socket.inode).first().copied()
 }
 
+/// The unconnected UDP sockets that serve clients. The kernel gives clients a port of the ephemeral range. So a socket with such a
+/// port is a server only if a connected socket of its namespace sends to this port, or serves one client on it.
+fn udp_servers(
+    bound: &[InetSocket],
+    connected: &[InetSocket],
+    ephemeral: &RangeInclusive<u16>,
+    networks: &[InterfaceAddress],
+) -> Vec<InetSocket> {
+    let is_ephemeral = |address: SocketAddr| ephemeral.contains(&address.port());
+    let is_here = |address: IpAddr| address.is_loopback() || networks.iter().any(|it| it.address == address);
+    let bound_ports: HashSet<u16> = bound.iter().map(|socket| socket.local.port()).collect();
+    let server_port = |InetSocket { local, remote, .. }: &InetSocket| {
+        if bound_ports.contains(&local.port()) {
+            return Some(local.port());
+        }
+        (is_ephemeral(*local) && is_here(remote.ip().to_canonical())).then_some(remote.port())
+    };
+    let used: HashSet<u16> = connected.iter().filter_map(server_port).collect();
+    bound.iter().filter(|socket| !is_ephemeral(socket.local) || used.contains(&socket.local.port())).copied().collect()
+}
+
 /// Gives UDP servers the state `Listen`, because the classifier expects servers to have it.
 fn as_listening(servers: &[InetSocket]) -> Vec<InetSocket> {
     let listening = |socket: &InetSocket| match socket.state {
@@ -129,4 +150,33 @@ fn listeners<'a>(
         listener.owners.truncate(OWNERS_MAX);
     }
     listeners.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn socket(local: u16, remote: &str, state: SocketState) -> InetSocket {
+        let (local, remote) = (([127, 0, 0, 1], local).into(), remote.parse().unwrap());
+        InetSocket { local, remote, protocol: Protocol::Udp, state, inode: 1, cookie: None, figures: None }
+    }
+
+    #[test]
+    fn a_udp_socket_with_an_ephemeral_port_is_a_server_if_it_has_a_client() {
+        // columns: ports of unconnected sockets, local port and remote address of a connected socket, ports of servers
+        let cases: [(&[u16], u16, &str, &[u16]); 5] = [
+            (&[53, 51_820], 40_000, "192.0.2.1:443", &[53]),
+            (&[51_820], 40_000, "127.0.0.1:51820", &[51_820]),
+            (&[51_820], 40_000, "192.0.2.1:51820", &[]),
+            (&[51_820], 51_820, "192.0.2.1:1234", &[51_820]),
+            (&[443, 40_000], 443, "127.0.0.1:40000", &[443]),
+        ];
+        for (ports, local, remote, want) in cases {
+            let bound: Vec<_> =
+                ports.iter().map(|port| socket(*port, "0.0.0.0:0", SocketState::Bound { v6_only: false })).collect();
+            let servers =
+                udp_servers(&bound, &[socket(local, remote, SocketState::Established)], &(32_768..=60_999), &[]);
+            assert_eq!(servers.iter().map(|it| it.local.port()).collect::<Vec<_>>(), want, "{local} to {remote}");
+        }
+    }
 }
