@@ -175,7 +175,7 @@ impl Tracker {
                 self.has_changed |= namespace.set_networks(networks);
             }
             if let Some(snapshot) = &mut report.snapshot {
-                self.has_changed |= namespace.set_listeners(snapshot);
+                self.has_changed |= namespace.set_listeners(snapshot, round.processes);
             }
         }
     }

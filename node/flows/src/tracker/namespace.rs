@@ -9,7 +9,9 @@ use topology::ProcessId;
 use topology::fact::{Direction, Evidence, FlowOwner, InterfaceAddress, Listener, ListenerKey, Protocol};
 
 use super::flow_table::CountedConnection;
-use crate::{AddressTranslation, EndedConnections, SocketCookie, SocketEnd, SocketSnapshot, free_spare_room};
+use crate::{
+    AddressTranslation, EndedConnections, ProcessTable, SocketCookie, SocketEnd, SocketSnapshot, free_spare_room,
+};
 
 /// Time during which the translation of a new connection is looked up again. Conntrack reports a translation a moment
 /// after the connection was opened.
@@ -108,9 +110,15 @@ impl NamespaceSockets {
     }
 
     /// Takes the listeners out of a snapshot. Returns whether they changed.
-    pub(super) fn set_listeners(&mut self, snapshot: &mut SocketSnapshot) -> bool {
+    pub(super) fn set_listeners(&mut self, snapshot: &mut SocketSnapshot, processes: &ProcessTable) -> bool {
         self.unconnected = std::mem::take(&mut snapshot.unconnected);
-        let listeners = std::mem::take(&mut snapshot.listeners);
+        let mut listeners = std::mem::take(&mut snapshot.listeners);
+        // A manager keeps the sockets that it passes to a service, but only the service uses them.
+        for Listener { owners, .. } in &mut listeners {
+            if owners.len() > 1 && !owners.iter().all(|id| processes.is_socket_manager(*id)) {
+                owners.retain(|id| !processes.is_socket_manager(*id));
+            }
+        }
         let listeners: BTreeMap<_, _> = listeners.into_iter().map(|listener| (listener.key, listener)).collect();
         let has_changed = self.listeners != listeners;
         self.listeners = listeners;
@@ -178,5 +186,32 @@ impl NamespaceSockets {
         let closed = self.connections.extract_if(closed).collect();
         free_spare_room(&mut self.connections);
         closed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use topology::Netns;
+
+    use super::*;
+    use crate::ProcessRow;
+
+    #[test]
+    fn a_socket_that_a_manager_has_passed_on_belongs_to_the_service() {
+        let id = |pid| ProcessId { pid, start: 0 };
+        let row = |(pid, name): (u32, &str)| {
+            (pid, ProcessRow { id: id(pid), name: name.into(), parent: 0, netns: None, container: None })
+        };
+        let processes =
+            ProcessTable { rows: [(1, "systemd"), (2, "xinetd"), (3, "tftpd"), (4, "tftpd")].map(row).into() };
+        let key =
+            ListenerKey { netns: Netns(1), protocol: Protocol::Udp, address: Ipv4Addr::UNSPECIFIED.into(), port: 69 };
+        for (holders, want) in [(&[1][..], 1), (&[1, 2], 1), (&[1, 3], 3), (&[2, 3, 4], 3)] {
+            let listener = Listener { key, v6_only: false, owners: holders.iter().copied().map(id).collect() };
+            let mut namespace = NamespaceSockets::default();
+            let mut snapshot = SocketSnapshot { listeners: vec![listener], ..SocketSnapshot::default() };
+            namespace.set_listeners(&mut snapshot, &processes);
+            assert_eq!(namespace.listening(Protocol::Udp, ([10, 0, 0, 1], 69).into()), Some(id(want)), "{holders:?}");
+        }
     }
 }
