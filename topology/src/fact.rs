@@ -607,11 +607,22 @@ impl RemoteName {
     /// The names for connections from the network namespace `netns`: first the names that it received, then the name from
     /// the reverse lookup.
     pub fn names_for(&self, netns: Netns) -> impl Iterator<Item = &str> {
+        self.received_by(netns).chain(self.reverse.as_deref())
+    }
+
+    /// What people see as the name for connections from `netns`. If the namespace received several names, it is unknown which of
+    /// them a connection belongs to. Then the text has all of them.
+    pub fn label_for(&self, netns: Netns) -> Option<String> {
+        let received: Vec<&str> = self.received_by(netns).collect();
+        if received.is_empty() { self.reverse.clone() } else { Some(received.join(" or ")) }
+    }
+
+    fn received_by(&self, netns: Netns) -> impl Iterator<Item = &str> {
         let received = self.names.iter().enumerate().filter(move |(index, _)| {
             self.receivers.is_empty()
                 || self.receivers.get(*index).is_some_and(|namespaces| namespaces.contains(&netns))
         });
-        received.map(|(_, name)| name).chain(&self.reverse).map(String::as_str)
+        received.map(|(_, name)| name.as_str())
     }
 
     /// Applies our limits to the names that a peer sent. Drops names that are too long for DNS, and all names after the

@@ -8,8 +8,8 @@
 //!
 //! The most useful name of an address is the name that a program asked for. This name is often an alias, and the
 //! address belongs to a machine with another name. Only the DNS answer shows both the alias and the address. So the
-//! probe reads DNS answers over UDP from the host's network. It sees the answers to the host itself. It also sees the
-//! answers to containers, when they cross a bridge of the host. It does not see answers over TCP, TLS and HTTPS, nor
+//! probe reads DNS answers from the host's network. It sees the answers to the host itself. It also sees the
+//! answers to containers, when they cross a bridge of the host. It does not see answers over TLS and HTTPS, nor
 //! the answers of a resolver inside a container. An answer arrives before the connection is made, so all recent answers
 //! are remembered.
 //!

@@ -198,9 +198,8 @@ impl<'a> FlowIndex<'a> {
     /// The DNS name of the remote address, according to the hosts that report the relation. A name that the flow's own
     /// network namespace looked up takes precedence over a name from a reverse lookup.
     pub(super) fn name(&self, relation: &Relation) -> Option<String> {
-        let name_for = |HostFlow { entry, flow, .. }: HostFlow<'_>| {
-            entry.graph.names.get(&relation.remote)?.names_for(flow.netns).next().map(str::to_owned)
-        };
+        let name_for =
+            |HostFlow { entry, flow, .. }: HostFlow<'_>| entry.graph.names.get(&relation.remote)?.label_for(flow.netns);
         self.in_order(relation).into_iter().find_map(name_for)
     }
 }

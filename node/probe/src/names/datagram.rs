@@ -1,51 +1,74 @@
-//! A UDP datagram in an IP packet (RFC 768, 791, 8200).
+//! The payload of UDP or TCP in an IP packet (RFC 768, 791, 8200, 9293).
 
 use std::net::{IpAddr, SocketAddr};
 
+const TCP: u8 = 6;
 const UDP: u8 = 17;
 const UDP_HEADER: usize = 8;
 const IPV4_HEADER_MIN: usize = 20;
 const IPV6_HEADER: usize = 40;
 
-/// A UDP datagram with its source and destination.
+/// A UDP datagram or a TCP segment, with its source and destination.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct UdpDatagram<'a> {
+pub(super) struct Datagram<'a> {
     pub(super) from: SocketAddr,
     pub(super) to: SocketAddr,
+    is_tcp: bool,
     /// The captured part of the payload, without later fragments.
-    pub(super) payload: &'a [u8],
+    payload: &'a [u8],
 }
 
-impl<'a> UdpDatagram<'a> {
-    /// Finds the datagram in `packet`, which begins with its IP header. `None` if the packet is invalid, is not UDP, is
-    /// not the first fragment, or has IPv6 extension headers.
+impl<'a> Datagram<'a> {
+    /// Finds the datagram in `packet`, which begins with its IP header. `None` if the packet is invalid, has another protocol,
+    /// is not the first fragment, or has IPv6 extension headers.
     pub(super) fn in_packet(packet: &'a [u8]) -> Option<Self> {
-        let (from, to, datagram) = match packet.first()? >> 4 {
+        let (from, to, protocol, datagram) = match packet.first()? >> 4 {
             4 => ipv4(packet)?,
             6 => ipv6(packet)?,
             _ => return None,
         };
         let [from_port, to_port, length] = [0, 2, 4].map(|at| Some(u16::from_be_bytes(array(datagram, at)?)));
-        // A fragment, or a packet that was captured in part, is shorter than its length field says.
-        let payload = datagram.get(UDP_HEADER..usize::from(length?).min(datagram.len()))?;
-        Some(Self { from: SocketAddr::new(from, from_port?), to: SocketAddr::new(to, to_port?), payload })
+        let payload = match protocol {
+            // A fragment, or a packet that was captured in part, is shorter than its length field says.
+            UDP => datagram.get(UDP_HEADER..usize::from(length?).min(datagram.len()))?,
+            TCP => datagram.get(usize::from(datagram.get(12)? >> 4) * 4..)?,
+            _ => return None,
+        };
+        let (from, to) = (SocketAddr::new(from, from_port?), SocketAddr::new(to, to_port?));
+        Some(Self { from, to, is_tcp: protocol == TCP, payload })
+    }
+
+    /// The DNS messages in the payload. Over TCP, each message follows its length (RFC 1035, section 4.2.2). Segments are not
+    /// joined, so the last message can be incomplete.
+    pub(super) fn messages(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        let (is_tcp, mut rest) = (self.is_tcp, self.payload);
+        std::iter::from_fn(move || {
+            let (length, bytes) = match rest.split_first_chunk()? {
+                (length, bytes) if is_tcp => (usize::from(u16::from_be_bytes(*length)), bytes),
+                _ => (rest.len(), rest),
+            };
+            let message;
+            (message, rest) = bytes.split_at(length.min(bytes.len()));
+            (!message.is_empty()).then_some(message)
+        })
     }
 }
 
-fn ipv4(packet: &[u8]) -> Option<(IpAddr, IpAddr, &[u8])> {
+/// Source, destination, protocol and payload of an IP packet.
+type IpPacket<'a> = (IpAddr, IpAddr, u8, &'a [u8]);
+
+fn ipv4(packet: &[u8]) -> Option<IpPacket<'_>> {
     let header = usize::from(packet.first()? & 0x0f) * 4;
     let is_first = u16::from_be_bytes(array(packet, 6)?) & 0x1fff == 0;
-    if header < IPV4_HEADER_MIN || *packet.get(9)? != UDP || !is_first {
+    if header < IPV4_HEADER_MIN || !is_first {
         return None;
     }
-    Some((array::<4>(packet, 12)?.into(), array::<4>(packet, 16)?.into(), packet.get(header..)?))
+    Some((array::<4>(packet, 12)?.into(), array::<4>(packet, 16)?.into(), *packet.get(9)?, packet.get(header..)?))
 }
 
-fn ipv6(packet: &[u8]) -> Option<(IpAddr, IpAddr, &[u8])> {
-    if *packet.get(6)? != UDP {
-        return None;
-    }
-    Some((array::<16>(packet, 8)?.into(), array::<16>(packet, 24)?.into(), packet.get(IPV6_HEADER..)?))
+fn ipv6(packet: &[u8]) -> Option<IpPacket<'_>> {
+    let (from, to) = (array::<16>(packet, 8)?.into(), array::<16>(packet, 24)?.into());
+    Some((from, to, *packet.get(6)?, packet.get(IPV6_HEADER..)?))
 }
 
 /// The `N` bytes at `at`.
@@ -104,7 +127,7 @@ mod tests {
             ("v4 with options", ipv4(8, UDP, 0, &datagram), Some((v4, "payload"))),
             ("v4, more fragments follow", ipv4(0, UDP, 0x2000, &datagram), Some((v4, "payload"))),
             ("v4, a later fragment", ipv4(0, UDP, 100, &datagram), None),
-            ("v4, TCP", ipv4(0, 6, 0, &datagram), None),
+            ("v4, ICMP", ipv4(0, 1, 0, &datagram), None),
             ("v4, cut", ipv4(0, UDP, 0, &datagram[..UDP_HEADER + 3]), Some((v4, "pay"))),
             ("v4, cut in its header", ipv4(0, UDP, 0, &datagram[..UDP_HEADER - 1]), None),
             ("v4, padded", ipv4(0, UDP, 0, &[&datagram[..], &[0; 20]].concat()), Some((v4, "payload"))),
@@ -114,8 +137,27 @@ mod tests {
             ("nothing", Vec::new(), None),
         ];
         for (what, packet, want) in cases {
-            let got = UdpDatagram::in_packet(&packet).map(|it| (format!("{} {}", it.from, it.to), it.payload));
+            let got = Datagram::in_packet(&packet).map(|it| (format!("{} {}", it.from, it.to), it.payload));
             assert_eq!(got, want.map(|(way, payload)| (way.to_owned(), payload.as_bytes())), "{what}");
+        }
+    }
+
+    #[test]
+    fn a_tcp_segment_has_messages_that_follow_their_lengths() {
+        let cases: [(&[u8], &[&[u8]]); 5] = [
+            (b"\0\x03one", &[b"one"]),
+            (b"\0\x03one\0\x03two", &[b"one", b"two"]),
+            (b"\0\x03one\xff\xfflong", &[b"one", b"long"]),
+            (b"\0\x03one\0\0\0\0", &[b"one"]),
+            (b"\0", &[]),
+        ];
+        let mut header = [0; 32];
+        header[12] = 8 << 4;
+        for (payload, want) in cases {
+            let segment = [&header, payload].concat();
+            for packet in [ipv4(0, TCP, 0, &segment), ipv6(TCP, &segment)] {
+                assert_eq!(Datagram::in_packet(&packet).unwrap().messages().collect::<Vec<_>>(), want);
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! DNS messages on the network: a question, or an answer with the addresses of its name.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use hickory_resolver::proto::op::{Header, MessageType, OpCode, Query, ResponseCo
 use hickory_resolver::proto::rr::{DNSClass, Name, RData, Record, RecordType};
 use hickory_resolver::proto::serialize::binary::{BinDecodable, BinDecoder};
 
-use super::datagram::UdpDatagram;
+use super::datagram::Datagram;
 use super::open_questions::DnsQuestion;
 
 /// Maximum number of records read per answer. The largest answers in use have a few dozen records.
@@ -44,11 +44,15 @@ pub(super) struct DnsAnswer {
 }
 
 impl<'a> DnsMessage<'a> {
-    /// Parses the message in `packet`, which begins with its IP header. `None` if the packet is not from or to a DNS
-    /// server, does not concern addresses, or is invalid.
-    pub(super) fn in_packet(packet: &'a [u8]) -> Option<Self> {
-        let UdpDatagram { from, to, payload } = UdpDatagram::in_packet(packet)?;
-        let mut decoder = BinDecoder::new(payload);
+    /// Parses the messages in `packet`, which begins with its IP header.
+    pub(super) fn in_packet(packet: &'a [u8]) -> impl Iterator<Item = Self> {
+        let datagram = Datagram::in_packet(packet).into_iter();
+        datagram.flat_map(|it| it.messages().filter_map(move |message| Self::parse(it.from, it.to, message)))
+    }
+
+    /// `None` if the message is not from or to a DNS server, does not concern addresses, or is invalid.
+    fn parse(from: SocketAddr, to: SocketAddr, message: &'a [u8]) -> Option<Self> {
+        let mut decoder = BinDecoder::new(message);
         let header = Header::read(&mut decoder).ok()?;
         let is_answer = header.metadata.message_type == MessageType::Response;
         let (client, server) = if is_answer { (to, from) } else { (from, to) };
@@ -146,7 +150,7 @@ mod tests {
 
     /// The parsed answer in a packet.
     fn in_packet(packet: &[u8]) -> Option<DnsAnswer> {
-        match super::DnsMessage::in_packet(packet)? {
+        match super::DnsMessage::in_packet(packet).next()? {
             super::DnsMessage::Answer(question, records) => records.answer(question),
             super::DnsMessage::Question(_) => None,
         }
@@ -257,7 +261,9 @@ mod tests {
             from,
             to,
             &message.to_vec().unwrap(),
-        )) {
+        ))
+        .next()
+        {
             Some(super::DnsMessage::Question(question)) => Some((question, "asked")),
             Some(super::DnsMessage::Answer(question, _)) => Some((question, "answered")),
             None => None,

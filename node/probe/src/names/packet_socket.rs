@@ -164,13 +164,15 @@ impl AsRawFd for DnsPacketSocket {
 }
 
 /// The filter of the socket, in classic BPF. It accepts UDP packets over IPv4 and IPv6 that are DNS answers from port 53 or
-/// DNS questions to port 53. Packets begin with their IP header. Packets that leave through the loopback interface (index 1)
-/// are dropped, because they are seen again when they arrive.
+/// DNS questions to port 53, and TCP segments with data from or to this port. Packets begin with their IP header. Packets that
+/// leave through the loopback interface (index 1) are dropped, because they are seen again when they arrive.
 #[rustfmt::skip] // one instruction per line
 fn filter() -> [libc::sock_filter; 28] {
     const PACKET_OUTGOING: u32 = 4;
     const LOOPBACK: u32 = 1;
+    const TCP: u32 = 6;
     const UDP: u32 = 17;
+    const PUSH: u32 = 0x08;
     const DNS_PORT: u32 = 53;
     const IS_ANSWER: u32 = 0x80;
     const FRAGMENT_OFFSET: u32 = 0x1fff;
@@ -183,6 +185,8 @@ fn filter() -> [libc::sock_filter; 28] {
     let half_after = |at| step(libc::BPF_LD | libc::BPF_H | libc::BPF_IND, 0, 0, at);
     // Four times the lower half of the byte at `at`: the length of an IPv4 header.
     let header_length = |at| step(libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH, 0, 0, at);
+    let fixed_header_length = |bytes| step(libc::BPF_LDX | libc::BPF_IMM, 0, 0, bytes);
+    let skip = |steps| step(libc::BPF_JMP | libc::BPF_JA, 0, 0, steps);
     let equal = |k, then, or| step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, then, or, k);
     let any_bit = |k, then, or| step(libc::BPF_JMP | libc::BPF_JSET | libc::BPF_K, then, or, k);
     let take = |bytes| step(libc::BPF_RET | libc::BPF_K, 0, 0, bytes);
@@ -195,25 +199,25 @@ fn filter() -> [libc::sock_filter; 28] {
         equal(LOOPBACK, 23, 0),                             //  3: then 27
         word(ancillary(libc::SKF_AD_PROTOCOL)),             //  4
         equal(libc::ETH_P_IP as u32, 1, 0),                 //  5: then 7
-        equal(libc::ETH_P_IPV6 as u32, 11, 20),             //  6: then 18, else 27
-        byte(9),                                            //  7: v4, protocol
-        equal(UDP, 0, 18),                                  //  8: else 27
-        half(6),                                            //  9
-        any_bit(FRAGMENT_OFFSET, 16, 0),                    // 10: then 27
-        header_length(0),                                   // 11
-        byte_after(8 + 2),                                  // 12: after the UDP header and the DNS id
-        any_bit(IS_ANSWER, 0, 2),                           // 13: else 16
-        half_after(0),                                      // 14: source port
-        equal(DNS_PORT, 10, 11),                            // 15: then 26, else 27
-        half_after(2),                                      // 16: destination port
-        equal(DNS_PORT, 8, 9),                              // 17: then 26, else 27
-        byte(6),                                            // 18: v6, next header
-        equal(UDP, 0, 7),                                   // 19: else 27
-        byte(40 + 8 + 2),                                   // 20
-        any_bit(IS_ANSWER, 0, 2),                           // 21: else 24
-        half(40),                                           // 22: source port
-        equal(DNS_PORT, 2, 3),                              // 23: then 26, else 27
-        half(40 + 2),                                       // 24: destination port
+        equal(libc::ETH_P_IPV6 as u32, 5, 20),              //  6: then 12, else 27
+        half(6),                                            //  7: v4
+        any_bit(FRAGMENT_OFFSET, 18, 0),                    //  8: then 27
+        header_length(0),                                   //  9
+        byte(9),                                            // 10: protocol
+        skip(2),                                            // 11: to 14
+        fixed_header_length(40),                            // 12: v6
+        byte(6),                                            // 13: next header
+        equal(TCP, 5, 0),                                   // 14: then 20
+        equal(UDP, 0, 11),                                  // 15: else 27
+        byte_after(8 + 2),                                  // 16: after the UDP header and the DNS id
+        any_bit(IS_ANSWER, 0, 6),                           // 17: else 24
+        half_after(0),                                      // 18: source port
+        equal(DNS_PORT, 6, 7),                              // 19: then 26, else 27
+        byte_after(13),                                     // 20: flags of TCP
+        any_bit(PUSH, 0, 5),                                // 21: else 27
+        half_after(0),                                      // 22: source port
+        equal(DNS_PORT, 2, 0),                              // 23: then 26
+        half_after(2),                                      // 24: destination port
         equal(DNS_PORT, 0, 1),                              // 25: else 27
         take(CAPTURE_MAX as u32),                           // 26
         take(0),                                            // 27
@@ -239,7 +243,9 @@ mod tests {
     }
 
     mod needs_root {
-        use std::net::UdpSocket;
+        use std::collections::BTreeSet;
+        use std::io::{Read, Write};
+        use std::net::{TcpListener, TcpStream, UdpSocket};
 
         use super::*;
         use crate::new_netns::with_new_netns;
@@ -279,6 +285,29 @@ mod tests {
                     packets.next(&mut buffer).unwrap().map(|(_, packet)| *packet.last().unwrap())
                 });
                 assert_eq!(marks.collect::<Vec<_>>(), [0, 3, 6, 7, 10, 11, 12]);
+            };
+            with_new_netns(test, |_, ()| ());
+        }
+
+        #[test]
+        fn only_tcp_segments_with_data_of_the_dns_port_pass_the_filter() {
+            let test = || {
+                let packets = DnsPacketSocket::open_here().unwrap();
+                for (mark, address) in (0..).step_by(2).zip(["127.0.0.9:53", "127.0.0.9:54", "[::1]:53", "[::1]:54"]) {
+                    let listener = TcpListener::bind(address).unwrap();
+                    let mut client = TcpStream::connect(address).unwrap();
+                    client.write_all(&[mark]).unwrap();
+                    let (mut server, _) = listener.accept().unwrap();
+                    server.read_exact(&mut [0]).unwrap();
+                    server.write_all(&[mark + 1]).unwrap();
+                    client.read_exact(&mut [0]).unwrap();
+                }
+                let mut buffer = [0; CAPTURE_MAX];
+                let marks = std::iter::from_fn(|| {
+                    packets.next(&mut buffer).unwrap().map(|(_, packet)| *packet.last().unwrap())
+                });
+                // A busy machine may send a segment twice.
+                assert_eq!(marks.collect::<BTreeSet<_>>(), [0, 1, 4, 5].into());
             };
             with_new_netns(test, |_, ()| ());
         }

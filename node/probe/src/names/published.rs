@@ -58,16 +58,22 @@ impl PublishedNames {
         for (address, clients) in wanted.iter().filter(|(address, _)| selected.contains(address)) {
             let names = self.by_address.entry(*address).or_default();
             let before = names.received.len();
-            names
-                .received
-                .retain(|(netns, asker), _| clients.contains(netns) && namespaces.by_asker.get(asker) == Some(netns));
+            let is_own = |netns: Netns, asker: Asker| namespaces.by_asker.get(&asker) == Some(&netns);
+            let asks_itself = |netns: Netns| askers.contains_key(&netns);
+            names.received.retain(|&(netns, asker), _| {
+                clients.contains(&netns) && (is_own(netns, asker) || (asker == Asker::LOOPBACK && !asks_itself(netns)))
+            });
             differs |= names.received.len() != before;
-            for (netns, asker) in
-                clients.iter().flat_map(|netns| askers.get(netns).into_iter().flatten().map(|it| (*netns, *it)))
-            {
-                let mut fresh = known.cache.names(now, asker, *address).peekable();
-                if fresh.peek().is_some() {
-                    differs |= append(names.received.entry((netns, asker)).or_default(), fresh);
+            for netns in clients.iter().copied() {
+                let has_own_name = || names.received.keys().any(|&(it, asker)| it == netns && is_own(it, asker));
+                // Docker relays the questions of a container to a resolver on the host's loopback interface. So a namespace whose
+                // questions are never seen gets the names from there.
+                let relayed = (!asks_itself(netns) && !has_own_name()).then_some(&Asker::LOOPBACK);
+                for asker in askers.get(&netns).into_iter().flatten().chain(relayed) {
+                    let mut fresh = known.cache.names(now, *asker, *address).peekable();
+                    if fresh.peek().is_some() {
+                        differs |= append(names.received.entry((netns, *asker)).or_default(), fresh);
+                    }
                 }
             }
             let is_named = |netns: &Netns| names.received.keys().any(|(receiver, _)| receiver == netns);
@@ -237,7 +243,9 @@ mod tests {
         let unknown = Asker::Interface(99);
         // columns: received names, namespaces that connect to the address, published names, whether a reverse lookup is due
         type Case<'a> = (&'a [(Asker, &'a str)], &'a [Netns], &'a str, bool);
-        let cases: [Case<'_>; 8] = [
+        let cases: [Case<'_>; 10] = [
+            (&[(Asker::LOOPBACK, "relayed")], &[CLIENT], "relayed@3", false),
+            (&[(Asker::LOOPBACK, "relayed"), (client, "db")], &[CLIENT, LIAR], "relayed@2 db@3", false),
             (&[(liar, "s3")], &[CLIENT], "", true),
             (&[(liar, "s3")], &[CLIENT, LIAR], "s3@2", true),
             (&[(liar, "s3"), (client, "db")], &[CLIENT], "db@3", false),

@@ -102,7 +102,9 @@ fn read_batch(
         if seen.is_outgoing {
             note_drops(packets, questions, shared);
         }
-        handle_packet(packet, seen, Instant::now(), questions, shared);
+        for message in DnsMessage::in_packet(packet) {
+            handle_message(message, seen, Instant::now(), questions, shared);
+        }
     }
     Ok(false)
 }
@@ -117,16 +119,16 @@ fn note_drops(packets: &DnsPacketSocket, questions: &mut OpenDnsQuestions, share
 }
 
 /// Records a question, or stores an answer. The records of an answer without an open question are not parsed.
-fn handle_packet(
-    packet: &[u8],
+fn handle_message(
+    message: DnsMessage<'_>,
     seen: PacketSighting,
     now: Instant,
     questions: &mut OpenDnsQuestions,
     shared: &NameWorkerState,
 ) {
-    match DnsMessage::in_packet(packet) {
-        Some(DnsMessage::Question(question)) => questions.asked(now, question, seen),
-        Some(DnsMessage::Answer(question, records)) => {
+    match message {
+        DnsMessage::Question(question) => questions.asked(now, question, seen),
+        DnsMessage::Answer(question, records) => {
             let Some(asker) = questions.answered(now, &question) else { return };
             let Some(answer) = records.answer(question) else { return };
             let is_full = shared.with(|known| {
@@ -137,7 +139,6 @@ fn handle_packet(
                 shared.dropped(now);
             }
         }
-        None => {}
     }
 }
 
@@ -203,7 +204,7 @@ mod tests {
                 shared.with(|known| known.reverse.checks(now, "a.test".into()));
             }
             questions.asked(now, question.clone(), seen);
-            handle_packet(&packet, from_host, now, &mut questions, &shared);
+            handle_message(DnsMessage::in_packet(&packet).next().unwrap(), from_host, now, &mut questions, &shared);
             let got: Vec<Asker> = shared.with(|known| known.cache.askers().collect());
             assert_eq!(got, Vec::from_iter(want), "{seen:?}");
         }
