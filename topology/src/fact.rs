@@ -126,7 +126,7 @@ pub struct Container {
     /// Name without Docker's leading slash.
     #[serde(default)]
     pub name: String,
-    /// Name of the image at creation, with tag or digest.
+    /// Current name of the image, with tag or digest. The beginning of its id if it has no name.
     #[serde(default)]
     pub image: String,
     /// Image id, if the runtime reports it.

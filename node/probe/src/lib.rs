@@ -10,6 +10,7 @@ pub mod connections;
 pub mod cri;
 pub mod docker;
 pub mod host;
+mod image_names;
 mod kernel_file;
 pub mod names;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::harness::api::{MAP_BOUND, encoded};
+use crate::harness::api::{MAP_BOUND, encoded, parent};
 use crate::harness::dockerd::Dockerd;
 use crate::harness::lab::lab;
 use crate::harness::peer::Peer;
@@ -117,6 +117,33 @@ fn problems_of_a_container_and_a_shared_network_are_in_its_details() {
     wait_detail("sidecar", "Network of", "web");
     wait_detail("hungry", "Out of memory", "a process was killed");
     wait_detail("crashing", "Restart #", "2");
+}
+
+#[test]
+fn containers_are_grouped_by_the_name_that_their_image_has_now() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let docker = Dockerd::start(&host);
+    let peer = Peer::launch(&host, &[]);
+    let run = |name: &str, image: &str| docker.docker(&["run", "--detach", "--name", name, image, "sleep", "100000"]);
+    let build = |message: &str| docker.docker(&["commit", "--message", message, "base", "app"]).trim().to_owned();
+    let wait_images = |wanted: &[(&str, &str)]| {
+        peer.api().wait_view("containers", |view| {
+            wanted.iter().try_for_each(|(name, image)| {
+                let shown = parent(view.find(name)?, "containers-by-image");
+                ensure(shown == Some(image), || format!("{name} has the image {shown:?}"))
+            })
+        });
+    };
+    docker.docker(&["create", "--name", "base", crate::harness::image::IMAGE, "true"]);
+    let old = build("first");
+    run("old", "app");
+    wait_images(&[("old", "app")]);
+    let new = build("second");
+    let digits = "sha256:".len().."sha256:".len() + 12;
+    run("by-id", &new);
+    run("by-short-id", &new[digits.clone()]);
+    wait_images(&[("old", &old[digits]), ("by-id", "app"), ("by-short-id", "app")]);
 }
 
 /// The state in a container's summary, in lower case.

@@ -24,6 +24,7 @@ use super::messages::{
 use super::{ANSWER_TIMEOUT, Config, POLL_INTERVAL, events};
 use crate::backoff::Backoff;
 use crate::docker::event::id_of;
+use crate::image_names;
 use crate::schedule::{ClockReading, EarlyRoundTrigger};
 use crate::{ContainerInit, ContainerInits, SourceId};
 
@@ -145,9 +146,7 @@ impl CriRuntime {
     /// All containers and their images.
     pub(super) fn facts(&self) -> BTreeMap<FactKey, Fact> {
         let used: BTreeSet<&ImageId> = self.containers().filter_map(|container| container.image_id.as_ref()).collect();
-        let images = self.images.values().filter(|image| used.contains(&image.id)).cloned().map(Fact::Image);
-        let facts = self.containers().cloned().map(Fact::Container).chain(images);
-        facts.map(|fact| (fact.key(), fact)).collect()
+        image_names::facts(self.containers(), self.images.values().filter(|image| used.contains(&image.id)))
     }
 
     /// The first process of each container.

@@ -21,6 +21,7 @@ use topology::{ContainerId, FactKey, ImageId};
 
 use super::event::DockerEventAction;
 use crate::backoff::Backoff;
+use crate::image_names::{self, is_same_name};
 use crate::{ContainerInit, ContainerInits};
 
 /// Maximum number of containers of a daemon that root runs.
@@ -85,6 +86,8 @@ struct ContainerRecord {
     /// `None` until a list or an inspection describes the container.
     container: Option<Container>,
     is_inspected: bool,
+    /// The image in the last list. Docker lists the id instead of a name that has moved to another image.
+    listed_image: Option<String>,
     progress: InspectState,
     /// Value of [`ContainerRegistry::step`] when an event last named the container.
     touched: u64,
@@ -103,6 +106,8 @@ struct ImageRecord {
     /// Whether the daemon could not describe the image. Then there is no further request until an event names the image, or until
     /// [`ContainerRegistry::retry_refused`].
     has_failed: bool,
+    /// Whether the names of the image may have changed without an event.
+    is_outdated: bool,
 }
 
 /// Numbers of missing and incomplete containers, for the status.
@@ -182,7 +187,8 @@ impl ContainerRegistry {
             (entry.progress, entry.is_refused) = (InspectState::Idle, false);
         }
         self.images.retain(|_, entry| entry.image.is_some());
-        self.images.values_mut().for_each(|entry| entry.is_asked = false);
+        // Names can move while there is no connection.
+        self.images.values_mut().for_each(|entry| (entry.is_asked, entry.is_outdated) = (false, true));
     }
 
     /// Applies an event.
@@ -256,7 +262,10 @@ impl ContainerRegistry {
             InspectOutcome::Found(image) => Some(image),
             // The image was deleted by force while containers use it. The known facts of the image are still correct, but
             // the image has no name any more.
-            InspectOutcome::Gone => entry.image.take().map(|image| Image { tags: Vec::new(), ..image }),
+            InspectOutcome::Gone => {
+                let unknown = Image { id: id.clone(), tags: Vec::new(), size_bytes: 0, labels: BTreeMap::new() };
+                Some(Image { tags: Vec::new(), ..entry.image.clone().unwrap_or(unknown) })
+            }
             InspectOutcome::Refused | InspectOutcome::Failed => return,
         };
         self.is_changed |= image != entry.image;
@@ -360,9 +369,7 @@ impl ContainerRegistry {
         let containers = self.containers.values().filter_map(|entry| entry.container.as_ref());
         let used: BTreeSet<&ImageId> = containers.clone().filter_map(|container| container.image_id.as_ref()).collect();
         self.images.retain(|id, entry| entry.is_asked || used.contains(id));
-        let images = self.images.values().filter_map(|entry| entry.image.clone()).map(Fact::Image);
-        let containers = containers.cloned().map(Fact::Container);
-        containers.chain(images).map(|fact| (fact.key(), fact)).collect()
+        image_names::facts(containers, self.images.values().filter_map(|entry| entry.image.as_ref()))
     }
 
     /// All containers with their first processes.
@@ -439,6 +446,12 @@ impl ContainerRegistry {
         let is_known = entry.is_inspected && entry.container.as_ref().is_some_and(|known| is_same(known, &listed));
         let id = listed.id.clone();
         let image = listed.image_id.clone();
+        if entry.listed_image.as_ref() != Some(&listed.image)
+            && entry.listed_image.replace(listed.image.clone()).is_some()
+            && let Some(record) = image.as_ref().and_then(|id| self.images.get_mut(id))
+        {
+            record.is_outdated = true;
+        }
         if !entry.is_inspected && entry.container.as_ref() != Some(&listed) {
             entry.container = Some(listed);
             self.is_changed = true;
@@ -492,15 +505,16 @@ impl ContainerRegistry {
     fn want_image(&mut self, id: Option<ImageId>) {
         let Some(id) = id else { return };
         let entry = self.images.entry(id.clone()).or_default();
-        if entry.image.is_none() && !entry.is_asked && !entry.has_failed {
-            entry.is_asked = true;
+        if (entry.image.is_none() || entry.is_outdated) && !entry.is_asked && !entry.has_failed {
+            (entry.is_asked, entry.is_outdated) = (true, false);
             self.images_due.insert(id);
         }
     }
 
     fn refresh_images(&mut self, id: Option<&ImageId>, names: &[String]) {
         for (known, entry) in &mut self.images {
-            let has_name = entry.image.as_ref().is_some_and(|image| image.tags.iter().any(|tag| names.contains(tag)));
+            let mut tags = entry.image.iter().flat_map(|image| &image.tags);
+            let has_name = tags.any(|tag| names.iter().any(|name| is_same_name(tag, name)));
             if Some(known) == id || has_name {
                 entry.is_asked = true;
                 self.images_due.insert(known.clone());
@@ -512,7 +526,15 @@ impl ContainerRegistry {
 impl ContainerRecord {
     fn new(touched: u64) -> Self {
         let progress = InspectState::Idle;
-        Self { container: None, is_inspected: false, progress, touched, backoff: None, is_refused: false }
+        Self {
+            container: None,
+            is_inspected: false,
+            listed_image: None,
+            progress,
+            touched,
+            backoff: None,
+            is_refused: false,
+        }
     }
 }
 

@@ -258,3 +258,32 @@ fn an_image_that_the_daemon_refuses_is_asked_for_again_only_after_a_while() {
     list(&mut registry, Vec::new(), false);
     assert!(registry.take_facts().is_empty());
 }
+
+#[test]
+fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
+    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    let image = ImageId::new("i1").expect("an id");
+    let made = |name: &str| Container {
+        image: name.to_owned(),
+        image_id: Some(image.clone()),
+        ..container("a", ContainerState::Running)
+    };
+    let named = Image { id: image.clone(), tags: vec!["web:1".to_owned()], size_bytes: 1, labels: BTreeMap::new() };
+    list(&mut registry, vec![made("web:1")], true);
+    assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
+    registry.image_answered(&image, InspectOutcome::Found(named));
+    registry.container_answered(&id("a"), InspectOutcome::Found(made("web:1")), now);
+    list(&mut registry, vec![made("web:1")], false);
+    assert!(registry.is_settled(), "nothing has changed");
+
+    registry.forget_requests();
+    list(&mut registry, vec![made("web:1")], false);
+    assert_eq!(requests(&mut registry, now), ["image:i1"], "after a new connection");
+    list(&mut registry, vec![made("sha256:i1")], false);
+    let named = Image { id: image.clone(), tags: vec!["web:1".to_owned()], size_bytes: 1, labels: BTreeMap::new() };
+    registry.image_answered(&image, InspectOutcome::Found(named));
+    list(&mut registry, vec![made("sha256:i1")], false);
+    assert_eq!(requests(&mut registry, now), ["image:i1"], "after a list has shown the id");
+    registry.image_answered(&image, InspectOutcome::Gone);
+    assert_eq!(registry.take_facts()[&FactKey::Container(id("a"))], Fact::Container(made("i1")));
+}
