@@ -1,7 +1,7 @@
 //! Metrics of the peer for `/metrics`: its process, its sources and the mesh.
 
 use std::fmt;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use gossip::mesh::{MeshCounters, MessageByteCounts, PeerStatus, ProtocolViolation};
@@ -10,7 +10,7 @@ use procfs::process::Process;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric};
 use prometheus_client::metrics::MetricType;
-use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
@@ -28,7 +28,7 @@ struct SourceLabels {
 pub(crate) struct PeerMetrics {
     cpu: Family<SourceLabels, Gauge<f64, AtomicU64>>,
     ok: Family<SourceLabels, Gauge>,
-    lost: Family<SourceLabels, Gauge>,
+    lost: Family<SourceLabels, Counter>,
     links: Gauge,
     lag: Gauge,
     mesh: MeshCollector,
@@ -68,7 +68,7 @@ impl PeerMetrics {
                 self.ok.get_or_create(&of(*name)).set(i64::from(source.state == SourceState::Ok));
             }
             ProbeUpdate::Lost(name, lost) => {
-                self.lost.get_or_create(&of(*name)).set(signed(*lost));
+                self.lost.get_or_create(&of(*name)).inner().store(*lost, Ordering::Relaxed);
             }
             ProbeUpdate::Ended(name) => {
                 self.cpu.remove(&of(*name));
@@ -178,6 +178,7 @@ mod tests {
                 SourceStatus { state, mode: String::new(), reason: String::new() },
             ));
         }
+        metrics.observe(&ProbeUpdate::Lost(SourceId::Ebpf, 12));
         let counters = MeshCounters { frames_sent: 7, offences: [0, 3, 0, 0, 0], ..MeshCounters::default() };
         metrics.observe_mesh(&[], &counters);
         let mut text = String::new();
@@ -186,6 +187,8 @@ mod tests {
             "scope_source_cpu_ratio{source=\"process\"} 0.0025\n",
             "scope_source_ok{source=\"docker\"} 0\n",
             "scope_source_ok{source=\"host\"} 1\n",
+            "# TYPE scope_source_lost counter\n",
+            "scope_source_lost_total{source=\"ebpf\"} 12\n",
             "scope_mesh_links 0\n",
             "scope_mesh_frames_sent_total 7\n",
             "scope_mesh_sent_bytes_total{class=\"beat\"} 0\n",

@@ -1,6 +1,7 @@
 //! Metrics of the HTTP server in the OpenMetrics text format. The request histogram has the same name and labels as in Weave
 //! Scope.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use prometheus_client::encoding::{EncodeLabelSet, text};
@@ -85,7 +86,7 @@ pub(crate) struct HttpMetrics {
     connections: Gauge,
     hosts: Gauge,
     peers: Family<LivenessLabels, Gauge>,
-    version: Gauge,
+    version: Counter,
 }
 
 impl HttpMetrics {
@@ -102,7 +103,7 @@ impl HttpMetrics {
             connections: Gauge::default(),
             hosts: Gauge::default(),
             peers: Family::default(),
-            version: Gauge::default(),
+            version: Counter::default(),
         };
         metrics.register(registry.sub_registry_with_prefix("scope"), about);
         metrics.registry = registry;
@@ -122,7 +123,7 @@ impl HttpMetrics {
         to.register("http_connections", "Open connections without WebSockets", self.connections.clone());
         to.register("hosts", "Hosts on the map", self.hosts.clone());
         to.register("peers", "Known peers of the mesh, including this one", self.peers.clone());
-        to.register("cluster_version", "Number of cluster changes since the start", self.version.clone());
+        to.register("cluster_changes", "Number of cluster changes since the start", self.version.clone());
     }
 
     pub(crate) fn answered(&self, request: &RequestLabels, took: Duration) {
@@ -161,7 +162,7 @@ impl HttpMetrics {
         for (life, peers) in [("live", live), ("suspect", suspect), ("gone", gone)] {
             self.peers.get_or_create(&LivenessLabels { life }).set(i64::try_from(peers).unwrap_or(i64::MAX));
         }
-        self.version.set(i64::try_from(now.version).unwrap_or(i64::MAX));
+        self.version.inner().store(now.version, Ordering::Relaxed);
         let mut text = String::new();
         text::encode(&mut text, &self.registry).expect("writing to a String cannot fail");
         text

@@ -20,6 +20,7 @@ mod gauges;
 mod launch;
 mod matrix;
 mod mesh;
+mod metrics;
 mod packages;
 mod page;
 mod partition;
