@@ -149,7 +149,7 @@ fn of_container(id: &str, node: &NodeConnections, names: &BTreeMap<String, Strin
         let edge = Edge {
             port: cell("port").and_then(|port| port.parse().ok()),
             protocol: Some(cell("protocol").unwrap_or("tcp").to_owned()),
-            open: number("count"),
+            open: number("open"),
             ..Edge::default()
         };
         // `sent` means sent by this container, which is the server of incoming connections.
@@ -236,7 +236,7 @@ mod tests {
         let answer = json!({"connections": [
             {"id": "incoming-connections", "connections": [
                 {"nodeId": "b;<container>", "label": "db",
-                 "metadata": [cell("port", "80"), cell("count", "2"), cell("sent", "10"), cell("received", "20")]},
+                 "metadata": [cell("port", "80"), cell("count", "9"), cell("open", "2"), cell("sent", "10"), cell("received", "20")]},
             ]},
             {"id": "outgoing-connections", "connections": [
                 {"nodeId": "out-theinternet", "label": "The Internet",

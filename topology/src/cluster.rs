@@ -34,7 +34,7 @@ pub struct HostEntry {
     pub life: HostLiveness,
     /// Offset of its clock from the clock of this peer.
     pub clock: ClockOffset,
-    /// Grows with each change of facts, edges or liveness that can change a view. Gauges, images and the probe's status
+    /// Grows with each change of facts, edges or liveness that can change a view. Gauges and the probe's status
     /// cannot change a view.
     pub version: u64,
     claims: Arc<AddressClaims>,

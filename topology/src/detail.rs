@@ -4,7 +4,7 @@
 mod children;
 pub(crate) mod connection_metrics;
 mod connections;
-mod controls;
+pub(crate) mod controls;
 mod edge;
 mod edges;
 mod ports;
@@ -159,10 +159,6 @@ impl Detail {
         let kind = drawn.kind();
         let node = drawn.node(id).cloned().or_else(|| unconnected(cluster, id))?;
         let mut summary = Summary::with(&node, cluster, now, SampleSelection::All);
-        if let NodeSubject::Container { peer, container, .. } = &node.subject {
-            let image = container.image_id.as_ref().and_then(|id| cluster.host(peer)?.graph.images.get(id));
-            summary.tables.extend(image.and_then(|image| metadata::image_table(image)));
-        }
         if let NodeSubject::Host { peer, .. } = &node.subject {
             summary.tables.extend(cluster.host(peer).and_then(metadata::sources_table));
         }

@@ -155,6 +155,8 @@ pub struct FlowGauges {
     pub serials: Vec<u32>,
     /// Number of open connections.
     pub open: Vec<u32>,
+    /// Number of connections that ended in the last 15 seconds.
+    pub ended: Vec<u32>,
     /// Number of connections since the flow was first seen, including open ones.
     pub opened: Vec<u32>,
     /// Bytes per second that the flow's owner sent and the remote side acknowledged, to two significant digits.
@@ -176,6 +178,8 @@ pub struct FlowSample {
     pub at: Timestamp,
     /// Number of open connections.
     pub open: u32,
+    /// Number of connections that ended in the last 15 seconds.
+    pub ended: u32,
     /// Number of connections since the flow was first seen, including open ones.
     pub opened: u32,
     /// Bytes per second that the flow's owner sent.
@@ -201,6 +205,7 @@ impl FlowGauges {
         Some(FlowSample {
             at: self.at,
             open: at(&self.open, row),
+            ended: at(&self.ended, row),
             opened: at(&self.opened, row),
             sent: at(&self.sent, row),
             received: at(&self.received, row),

@@ -102,10 +102,7 @@ impl HostGraph {
                 false
             }
             Fact::Container(it) => put(&mut self.containers, it.id.clone(), it),
-            Fact::Image(it) => {
-                put(&mut self.images, it.id.clone(), it);
-                false
-            }
+            Fact::Image(it) => put(&mut self.images, it.id.clone(), it),
             Fact::Process(it) => put(&mut self.processes, it.id, it),
             Fact::Listener(it) => put(&mut self.listeners, it.key, it),
             Fact::Flow(it) => put(&mut self.flows, it.key, it),
@@ -125,10 +122,7 @@ impl HostGraph {
                 false
             }
             FactKey::Container(id) => self.containers.remove(id).is_some(),
-            FactKey::Image(id) => {
-                self.images.remove(id);
-                false
-            }
+            FactKey::Image(id) => self.images.remove(id).is_some(),
             FactKey::Process(id) => self.processes.remove(id).is_some(),
             FactKey::Listener(key) => self.listeners.remove(key).is_some(),
             FactKey::Flow(key) => self.flows.remove(key).is_some(),
@@ -151,6 +145,12 @@ impl HostGraph {
     #[must_use]
     pub fn container_of(&self, process: &Process) -> Option<&Arc<Container>> {
         process.container.as_ref().and_then(|id| self.containers.get(id))
+    }
+
+    /// The image of a container. `None` if the image's fact is missing.
+    #[must_use]
+    pub fn image_of(&self, container: &Container) -> Option<&Arc<Image>> {
+        container.image_id.as_ref().and_then(|id| self.images.get(id))
     }
 
     /// All listeners, with each process that owns them and its container.

@@ -72,5 +72,5 @@ pub use key::{FactKey, InvalidFactKey};
 pub use liveness::{HostLiveness, StaleSince};
 pub use metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
 pub use metric::{MetricRow, MetricSample};
-pub use node::{Node, NodeId, NodeSubject};
+pub use node::{ImageHost, Node, NodeId, NodeSubject};
 pub use view::{View, ViewKind, ViewOptions};

@@ -1,6 +1,8 @@
 //! Metadata rows and tables: a node's facts as text for people, with Weave Scope's ids, order and data types. Ages are
 //! computed here, from the times in the facts, the offset of the host's clock and the time of the request.
 
+pub(crate) mod weave_scope;
+
 use std::fmt::{Display, Write as _};
 use std::net::SocketAddr;
 
@@ -8,13 +10,11 @@ use serde::Serialize;
 
 use crate::clock_offset::ClockOffset;
 use crate::cluster::{Cluster, HostEntry};
-use crate::fact::{
-    Container, ContainerHealth, ContainerState, Host, Image, Mount, Port, Process, SourceState, SourceStatus,
-};
+use crate::fact::{Container, ContainerHealth, ContainerState, Host, Mount, Port, Process, SourceState, SourceStatus};
 use crate::id::Timestamp;
 use crate::node::{Node, NodeSubject};
 use crate::summary::container_label;
-use crate::view::options::image_name;
+use crate::view::options::{image_name, image_tag};
 
 /// One row of a node's metadata.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -75,6 +75,15 @@ pub struct MetadataTableCells {
     pub value: String,
 }
 
+/// Id and title of the table of a container's labels.
+pub(crate) const LABELS: (&str, &str) = ("docker_label_", "Docker labels");
+
+/// Id and title of the table of a container's environment variables.
+pub(crate) const ENVIRONMENT: (&str, &str) = ("docker_env_", "Environment variables");
+
+/// Stands for a hidden value.
+pub(crate) const HIDDEN: &str = "***";
+
 const TEXT: &str = "";
 const NUMBER: &str = "number";
 const DATETIME: &str = "datetime";
@@ -123,7 +132,7 @@ fn of_host(host: &Host, clock: ClockOffset, until: Timestamp) -> Vec<MetadataRow
         row("kernel_version", "Kernel version", &host.kernel, 1.0, TEXT),
         row("uptime", "Uptime", uptime, 2.0, DURATION),
         row("host_name", "Hostname", &host.name, 11.0, TEXT),
-        row("os", "OS", &host.os, 12.0, TEXT),
+        row("os_release", "Distribution", &host.os, 12.5, TEXT),
         row("local_networks", "Local networks", join(networks), 13.0, TEXT),
         row("host_scope_version", "Scope version", &host.scope_version, 14.0, TEXT),
     ]
@@ -140,8 +149,7 @@ fn of_process(process: &Process) -> Vec<MetadataRow> {
 }
 
 fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> impl Iterator<Item = MetadataRow> {
-    let name = image_name(&container.image);
-    let tag = container.image[name.len()..].split('@').next().unwrap_or_default().trim_start_matches(':');
+    let (name, tag) = (image_name(&container.image), image_tag(&container.image));
     let addresses = container.networks.values().flatten();
     let started = container.started_at.filter(|_| container.state.is_running());
     let uptime = started.map(|at| clock.ours(at).seconds_until(until).to_string()).unwrap_or_default();
@@ -242,7 +250,10 @@ pub(crate) fn join<T: Display>(values: impl IntoIterator<Item = T>) -> String {
     text
 }
 
-fn table(id: &'static str, label: &'static str, rows: impl Iterator<Item = (String, String)>) -> Option<MetadataTable> {
+fn table(
+    (id, label): (&'static str, &'static str),
+    rows: impl Iterator<Item = (String, String)>,
+) -> Option<MetadataTable> {
     let entry = |(name, value): (String, String)| MetadataTableRow {
         id: [id, &name].concat(),
         entries: MetadataTableCells { label: name, value },
@@ -256,13 +267,9 @@ fn table(id: &'static str, label: &'static str, rows: impl Iterator<Item = (Stri
 pub(crate) fn tables(node: &Node) -> Vec<MetadataTable> {
     let NodeSubject::Container { container, .. } = &node.subject else { return Vec::new() };
     let labels = container.labels.iter().map(|(name, value)| (name.clone(), value.clone()));
-    let env = container.env.iter().map(|(name, value)| (name.clone(), value.clone().unwrap_or_else(|| "***".into())));
+    let env = container.env.iter().map(|(name, value)| (name.clone(), value.clone().unwrap_or_else(|| HIDDEN.into())));
     let mounts = container.mounts.iter().map(|mount| (mount.target.clone(), mount_text(mount)));
-    let tables = [
-        table("docker_mount_", "Mounts", mounts),
-        table("docker_label_", "Docker labels", labels),
-        table("docker_env_", "Environment variables", env),
-    ];
+    let tables = [table(("docker_mount_", "Mounts"), mounts), table(LABELS, labels), table(ENVIRONMENT, env)];
     tables.into_iter().flatten().collect()
 }
 
@@ -273,16 +280,6 @@ fn mount_text(mount: &Mount) -> String {
         kind => [kind, &mount.source].join(" ").trim_end().to_owned(),
     };
     if mount.read_only { format!("{source}, read-only") } else { source }
-}
-
-/// Id, tags and size of an image.
-pub(crate) fn image_table(image: &Image) -> Option<MetadataTable> {
-    let rows = [
-        ("ID", image.id.to_string()),
-        ("Tags", join(&image.tags)),
-        ("Size", format!("{:.1} MB", megabytes(image.size_bytes))),
-    ];
-    table("image_table", "Image", rows.into_iter().map(|(name, value)| (name.to_owned(), value)))
 }
 
 /// Rows for the details of a node whose host has sent no gauges: the reason, and for a host the age of its summary.
@@ -296,7 +293,7 @@ pub(crate) fn missing_gauges(subject: &NodeSubject, entry: &HostEntry, now: Time
 /// State of each source of the host's facts.
 pub(crate) fn sources_table(entry: &HostEntry) -> Option<MetadataTable> {
     let sources = entry.graph.status.sources.iter();
-    table("host_sources_", "Sources", sources.map(|(name, source)| (name.clone(), source_text(name, source, entry))))
+    table(("host_sources_", "Sources"), sources.map(|(name, source)| (name.clone(), source_text(name, source, entry))))
 }
 
 fn word(state: SourceState) -> &'static str {
@@ -317,9 +314,4 @@ fn source_text(name: &str, source: &SourceStatus, entry: &HostEntry) -> String {
     let words = [Some(word(source.state).to_owned()), Some(source.mode.clone()), cost, lost];
     let words = join(words.into_iter().flatten().filter(|word| !word.is_empty()));
     if source.reason.is_empty() { words } else { format!("{words}: {}", source.reason) }
-}
-
-#[expect(clippy::cast_precision_loss, reason = "shown to one decimal")]
-fn megabytes(bytes: u64) -> f64 {
-    bytes as f64 / 1e6
 }

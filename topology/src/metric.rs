@@ -32,7 +32,7 @@ pub struct MetricRow {
     pub priority: f64,
     /// Samples, oldest first. `None` in summaries.
     pub samples: Option<Vec<MetricSample>>,
-    /// Smallest possible value.
+    /// Smallest value of the samples. 0 if only the newest one was selected.
     pub min: f64,
     /// Greatest possible value. If there is no limit, the greatest value of the samples.
     pub max: f64,
@@ -61,11 +61,16 @@ fn rfc3339<S: Serializer>(time: &Timestamp, serializer: S) -> Result<S::Ok, S::E
 /// The samples that a row contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SampleSelection {
-    /// Only the newest value.
+    /// Only the newest value, with the range in which values are possible.
     Newest,
-    /// All samples that are kept.
+    /// The newest value, with the range of Weave Scope. This range depends on the samples of the last [`RECENT_MS`].
+    Recent,
+    /// All samples that are kept, with the range of Weave Scope.
     All,
 }
+
+/// The period in which Weave Scope keeps samples.
+const RECENT_MS: u64 = 15_000;
 
 struct Metric {
     id: &'static str,
@@ -150,20 +155,32 @@ struct Series {
     newest: Option<MetricSample>,
     /// All samples with the oldest first, if they were selected.
     all: Option<Vec<MetricSample>>,
+    /// The smallest and the greatest value.
+    range: (f64, f64),
 }
 
 impl Series {
     fn new(keep: SampleSelection, samples: impl DoubleEndedIterator<Item = (Timestamp, f64)>) -> Self {
         let mut samples = samples.map(|(date, value)| MetricSample { date, value });
         let newest = samples.next_back();
-        let all = (keep == SampleSelection::All).then(|| samples.chain(newest.clone()).collect());
-        Self { newest, all }
+        let (at, value) = newest.as_ref().map_or((0, 0.0), |sample| (sample.date.0, sample.value));
+        let widen = |(min, max): (f64, f64), sample: &MetricSample| (min.min(sample.value), max.max(sample.value));
+        match keep {
+            SampleSelection::Newest => Self { newest, all: None, range: (0.0, value) },
+            SampleSelection::Recent => {
+                let recent = samples.rev().take_while(|sample| at.saturating_sub(sample.date.0) <= RECENT_MS);
+                Self { newest, all: None, range: recent.fold((value, value), |range, sample| widen(range, &sample)) }
+            }
+            SampleSelection::All => {
+                let all: Vec<MetricSample> = samples.chain(newest.clone()).collect();
+                Self { newest, range: all.iter().fold((value, value), widen), all: Some(all) }
+            }
+        }
     }
 
     fn row(self, metric: &Metric, max: Option<f64>) -> MetricRow {
         let newest = self.newest.as_ref();
         let samples = self.all.as_deref().unwrap_or(self.newest.as_slice());
-        let highest = || samples.iter().map(|sample| sample.value).fold(0.0, f64::max);
         MetricRow {
             id: metric.id,
             label: metric.label,
@@ -172,8 +189,8 @@ impl Series {
             value: newest.map_or(0.0, |sample| sample.value),
             value_empty: newest.is_none(),
             priority: metric.priority,
-            min: 0.0,
-            max: max.unwrap_or_else(highest),
+            min: self.range.0,
+            max: max.unwrap_or(self.range.1),
             first: samples.first().map_or(Timestamp(0), |sample| sample.date),
             last: newest.map_or(Timestamp(0), |sample| sample.date),
             samples: self.all,
@@ -254,8 +271,10 @@ fn of_process(process: &Process, host: &Host, gauges: &GaugeHistory, keep: Sampl
     let cpu = gauges.process(pid, |block| &block.cpu).map(hundredths);
     let memory = gauges.process(pid, |block| &block.memory_kib).map(kib);
     let files = gauges.process(pid, |block| &block.open_files).map(|(at, files)| (at, f64::from(files)));
+    // Weave Scope's maximum grows with the number of CPUs, although its values are shares of all CPUs too.
+    let cpus = if keep == SampleSelection::Newest { 1 } else { host.cpus.max(1) };
     vec![
-        Series::new(keep, cpu).row(&PROCESS_CPU, Some(100.0)),
+        Series::new(keep, cpu).row(&PROCESS_CPU, Some(100.0 * f64::from(cpus))),
         Series::new(keep, memory).row(&PROCESS_MEMORY, Some(number(host.memory_bytes))),
         Series::new(keep, files).row(&OPEN_FILES, process.open_files_max.map(number)),
     ]

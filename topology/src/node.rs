@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::address;
-use crate::fact::{Container, Host, Process};
+use crate::fact::{Container, Host, Image, Process};
 use crate::id::{ContainerId, HostId, ImageId};
 use crate::liveness::HostLiveness;
 use crate::services::Service;
@@ -209,6 +209,8 @@ pub enum NodeSubject {
     Group {
         /// Number of members.
         members: usize,
+        /// The hosts of the members, ordered by peer. Only groups by image have them.
+        hosts: Vec<ImageHost>,
     },
     /// A known service outside the cluster.
     Service {
@@ -220,6 +222,17 @@ pub enum NodeSubject {
         /// The host of the processes. `None` for the Internet and for unknown addresses.
         host: Option<Arc<Host>>,
     },
+}
+
+/// A host that has containers with a certain image name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ImageHost {
+    /// Its peer.
+    pub peer: HostId,
+    /// Its facts.
+    pub host: Arc<Host>,
+    /// The image of one of these containers, if it is known.
+    pub image: Option<Arc<Image>>,
 }
 
 impl NodeSubject {

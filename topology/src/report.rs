@@ -5,22 +5,29 @@
 //! for each listener and each flow, because no fact describes a single connection. The entries `Namespace`,
 //! `RemoteName` and `Services` do not exist in Weave Scope.
 
-use std::collections::BTreeMap;
+mod endpoints;
+mod node;
+mod templates;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, HostEntry};
-use crate::detail::connection_metrics::{self, ConnectionMetrics};
-use crate::fact::{Direction, Flow, FlowOwner};
+use crate::cluster::Cluster;
 use crate::id::{HostId, Timestamp};
 use crate::key::FactKey;
-use crate::liveness::HostLiveness;
-use crate::metadata;
-use crate::metric::{self, SampleSelection};
-use crate::node::{Node, NodeId, NodeSubject};
-use crate::sums;
+use crate::metadata::{self, weave_scope};
+use crate::node::{NodeId, NodeSubject};
+use crate::view::options::{image_name, image_tag};
+use node::ReportNode;
+use templates::Templates;
+
+/// The period that a report of Weave Scope covers, in nanoseconds.
+const WINDOW_NANOS: u64 = 15_000_000_000;
 
 /// The fixed description of a topology.
 struct ReportTopology {
@@ -53,7 +60,7 @@ struct Report {
 impl Serialize for Report {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let topologies: [(&str, ReportTopology, TakeNodes); 7] = [
-            ("Endpoint", ENDPOINT, take_endpoints),
+            ("Endpoint", ENDPOINT, endpoints::take),
             ("Process", PROCESS, take_processes),
             ("Container", CONTAINER, take_containers),
             ("ContainerImage", IMAGE, take_images),
@@ -65,9 +72,13 @@ impl Serialize for Report {
         map.serialize_entry("TS", &self.now.to_string())?;
         map.serialize_entry("ID", &self.cluster.version().to_string())?;
         for (name, ReportTopology { shape, label, plural }, take) in topologies {
-            let nodes = ReportNodes { report: self, take };
-            map.serialize_entry(name, &SerializedTopology { shape, label, label_plural: plural, nodes })?;
+            let templates = &RefCell::new(Templates::of(name));
+            let nodes = ReportNodes { report: self, take, templates };
+            map.serialize_entry(name, &SerializedTopology { shape, label, label_plural: plural, nodes, templates })?;
         }
+        map.serialize_entry("DNS", &dns(&self.cluster))?;
+        map.serialize_entry("Window", &WINDOW_NANOS)?;
+        map.serialize_entry("Shortcut", &false)?;
         map.serialize_entry("Services", &services(&self.cluster))?;
         map.serialize_entry("Plugins", &[(); 0])?;
         map.end()
@@ -80,15 +91,19 @@ struct SerializedTopology<'a> {
     label: &'a str,
     label_plural: &'a str,
     nodes: ReportNodes<'a>,
+    /// Must come after `nodes`, because serializing the nodes fills it.
+    #[serde(flatten)]
+    templates: &'a RefCell<Templates>,
 }
 
 /// Calls a function for each node of a topology.
-type TakeNodes = fn(&Cluster, Timestamp, &mut dyn FnMut(ReportNode<'_>));
+type TakeNodes = fn(&Cluster, Timestamp, &mut dyn FnMut(ReportNode));
 
 /// The nodes of a topology by id.
 struct ReportNodes<'a> {
     report: &'a Report,
     take: TakeNodes,
+    templates: &'a RefCell<Templates>,
 }
 
 impl Serialize for ReportNodes<'_> {
@@ -98,6 +113,7 @@ impl Serialize for ReportNodes<'_> {
         let mut result = Ok(());
         (self.take)(cluster, *now, &mut |node| {
             if result.is_ok() {
+                self.templates.borrow_mut().add(&node);
                 result = map.serialize_entry(&node.id, &node.to_json(*now));
             }
         });
@@ -106,193 +122,93 @@ impl Serialize for ReportNodes<'_> {
     }
 }
 
-/// A node of a topology. Rows without a value are left out.
-struct ReportNode<'a> {
-    id: String,
-    topology: &'a str,
-    latest: Vec<(String, String)>,
-    parents: Value,
-    metrics: Value,
-    /// Liveness of its host.
-    life: HostLiveness,
-}
-
-impl ReportNode<'_> {
-    fn to_json(&self, now: Timestamp) -> Value {
-        let value = |value: &str| json!({ "timestamp": now.to_string(), "value": value });
-        let latest = self.latest.iter().filter(|(_, text)| !text.is_empty());
-        let latest: Map<String, Value> = latest.map(|(name, text)| (name.clone(), value(text))).collect();
-        let mut node = json!({
-            "id": self.id,
-            "topology": self.topology,
-            "latest": latest,
-            "parents": self.parents,
-            "metrics": self.metrics,
-        });
-        if let Some(stale) = self.life.stale() {
-            node["stale"] = json!(stale);
-        }
-        node
-    }
-}
-
-fn rows(node: &Node, cluster: &Cluster, now: Timestamp) -> Vec<(String, String)> {
-    metadata::rows(node, cluster, now).into_iter().map(|row| (row.id.to_owned(), row.value)).collect()
-}
-
-fn metrics(node: &Node, cluster: &Cluster) -> Value {
-    let metric = |row: metric::MetricRow| {
-        let value = json!({ "samples": row.samples, "min": row.min, "max": row.max });
-        (row.id.to_owned(), value)
-    };
-    Value::Object(metric::rows(&node.subject, cluster, SampleSelection::All).into_iter().map(metric).collect())
-}
-
-fn node(id: NodeId, subject: NodeSubject, life: HostLiveness) -> Node {
-    Node { id, subject, adjacency: Vec::new(), life }
-}
-
 fn host_id(peer: &HostId) -> String {
     NodeId::Host(peer.clone()).to_string()
 }
 
-fn take_hosts(cluster: &Cluster, now: Timestamp, put: &mut dyn FnMut(ReportNode<'_>)) {
+fn take_hosts(cluster: &Cluster, now: Timestamp, put: &mut dyn FnMut(ReportNode)) {
     for (peer, entry) in cluster.hosts() {
         let subject = NodeSubject::Host { peer: peer.clone(), host: entry.graph.host.clone() };
-        let node = node(NodeId::Host(peer.clone()), subject, entry.life);
-        let (latest, metrics) = (rows(&node, cluster, now), metrics(&node, cluster));
-        put(ReportNode { id: host_id(peer), topology: "host", latest, parents: json!({}), metrics, life: entry.life });
+        put(ReportNode::of(NodeId::Host(peer.clone()), subject, "host", entry, cluster, now));
     }
 }
 
-fn take_processes(cluster: &Cluster, now: Timestamp, put: &mut dyn FnMut(ReportNode<'_>)) {
+fn take_processes(cluster: &Cluster, now: Timestamp, put: &mut dyn FnMut(ReportNode)) {
     let hosts = cluster.hosts();
     let processes =
         hosts.flat_map(|(peer, entry)| entry.graph.processes.values().map(move |process| (peer, entry, process)));
     for (peer, entry, process) in processes {
-        let graph = &entry.graph;
-        let subject = NodeSubject::Process {
-            peer: peer.clone(),
-            host: graph.host.clone(),
-            process: process.clone(),
-            container: None,
-        };
-        let node = node(NodeId::Process(peer.clone(), process.id.pid), subject, entry.life);
-        let mut latest = rows(&node, cluster, now);
-        latest.push(("name".into(), process.name.clone()));
-        let container = process.container.iter().map(|id| NodeId::Container(id.clone()).to_string());
-        let parents = json!({ "host": [host_id(peer)], "container": container.collect::<Vec<_>>() });
-        let metrics = metrics(&node, cluster);
-        put(ReportNode { id: node.id.to_string(), topology: "process", latest, parents, metrics, life: entry.life });
+        let host = entry.graph.host.clone();
+        let subject = NodeSubject::Process { peer: peer.clone(), host, process: process.clone(), container: None };
+        let mut node =
+            ReportNode::of(NodeId::Process(peer.clone(), process.id.pid), subject, "process", entry, cluster, now);
+        node.set("name", &process.name);
+        if let Some(id) = &process.container {
+            node.set("docker_container_id", id);
+            node.parents.insert("container", [NodeId::Container(id.clone()).to_string()]);
+        }
+        let image = entry.graph.container_of(process).map(|container| image_name(&container.image));
+        if let Some(name) = image.filter(|name| !name.is_empty()) {
+            node.parents.insert("container_image", [NodeId::ImageName(name.into()).to_string()]);
+        }
+        put(node);
     }
 }
 
-fn take_containers(cluster: &Cluster, now: Timestamp, put: &mut dyn FnMut(ReportNode<'_>)) {
+fn take_containers(cluster: &Cluster, now: Timestamp, put: &mut dyn FnMut(ReportNode)) {
     let hosts = cluster.hosts();
     let containers =
         hosts.flat_map(|(peer, entry)| entry.graph.containers.values().map(move |container| (peer, entry, container)));
     for (peer, entry, container) in containers {
-        let graph = &entry.graph;
-        let subject =
-            NodeSubject::Container { peer: peer.clone(), host: graph.host.clone(), container: container.clone() };
-        let node = node(NodeId::Container(container.id.clone()), subject, entry.life);
-        let mut latest = rows(&node, cluster, now);
-        latest.push(("docker_container_name".into(), container.name.clone()));
-        latest.push(("docker_container_hostname".into(), container.hostname.clone()));
-        latest.push(("docker_container_state".into(), metadata::state(container.state).into()));
-        latest.push(("docker_container_network_mode".into(), container.network_mode.clone()));
-        let labels = container.labels.iter().map(|(name, value)| (format!("docker_label_{name}"), value.clone()));
-        latest.extend(labels);
-        let image = container.image_id.iter().map(|id| NodeId::Image(id.clone()).to_string());
-        let parents = json!({ "host": [host_id(peer)], "container_image": image.collect::<Vec<_>>() });
-        let metrics = metrics(&node, cluster);
-        put(ReportNode { id: node.id.to_string(), topology: "container", latest, parents, metrics, life: entry.life });
+        let host = entry.graph.host.clone();
+        let subject = NodeSubject::Container { peer: peer.clone(), host, container: container.clone() };
+        let mut node =
+            ReportNode::of(NodeId::Container(container.id.clone()), subject, "container", entry, cluster, now);
+        node.set("docker_container_name", &container.name);
+        node.set("docker_container_hostname", &container.hostname);
+        node.set("docker_container_state", metadata::state(container.state));
+        node.set("docker_container_network_mode", &container.network_mode);
+        if container.is_in_host_network() {
+            node.set("docker_is_in_host_network", true);
+        }
+        for (name, value) in &container.labels {
+            node.set(format!("docker_label_{name}"), value);
+        }
+        for (name, value) in &container.env {
+            node.set(format!("docker_env_{name}"), value.as_deref().unwrap_or(metadata::HIDDEN));
+        }
+        let addresses = container.networks.values().flatten().map(|address| format!(";{address}"));
+        node.set("docker_container_ips_with_scopes", metadata::join(addresses));
+        if let Some(id) = &container.image_id {
+            node.set("docker_image_id", id);
+            node.parents.insert("container_image", [NodeId::Image(id.clone()).to_string()]);
+        }
+        put(node);
     }
 }
 
-fn take_images(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNode<'_>)) {
-    let hosts = cluster.hosts();
-    let images =
-        hosts.flat_map(|(peer, entry)| entry.graph.images.values().map(move |image| (&image.id, (peer, entry, image))));
+fn take_images(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNode)) {
+    let hosts = cluster.hosts().map(|(_, entry)| entry);
+    let images = hosts.flat_map(|entry| entry.graph.images.values().map(move |image| (&image.id, (entry, image))));
     // Several hosts can have the same image. The report has one node for this image.
     let images: BTreeMap<_, _> = images.collect();
-    for (peer, entry, image) in images.into_values() {
-        let labels = image.labels.iter().map(|(name, value)| (format!("docker_image_label_{name}"), value.clone()));
-        let latest = [
-            ("docker_image_id".to_owned(), image.id.to_string()),
-            ("docker_image_name".to_owned(), metadata::join(&image.tags)),
-            ("docker_image_size".to_owned(), image.size_bytes.to_string()),
-        ];
-        let id = NodeId::Image(image.id.clone()).to_string();
-        let (latest, parents) = (latest.into_iter().chain(labels).collect(), json!({ "host": [host_id(peer)] }));
-        put(ReportNode { id, topology: "container_image", latest, parents, metrics: json!({}), life: entry.life });
+    for (entry, image) in images.into_values() {
+        let mut node = ReportNode::on_host(NodeId::Image(image.id.clone()).to_string(), "container_image", entry);
+        let name = image.tags.first().map_or("", String::as_str);
+        node.set("docker_image_id", &image.id);
+        node.set("docker_image_name", image_name(name));
+        node.set("docker_image_tag", image_tag(name));
+        node.set("docker_image_size", weave_scope::size(image.size_bytes));
+        node.set("docker_image_virtual_size", weave_scope::size(image.size_bytes));
+        for (name, value) in &image.labels {
+            node.set(format!("docker_image_label_{name}"), value);
+        }
+        put(node);
     }
-}
-
-fn take_endpoints(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNode<'_>)) {
-    cluster.hosts().for_each(|(peer, entry)| take_endpoints_of(peer, entry, put));
-}
-
-fn take_endpoints_of(peer: &HostId, entry: &HostEntry, put: &mut dyn FnMut(ReportNode<'_>)) {
-    for listener in entry.graph.listeners.values() {
-        let pids = metadata::join(listener.owners.iter().map(|owner| owner.pid));
-        let latest = [
-            ("pid".to_owned(), pids),
-            ("host_node_id".to_owned(), host_id(peer)),
-            ("protocol".to_owned(), listener.key.protocol.as_str().to_owned()),
-            ("address".to_owned(), listener.key.address.to_string()),
-            ("port".to_owned(), listener.key.port.to_string()),
-        ];
-        let id = format!("{peer};{}", FactKey::Listener(listener.key));
-        put(endpoint(id, latest.into(), entry.life));
-    }
-    for flow in entry.graph.flows.values() {
-        let id = format!("{peer};{}", FactKey::Flow(flow.key));
-        put(endpoint(id, flow_rows(peer, entry, flow), entry.life));
-    }
-}
-
-/// The rows of a flow. Bytes sent and received are those of the flow's owner.
-fn flow_rows(peer: &HostId, entry: &HostEntry, flow: &Flow) -> Vec<(String, String)> {
-    fn text<V: ToString>(value: Option<V>) -> String {
-        value.map(|value| value.to_string()).unwrap_or_default()
-    }
-    let pid = match flow.key.owner {
-        FlowOwner::Process(id) => Some(id.pid),
-        FlowOwner::Netns(_) => None,
-    };
-    let direction = match flow.key.direction {
-        Direction::Incoming => "incoming",
-        Direction::Outgoing => "outgoing",
-    };
-    let remote = flow.key.remote;
-    let remote = if sums::is_sum(remote) { sums::OTHER_ADDRESSES.to_owned() } else { remote.to_string() };
-    let told = ConnectionMetrics::of_flow(entry, flow);
-    let rows = [
-        ("pid", text(pid)),
-        ("host_node_id", host_id(peer)),
-        ("direction", direction.to_owned()),
-        ("protocol", flow.key.protocol.as_str().to_owned()),
-        ("remote", remote),
-        ("port", flow.key.port.to_string()),
-        ("via", text(flow.via)),
-        ("masquerade", text(flow.masquerade)),
-        ("network_namespace", flow.netns.0.to_string()),
-        ("conn_count", text(told.open)),
-        ("conn_opened", text(told.opened)),
-        ("bytes_sent_per_second", text(told.sent)),
-        ("bytes_received_per_second", text(told.received)),
-        ("rtt_micros", text(told.rtt_micros)),
-        ("retransmits", text(told.retransmits)),
-        ("first_seen", text(connection_metrics::first_seen(entry, flow))),
-        ("last_seen", text(connection_metrics::last_seen(entry, flow))),
-        ("seen_by", metadata::join(flow.evidence.names())),
-    ];
-    rows.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// The network namespaces of all hosts, except each host's own.
-fn take_namespaces(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNode<'_>)) {
+fn take_namespaces(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNode)) {
     let hosts = cluster.hosts();
     let namespaces =
         hosts.flat_map(|(peer, entry)| entry.graph.namespaces.values().map(move |namespace| (peer, entry, namespace)));
@@ -304,12 +220,12 @@ fn take_namespaces(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNo
             ("local_networks".to_owned(), metadata::join(networks)),
         ];
         let id = format!("{peer};{}", FactKey::Namespace(namespace.netns));
-        put(ReportNode { id, topology: "namespace", latest, parents: json!({}), metrics: json!({}), life: entry.life });
+        put(ReportNode { latest, ..ReportNode::new(id, "namespace", entry.life) });
     }
 }
 
 /// The DNS names that each host knows for the remote addresses of its flows.
-fn take_names(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNode<'_>)) {
+fn take_names(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNode)) {
     let hosts = cluster.hosts();
     let names = hosts.flat_map(|(peer, entry)| entry.graph.names.values().map(move |name| (peer, entry, name)));
     for (peer, entry, name) in names {
@@ -320,23 +236,32 @@ fn take_names(cluster: &Cluster, _: Timestamp, put: &mut dyn FnMut(ReportNode<'_
             ("reverse".to_owned(), name.reverse.clone().unwrap_or_default()),
         ];
         let id = format!("{peer};{}", FactKey::RemoteName(name.address));
-        put(ReportNode {
-            id,
-            topology: "remote_name",
-            latest,
-            parents: json!({}),
-            metrics: json!({}),
-            life: entry.life,
-        });
+        put(ReportNode { latest, ..ReportNode::new(id, "remote_name", entry.life) });
     }
+}
+
+/// The names of one address.
+#[derive(Default, Serialize)]
+struct DnsRecord<'a> {
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    forward: BTreeSet<&'a String>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    reverse: BTreeSet<&'a String>,
+}
+
+/// The DNS names that all hosts know, by address.
+fn dns(cluster: &Cluster) -> BTreeMap<IpAddr, DnsRecord<'_>> {
+    let mut records = BTreeMap::<_, DnsRecord<'_>>::new();
+    for name in cluster.hosts().flat_map(|(_, entry)| entry.graph.names.values()) {
+        let record = records.entry(name.address).or_default();
+        record.forward.extend(&name.names);
+        record.reverse.extend(&name.reverse);
+    }
+    records
 }
 
 /// The rules for known services, by host. Hosts without rules are left out.
 fn services(cluster: &Cluster) -> Value {
     let rules = cluster.hosts().filter(|(_, entry)| !entry.graph.services.is_empty());
     Value::Object(rules.map(|(peer, entry)| (host_id(peer), json!(*entry.graph.services))).collect())
-}
-
-fn endpoint(id: String, latest: Vec<(String, String)>, life: HostLiveness) -> ReportNode<'static> {
-    ReportNode { id, topology: "endpoint", latest, parents: json!({}), metrics: json!({}), life }
 }

@@ -12,7 +12,7 @@ use crate::node::{Node, NodeId, NodeSubject};
 use crate::services::Service;
 use crate::view::options::image_name;
 
-/// A node with its labels and rows.
+/// A node with its labels and rows. Empty lists are omitted in JSON, because Weave Scope's page fails on them.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
@@ -27,8 +27,6 @@ pub struct Summary {
     pub rank: String,
     /// Shape of the node.
     pub shape: &'static str,
-    /// Overlay of the shape, a field of Weave Scope's format. Always empty.
-    pub tag: &'static str,
     /// Icon inside the shape. Known services can have one, and unknown hosts have the icon `unknown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub icon: Option<String>,
@@ -42,15 +40,19 @@ pub struct Summary {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stale: Option<StaleSince>,
     /// Rows with its facts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub metadata: Vec<MetadataRow>,
     /// Nodes that contain this node.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub parents: Vec<ParentNode>,
     /// Its metrics.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<MetricRow>,
     /// Tables of names and values, such as labels.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tables: Vec<MetadataTable>,
     /// Nodes it connects to.
-    #[serde(serialize_with = "texts")]
+    #[serde(serialize_with = "texts", skip_serializing_if = "Vec::is_empty")]
     pub adjacency: Vec<NodeId>,
 }
 
@@ -87,10 +89,23 @@ impl Summary {
     /// no value.
     #[must_use]
     pub fn of(node: &Node, cluster: &Cluster, now: Timestamp) -> Self {
-        Self::with(node, cluster, now, SampleSelection::Newest)
+        Self::with(node, cluster, now, SampleSelection::Recent)
     }
 
     pub(crate) fn with(node: &Node, cluster: &Cluster, now: Timestamp, samples: SampleSelection) -> Self {
+        let mut summary = Self::compact(node, cluster, now);
+        metadata::weave_scope::extend_rows(&mut summary.metadata, node);
+        summary.tables.extend(metadata::weave_scope::image_table(node, cluster));
+        if let NodeSubject::Group { hosts, .. } = &node.subject {
+            summary.parents.extend(hosts.iter().map(|it| host_parent(&it.peer, &it.host)));
+        }
+        Self { metrics: metric::rows(&node.subject, cluster, samples), ..summary }
+    }
+
+    /// The node for a stream that sends it only when it changes. It has no metrics, and nothing that only clients of Weave Scope
+    /// need.
+    #[must_use]
+    pub fn compact(node: &Node, cluster: &Cluster, now: Timestamp) -> Self {
         let Labels { label, minor, rank } = labels(node);
         Self {
             id: node.id.clone(),
@@ -98,14 +113,13 @@ impl Summary {
             label_minor: minor,
             rank,
             shape: shape(&node.id),
-            tag: "",
             icon: icon(node),
             stack: matches!(node.subject, NodeSubject::Group { .. }) || matches!(node.id, NodeId::Uncontained(_)),
             pseudo: node.id.is_pseudo(),
             stale: node.life.stale(),
             metadata: metadata::rows(node, cluster, now),
             parents: parents(&node.subject),
-            metrics: metric::rows(&node.subject, cluster, samples),
+            metrics: Vec::new(),
             tables: metadata::tables(node),
             adjacency: node.adjacency.clone(),
         }
@@ -146,7 +160,7 @@ fn labels(node: &Node) -> Labels {
         NodeSubject::Host { peer, host } => of_host(peer, host),
         NodeSubject::Process { host, process, container, .. } => of_process(host, process, container.as_deref()),
         NodeSubject::Container { host, container, .. } => of_container(host, container),
-        NodeSubject::Group { members } => of_group(&node.id, *members),
+        NodeSubject::Group { members, .. } => of_group(&node.id, *members),
         NodeSubject::Service { service } => of_service(&node.id, service),
         NodeSubject::Pseudo { host } => of_pseudo(&node.id, host.as_deref()),
     }

@@ -108,6 +108,8 @@ pub struct SumContent {
 pub struct SummedTraffic {
     /// Number of open connections.
     pub open: u32,
+    /// Number of connections that ended in the last 15 seconds.
+    pub ended: u32,
     /// Number of all connections, including open ones.
     pub opened: u32,
     /// Bytes per second that the owner sent.

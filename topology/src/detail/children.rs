@@ -23,6 +23,8 @@ const OF_PROCESSES: [TableColumn; 3] = [
     column("process_memory_usage_bytes", "Memory", false, NUMBER),
 ];
 
+const OF_IMAGES: [TableColumn; 1] = [column("container", "# Containers", true, NUMBER)];
+
 /// The containers, processes and images of a node.
 #[derive(Default)]
 struct Members {
@@ -45,7 +47,7 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, now: Timestamp)
         }
     }
     let image = |(name, (members, life)): (String, _)| {
-        node(NodeId::ImageName(name.into()), NodeSubject::Group { members }, life)
+        node(NodeId::ImageName(name.into()), NodeSubject::Group { members, hosts: Vec::new() }, life)
     };
     let images = members.images.into_iter().map(image).collect();
     let group = |id, label, topology_id, columns: &[TableColumn], nodes: Vec<Node>| ChildTable {
@@ -58,7 +60,7 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, now: Timestamp)
     let groups = [
         group("containers", "Containers", ViewKind::Containers.id(), &OF_CONTAINERS, members.containers),
         group("processes", "Processes", ViewKind::Processes.id(), &OF_PROCESSES, members.processes),
-        group("container_images", "Container images", ViewKind::ContainersByImage.id(), &[], images),
+        group("container_images", "Container images", ViewKind::ContainersByImage.id(), &OF_IMAGES, images),
     ];
     groups.into_iter().filter(|group| !group.nodes.is_empty()).collect()
 }

@@ -3,7 +3,7 @@
 //! Both ends count the same connections and bytes. Usually the larger value is taken, because the end with the smaller value
 //! has missed something. There are three exceptions:
 //!
-//! - Total number of connections (`opened`): a server's flow counts the connections of all clients from one address,
+//! - Numbers that include ended connections (`opened`, `recent`): a server's flow counts the connections of all clients from one address,
 //!   including clients that have ended. So the client's number is taken if the client's host has counted every
 //!   connection that ended.
 //! - Round trip time: the client's value is taken, because the client waits for the server.
@@ -32,6 +32,9 @@ pub struct ConnectionMetrics {
     /// Number of open connections.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open: Option<u32>,
+    /// Number of connections that were open at any time in the last 15 seconds. Only tables of connections show it.
+    #[serde(skip)]
+    pub recent: Option<u32>,
     /// Number of connections since the first one was seen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub opened: Option<u32>,
@@ -64,12 +67,14 @@ impl ConnectionMetrics {
             return Self::default();
         }
         let Some(told) = entry.gauges.flow(flow.serial) else {
-            return Self { open: (!flow.open).then_some(0), ..Self::default() };
+            let open = (!flow.open).then_some(0);
+            return Self { open, recent: open, ..Self::default() };
         };
         let is_measured = is_measured(flow);
         let bytes = |count: u64| (is_measured || count > 0).then_some(count);
         Self {
             open: Some(told.open),
+            recent: Some(told.open.saturating_add(told.ended)),
             opened: (told.opened > 0).then_some(told.opened),
             sent: bytes(told.sent),
             received: bytes(told.received),
@@ -82,6 +87,7 @@ impl ConnectionMetrics {
     fn plus(self, other: Self) -> Self {
         Self {
             open: known(self.open, other.open, u32::saturating_add),
+            recent: known(self.recent, other.recent, u32::saturating_add),
             opened: known(self.opened, other.opened, u32::saturating_add),
             sent: known(self.sent, other.sent, u64::saturating_add),
             received: known(self.received, other.received, u64::saturating_add),
@@ -95,6 +101,7 @@ impl ConnectionMetrics {
     fn joined(client: Self, all: bool, server: Self) -> Self {
         Self {
             open: client.open.max(server.open),
+            recent: client.recent.max(if all { server.open } else { server.recent }),
             opened: client.opened.filter(|_| all).or(client.opened.max(server.opened)),
             sent: client.sent.max(server.sent),
             received: client.received.max(server.received),
@@ -105,7 +112,7 @@ impl ConnectionMetrics {
 
     /// Sort key: rows with greater weight have more connections.
     pub(super) fn weight(&self) -> impl Ord + use<> {
-        (self.open, self.opened, self.sent.max(self.received))
+        (self.recent, self.opened, self.sent.max(self.received))
     }
 
     /// The same metrics, as the other end of the connections sees them.

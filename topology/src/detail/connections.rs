@@ -22,9 +22,10 @@ pub(super) const ROWS_MAX: usize = 1000;
 
 /// All possible columns. Port and count are always shown. Any other column is shown only if at least one row has a value for
 /// it. Columns with long values come last, because a panel has room for only the first few columns.
-const COLUMNS: [TableColumn; 14] = [
+const COLUMNS: [TableColumn; 15] = [
     column("port", "Port", false, "number"),
     column("count", "Count", true, "number"),
+    column("open", "Open now", false, "number"),
     column("protocol", "Protocol", false, ""),
     column("opened", "Opened", false, "number"),
     column("sent", "Sent/s", false, "filesize"),
@@ -156,7 +157,8 @@ fn cells(
     let ends = if traffic.confirmed { "both ends" } else { "one end" };
     let values = [
         ("port", Some(port.to_string())),
-        ("count", figures.open.map(|open| open.to_string())),
+        ("count", figures.recent.map(|recent| recent.to_string())),
+        ("open", figures.open.map(|open| open.to_string())),
         ("protocol", with_protocol.then(|| protocol.as_str().to_owned())),
         ("opened", figures.opened.map(|opened| opened.to_string())),
         ("sent", figures.sent.map(|bytes| bytes.to_string())),

@@ -59,7 +59,7 @@ const REMOVE: Control = Control {
 const HOST_EXEC: Control = control(1, "host_exec", "Exec shell", "fa fa-terminal");
 
 /// The controls of a node. Empty if its host is gone, because nobody could carry them out.
-pub(super) fn of(node: &Node) -> Vec<NodeControl> {
+pub(crate) fn of(node: &Node) -> Vec<NodeControl> {
     let (peer, controls) = match &node.subject {
         _ if matches!(node.life, HostLiveness::Gone { .. }) => return Vec::new(),
         NodeSubject::Host { peer, .. } => (peer, &[HOST_EXEC][..]),

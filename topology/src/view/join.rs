@@ -82,7 +82,10 @@ impl Vertex {
             }
         }
         let subject = match best.subject.as_ref()? {
-            NodeSubject::Group { .. } => NodeSubject::Group { members: total },
+            NodeSubject::Group { .. } => {
+                let hosts = self.held.iter().flat_map(|held| held.share.image_hosts()).cloned().collect();
+                NodeSubject::Group { members: total, hosts }
+            }
             other => other.clone(),
         };
         Some((subject, best.life))

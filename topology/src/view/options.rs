@@ -196,6 +196,11 @@ pub fn image_name(image: &str) -> &str {
     }
 }
 
+/// The tag of an image. Empty if it has none.
+pub(crate) fn image_tag(image: &str) -> &str {
+    image[image_name(image).len()..].split('@').next().unwrap_or_default().trim_start_matches(':')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,7 +11,7 @@ use crate::cluster::HostEntry;
 use crate::fact::{Container, Process};
 use crate::id::HostId;
 use crate::liveness::HostLiveness;
-use crate::node::{NodeId, NodeSubject};
+use crate::node::{ImageHost, NodeId, NodeSubject};
 
 /// The contribution of one host to one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,7 +27,12 @@ pub(super) struct NodeShare {
 impl NodeShare {
     /// Number of members that this host adds to a group. 0 if the node is not a group.
     pub(super) fn members(&self) -> usize {
-        if let Some(NodeSubject::Group { members }) = self.subject { members } else { 0 }
+        if let Some(NodeSubject::Group { members, .. }) = self.subject { members } else { 0 }
+    }
+
+    /// This host, if the node is a group by image.
+    pub(super) fn image_hosts(&self) -> &[ImageHost] {
+        if let Some(NodeSubject::Group { hosts, .. }) = &self.subject { hosts } else { &[] }
     }
 }
 
@@ -80,7 +85,11 @@ impl HostPart {
                 host: graph.host.clone(),
                 container: container.clone(),
             };
-            self.know(of_container(kind, &graph.peer, container), kind, subject);
+            let subject = self.know(of_container(kind, &graph.peer, container), kind, subject);
+            if let (ViewKind::ContainersByImage, Some(NodeSubject::Group { members: 1, hosts })) = (kind, subject) {
+                let image = graph.image_of(container).cloned();
+                *hosts = vec![ImageHost { peer: graph.peer.clone(), host: graph.host.clone(), image }];
+            }
         }
         if !options.hide_uncontained {
             let pseudo = NodeSubject::Pseudo { host: Some(graph.host.clone()) };
@@ -134,14 +143,20 @@ impl HostPart {
         self.shares.entry(id).or_default()
     }
 
-    fn know(&mut self, id: Option<NodeId>, kind: ViewKind, subject: impl Fn() -> NodeSubject) {
-        let Some(id) = id else { return };
-        let share = self.share(id);
-        share.subject = Some(match (kind, &share.subject) {
+    /// Adds a node, or a member to its group. Returns the subject of the node.
+    fn know(
+        &mut self,
+        id: Option<NodeId>,
+        kind: ViewKind,
+        subject: impl Fn() -> NodeSubject,
+    ) -> Option<&mut NodeSubject> {
+        let share = self.share(id?);
+        let subject = match (kind, share.subject.take()) {
             (ViewKind::Processes | ViewKind::Containers | ViewKind::Hosts, _) => subject(),
-            (_, Some(NodeSubject::Group { members })) => NodeSubject::Group { members: members + 1 },
-            (_, _) => NodeSubject::Group { members: 1 },
-        });
+            (_, Some(NodeSubject::Group { members, hosts })) => NodeSubject::Group { members: members + 1, hosts },
+            (_, _) => NodeSubject::Group { members: 1, hosts: Vec::new() },
+        };
+        Some(share.subject.insert(subject))
     }
 }
 

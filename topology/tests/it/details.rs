@@ -52,9 +52,9 @@ fn a_container_shows_parents_and_processes_and_connections() {
     in containers-by-image nginx
     in hosts a
     Processes: nginx, worker
-    Inbound client port=80 count=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
-    Inbound The Internet port=80 count=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
-    Inbound The Internet port=80 count=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Inbound client port=80 count=20 open=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
+    Inbound The Internet port=80 count=30 open=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Inbound The Internet port=80 count=40 open=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
     "#);
 }
 
@@ -65,9 +65,9 @@ fn a_process_has_a_container_and_an_image_and_a_host_as_parents() {
     in containers web
     in containers-by-image nginx
     in hosts a
-    Inbound curl port=80 count=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
-    Inbound The Internet port=80 count=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
-    Inbound The Internet port=80 count=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Inbound curl port=80 count=20 open=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
+    Inbound The Internet port=80 count=30 open=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Inbound The Internet port=80 count=40 open=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
     "#);
 }
 
@@ -78,11 +78,11 @@ fn a_host_has_its_containers_processes_and_images() {
     Containers: client, web
     Processes: backup, curl, nginx, worker
     Container images: busybox, nginx
-    Inbound a port=80 count=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
-    Inbound The Internet port=80 count=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
-    Inbound The Internet port=80 count=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
-    Outbound a port=80 count=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
-    Outbound The Internet port=443 count=50 remote=203.0.113.5 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Inbound a port=80 count=20 open=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
+    Inbound The Internet port=80 count=30 open=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Inbound The Internet port=80 count=40 open=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Outbound a port=80 count=20 open=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
+    Outbound The Internet port=443 count=50 open=50 remote=203.0.113.5 confirmed=one end first_seen=2027-01-15T08:00:00Z
     "#);
 }
 
@@ -90,21 +90,22 @@ fn a_host_has_its_containers_processes_and_images() {
 fn groups_and_pseudo_nodes_have_members_and_connections() {
     assert_snapshot!(relations(ViewKind::ContainersByImage, &NodeId::ImageName("nginx".into())), @r#"
     nginx: 1 container
+    in hosts a
     Containers: web
     Processes: nginx, worker
-    Inbound busybox port=80 count=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
-    Inbound The Internet port=80 count=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
-    Inbound The Internet port=80 count=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Inbound busybox port=80 count=20 open=20 confirmed=both ends first_seen=2027-01-15T08:00:00Z
+    Inbound The Internet port=80 count=30 open=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Inbound The Internet port=80 count=40 open=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
     "#);
     assert_snapshot!(relations(ViewKind::Containers, &NodeId::Uncontained(peer("a"))), @r#"
     Uncontained: a
     Processes: backup
-    Outbound The Internet port=443 count=50 remote=203.0.113.5 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Outbound The Internet port=443 count=50 open=50 remote=203.0.113.5 confirmed=one end first_seen=2027-01-15T08:00:00Z
     "#);
     assert_snapshot!(relations(ViewKind::Containers, &NodeId::InternetIn), @r#"
     The Internet: Inbound connections
-    Outbound web port=80 count=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
-    Outbound web port=80 count=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Outbound web port=80 count=30 open=30 remote=198.51.100.7 confirmed=one end first_seen=2027-01-15T08:00:00Z
+    Outbound web port=80 count=40 open=40 remote=198.51.100.8 confirmed=one end first_seen=2027-01-15T08:00:00Z
     "#);
 }
 
@@ -202,7 +203,7 @@ fn a_container_shows_its_health_its_orchestrator_its_network_and_its_mounts() {
         "Pod: web-0",
         "Stack: store",
         "Service: store_web",
-        "State: Running",
+        "State: Up",
         "Health: unhealthy",
         "Out of memory: a process was killed",
         "Restart #: 0",
@@ -259,7 +260,6 @@ fn a_summary_has_the_json_format_of_weave_scope() {
     let json = serde_json::to_value(&detail.summary).expect("plain data");
     insta::assert_json_snapshot!(json, @r#"
     {
-      "adjacency": [],
       "id": "612f776562000000000000000000000000000000000000000000000000000000;<container>",
       "label": "web",
       "labelMinor": "a",
@@ -280,7 +280,7 @@ fn a_summary_has_the_json_format_of_weave_scope() {
           "id": "docker_container_state_human",
           "label": "State",
           "priority": 4.0,
-          "value": "Running"
+          "value": "Up"
         },
         {
           "dataType": "number",
@@ -306,7 +306,7 @@ fn a_summary_has_the_json_format_of_weave_scope() {
           "id": "docker_container_ports",
           "label": "Ports",
           "priority": 9.0,
-          "value": "0.0.0.0:8080->80/tcp"
+          "value": "10.0.0.1:8080->80/tcp"
         },
         {
           "id": "docker_container_id",
@@ -358,8 +358,29 @@ fn a_summary_has_the_json_format_of_weave_scope() {
       ],
       "rank": "nginx",
       "shape": "hexagon",
-      "tables": [],
-      "tag": ""
+      "tables": [
+        {
+          "id": "image_table",
+          "label": "Image",
+          "rows": [
+            {
+              "entries": {
+                "label": " Name",
+                "value": "nginx"
+              },
+              "id": "image_table Name"
+            },
+            {
+              "entries": {
+                "label": " Tag",
+                "value": "1.27"
+              },
+              "id": "image_table Tag"
+            }
+          ],
+          "type": "property-list"
+        }
+      ]
     }
     "#);
 }

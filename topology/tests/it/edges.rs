@@ -44,6 +44,7 @@ pub(crate) fn told(text: &str, figures: &str) -> ClusterWriter {
         block.at = NOW;
         block.serials.push(serial.parse().expect("a serial"));
         block.open.push(value("open"));
+        block.ended.push(value("ended"));
         block.opened.push(value("opened"));
         block.sent.push(value("sent").into());
         block.received.push(value("received").into());
@@ -409,17 +410,17 @@ fn a_table_has_only_columns_with_values() {
     name(&mut writer, [203, 0, 113, 9], &["time.example"]);
     let cluster = writer.cluster();
     assert_snapshot!(connections(&cluster, ViewKind::Containers, &container("client")), @r#"
-    Outbound: port count opened sent received rtt retransmits confirmed first_seen last_seen
-      web: 80 3 120 1200 53000 0.18 2 both ends 2027-01-15T08:00:00Z 2027-01-15T08:00:00Z
+    Outbound: port count open opened sent received rtt retransmits confirmed first_seen last_seen
+      web: 80 3 3 120 1200 53000 0.18 2 both ends 2027-01-15T08:00:00Z 2027-01-15T08:00:00Z
     "#);
     assert_snapshot!(connections(&cluster, ViewKind::Containers, &container("web")), @r#"
-    Inbound: port count opened sent received rtt retransmits confirmed first_seen last_seen
-      client: 80 3 120 53000 1200 0.18 2 both ends 2027-01-15T08:00:00Z 2027-01-15T08:00:00Z
+    Inbound: port count open opened sent received rtt retransmits confirmed first_seen last_seen
+      client: 80 3 3 120 53000 1200 0.18 2 both ends 2027-01-15T08:00:00Z 2027-01-15T08:00:00Z
     "#);
     assert_snapshot!(connections(&cluster, ViewKind::Processes, &NodeId::Process(peer("a"), 40)), @r#"
-    Outbound: port count protocol opened remote name confirmed first_seen last_seen seen_by
-      The Internet: 443 0 tcp 9 203.0.113.5 one end 2027-01-15T08:00:00Z 2027-01-15T07:59:30Z
-      The Internet: 443 1 udp 1 203.0.113.9 time.example one end 2027-01-15T08:00:00Z 2027-01-15T08:00:00Z sock_diag, conntrack
+    Outbound: port count open protocol opened remote name confirmed first_seen last_seen seen_by
+      The Internet: 443 0 0 tcp 9 203.0.113.5 one end 2027-01-15T08:00:00Z 2027-01-15T07:59:30Z
+      The Internet: 443 1 1 udp 1 203.0.113.9 time.example one end 2027-01-15T08:00:00Z 2027-01-15T08:00:00Z sock_diag, conntrack
     "#);
 }
 

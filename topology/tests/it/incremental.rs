@@ -229,6 +229,7 @@ fn afresh(cluster: &Cluster) -> Cluster {
         let facts = [Fact::Host((*graph.host).clone())].into_iter();
         let facts = facts
             .chain(graph.containers.values().map(|it| Fact::Container((**it).clone())))
+            .chain(graph.images.values().map(|it| Fact::Image((**it).clone())))
             .chain(graph.processes.values().map(|it| Fact::Process((**it).clone())))
             .chain(graph.listeners.values().map(|it| Fact::Listener((**it).clone())))
             .chain(graph.flows.values().map(|it| Fact::Flow((**it).clone())))

@@ -16,3 +16,4 @@ mod resolution;
 mod search;
 mod sums;
 mod views;
+mod weave_scope;

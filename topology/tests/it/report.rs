@@ -72,6 +72,7 @@ fn a_report_contains_everything_known_about_flows() {
     bytes_received_per_second=6
     bytes_sent_per_second=5
     conn_count=1
+    conn_open=1
     conn_opened=9
     direction=outgoing
     first_seen=2027-01-15T08:00:00Z
@@ -90,7 +91,6 @@ fn a_report_contains_everything_known_about_flows() {
     "#);
     assert_snapshot!(rows("Namespace", "peer-a;netns/4026532000").join("\n"), @r#"
     host_node_id=peer-a;<host>
-    local_networks=172.17.0.2/16
     network_namespace=4026532000
     "#);
     assert_snapshot!(rows("RemoteName", "peer-a;name/203.0.113.5").join("\n"), @r#"

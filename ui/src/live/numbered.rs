@@ -306,7 +306,7 @@ impl Serialize for Summaries<'_> {
         let time = now();
         serializer.collect_seq(self.changed().map(|(streamed, node)| {
             // The metrics are in columns.
-            let summary = Summary { metrics: Vec::new(), ..Summary::of(node, &self.messages.shown, time) };
+            let summary = Summary::compact(node, &self.messages.shown, time);
             let created = condition::created_at(&node.subject, &self.messages.shown).map(|at| at.to_string());
             KeyedSummary { key: streamed.key, created, troubles: condition::troubles(&node.subject).collect(), summary }
         }))

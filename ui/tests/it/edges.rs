@@ -16,6 +16,7 @@ fn figures(sent: u64) -> Gauges {
         at: AT,
         serials: vec![1],
         open: vec![3],
+        ended: vec![4],
         opened: vec![120],
         sent: vec![sent],
         received: vec![53_000],

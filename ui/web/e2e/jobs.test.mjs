@@ -43,7 +43,7 @@ test("who talks to redis, and how much: 1 click", async () => {
   await clickNode("redis");
   await assertSeen(row("redis", "Used by", "api"));
   const cells = await row("redis", "Used by", "api").getByRole("cell").allTextContents();
-  assert.deepEqual(cells, ["3", "51.8 KB/s", "1.17 KB/s"], "open connections, sent and received by redis");
+  assert.deepEqual(cells, ["3", "3", "51.8 KB/s", "1.17 KB/s"], "recent, open, sent and received by redis");
   await assertSeen(panel("redis").getByText("3 open  ↑ 51.8 KB/s  ↓ 1.17 KB/s"));
   assert.equal(clicks, 1);
 });

@@ -109,6 +109,7 @@ function connections(id, label, rows) {
     columns: [
       { id: "port", label: "Port", dataType: "number" },
       { id: "count", label: "Count", dataType: "number", defaultSort: true },
+      { id: "open", label: "Open now", dataType: "number" },
       { id: "sent", label: "Sent/s", dataType: "filesize" },
       { id: "received", label: "Received/s", dataType: "filesize" },
       { id: "rtt", label: "RTT (ms)", dataType: "number" },
@@ -124,6 +125,7 @@ function connections(id, label, rows) {
         port,
         remote,
         count: stats?.open,
+        open: stats?.open,
         sent: stats?.sent,
         received: stats?.received,
         rtt: 0.18,

@@ -118,16 +118,16 @@ test("connections open their node or edge, and their traffic is summed up", asyn
         label: "Outbound",
         more: 5,
         connections: [
-          connection("c1", "db", { port: "5432", count: "2", sent: "1024", received: "10240" }),
-          connection("c2", "", { port: "443", count: "1", sent: "1024" }, "198.51.100.7"),
+          connection("c1", "db", { port: "5432", count: "75", open: "2", sent: "1024", received: "10240" }),
+          connection("c2", "", { port: "443", count: "1", open: "1", sent: "1024" }, "198.51.100.7"),
         ],
       },
       { id: "incoming-connections", topologyId: "containers", label: "Inbound", connections: null },
     ],
   });
   expect(rowsOf("Uses")).toEqual([
-    ["db :5432", "2", "1 KB/s", "10 KB/s"],
-    ["198.51.100.7 :443", "1", "1 KB/s", ""],
+    ["db :5432", "75", "2", "1 KB/s", "10 KB/s"],
+    ["198.51.100.7 :443", "1", "1", "1 KB/s", ""],
   ]);
   expect(screen.getByRole("heading", { name: /^Uses/ }).textContent).toContain("3 open  ↑ 2 KB/s  ↓ 10 KB/s");
   expect(screen.queryByRole("table", { name: "Used by" })).toBeNull();
@@ -156,7 +156,7 @@ test("each open port shows its program and its clients", () => {
         id: "incoming-connections",
         topologyId: "containers",
         connections: [
-          connection("c1", "client", { port: "80", count: "1" }),
+          connection("c1", "client", { port: "80", count: "1", open: "0" }),
           connection("c2", "in-theinternet", { port: "80", remote: "198.51.100.7" }, "The Internet"),
           connection("c3", "client", { port: "53", protocol: "udp" }),
         ],
@@ -165,10 +165,10 @@ test("each open port shows its program and its clients", () => {
   });
   expect(rowsOf("Used by")).toEqual([
     [":53/udp"],
-    ["client", "", "", ""],
+    ["client", "", "", "", ""],
     [":80 nginx · published at 0.0.0.0:8080"],
-    ["client", "1", "", ""],
-    ["198.51.100.7 The Internet", "", "", ""],
+    ["client", "1", "0", "", ""],
+    ["198.51.100.7 The Internet", "", "", "", ""],
     [":22 metrics · this machine only · no clients"],
   ]);
 });
@@ -176,7 +176,8 @@ test("each open port shows its program and its clients", () => {
 test("a container shows how it is doing", () => {
   const row = (id: string, value: string) => ({ id: `docker_container_${id}`, label: id, value });
   const cases: [Record<string, string>, string[], string[]][] = [
-    [{ state_human: "Running", uptime: "7384", restart_count: "0" }, ["Running for 2h 3m"], []],
+    [{ state_human: "Up 2 hours", uptime: "7384", restart_count: "0" }, ["Running for 2h 3m"], []],
+    [{ state_human: "Up About a minute (Paused)" }, ["Paused"], []],
     [{ state_human: "Exited (0)" }, ["Exited (0)"], []],
     [
       { state_human: "Exited (137)", oom_killed: "a process was killed" },

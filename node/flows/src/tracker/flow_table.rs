@@ -1,6 +1,7 @@
 //! The flows of this host with their totals and rates. A flow keeps its serial number for as long as it is in the table.
 //! After its last connection, it stays in the table for a while, so that its edge on the map fades before it disappears.
 
+mod recent;
 mod review;
 mod sums;
 
@@ -15,6 +16,7 @@ use topology::sums::is_sum;
 
 use crate::translation::RemoteEnd;
 use crate::{ClockReading, TcpInfo, TrafficTotals, free_spare_room};
+use recent::{EndedMarks, MarkTimes};
 #[cfg(test)]
 pub(super) use review::{NAMED_MAX, REGULAR_AFTER, SUMMED_KEPT};
 use review::{PortAddresses, SUMMED_MAX, ServicePort};
@@ -67,6 +69,7 @@ struct FlowEntry {
     since: Instant,
     open: TrafficTotals,
     ended: TrafficTotals,
+    marks: EndedMarks,
     rtt_micros: u32,
     /// When the flow last had an open connection, or when its last connection ended.
     active_at: Instant,
@@ -87,6 +90,7 @@ impl FlowEntry {
             since: now,
             open: TrafficTotals::default(),
             ended: TrafficTotals::default(),
+            marks: EndedMarks::default(),
             rtt_micros: 0,
             active_at: now,
             read_at: now,
@@ -140,6 +144,7 @@ impl FlowEntry {
     fn compute_rates(&mut self, now: Instant, reading_interval: Duration) {
         let elapsed = self.read_at.saturating_duration_since(self.rated_at);
         let total = self.total();
+        self.marks.push(self.ended.count);
         if !elapsed.is_zero() {
             self.sent_rate = per_second(total.sent.saturating_sub(self.rated.sent), elapsed);
             self.received_rate = per_second(total.received.saturating_sub(self.rated.received), elapsed);
@@ -157,6 +162,7 @@ impl FlowEntry {
     fn absorb(&mut self, other: &Self) {
         self.open = self.open.plus(other.open);
         self.ended = self.ended.plus(other.ended);
+        self.marks = self.marks.plus(other.marks);
         self.rated = self.rated.plus(other.rated);
         self.active_at = self.active_at.max(other.active_at);
         self.read_at = self.read_at.max(other.read_at);
@@ -187,6 +193,7 @@ pub(super) struct FlowTable {
     is_list_due: bool,
     last_serial: u32,
     rated_at: Option<Instant>,
+    mark_times: MarkTimes,
     /// Whether a flow changed since the last [`FlowTable::take_changed`].
     has_changed: bool,
     /// Whether a connection was opened or closed since the last [`FlowTable::take_activity`].
@@ -444,6 +451,7 @@ impl FlowTable {
             self.flows.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
             self.summed.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
             self.rated_at = Some(now);
+            self.mark_times.push(now);
         }
         if is_due || self.is_test_new {
             self.review(now);
@@ -465,9 +473,11 @@ impl FlowTable {
         let mut entries: Vec<&FlowEntry> = self.flows.values().collect();
         entries.sort_unstable_by_key(|entry| entry.flow.serial);
         let mut gauges = FlowGauges::default();
+        let period = self.mark_times.period(now.clock);
         for entry in entries {
             gauges.serials.push(entry.flow.serial);
             gauges.open.push(clamped(entry.open.count));
+            gauges.ended.push(entry.recently_ended(period, now.clock));
             gauges.opened.push(clamped(entry.total().count));
             gauges.sent.push(two_digits(entry.sent_rate));
             gauges.received.push(two_digits(entry.received_rate));

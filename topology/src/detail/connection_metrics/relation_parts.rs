@@ -80,6 +80,7 @@ impl TrafficAggregate {
             let is_known = |count: u64| is_measured(flow) || count > 0;
             let metrics = ConnectionMetrics {
                 open: Some(traffic.open),
+                recent: Some(traffic.open.saturating_add(traffic.ended)),
                 opened: Some(traffic.opened),
                 sent: is_known(traffic.sent).then_some(traffic.sent),
                 received: is_known(traffic.received).then_some(traffic.received),

@@ -27,6 +27,7 @@
 
   const KEYS: Readonly<Record<string, (row: ConnectionRow) => number | string>> = {
     name: ({ label }) => label.toLowerCase(),
+    count: ({ count }) => count ?? "",
     open: ({ open }) => open ?? "",
     sent: ({ sent }) => sent ?? "",
     received: ({ received }) => received ?? "",
@@ -39,8 +40,8 @@
 
   /** The initial order: the rows with the most traffic first. No column shows this order. */
   const BY_TRAFFIC: Sort = { columnId: "", descending: true };
-  const weight = ({ open, sent, received }: ConnectionRow): number =>
-    (sent ?? 0) + (received ?? 0) + (open ?? 0) / 1e6;
+  const weight = ({ count, sent, received }: ConnectionRow): number =>
+    (sent ?? 0) + (received ?? 0) + (count ?? 0) / 1e6;
 
   let sort = $state<Sort>(BY_TRAFFIC);
   let all = $state(false);
@@ -93,6 +94,7 @@
               {#if row.minor !== ""}<span class="minor">{row.minor}</span>{/if}
             </span>
           </th>
+          <td class="numeric">{row.count === null ? "" : formatNumber(row.count)}</td>
           <td class="numeric">{row.open === null ? "" : formatNumber(row.open)}</td>
           <td class="numeric">{row.sent === null ? "" : formatRate(row.sent)}</td>
           <td class="numeric">{row.received === null ? "" : formatRate(row.received)}</td>

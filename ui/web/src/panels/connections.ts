@@ -13,6 +13,8 @@ export interface ConnectionRow extends Traffic {
   minor: string;
   protocol: string;
   port: number;
+  /** Number of connections that were open at any time in the last 15 seconds. */
+  count: number | null;
   /** The other node, if it has one. */
   node: NodeCard | null;
   /** The edge between both nodes. */
@@ -64,7 +66,8 @@ function rowsOf(node: NodeDetail, group: ConnectionGroup): ConnectionRow[] {
     ...namesOf(node, connection),
     protocol: connection.values["protocol"] || "tcp",
     port: wholeNumber(connection.values["port"]),
-    open: quantity(connection.values["count"]),
+    count: quantity(connection.values["count"]),
+    open: quantity(connection.values["open"]),
     sent: quantity(connection.values["sent"]),
     received: quantity(connection.values["received"]),
     ...cardsOf(node, group, connection.nodeId),

@@ -7,7 +7,7 @@ import type { ListeningPort } from "../model/ports";
 export const panelStrings = {
   uses: "Uses",
   usedBy: "Used by",
-  connectionColumns: { name: "Name", open: "Open", sent: "Sent", received: "Received" },
+  connectionColumns: { name: "Name", count: "In 15 s", open: "Open", sent: "Sent", received: "Received" },
   port: (protocol: string, port: number): string =>
     protocol === "tcp" ? `:${port}` : `:${port}/${protocol}`,
   /** Who listens on a port, and from where people can reach it. */

@@ -14,6 +14,7 @@ use topology::Timestamp;
 use topology::fact::{Flow, FlowKey};
 use topology::sums::{LISTED_MAX, LISTED_PER_SUM_MAX, SumContent, SummedAddresses, SummedTraffic, is_sum, sum_address};
 
+use super::recent::RecentPeriod;
 use super::{FlowEntry, FlowTable, clamped, two_digits};
 use crate::ClockReading;
 
@@ -30,15 +31,17 @@ impl FlowEntry {
     fn subtract(&mut self, other: &Self) {
         self.open = self.open.minus(other.open);
         self.ended = self.ended.minus(other.ended);
+        self.marks = self.marks.minus(other.marks);
         self.rated = self.rated.minus(other.rated);
         self.sent_rate = self.sent_rate.saturating_sub(other.sent_rate);
         self.received_rate = self.received_rate.saturating_sub(other.received_rate);
     }
 
-    fn traffic(&self, now: ClockReading) -> SummedTraffic {
+    fn traffic(&self, period: RecentPeriod, now: ClockReading) -> SummedTraffic {
         let idle = now.clock.saturating_duration_since(self.active_at);
         SummedTraffic {
             open: clamped(self.open.count),
+            ended: self.recently_ended(period, now.clock),
             opened: clamped(self.total().count),
             sent: two_digits(self.sent_rate),
             received: two_digits(self.received_rate),
@@ -105,13 +108,20 @@ impl FlowTable {
             by_sum.entry(entry.sum_key()).or_default().push((entry.importance(now.clock), entry));
         }
         let per_sum = (LISTED_MAX / by_sum.len().max(1)).clamp(1, LISTED_PER_SUM_MAX);
-        let list = |(key, members)| Some(content(self.flows.get(&key)?, members, per_sum, now));
+        let period = self.mark_times.period(now.clock);
+        let list = |(key, members)| Some(content(self.flows.get(&key)?, members, per_sum, period, now));
         Some(SummedAddresses { sums: by_sum.into_iter().take(LISTED_MAX).filter_map(list).collect() })
     }
 }
 
 /// Lists the `count` most important flows of a sum. Each of `members` is a flow with its importance.
-fn content(sum: &FlowEntry, mut members: Vec<(u64, &FlowEntry)>, count: usize, now: ClockReading) -> SumContent {
+fn content(
+    sum: &FlowEntry,
+    mut members: Vec<(u64, &FlowEntry)>,
+    count: usize,
+    period: RecentPeriod,
+    now: ClockReading,
+) -> SumContent {
     let order = |(importance, entry): &(u64, &FlowEntry)| (std::cmp::Reverse(*importance), entry.flow.key.remote);
     let more = members.len().saturating_sub(count);
     if more > 0 {
@@ -123,8 +133,8 @@ fn content(sum: &FlowEntry, mut members: Vec<(u64, &FlowEntry)>, count: usize, n
     members.iter().for_each(|(_, entry)| rest.subtract(entry));
     SumContent {
         flow: sum.flow.key,
-        addresses: members.iter().map(|(_, entry)| (entry.flow.key.remote, entry.traffic(now))).collect(),
+        addresses: members.iter().map(|(_, entry)| (entry.flow.key.remote, entry.traffic(period, now))).collect(),
         more: clamped(more as u64),
-        rest: rest.traffic(now),
+        rest: rest.traffic(period, now),
     }
 }
