@@ -306,7 +306,9 @@ impl Serialize for Summaries<'_> {
         let time = now();
         serializer.collect_seq(self.changed().map(|(streamed, node)| {
             // The metrics are in columns.
-            let summary = Summary::compact(node, &self.messages.shown, time);
+            let mut summary = Summary::compact(node, &self.messages.shown, time);
+            // This is the default tag, and many containers have it.
+            summary.metadata.retain(|row| row.id != "docker_image_tag" || row.value != "latest");
             let created = condition::created_at(&node.subject, &self.messages.shown).map(|at| at.to_string());
             KeyedSummary { key: streamed.key, created, troubles: condition::troubles(&node.subject).collect(), summary }
         }))
