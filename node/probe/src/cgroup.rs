@@ -12,6 +12,7 @@ mod owner;
 mod plain;
 mod usage;
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -66,28 +67,65 @@ pub enum CgroupCreator {
     Container(ContainerId),
 }
 
-/// Parses `/proc/PID/cgroup`: lines of `hierarchy:controllers:path`. Returns the innermost container. `None` if no line
-/// names a container.
+/// A line of `/proc/PID/cgroup`: the cgroup of a process in one hierarchy.
+#[derive(Clone, Copy, Debug)]
+struct CgroupLine<'a> {
+    hierarchy: &'a str,
+    controllers: &'a str,
+    path: &'a str,
+}
+
+impl<'a> CgroupLine<'a> {
+    /// Parses lines of `hierarchy:controllers:path`.
+    fn all(text: &'a str) -> impl Iterator<Item = Self> {
+        text.lines().filter_map(|line| {
+            let mut fields = line.splitn(3, ':');
+            Some(Self { hierarchy: fields.next()?, controllers: fields.next()?, path: fields.next()? })
+        })
+    }
+
+    /// Whether every container runtime moves its processes in this hierarchy. In other hierarchies of version 1, such as `rdma`, a
+    /// process can stay in the cgroup of its runtime.
+    fn is_always_managed(self) -> bool {
+        self.controllers.split(',').any(|controller| matches!(controller, "cpuacct" | "devices" | "memory" | "pids"))
+    }
+}
+
+/// Parses `/proc/PID/cgroup`. Returns the innermost container. `None` if no line names a container.
 #[must_use]
 pub fn parse(text: &str) -> Option<CgroupMembership> {
-    let mut found: Vec<CgroupMembership> = Vec::new();
-    for line in text.lines() {
-        let mut fields = line.splitn(3, ':');
-        let (Some(hierarchy), Some(controllers), Some(path)) = (fields.next(), fields.next(), fields.next()) else {
-            continue;
-        };
-        let containers = name::containers(path);
-        if found.is_empty() {
-            found.extend(containers.iter().map(CgroupMembership::of));
-        }
-        for known in &mut found {
+    let lines: Vec<_> = CgroupLine::all(text).map(|line| (line, name::containers(line.path))).collect();
+    let mut found = nested_containers(&lines)?;
+    for known in &mut found {
+        for (line, containers) in &lines {
             let Some(container) = containers.iter().find(|container| container.id == known.id) else { continue };
-            known.paths.add(hierarchy, controllers, &path[..container.end]);
+            known.paths.add(line.hierarchy, line.controllers, &line.path[..container.end]);
         }
     }
     let inside =
         |outer: Option<CgroupMembership>, inner| Some(CgroupMembership { outer: outer.map(Box::new), ..inner });
     found.into_iter().fold(None, inside)
+}
+
+/// All containers of a process, the outermost first. With version 1, some lines can name only the outer containers.
+fn nested_containers(lines: &[(CgroupLine<'_>, Vec<name::ContainerCgroup>)]) -> Option<Vec<CgroupMembership>> {
+    let named = || lines.iter().filter(|(_, containers)| !containers.is_empty());
+    let (_, managed) = named().min_by_key(|(line, _)| !line.is_always_managed())?;
+    let contains = |containers: &[name::ContainerCgroup], id: &ContainerId| containers.iter().any(|it| it.id == *id);
+    let innermost = &managed.last()?.id;
+    let longer = named().map(|(_, containers)| containers).filter(|containers| contains(containers, innermost));
+    let longest = longer.min_by_key(|containers| Reverse(containers.len()))?;
+    let mut found: Vec<_> = longest.iter().map(CgroupMembership::of).collect();
+    // A runtime in a container can create its cgroups at the root of the hierarchies. Then only the hierarchies that it does not
+    // manage name the outer container.
+    let mut outermost = named().filter(|(line, _)| !line.is_always_managed()).filter_map(|(_, all)| all.first());
+    let outer = outermost.find(|outer| outer.creator == CgroupCreator::Host && !contains(longest, &outer.id));
+    if let Some((outer, inner)) = outer.zip(found.first_mut().filter(|inner| inner.creator == CgroupCreator::Host)) {
+        inner.creator = CgroupCreator::Container(outer.id.clone());
+        inner.runtime = if inner.runtime == DOCKER { "" } else { inner.runtime };
+        found.insert(0, CgroupMembership::of(outer));
+    }
+    Some(found)
 }
 
 impl CgroupMembership {
@@ -179,6 +217,29 @@ mod tests {
             let got = parse(&text);
             let got = got.as_ref().map(|found| (found.runtime, found.id.as_str()));
             assert_eq!(got, want.map(|(runtime, id)| (runtime, id.as_str())), "{what}");
+        }
+    }
+
+    #[test]
+    fn a_nested_container_is_found_in_any_order_of_the_hierarchies() {
+        let (a, b, c) = (id('a'), id('b'), id('c'));
+        let cases = [
+            // columns: a line that shows only outer containers, a line that shows the innermost one, expected containers
+            (format!("13:rdma:/docker/{a}"), format!("4:memory:/docker/{a}/docker/{b}"), vec![&b, &a]),
+            (format!("9:pids:/docker/{a}"), format!("0::/docker/{a}/docker/{b}"), vec![&b, &a]),
+            (format!("1:name=systemd:/docker/{a}/docker.service"), format!("4:memory:/docker/{b}"), vec![&b, &a]),
+            (format!("13:misc:/docker/{a}/docker/{b}"), format!("3:cpu:/docker/{a}/docker/{b}/{c}"), vec![&c, &b, &a]),
+            // The cgroups of a user do not take a process out of a container of the host.
+            (format!("0::/user.slice/{b}/{c}"), format!("4:memory:/docker/{a}"), vec![&a]),
+        ];
+        for (outer, inner, want) in cases {
+            for text in [format!("{outer}\n{inner}\n"), format!("{inner}\n{outer}\n")] {
+                let innermost = parse(&text).expect("a container");
+                let chain = std::iter::successors(Some(&innermost), |inner| inner.outer.as_deref());
+                assert_eq!(chain.map(|it| it.id.as_str()).collect::<Vec<_>>(), want, "{text}");
+                assert_eq!(innermost.creator == CgroupCreator::Host, want.len() == 1, "{text}");
+                assert_eq!(innermost.runtime == DOCKER, want.len() == 1, "{text}");
+            }
         }
     }
 

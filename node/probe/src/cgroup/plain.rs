@@ -6,7 +6,7 @@
 use sha2::{Digest as _, Sha256};
 use topology::ContainerId;
 
-use super::{CgroupPaths, name};
+use super::{CgroupLine, CgroupPaths, name};
 
 /// A container that only its cgroup shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,19 +34,14 @@ struct PlainCgroup<'a> {
 /// Parses `/proc/PID/cgroup`. `boot_id` distinguishes this host from all others. `None` if no line names such a container.
 #[must_use]
 pub fn parse(text: &str, boot_id: &str) -> Option<PlainContainer> {
-    let lines = text.lines().filter_map(|line| {
-        let mut fields = line.splitn(3, ':');
-        Some((fields.next()?, fields.next()?, fields.next()?))
-    });
+    let lines: Vec<_> = CgroupLine::all(text).filter_map(|line| Some((line, find(line.path)?))).collect();
+    // With version 1, the processes of a machine can stay in the service of their runtime in some hierarchies.
+    let (_, PlainCgroup { runtime, name, .. }) =
+        *lines.iter().min_by_key(|(line, cgroup)| (cgroup.runtime == "systemd", !line.is_always_managed()))?;
     let mut paths = CgroupPaths::default();
-    let mut found = None;
-    for (hierarchy, controllers, path) in lines {
-        let Some(cgroup) = find(path) else { continue };
-        if *found.get_or_insert((cgroup.runtime, cgroup.name)) == (cgroup.runtime, cgroup.name) {
-            paths.add(hierarchy, controllers, &path[..cgroup.end]);
-        }
+    for (line, cgroup) in lines.iter().filter(|(_, cgroup)| (cgroup.runtime, cgroup.name) == (runtime, name)) {
+        paths.add(line.hierarchy, line.controllers, &line.path[..cgroup.end]);
     }
-    let (runtime, name) = found?;
     Some(PlainContainer { id: id(boot_id, runtime, name), name: unescape(name), runtime, paths })
 }
 
@@ -171,6 +166,12 @@ mod tests {
         let own = || Some("/lxc/web".to_owned());
         let paths = CgroupPaths { unified: None, cpuacct: own(), memory: own() };
         assert_eq!(parse(text, "").map(|container| container.paths), Some(paths));
+    }
+
+    #[test]
+    fn a_machine_is_not_taken_for_the_service_that_started_it() {
+        let text = "9:pids:/system.slice/containerd.service\n4:memory:/default/web\n";
+        assert_eq!(parse(text, "").expect("a container").name, "web");
     }
 
     #[test]
