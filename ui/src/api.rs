@@ -77,7 +77,7 @@ pub(crate) async fn about(State(server): State<Arc<ServerState>>) -> Json<Value>
     Json(json!({
         "id": about.id,
         "version": about.version,
-        "hostname": about.hostname,
+        "hostname": server.hostname(),
         "plugins": [],
         "capabilities": { "historic_reports": false },
         "time": now().to_string(),

@@ -61,7 +61,8 @@ pub(crate) async fn check_host(
     let is_from_network = matches!(Source::of(request.extensions()), Source::Network { .. });
     if is_from_network && !ANY_NAME.contains(&request.uri().path()) {
         let authority = requested_authority(request.uri(), request.headers())?;
-        if !server.host_names.contains(authority.host()) {
+        // The host may have been renamed since the start.
+        if !server.host_names.contains(authority.host()) && plain(authority.host()) != plain(&server.hostname()) {
             return Err(ApiError::UnknownHost(quoted(authority.host())));
         }
     }

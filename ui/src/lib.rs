@@ -99,7 +99,7 @@ pub use server::{Listeners, serve};
 pub struct PeerAbout {
     /// The peer ID as text.
     pub id: String,
-    /// Name of the host.
+    /// Name of the host at the start. The name in the facts of the host replaces it.
     pub hostname: String,
     /// Version of `scope`.
     pub version: &'static str,

@@ -254,7 +254,7 @@ fn check_level(
     has_login: bool,
     needed: Level,
 ) -> Result<(), AccessError> {
-    let host = || server.about.hostname.clone();
+    let host = || server.hostname();
     let limit = server.logins.limit;
     if needed > limit {
         return Err(AccessError::SwitchedOff { host: host(), limit, needed });

@@ -8,7 +8,7 @@ use rustix::process::{Resource, getrlimit};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use topology::{Cluster, Timestamp};
+use topology::{Cluster, HostId, Timestamp};
 
 use crate::audit::AuditLog;
 use crate::client::TrustedProxies;
@@ -99,6 +99,14 @@ pub(crate) struct ServerState {
 }
 
 impl ServerState {
+    /// The name of this host, as the map shows it now.
+    pub(crate) fn hostname(&self) -> String {
+        let cluster = self.cluster.borrow();
+        let own = HostId::new(&self.about.id).ok().and_then(|id| cluster.host(&id));
+        let name = own.map(|entry| &entry.graph.host.name).filter(|name| !name.is_empty());
+        name.unwrap_or(&self.about.hostname).clone()
+    }
+
     /// Reports that a client or a peer looks at the gauges of this host.
     pub(crate) fn note_viewer(&self) {
         self.viewed_at.send_replace(Some(std::time::Instant::now()));

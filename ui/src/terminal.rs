@@ -151,7 +151,7 @@ pub(crate) fn start(
     options: TerminalOptions,
     mut request: Request,
 ) -> Result<Response, ApiError> {
-    let place = server.terminals.take(&caller.name(), &server.about.hostname)?;
+    let place = server.terminals.take(&caller.name(), &server.hostname())?;
     let upgrade = hyper::upgrade::on(&mut request);
     let request = request.map(|_| ());
     let is_expected = options.framing == Framing::Raw || credentials::offers_protocol(request.headers(), PROTOCOL);

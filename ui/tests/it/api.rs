@@ -77,6 +77,13 @@ async fn the_error_for_an_unknown_topology_lists_the_known_ones() {
 }
 
 #[tokio::test]
+async fn a_renamed_host_shows_its_new_name_and_answers_under_it() {
+    let mut served = Served::start().await;
+    served.put(Fact::Host(topology::fact::Host { name: "renamed".into(), ..Default::default() }));
+    assert_eq!(served.ask("GET", "/api", &[("host", "renamed:4040")]).await.json()["hostname"], "renamed");
+}
+
+#[tokio::test]
 async fn the_peer_describes_itself() {
     let served = Served::start().await;
     let want = json!({
