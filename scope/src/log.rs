@@ -1,5 +1,7 @@
 //! The log of a peer on standard error.
 
+mod repeated_warnings;
+
 use std::fmt;
 use std::io::{self, IsTerminal, Write};
 
@@ -8,9 +10,12 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::args::LogFormat;
 use crate::printable::{escaped, escaped_lines};
+use repeated_warnings::RepeatedWarnings;
 
 /// Starts the log. `$SCOPE_LOG` sets the level. Without it, the level is `usual`.
 pub(crate) fn start(format: LogFormat, usual: LevelFilter) {
@@ -25,9 +30,13 @@ pub(crate) fn start(format: LogFormat, usual: LevelFilter) {
     match format {
         LogFormat::Text => {
             let has_colors = io::stderr().is_terminal();
-            log.with_writer(io::stderr).with_target(false).with_ansi(has_colors).fmt_fields(EscapedFields).init();
+            let log = log.with_writer(io::stderr).with_target(false).with_ansi(has_colors).fmt_fields(EscapedFields);
+            log.finish().with(RepeatedWarnings::default()).init();
         }
-        LogFormat::Json => log.with_writer(|| EscapedWriter(io::stderr())).json().flatten_event(true).init(),
+        LogFormat::Json => {
+            let log = log.with_writer(|| EscapedWriter(io::stderr())).json().flatten_event(true);
+            log.finish().with(RepeatedWarnings::default()).init();
+        }
     }
 }
 
