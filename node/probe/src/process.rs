@@ -11,6 +11,7 @@ mod coverage;
 pub(crate) mod cpu_clock;
 mod details;
 mod display_name;
+mod living_thread;
 mod procfs;
 mod scan;
 mod scanned_process;
@@ -30,6 +31,7 @@ use topology::gauges::Gauges;
 use topology::{ContainerId, FactKey};
 
 pub use display_name::{COMMAND_LINE_BYTES_MAX, NAME_BYTES_MAX};
+pub use living_thread::living_thread;
 pub use scan::{Config, ProcessScanResult, ProcessScanner};
 pub use stat::ProcessStat;
 

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use probe::cgroup::{self, CgroupCreator, CgroupMembership};
+use probe::process::living_thread;
 use procfs::process::{Process as ProcfsProcess, all_processes_with_root};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
@@ -167,8 +168,10 @@ impl HostProcesses {
     fn read(&self, pid: u32, pidfd: OwnedFd) -> Option<HostProcess> {
         let process = ProcfsProcess::new_with_root(self.proc_root.join(pid.to_string())).ok()?;
         let stat = process.stat().ok()?;
+        let thread = (stat.state == 'Z').then(|| living_thread(&self.proc_root, pid)).flatten();
+        let path = thread.map_or_else(|| "cgroup".to_owned(), |thread| format!("task/{thread}/cgroup"));
         let mut cgroups = Vec::new();
-        process.open_relative("cgroup").ok()?.take(CGROUP_BYTES_MAX).read_to_end(&mut cgroups).ok()?;
+        process.open_relative(path).ok()?.take(CGROUP_BYTES_MAX).read_to_end(&mut cgroups).ok()?;
         let container = cgroup::parse(&String::from_utf8_lossy(&cgroups));
         Some(HostProcess { pidfd, start: stat.starttime, session: u32::try_from(stat.session).ok()?, container })
     }

@@ -44,6 +44,7 @@ rows! {
     shared_network_namespace_312: one_host::SHARED_NETNS,
     accept_before_the_peer_314: one_host::ACCEPT,
     hand_over: one_host::HAND_OVER,
+    main_thread_has_ended: one_host::WITHOUT_MAIN_THREAD,
     ipv6: one_host::V6,
     link_local_ipv6: one_host::LINK_LOCAL,
     loopback_of_the_host: one_host::HOST_LOOPBACK,

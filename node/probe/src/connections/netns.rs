@@ -35,12 +35,13 @@ use topology::{Netns, ProcessId};
 use super::netlink::{DumpExtent, NetlinkError};
 use super::sock_diag::{self, InetSocket, SocketQuery, SocketState};
 use crate::kernel_file;
-use crate::process::cpu_clock;
+use crate::process::{cpu_clock, living_thread};
 use cache::{NetnsCache, NetnsReadContext};
 use enter::{enter, on_a_thread};
 use tcp_info_schedule::{ReadingPace, TcpInfoSchedule};
 
 pub use cache::LOOK_UPS_MAX;
+pub(super) use enter::open_netns_of;
 pub use enter::run_in_netns;
 pub use tcp_info_schedule::TCP_INFO_INTERVAL;
 
@@ -419,7 +420,10 @@ impl NetnsScanner {
 
     fn scan_by_proc(&self, netns: Netns, pid: Option<u32>, ephemeral: RangeInclusive<u16>, scans: &mut NetnsScans) {
         let limit = scans.room();
-        let process = pid.map_or_else(|| "self".to_owned(), |pid| pid.to_string());
+        let process = pid.map_or_else(
+            || "thread-self".to_owned(),
+            |pid| living_thread(&self.proc_root, pid).unwrap_or(pid).to_string(),
+        );
         let net = self.proc_root.join(process).join("net");
         let of_tcp = proc_net::read(&net, Protocol::Tcp, limit);
         match of_tcp.and_then(|of_tcp| Ok((of_tcp, proc_net::read(&net, Protocol::Udp, limit)?))) {

@@ -16,7 +16,7 @@ use super::procfs::Procfs;
 use super::scanned_process::ScannedProcess;
 use super::stat::ProcessStat;
 use super::users::UserNames;
-use super::{PROCESS_SCAN_INTERVAL, PROCESSES_MAX, SHORT_PROCESS, rate};
+use super::{PROCESS_SCAN_INTERVAL, PROCESSES_MAX, SHORT_PROCESS, living_thread, rate};
 use crate::cgroup::{CgroupCreator, CgroupMembership, UnmeasuredContainers};
 use crate::host::HostResources;
 use crate::schedule::ClockReading;
@@ -314,14 +314,33 @@ impl ProcessScanner {
         let mut buffer = [0; STAT_BYTES_MAX];
         let Ok(line) = procfs.read(pid, "stat", &mut buffer) else { return false };
         let Some(stat) = ProcessStat::parse(line).filter(|stat| !stat.has_ended()) else { return false };
+        let Some((thread, stat)) = self.of_living_thread(procfs, pid, stat) else { return false };
         let known = match self.known.get_mut(&pid) {
             Some(known) if known.fact.id.start == stat.start => known,
-            _ => return !self.is_too_young(&stat, plan) && self.add_process(procfs, pid, &stat),
+            _ => return !self.is_too_young(&stat, plan) && self.add_process(procfs, pid, thread, &stat),
         };
-        (known.seen, known.cpu_clock) = (self.scans, cpu_clock);
+        (known.seen, known.cpu_clock, known.thread) = (self.scans, cpu_clock, thread);
         let is_due = known.note_exec(&stat) | is_due;
         let changed = known.take(&stat, is_due);
         changed | (is_due && known.refresh_details(procfs, &self.containers).unwrap_or(false))
+    }
+
+    /// The thread whose files show the process, and the stat with the memory that this thread shows. `None` if all threads are
+    /// ending.
+    fn of_living_thread<'a>(
+        &self,
+        procfs: &mut Procfs,
+        pid: u32,
+        stat: ProcessStat<'a>,
+    ) -> Option<(u32, ProcessStat<'a>)> {
+        if !stat.has_main_thread_ended() {
+            return Some((pid, stat));
+        }
+        let thread = living_thread(&self.config.proc_root, pid)?;
+        let mut buffer = [0; STAT_BYTES_MAX];
+        let ProcessStat { resident_pages, stack_start, .. } =
+            ProcessStat::parse(procfs.read(thread, "stat", &mut buffer).ok()?)?;
+        Some((thread, ProcessStat { resident_pages, stack_start, ..stat }))
     }
 
     /// Whether the scan leaves out a new process, because it may be a [`SHORT_PROCESS`].
@@ -333,11 +352,12 @@ impl ProcessScanner {
     }
 
     /// Adds a new process. Returns false if it has already ended.
-    fn add_process(&mut self, procfs: &mut Procfs, pid: u32, stat: &ProcessStat<'_>) -> bool {
+    fn add_process(&mut self, procfs: &mut Procfs, pid: u32, thread: u32, stat: &ProcessStat<'_>) -> bool {
         // After the first scan, a new process has started at about the time of the previous scan or later, so it has used its
         // CPU time since then. The first scan also finds old processes. It is unknown when these have used their CPU time.
         let used_before = (self.scans > 1).then_some(0);
-        let Some(mut known) = ScannedProcess::first_seen(pid, stat, used_before, procfs, &self.containers) else {
+        let Some(mut known) = ScannedProcess::first_seen(pid, thread, stat, used_before, procfs, &self.containers)
+        else {
             return false;
         };
         known.seen = self.scans;

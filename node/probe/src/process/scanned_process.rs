@@ -26,6 +26,8 @@ const THREADS_SCANS: u8 = 5;
 pub(super) struct ScannedProcess {
     /// The published fact. Its container and user are set by [`super::scan`].
     pub(super) fact: Process,
+    /// The thread whose files are read. This is the main thread, unless it has ended.
+    pub(super) thread: u32,
     /// The name of the process, shared with other probes.
     pub(super) name: Arc<str>,
     /// The container that the names of the process's cgroups show.
@@ -72,6 +74,7 @@ impl ScannedProcess {
     /// after `cpu_ticks_before`.
     pub(super) fn first_seen(
         pid: u32,
+        thread: u32,
         stat: &ProcessStat<'_>,
         cpu_ticks_before: Option<u64>,
         procfs: &mut Procfs,
@@ -79,6 +82,7 @@ impl ScannedProcess {
     ) -> Option<Self> {
         let mut known = Self {
             fact: Process::new(ProcessId { pid, start: stat.start }),
+            thread,
             name: Arc::from(""),
             membership: None,
             plain_container: None,
@@ -162,7 +166,7 @@ impl ScannedProcess {
         if self.is_kernel_thread {
             return Some(false);
         }
-        let details = ProcessDetails::read(procfs, containers, self.fact.id.pid, &self.comm)?;
+        let details = ProcessDetails::read(procfs, containers, self.thread, &self.comm)?;
         let (membership, plain_container) = (details.membership.map(Box::new), details.plain_container.map(Box::new));
         let has_moved = self.membership != membership || self.plain_container != plain_container;
         let changed = self.fact.name != details.name
@@ -191,7 +195,7 @@ impl ScannedProcess {
         if self.is_kernel_thread || !std::mem::take(&mut self.may_have_other_files) {
             return;
         }
-        if let Ok(count) = procfs.open_files(self.fact.id.pid) {
+        if let Ok(count) = procfs.open_files(self.thread) {
             self.open_files = count;
         }
     }

@@ -3,17 +3,22 @@
 /// `PF_KTHREAD` of the kernel's `sched.h`, in the `flags` field.
 const KERNEL_THREAD: u32 = 0x0020_0000;
 
+/// `PF_EXITING`, in the same field.
+const EXITING: u32 = 0x4;
+
 /// The fields of `/proc/PID/stat` that are used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProcessStat<'a> {
     /// Name of the executable, or the name that the thread gave itself. May contain any byte but NUL.
     pub comm: &'a [u8],
-    /// One letter; `Z` is a zombie.
+    /// State of the main thread, as one letter. `Z` is a zombie.
     pub state: u8,
     /// Pid of its parent.
     pub parent: u32,
     /// Whether it is a kernel thread.
     pub is_kernel_thread: bool,
+    /// Whether the main thread is ending or has ended.
+    pub is_exiting: bool,
     /// CPU time in user and kernel mode, in clock ticks.
     pub cpu_ticks: u64,
     /// Number of threads.
@@ -51,6 +56,7 @@ impl<'a> ProcessStat<'a> {
             state,
             parent: u32::try_from(parent).ok()?,
             is_kernel_thread: flags & KERNEL_THREAD != 0,
+            is_exiting: flags & EXITING != 0,
             cpu_ticks: user_ticks.saturating_add(kernel_ticks),
             threads: u32::try_from(threads).unwrap_or(u32::MAX),
             start,
@@ -62,6 +68,13 @@ impl<'a> ProcessStat<'a> {
     /// Whether the process has ended. Its entry remains until its parent has read the exit status.
     #[must_use]
     pub fn has_ended(&self) -> bool {
+        // The number of threads includes a main thread that has ended.
+        self.has_main_thread_ended() && self.threads <= 1
+    }
+
+    /// Whether the main thread has ended. Other threads may still run, see [`living_thread`](super::living_thread()).
+    #[must_use]
+    pub fn has_main_thread_ended(&self) -> bool {
         matches!(self.state, b'Z' | b'X' | b'x')
     }
 }
@@ -115,6 +128,7 @@ mod tests {
                 state: b'S',
                 parent: 17,
                 is_kernel_thread: false,
+                is_exiting: false,
                 cpu_ticks: 100,
                 threads: 3,
                 start: 88301,
@@ -130,6 +144,8 @@ mod tests {
         let kernel = line("kthreadd").replace("4194304", "2129984");
         assert!(ProcessStat::parse(kernel.as_bytes()).is_some_and(|stat| stat.is_kernel_thread && !stat.has_ended()));
         let zombie = line("sh").replace(" S ", " Z ");
+        assert!(ProcessStat::parse(zombie.as_bytes()).is_some_and(|stat| !stat.has_ended()), "two threads still run");
+        let zombie = zombie.replace(" 20 0 3 ", " 20 0 1 ");
         assert!(ProcessStat::parse(zombie.as_bytes()).is_some_and(|stat| stat.has_ended()));
     }
 

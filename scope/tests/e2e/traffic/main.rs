@@ -16,10 +16,12 @@
 //! traffic hold COUNT TO...                 opens COUNT connections to each TO, and sends a byte per second on each
 //! traffic push TO BYTES                    opens one connection and sends BYTES per second on it, evenly
 //! traffic storm TO COUNT                   sends one datagram from each of COUNT local ports
+//! traffic without-main-thread COMMAND...   runs one of the above on another thread, and ends the main thread
 //! ```
 //! `TO` is an address with a port: `10.0.0.2:80`, `[fe80::1%2]:80`.
 
 use std::error::Error;
+use std::ffi::c_long;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::fd::OwnedFd;
@@ -50,7 +52,10 @@ const FIRST_PORT: u16 = 1024;
 type Outcome = Result<(), Box<dyn Error>>;
 
 fn main() -> Outcome {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    run(&std::env::args().skip(1).collect::<Vec<_>>())
+}
+
+fn run(arguments: &[String]) -> Outcome {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match arguments[..] {
         ["serve", port] => serve(port.parse()?),
@@ -70,8 +75,22 @@ fn main() -> Outcome {
         ["hold", count, ref servers @ ..] => hold(count.parse()?, servers),
         ["push", to, bytes] => push(to.parse()?, bytes.parse()?),
         ["storm", to, count] => storm(to.parse()?, count.parse()?),
+        ["without-main-thread", ref command @ ..] => without_main_thread(command),
         _ => Err(format!("unknown arguments: {arguments:?}").into()),
     }
+}
+
+fn without_main_thread(command: &[&str]) -> Outcome {
+    /// Number of exit(2), which ends only the calling thread.
+    const EXIT: c_long = if cfg!(target_arch = "x86_64") { 60 } else { 93 };
+    unsafe extern "C" {
+        fn syscall(number: c_long, ...) -> c_long;
+    }
+    let command: Vec<String> = command.iter().map(ToString::to_string).collect();
+    thread::spawn(move || run(&command).expect("the command works"));
+    // SAFETY: the other thread uses nothing that belongs to this thread.
+    unsafe { syscall(EXIT, 0) };
+    Err("the main thread did not end".into())
 }
 
 fn serve(port: u16) -> Outcome {

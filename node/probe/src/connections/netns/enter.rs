@@ -1,6 +1,7 @@
 //! Enters a network namespace on a separate thread, through a process in that namespace.
 
 use std::fs::File;
+use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -11,6 +12,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use topology::Netns;
 
 use super::NetnsProblem;
+use crate::process::living_thread;
 use crate::schedule::thread_cpu_time;
 
 /// Runs `look` in `netns` and returns its result with the CPU time it took. `pid` is a process in that namespace. `look`
@@ -45,7 +47,18 @@ pub(super) fn on_a_thread<T: Send>(work: impl FnOnce() -> T + Send) -> Result<(T
 
 /// Moves this thread into `netns` through process `pid`. `None` if the process ended or is in another namespace now.
 pub(super) fn enter(proc_root: &Path, netns: Netns, pid: u32) -> Option<Result<(), NetnsProblem>> {
-    let link = match File::open(proc_root.join(format!("{pid}/ns/net"))) {
+    enter_file(netns, open_netns_of(proc_root, pid))
+}
+
+/// Opens the network namespace of process `pid`.
+pub(in crate::connections) fn open_netns_of(proc_root: &Path, pid: u32) -> io::Result<File> {
+    let open = |thread: u32| File::open(proc_root.join(format!("{thread}/ns/net")));
+    open(pid).or_else(|error| living_thread(proc_root, pid).map_or(Err(error), open))
+}
+
+/// Moves this thread into `netns`. `None` if the file was not found, or is another namespace.
+pub(super) fn enter_file(netns: Netns, opened: io::Result<File>) -> Option<Result<(), NetnsProblem>> {
+    let link = match opened {
         Ok(link) => link,
         Err(error) => return refused(Errno::from_io_error(&error).unwrap_or(Errno::IO)),
     };

@@ -10,6 +10,8 @@ use rustix::fs::{CWD, Mode, OFlags, RawDir, openat, readlinkat_raw};
 use rustix::io::Errno;
 use topology::ProcessId;
 
+use crate::process::living_thread;
+
 /// Maximum number of descriptors read in one update. Reading this many takes about 0.3 s. The limit is checked only between
 /// processes, so the last process can exceed it. The next update continues with the first process that was not read.
 pub const FDS_MAX: usize = 100_000;
@@ -80,7 +82,14 @@ impl FdWalk {
                 self.stopped_at.get_or_insert(*process);
                 return;
             }
-            match self.read(*process, &wanted, &mut found) {
+            let fds_before = self.walked.fds;
+            let mut result = self.read(*process, process.pid, &wanted, &mut found);
+            if self.walked.fds == fds_before
+                && let Some(thread) = living_thread(&self.proc_root, process.pid)
+            {
+                result = self.read(*process, thread, &wanted, &mut found);
+            }
+            match result {
                 Err(Errno::ACCESS | Errno::PERM) => self.walked.denied += 1,
                 // Any other error probably means that the process has ended. Its sockets are closed, or other processes hold
                 // them.
@@ -89,22 +98,29 @@ impl FdWalk {
         }
     }
 
+    /// Reads the descriptors of one thread of `process`.
     fn read(
         &mut self,
         process: ProcessId,
+        thread: u32,
         wanted: &impl Fn(u64) -> bool,
         found: &mut impl FnMut(u64, ProcessId),
     ) -> Result<(), Errno> {
-        let dir = self.open(process.pid)?;
+        let dir = self.open(thread)?;
         let mut is_same = None;
         self.entries.reserve(ENTRIES_BYTES);
         let mut entries = RawDir::new(&dir, self.entries.spare_capacity_mut());
         while let Some(entry) = entries.next() {
             let entry = entry?;
-            self.walked.fds += usize::from(!entry.file_name().to_bytes().starts_with(b"."));
+            if entry.file_name().to_bytes().starts_with(b".") {
+                continue;
+            }
+            self.walked.fds += 1;
             let Some(inode) = socket_of(&dir, entry.file_name()) else { continue };
             // By now, the pid may belong to a new process that is not in the process list yet.
-            if wanted(inode) && *is_same.get_or_insert_with(|| start_time(&dir) == Some(process.start)) {
+            if wanted(inode)
+                && *is_same.get_or_insert_with(|| start_time(&dir, process.pid, thread) == Some(process.start))
+            {
                 found(inode, process);
             }
         }
@@ -134,10 +150,11 @@ fn socket_inode(link: &[u8]) -> Option<u64> {
     str::from_utf8(digits).ok()?.parse().ok()
 }
 
-/// Start time of the process that `fd_dir` belongs to. It is read through this open directory, which stays tied to the
-/// process even if its pid is reused.
-fn start_time(fd_dir: &OwnedFd) -> Option<u64> {
-    let stat = openat(fd_dir, c"../stat", OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty()).ok()?;
+/// Start time of process `pid`. `fd_dir` belongs to its `thread`. The time is read through this open directory, which stays tied
+/// to the process even if its pid is reused.
+fn start_time(fd_dir: &OwnedFd, pid: u32, thread: u32) -> Option<u64> {
+    let path = if thread == pid { "../stat".to_owned() } else { format!("../task/{pid}/stat") };
+    let stat = openat(fd_dir, path, OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty()).ok()?;
     let mut bytes = [0; STAT_BYTES];
     let length = rustix::io::read(&stat, &mut bytes).ok()?;
     parse_start_time(&bytes[..length])

@@ -73,6 +73,23 @@ pub(crate) const HAND_OVER: Row = Row {
     }],
 };
 
+pub(crate) const WITHOUT_MAIN_THREAD: Row = Row::still(
+    |lab| {
+        let world = World::with_docker(lab, &["alpha"]);
+        let docker = world.docker();
+        docker.run("server", &[], &["traffic", "without-main-thread", "serve", "80"]);
+        let to = format!("{}:80", docker.address("server", "bridge", "IPAddress"));
+        docker.run("client", &[], &["traffic", "without-main-thread", "hold", "1", &to]);
+        world
+    },
+    &[Case {
+        what: "processes whose main thread has ended",
+        edges: &[("client", "server")],
+        processes: Processes::Exactly(&[("client/traffic", "server/traffic")]),
+        expected: CONFIRMED,
+    }],
+);
+
 pub(crate) const USER_NETWORK: Row = Row::still(
     |lab| {
         let world = World::with_docker(lab, &["alpha"]);

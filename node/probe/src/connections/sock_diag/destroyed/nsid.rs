@@ -15,7 +15,7 @@ use rustix::io::Errno;
 use topology::{Netns, ProcessId};
 
 use crate::connections::netlink::{HEADER_BYTES, NetlinkSocket, write_header};
-use crate::connections::netns::NetnsProcesses;
+use crate::connections::netns::{NetnsProcesses, open_netns_of};
 
 /// `linux/rtnetlink.h`, `linux/net_namespace.h`.
 const RTM_NEWNSID: u16 = 88;
@@ -80,7 +80,7 @@ impl NetnsIds {
 
 /// Opens the namespace, if process `pid` is in it.
 fn open(proc_root: &Path, netns: Netns, pid: u32) -> Option<File> {
-    let file = File::open(proc_root.join(format!("{pid}/ns/net"))).ok()?;
+    let file = open_netns_of(proc_root, pid).ok()?;
     (file.metadata().ok()?.ino() == netns.0).then_some(file)
 }
 
