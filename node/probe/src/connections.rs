@@ -40,6 +40,7 @@ use topology::fact::{SourceState, SourceStatus};
 use topology::gauges::Gauges;
 use topology::{Netns, ProcessId};
 
+use super::host::host_path;
 use super::process::SHORT_PROCESS;
 use super::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use super::{ProbeUpdate, ProcessTable, SourceId, UpdateSender, Viewers};
@@ -47,7 +48,9 @@ use conntrack_source::ConntrackSource;
 use destroyed_source::DestroyedSocketSource;
 use ebpf_source::EbpfSource;
 use mesh_connections::MeshConnections;
-use netns::{NetnsProcesses, NetnsScan, NetnsScanner, NetnsScans, SocketDifference};
+use netns::{
+    NetnsProcesses, NetnsScan, NetnsScanFocus, NetnsScanner, NetnsScans, NetnsWithoutProcess, SocketDifference,
+};
 use snapshot::{LISTENERS_MAX, NetnsClassifiers};
 use socket_owners::SocketOwners;
 pub use sums::SumChannels;
@@ -162,6 +165,7 @@ struct ConnectionProbe {
     mesh: MeshConnections,
     channels: ConnectionProbeChannels,
     scanner: NetnsScanner,
+    without_process: NetnsWithoutProcess,
     owners: SocketOwners,
     classifiers: NetnsClassifiers,
     ebpf: EbpfSource,
@@ -197,6 +201,7 @@ impl ConnectionProbe {
             proc_root: proc_root.to_owned(),
             mesh,
             scanner: NetnsScanner::new(proc_root),
+            without_process: NetnsWithoutProcess::new(proc_root, host_path("/run/netns").into()),
             owners: SocketOwners::new(proc_root),
             classifiers: NetnsClassifiers::default(),
             ebpf: EbpfSource::new(proc_root, sources.ebpf),
@@ -244,6 +249,7 @@ impl ConnectionProbe {
         if is_triggered {
             self.channels.nudge.trigger_round_after(SECOND_ROUND_DELAY);
         }
+        self.find_namespaces_without_process(&focus, now.clock);
         self.scanner.set_focus(focus);
         self.scanner.set_watched(self.channels.viewers.are_present(now.clock));
         self.scanner.expect_udp_sockets(&self.conntrack.take_new_udp_addresses(now.clock));
@@ -272,6 +278,22 @@ impl ConnectionProbe {
         let has_orphans = !rustix::process::geteuid().is_root() && self.has_orphans(&scans);
         let status = self.status(now.clock, &scans, is_cut || self.tracker.is_cut(), has_orphans);
         RoundReport { updates, status, other_threads_cpu_time: scans.cpu_time + listener_cpu_time }
+    }
+
+    /// Gives the scanner the namespaces that only a mount or a socket keeps alive.
+    fn find_namespaces_without_process(&mut self, focus: &NetnsScanFocus, now: Instant) {
+        let is_unknown =
+            |netns: Netns| !self.namespaces.contains_key(&netns) && !self.scanner.has_without_process(netns);
+        let has_unknown = matches!(focus, NetnsScanFocus::Only(reported) if reported.iter().copied().any(is_unknown));
+        let of_kernel = self.ebpf.take_oldest_sockets().into_iter().filter(|(netns, _)| is_unknown(*netns));
+        let candidates = of_kernel.map(|(_, socket)| socket).chain(self.owners.take_unlisted());
+        self.without_process.add_candidates(candidates, now);
+        let is_listed = |inode| self.owners.is_listed(inode);
+        let found = self.without_process.update(&self.table, &self.namespaces, has_unknown, is_listed, now);
+        // After its mount or its socket is gone, another socket can still keep a namespace alive.
+        if found.is_some_and(|found| self.scanner.set_without_process(found)) || has_unknown {
+            self.owners.ask_soon();
+        }
     }
 
     /// Passes the results of all sources to the tracker.
@@ -325,6 +347,7 @@ impl ConnectionProbe {
             }
             self.namespaces = namespaces;
             self.owners.take_processes(&self.namespaces);
+            self.without_process.take_processes(&table);
             self.table = table;
             self.table_version += 1;
         }

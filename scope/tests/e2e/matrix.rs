@@ -48,6 +48,8 @@ rows! {
     ipv6: one_host::V6,
     link_local_ipv6: one_host::LINK_LOCAL,
     loopback_of_the_host: one_host::HOST_LOOPBACK,
+    mounted_namespace_without_a_process: one_host::MOUNTED_NETNS,
+    namespace_that_only_a_socket_keeps: one_host::NETNS_OF_A_SOCKET,
     host_to_container: one_host::HOST_TO_CONTAINER,
     without_docker: one_host::NO_DOCKER,
     published_port_on_loopback: published::FROM_LOOPBACK,

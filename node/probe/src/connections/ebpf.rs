@@ -22,7 +22,7 @@ use std::time::Duration;
 pub use tracer::{NewConnectionEvents, Tracer};
 pub use watch::{TracerNews, Watcher, watch};
 
-/// Maximum number of rows in a list of socket holders, 24 bytes each. A holder is a process that has the socket open.
+/// Maximum number of rows in a list of socket holders, 32 bytes each. A holder is a process that has the socket open.
 pub const HOLDERS_MAX: usize = 500_000;
 
 /// Why `scope` was built without the BPF program. `None` if the BPF program is included.

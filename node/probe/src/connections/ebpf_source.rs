@@ -1,6 +1,6 @@
 //! The eBPF source: loads the tracer, reads it in each round, reports its state, and loads it again after a failure.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use topology::{Netns, ProcessId};
 use super::ConnectionProbeChannels;
 use super::ebpf::{self, Tracer, TracerNews, Watcher};
 use super::loss::LOSS_SHOWN;
-use super::netns::{NAMESPACES_MAX, NetnsScanFocus};
+use super::netns::{HeldSocket, NAMESPACES_MAX, NetnsScanFocus};
 use crate::backoff::Backoff;
 use crate::schedule::share;
 use crate::{ProbeUpdate, SourceId};
@@ -93,6 +93,11 @@ impl EbpfSource {
         self.holders_problem = holders_problem(&answer);
         // After an error, the caller reads /proc instead. That is slower and has the same result.
         answer.is_ok().then_some(holders)
+    }
+
+    /// Takes one socket of each network namespace from the last list of [`holders`](Self::holders).
+    pub(super) fn take_oldest_sockets(&mut self) -> BTreeMap<Netns, HeldSocket> {
+        self.tracer.as_mut().map(|(tracer, _)| tracer.take_oldest_sockets()).unwrap_or_default()
     }
 
     /// The connections that ended since the last call. Adds the state of the source to `updates` if it changed. Loads the

@@ -15,9 +15,12 @@ mod addresses;
 mod cache;
 mod counters;
 mod enter;
+mod handle;
+mod mounted;
 mod proc_net;
 mod sleep;
 mod tcp_info_schedule;
+mod without_process;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::IpAddr;
@@ -37,13 +40,16 @@ use super::sock_diag::{self, InetSocket, SocketQuery, SocketState};
 use crate::kernel_file;
 use crate::process::{cpu_clock, living_thread};
 use cache::{NetnsCache, NetnsReadContext};
-use enter::{enter, on_a_thread};
+use enter::{enter, enter_file, on_a_thread};
+use handle::NetnsHandle;
 use tcp_info_schedule::{ReadingPace, TcpInfoSchedule};
 
 pub use cache::LOOK_UPS_MAX;
 pub(super) use enter::open_netns_of;
 pub use enter::run_in_netns;
+pub(super) use handle::HeldSocket;
 pub use tcp_info_schedule::TCP_INFO_INTERVAL;
+pub(super) use without_process::NetnsWithoutProcess;
 
 /// Processes by network namespace: the namespaces to scan, and the processes through which a scan can enter them.
 pub type NetnsProcesses = BTreeMap<Netns, Vec<ProcessId>>;
@@ -230,6 +236,7 @@ pub struct NetnsScanner {
     is_watched: bool,
     focus: NetnsScanFocus,
     includes_closed: bool,
+    without_process: BTreeMap<Netns, NetnsHandle>,
     known: HashMap<Netns, NetnsCache>,
 }
 
@@ -251,6 +258,7 @@ impl NetnsScanner {
             is_watched: true,
             focus: NetnsScanFocus::default(),
             includes_closed: true,
+            without_process: BTreeMap::new(),
             known: HashMap::new(),
         }
     }
@@ -258,6 +266,17 @@ impl NetnsScanner {
     /// Sets the namespaces that every scan reads from now on.
     pub fn set_focus(&mut self, focus: NetnsScanFocus) {
         self.focus = focus;
+    }
+
+    /// Sets the namespaces that are scanned although they have no process. Returns whether an earlier one is missing now.
+    pub(super) fn set_without_process(&mut self, namespaces: BTreeMap<Netns, NetnsHandle>) -> bool {
+        let before = std::mem::replace(&mut self.without_process, namespaces);
+        before.keys().any(|netns| !self.has_without_process(*netns))
+    }
+
+    /// Whether the scans include this namespace without a process.
+    pub(super) fn has_without_process(&self, netns: Netns) -> bool {
+        self.without_process.contains_key(&netns)
     }
 
     /// Sets whether somebody looks at the figures of connections, which is the default.
@@ -306,13 +325,16 @@ impl NetnsScanner {
                 self.scan_here(netns, None, now, &mut scans);
             }
         }
-        let mut others = namespaces.iter().filter(|(netns, _)| Some(**netns) != own);
+        let without_process: Vec<(Netns, &[ProcessId])> =
+            self.without_process.keys().map(|netns| (*netns, &[][..])).collect();
+        let all = namespaces.iter().map(|(netns, processes)| (*netns, processes.as_slice())).chain(without_process);
+        let mut others = all.filter(|(netns, _)| Some(*netns) != own);
         let mut due: Vec<_> = others.by_ref().take(NAMESPACES_MAX).collect();
-        due.retain(|(netns, processes)| !self.take_unchanged(**netns, processes, now, &mut scans));
+        due.retain(|(netns, processes)| !self.take_unchanged(*netns, processes, now, &mut scans));
         if !due.is_empty() {
             let scan_due = || {
                 for (netns, processes) in due {
-                    self.scan_there(*netns, processes, now, &mut scans);
+                    self.scan_there(netns, processes, now, &mut scans);
                 }
             };
             match on_a_thread(scan_due) {
@@ -325,7 +347,9 @@ impl NetnsScanner {
         }
         // A fixed order decides which listeners are left out if there are too many.
         scans.namespaces.sort_by_key(|scan| (Some(scan.netns) != own, scan.netns));
-        self.known.retain(|netns, _| Some(*netns) == own || namespaces.contains_key(netns));
+        self.known.retain(|netns, _| {
+            Some(*netns) == own || namespaces.contains_key(netns) || self.without_process.contains_key(netns)
+        });
         scans
     }
 
@@ -344,8 +368,16 @@ impl NetnsScanner {
         can_wait
     }
 
-    /// Enters `netns` through one of its `processes` and scans it. The thread stays there.
+    /// Enters `netns` through one of its `processes` or through its handle, and scans it. The thread stays there.
     fn scan_there(&mut self, netns: Netns, processes: &[ProcessId], now: Instant, scans: &mut NetnsScans) {
+        if let Some(handle) = self.without_process.get(&netns) {
+            match enter_file(netns, handle.open(&self.proc_root)) {
+                Some(Ok(())) => self.scan_here(netns, None, now, scans),
+                Some(Err(problem)) => scans.add_problem(problem),
+                None => self.forget(netns),
+            }
+            return;
+        }
         let mut candidates = processes.iter().take(ENTRY_PROCESSES_MAX);
         match candidates.find_map(|process| enter(&self.proc_root, netns, process.pid).map(|result| (process, result)))
         {
@@ -358,7 +390,7 @@ impl NetnsScanner {
         }
     }
 
-    /// Scans `netns`, the namespace this thread is in. `pid` is a process in it, `None` for our own namespace.
+    /// Scans `netns`, the namespace this thread is in. `pid` is a process in it, if one is known.
     fn scan_here(&mut self, netns: Netns, pid: Option<u32>, now: Instant, scans: &mut NetnsScans) {
         let mut known = self.known.remove(&netns).unwrap_or_default();
         scans.visited += 1;

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use flows::free_spare_room;
 use topology::{Netns, ProcessId};
 
-use super::netns::{NetnsProcesses, NetnsScan, SocketDifference};
+use super::netns::{HeldSocket, NetnsProcesses, NetnsScan, SocketDifference};
 use super::sock_diag::{InetSocket, SocketState};
 use walk::FdWalk;
 
@@ -67,6 +67,8 @@ pub struct SocketOwners {
     met_newcomer: bool,
     /// Before the scan with this number, no socket needs a search, unless the sockets or the processes change.
     settled_until: u64,
+    /// The sockets that the last search in `/proc` has passed, and that no scan has listed.
+    unlisted: Vec<HeldSocket>,
 }
 
 #[derive(Debug)]
@@ -138,6 +140,7 @@ impl SocketOwners {
             asked_at: 0,
             met_newcomer: false,
             settled_until: 0,
+            unlisted: Vec::new(),
         }
     }
 
@@ -211,7 +214,9 @@ impl SocketOwners {
         }
         self.entries.retain(|_, entry| entry.seen == self.scan);
         free_spare_room(&mut self.entries);
-        self.walked_at.retain(|netns, _| namespaces.contains_key(netns));
+        self.walked_at.retain(|netns, _| namespaces.contains_key(netns) || scans.iter().any(|it| it.netns == *netns));
+        self.unlisted = std::mem::take(&mut walk.others);
+        self.unlisted.retain(|socket| !self.entries.contains_key(&socket.inode));
         self.resume_at = walk.stopped_at();
         self.alive = alive;
         let is_told = matches!(holders, KernelSocketHolders::Told(_));
@@ -231,6 +236,21 @@ impl SocketOwners {
         }
         self.alive = alive;
         self.settled_until = 0;
+    }
+
+    /// Whether the last scan has listed the socket `inode`.
+    pub(super) fn is_listed(&self, inode: u64) -> bool {
+        self.entries.contains_key(&inode)
+    }
+
+    /// Takes the sockets that the last search in `/proc` has passed, and that no scan has listed. Most are Unix sockets.
+    pub(super) fn take_unlisted(&mut self) -> Vec<HeldSocket> {
+        std::mem::take(&mut self.unlisted)
+    }
+
+    /// Makes one of the next [`REASK_SCANS`] updates ask the kernel for all holders.
+    pub(super) fn ask_soon(&mut self) {
+        self.askings = self.askings.max(1);
     }
 
     /// Whether the last update found, for the first time, a socket whose holder is unknown or not in the list of processes.

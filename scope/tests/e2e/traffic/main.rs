@@ -16,15 +16,17 @@
 //! traffic hold COUNT TO...                 opens COUNT connections to each TO, and sends a byte per second on each
 //! traffic push TO BYTES                    opens one connection and sends BYTES per second on it, evenly
 //! traffic storm TO COUNT                   sends one datagram from each of COUNT local ports
+//! traffic serve-in NETNS PORT              like `serve`, but only the socket is in the network namespace at this path
 //! traffic without-main-thread COMMAND...   runs one of the above on another thread, and ends the main thread
 //! ```
 //! `TO` is an address with a port: `10.0.0.2:80`, `[fe80::1%2]:80`.
 
 use std::error::Error;
-use std::ffi::c_long;
+use std::ffi::{c_int, c_long};
+use std::fs::File;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::process::Command;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -59,6 +61,7 @@ fn run(arguments: &[String]) -> Outcome {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match arguments[..] {
         ["serve", port] => serve(port.parse()?),
+        ["serve-in", netns, port] => serve_in(netns, port.parse()?),
         ["hand-over", port, seconds] => hand_over(port.parse()?, Duration::from_secs(seconds.parse()?)),
         ["serve-udp", port] => serve_udp(port.parse()?),
         ["connect", to, rate, life_ms, seconds] => {
@@ -93,8 +96,23 @@ fn without_main_thread(command: &[&str]) -> Outcome {
     Err("the main thread did not end".into())
 }
 
+fn serve_in(netns: &str, port: u16) -> Outcome {
+    unsafe extern "C" {
+        safe fn setns(fd: c_int, kind: c_int) -> c_int;
+    }
+    let listen = || {
+        let netns = File::open(netns)?;
+        assert_eq!(setns(netns.as_raw_fd(), 0), 0, "cannot enter the namespace");
+        TcpListener::bind((Ipv6Addr::UNSPECIFIED, port))
+    };
+    accept_all(&thread::scope(|scope| scope.spawn(listen).join().expect("the thread does not panic"))?)
+}
+
 fn serve(port: u16) -> Outcome {
-    let listener = TcpListener::bind((Ipv6Addr::UNSPECIFIED, port))?;
+    accept_all(&TcpListener::bind((Ipv6Addr::UNSPECIFIED, port))?)
+}
+
+fn accept_all(listener: &TcpListener) -> Outcome {
     thread::scope(|scope| {
         for _ in 0..THREADS {
             scope.spawn(|| {

@@ -16,7 +16,7 @@ pub(super) type RelationBytes = [u8; 72];
 /// `struct figures`.
 pub(super) type FiguresBytes = [u8; 40];
 /// `struct holder`.
-pub(super) type HolderBytes = [u8; 24];
+pub(super) type HolderBytes = [u8; 32];
 /// `struct client`.
 pub(super) type ClientBytes = [u8; 24];
 
@@ -48,6 +48,12 @@ impl Ticks {
 /// The inode of a socket and the process that holds it. `None` if the process is outside our pid namespace.
 pub(super) fn holder(bytes: &HolderBytes, ticks: Ticks) -> Option<(u64, ProcessId)> {
     Some((u64::from_ne_bytes(at(bytes, 0)), ticks.process(&at(bytes, 8))?))
+}
+
+/// The network namespace and the descriptor of a holder's socket. `None` unless the socket uses TCP or UDP.
+pub(super) fn netns_and_fd(bytes: &HolderBytes) -> Option<(Netns, i32)> {
+    let netns = u32::from_ne_bytes(at(bytes, 24));
+    (netns != 0).then(|| (Netns(netns.into()), i32::from_ne_bytes(at(bytes, 28))))
 }
 
 /// The network namespace and the process of a client. `None` if the process is outside our pid namespace.
@@ -161,8 +167,8 @@ mod tests {
     #[test]
     fn a_holder_outside_our_pid_namespace_is_skipped() {
         for (pid, want) in [(7, Some((99, ProcessId { pid: 7, start: 3 }))), (0, None)] {
-            let bytes = [&99_u64.to_ne_bytes()[..], &process(30_000_000, pid)].concat();
-            assert_eq!(holder(&bytes.try_into().expect("24 bytes"), TICKS), want);
+            let bytes = [&99_u64.to_ne_bytes()[..], &process(30_000_000, pid), &[0; 8]].concat();
+            assert_eq!(holder(&bytes.try_into().expect("32 bytes"), TICKS), want);
         }
     }
 

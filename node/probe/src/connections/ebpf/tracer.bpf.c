@@ -566,6 +566,8 @@ int inet_sock_set_state(u64 *ctx)
 struct holder {
 	u64 inode;
 	struct process process;
+	u32 netns; /* 0 unless the socket uses TCP or UDP */
+	u32 fd;
 };
 
 /* Lists the open sockets of all processes in the reader's pid namespace: one row for each file descriptor of a socket. */
@@ -574,10 +576,16 @@ int holders(struct bpf_iter__task_file *ctx)
 {
 	struct task_struct *task = ctx->task;
 	struct file *file = ctx->file;
+	struct socket *socket = file ? bpf_sock_from_file(file) : 0;
 	struct holder holder = {};
 
-	if (!task || !file || !bpf_sock_from_file(file))
+	if (!task || !file || !socket)
 		return 0;
+	struct sock *sk = socket->sk;
+	if (sk && (sk->__sk_common.skc_family == AF_INET || sk->__sk_common.skc_family == AF_INET6) &&
+	    (sk->sk_protocol == IPPROTO_TCP || sk->sk_protocol == IPPROTO_UDP))
+		holder.netns = sk->__sk_common.skc_net.net->ns.inum;
+	holder.fd = ctx->fd;
 	holder.inode = file->f_inode->i_ino;
 	holder.process.pid = pid_of(task->group_leader);
 	holder.process.start_ns = task->group_leader->start_boottime;

@@ -2,7 +2,7 @@
 
 mod account;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::error::Error;
 use std::fmt;
 use std::fs::File;
@@ -24,6 +24,7 @@ use topology::{Netns, ProcessId};
 use super::decode::{self, Ticks};
 use super::series_clients::SeriesClients;
 use super::{Drained, HOLDERS_MAX, LoadError, ReadError};
+use crate::connections::netns::HeldSocket;
 use account::Account;
 
 /// The compiled program. Empty if it could not be compiled.
@@ -61,6 +62,8 @@ pub struct Tracer {
     account: Account,
     /// The last result of [`Tracer::drain`].
     drained: Drained,
+    /// The oldest socket of each network namespace in the last list of holders.
+    oldest_sockets: BTreeMap<Netns, HeldSocket>,
     /// Owns the loaded programs. Dropping it also detaches the tracer from its tracepoint.
     program: Ebpf,
 }
@@ -125,6 +128,7 @@ impl Tracer {
             tasks,
             ticks,
             drained: Drained::default(),
+            oldest_sockets: BTreeMap::new(),
             account,
             program,
         };
@@ -201,9 +205,23 @@ impl Tracer {
     /// [`ReadError`] if the kernel refuses.
     pub fn holders(&mut self, holders: &mut Vec<(u64, ProcessId)>) -> Result<bool, ReadError> {
         let (bytes, is_all) = self.read_holders().map_err(|failure| ReadError(chain(&*failure)))?;
-        let rows = bytes.as_chunks().0.iter();
-        holders.extend(rows.filter_map(|row| decode::holder(row, self.ticks)));
+        self.oldest_sockets.clear();
+        for row in bytes.as_chunks().0 {
+            let Some((inode, process)) = decode::holder(row, self.ticks) else { continue };
+            holders.push((inode, process));
+            let Some((netns, fd)) = decode::netns_and_fd(row) else { continue };
+            let socket = HeldSocket { inode, process, fd };
+            let oldest = self.oldest_sockets.entry(netns).or_insert(socket);
+            if inode < oldest.inode {
+                *oldest = socket;
+            }
+        }
         Ok(is_all)
+    }
+
+    /// Takes one TCP or UDP socket of each network namespace from the last list of [`holders`](Self::holders).
+    pub(in crate::connections) fn take_oldest_sockets(&mut self) -> BTreeMap<Netns, HeldSocket> {
+        std::mem::take(&mut self.oldest_sockets)
     }
 
     fn read_holders(&mut self) -> Result<(Vec<u8>, bool), Failure> {

@@ -10,6 +10,7 @@ use rustix::fs::{CWD, Mode, OFlags, RawDir, openat, readlinkat_raw};
 use rustix::io::Errno;
 use topology::ProcessId;
 
+use crate::connections::netns::HeldSocket;
 use crate::process::living_thread;
 
 /// Maximum number of descriptors read in one update. Reading this many takes about 0.3 s. The limit is checked only between
@@ -47,6 +48,8 @@ pub(super) struct FdWalk {
     stopped_at: Option<ProcessId>,
     fds_max: usize,
     walked: FdWalkSummary,
+    /// The sockets that were not wanted, at most [`FDS_MAX`].
+    pub(super) others: Vec<HeldSocket>,
 }
 
 impl FdWalk {
@@ -54,7 +57,16 @@ impl FdWalk {
     /// begins with process `start_at`, if `processes` contains it.
     pub(super) fn new(proc_root: Arc<Path>, start_at: Option<ProcessId>, fds_max: usize) -> Self {
         let walked = FdWalkSummary::default();
-        Self { proc_root, proc_dir: None, entries: Vec::new(), start_at, stopped_at: None, fds_max, walked }
+        Self {
+            proc_root,
+            proc_dir: None,
+            entries: Vec::new(),
+            start_at,
+            stopped_at: None,
+            fds_max,
+            walked,
+            others: Vec::new(),
+        }
     }
 
     /// Statistics of this update so far.
@@ -117,10 +129,17 @@ impl FdWalk {
             }
             self.walked.fds += 1;
             let Some(inode) = socket_of(&dir, entry.file_name()) else { continue };
+            if !wanted(inode) {
+                let fd = entry.file_name().to_str().ok().and_then(|name| name.parse().ok());
+                self.others.extend(fd.filter(|_| self.others.len() < FDS_MAX).map(|fd| HeldSocket {
+                    inode,
+                    process,
+                    fd,
+                }));
+                continue;
+            }
             // By now, the pid may belong to a new process that is not in the process list yet.
-            if wanted(inode)
-                && *is_same.get_or_insert_with(|| start_time(&dir, process.pid, thread) == Some(process.start))
-            {
+            if *is_same.get_or_insert_with(|| start_time(&dir, process.pid, thread) == Some(process.start)) {
                 found(inode, process);
             }
         }

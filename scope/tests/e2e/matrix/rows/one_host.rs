@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use super::visits;
+use crate::harness::lab::Lab;
+use crate::harness::process::Process;
 use crate::harness::sockets::Awaited;
 use crate::harness::wait::{ensure, wait_for};
 use crate::matrix::row::{CONFIRMED, Case, Processes, Row};
@@ -242,6 +244,54 @@ pub(crate) const HOST_LOOPBACK: Row = Row::still(
         expected: CONFIRMED,
     }],
 );
+
+pub(crate) const MOUNTED_NETNS: Row = Row::still(
+    server_in_a_namespace_without_a_process,
+    &[Case {
+        what: "a server whose socket is in a network namespace of `ip netns` that has no process",
+        edges: &[("alpha/uncontained", "alpha/uncontained")],
+        processes: Processes::Exactly(&[("alpha/nc", "alpha/traffic")]),
+        expected: CONFIRMED,
+    }],
+);
+
+pub(crate) const NETNS_OF_A_SOCKET: Row = Row::still(
+    |lab| {
+        let world = server_in_a_namespace_without_a_process(lab);
+        world.hosts[0].run("ip", &["netns", "delete", "empty"]);
+        world
+    },
+    &[Case {
+        what: "the same, if only the socket keeps the namespace alive",
+        edges: &[("alpha/uncontained", "alpha/uncontained")],
+        processes: Processes::Exactly(&[("alpha/nc", "alpha/traffic")]),
+        expected: CONFIRMED,
+    }],
+);
+
+fn server_in_a_namespace_without_a_process(lab: &Lab) -> World {
+    let mut world = World::new(lab, &["alpha"]);
+    world.flags = &["--no-docker"];
+    let host = &world.hosts[0];
+    for command in [
+        "netns add empty",
+        "link add outer type veth peer name inner netns empty",
+        "address add 10.231.7.1/30 dev outer",
+        "link set outer up",
+        "-netns empty address add 10.231.7.2/30 dev inner",
+        "-netns empty link set inner up",
+    ] {
+        host.run("ip", &command.split(' ').collect::<Vec<_>>());
+    }
+    let server = Process::applet(host, &["traffic", "serve-in", "/run/netns/empty", "7000"]);
+    wait_for("the listener", Duration::from_secs(20), || {
+        let sockets = host.run("ip", &["netns", "exec", "empty", "cat", "/proc/net/tcp6"]);
+        ensure(sockets.lines().count() > 1, || "no socket".to_owned())
+    });
+    world.keep(server);
+    world.connect(0, "10.231.7.2", 7000);
+    world
+}
 
 pub(crate) const HOST_TO_CONTAINER: Row = Row::still(
     |lab| {

@@ -453,3 +453,31 @@ fn a_namespace_has_its_own_addresses() {
         },
     );
 }
+
+#[test]
+fn a_mounted_namespace_without_sockets_is_scanned_until_its_file_is_removed() {
+    with_new_netns(addresses_up, |thread, ()| {
+        let (netns, mounts) = (of(Path::new(PROC), thread).unwrap(), tempfile::tempdir().unwrap());
+        let mut finder = NetnsWithoutProcess::new(Path::new(PROC), mounts.path().to_owned());
+        let (mut scanner, now) = (NetnsScanner::new(Path::new(PROC)), Instant::now());
+        let mut is_scanned = |second: u64| {
+            // The clock of the file system is too coarse for changes that follow each other at once.
+            let changed_at = std::time::UNIX_EPOCH + Duration::from_secs(second);
+            std::fs::File::open(mounts.path()).unwrap().set_modified(changed_at).unwrap();
+            if let Some(found) = finder.update(&flows::ProcessTable::default(), &ourselves(), true, |_| false, now) {
+                scanner.set_without_process(found);
+            }
+            scanner
+                .scan(&ourselves(), now)
+                .namespaces
+                .iter()
+                .any(|scan| scan.netns == netns && !scan.networks.is_empty())
+        };
+        assert!(!is_scanned(1));
+        // A link works like a mount, and a failed test leaves nothing behind.
+        std::os::unix::fs::symlink(format!("/proc/{thread}/ns/net"), mounts.path().join("blue")).unwrap();
+        assert!(is_scanned(2));
+        std::fs::remove_file(mounts.path().join("blue")).unwrap();
+        assert!(!is_scanned(3));
+    });
+}

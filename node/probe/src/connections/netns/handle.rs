@@ -1,0 +1,105 @@
+//! Ways to open a network namespace that has no process.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::{AsRawFd as _, FromRawFd as _, RawFd};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+
+use rustix::io::Errno;
+use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+use topology::{Netns, ProcessId};
+
+use crate::process::living_thread;
+
+/// `SIOCGSKNS` of `linux/sockios.h`: opens the network namespace of a socket.
+const OPEN_NETNS_OF_SOCKET: libc::Ioctl = 0x894c;
+
+/// `PIDFD_THREAD` of `linux/pidfd.h`, since Linux 6.9.
+const OF_THREAD: PidfdFlags = PidfdFlags::from_bits_retain(libc::O_EXCL.cast_unsigned());
+
+/// Maximum number of threads of a process that are searched for a namespace.
+const THREADS_MAX: usize = 1024;
+
+/// The thing that keeps a namespace alive. A handle only names this thing, so the handle itself keeps nothing alive.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::connections) enum NetnsHandle {
+    /// A mount of the namespace, or the file `ns/net` of a thread.
+    File(PathBuf),
+    /// A socket in the namespace.
+    Socket(HeldSocket),
+}
+
+impl NetnsHandle {
+    /// Opens the namespace. The caller must check that it is still the same one.
+    pub(super) fn open(&self, proc_root: &Path) -> io::Result<File> {
+        match self {
+            Self::File(path) => File::open(path),
+            Self::Socket(socket) => socket.open_netns(proc_root),
+        }
+    }
+
+    /// Whether the handle still leads to `netns`.
+    pub(super) fn is_valid(&self, proc_root: &Path, netns: Netns) -> bool {
+        match self {
+            Self::File(path) => fs::metadata(path).is_ok_and(|file| file.ino() == netns.0),
+            Self::Socket(socket) => socket.path(proc_root).is_some(),
+        }
+    }
+}
+
+/// A file descriptor of a socket in another process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::connections) struct HeldSocket {
+    pub(in crate::connections) inode: u64,
+    pub(in crate::connections) process: ProcessId,
+    pub(in crate::connections) fd: RawFd,
+}
+
+impl HeldSocket {
+    /// Whether the socket is still open, and uses TCP or UDP.
+    pub(super) fn is_tcp_or_udp(self, proc_root: &Path) -> bool {
+        let mut name = [0_u8; 32];
+        let read = |path| rustix::fs::getxattr(path, "system.sockprotoname", &mut name).ok();
+        self.path(proc_root).and_then(read).is_some() && (name.starts_with(b"TCP") || name.starts_with(b"UDP"))
+    }
+
+    /// The namespace of the socket, and a handle of it. A thread in that namespace is preferred, because it outlives its sockets.
+    pub(super) fn find_netns(self, proc_root: &Path) -> Option<(Netns, NetnsHandle)> {
+        let netns = Netns(self.open_netns(proc_root).ok()?.metadata().ok()?.ino());
+        let threads = fs::read_dir(proc_root.join(format!("{}/task", self.process.pid))).ok()?;
+        let mut files = threads.flatten().take(THREADS_MAX).map(|it| NetnsHandle::File(it.path().join("ns/net")));
+        Some((netns, files.find(|file| file.is_valid(proc_root, netns)).unwrap_or(NetnsHandle::Socket(self))))
+    }
+
+    /// The path of the descriptor. `None` if the descriptor is no longer this socket.
+    fn path(self, proc_root: &Path) -> Option<PathBuf> {
+        let link = PathBuf::from(format!("socket:[{}]", self.inode));
+        let of = |thread: u32| {
+            Some(proc_root.join(format!("{thread}/fd/{}", self.fd)))
+                .filter(|path| fs::read_link(path).is_ok_and(|it| it == link))
+        };
+        of(self.process.pid).or_else(|| of(living_thread(proc_root, self.process.pid)?))
+    }
+
+    /// Copies the descriptor for a moment (pidfd_getfd(2)), and asks the copy for its namespace. This is the last resort, because
+    /// the kernel gives a copied socket our class and priority, if the controllers `net_cls` and `net_prio` are in use.
+    fn open_netns(self, proc_root: &Path) -> io::Result<File> {
+        self.path(proc_root).ok_or(Errno::NOENT)?;
+        let pid = self.process.pid;
+        let (id, flags) = living_thread(proc_root, pid).map_or((pid, PidfdFlags::empty()), |id| (id, OF_THREAD));
+        let holder = pidfd_open(Pid::from_raw(id.cast_signed()).ok_or(Errno::SRCH)?, flags)?;
+        let socket = File::from(pidfd_getfd(holder, self.fd, PidfdGetfdFlags::empty())?);
+        let file = socket.metadata()?;
+        if file.ino() != self.inode || !file.file_type().is_socket() {
+            return Err(Errno::NOENT.into());
+        }
+        // SAFETY: the descriptor is an open socket, and this request has no argument.
+        let netns = unsafe { libc::ioctl(socket.as_raw_fd(), OPEN_NETNS_OF_SOCKET) };
+        if netns < 0 {
+            return Err(io::Error::last_os_error());
+        }
+        // SAFETY: the request has returned a new descriptor, which nothing else owns.
+        Ok(unsafe { File::from_raw_fd(netns) })
+    }
+}
