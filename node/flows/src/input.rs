@@ -108,9 +108,9 @@ pub struct EndedConnections {
     pub task: Option<Arc<Task>>,
     /// Outgoing if this end opened the connections.
     pub direction: Direction,
-    /// Whether the source had to guess `direction` and `port`, because the connection was opened before the source
-    /// started. The source assumes that the lower port is the port of the service.
-    pub is_direction_guessed: bool,
+    /// Whether the source does not know the direction, for example because the connection is older than the source. Then
+    /// `direction` is `Outgoing`, and only says which port is the local one.
+    pub is_direction_unknown: bool,
     /// Local address.
     pub local: IpAddr,
     /// Remote address.

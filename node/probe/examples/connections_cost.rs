@@ -245,7 +245,8 @@ fn classification(proc: &Path) -> Result<(), Box<dyn Error>> {
     let scans = NetnsScanner::new(proc).scan(&ours(proc)?, Instant::now());
     let scan = scans.namespaces.first().ok_or("our own namespace was not scanned")?;
     let mut classifier = DirectionClassifier::default();
-    let (time, classified) = median(|| classifier.classify(&scan.listeners, &scan.connections, &scan.ephemeral).len());
+    let (time, classified) =
+        median(|| classifier.classify(&scan.listeners, &scan.connections, &scan.ephemeral, |_| None).len());
     println!("directions of {classified} connections: {time:?}");
     Ok(())
 }

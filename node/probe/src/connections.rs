@@ -256,14 +256,15 @@ impl ConnectionProbe {
         self.scanner.include_closed(!has_ebpf && !self.destroyed.is_active());
         let scans = self.scanner.scan(&self.namespaces, now.clock);
         let walked = self.owners.update_with(&scans.namespaces, &self.namespaces, || self.ebpf.holders());
-        let (destroyed, listener_cpu_time) =
-            self.destroyed.take(now.clock, !has_ebpf, &self.namespaces, &scans, &self.classifiers, &mut updates);
-        ended.extend(destroyed);
-        ended.retain(|ended| Some(ended.netns) != scans.own || !self.mesh.has_ended(ended));
         let has_searched = walked.is_from_kernel || walked.processes > 0;
         // A holder that the last round found may have been too new for the old table.
         let has_new_owners = std::mem::replace(&mut self.has_searched, has_searched) && has_new_table || has_searched;
         let (namespaces, is_cut) = self.snapshots(&scans, has_new_owners, now.clock);
+        // The directions of destroyed sockets need the listeners of these snapshots.
+        let (destroyed, listener_cpu_time) =
+            self.destroyed.take(now.clock, !has_ebpf, &self.namespaces, &scans, &self.classifiers, &mut updates);
+        ended.extend(destroyed);
+        ended.retain(|ended| Some(ended.netns) != scans.own || !self.mesh.has_ended(ended));
         self.conntrack.poll_source(now.clock, &mut updates);
         self.sums.before_round(&self.channels.sums, &mut self.tracker);
         let tasks = ended.iter().filter_map(|ended| ended.task.as_deref()).chain(self.tracker.awaited_tasks());
@@ -366,7 +367,8 @@ impl ConnectionProbe {
             let may_have_changed = is_due
                 || scan.freshness != SocketDifference::Unchanged
                 || self.tracker.awaiting_translation().contains(&scan.netns);
-            let mut snapshot = may_have_changed.then(|| self.classifiers.snapshot(scan, &self.owners, room));
+            let tracked = |socket: &_| self.conntrack.direction(socket);
+            let mut snapshot = may_have_changed.then(|| self.classifiers.snapshot(scan, &self.owners, room, tracked));
             if let Some(snapshot) = snapshot.as_mut().filter(|_| Some(scan.netns) == scans.own) {
                 snapshot.sockets.retain(|socket| !self.mesh.has_socket(socket));
             }

@@ -50,9 +50,8 @@ impl Tracker {
             let listed = namespace.and_then(|it| ended.keys().find_map(|key| it.connections.remove(&key)));
             match listed {
                 Some(connection) => self.finish(connection, ended, round),
-                // The source guessed the direction, and no scan listed the connection. The guess can be wrong, so the
-                // connection is not counted.
-                None if ended.is_direction_guessed => {}
+                // Neither the source nor a scan knows the direction, so the connection is not counted.
+                None if ended.is_direction_unknown => {}
                 None => self.wait(ended, None, round),
             }
         }

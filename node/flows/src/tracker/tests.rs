@@ -310,7 +310,7 @@ fn ended(netns: Netns, pids: &[u32], text: &str, count: u64) -> EndedConnections
         cookie: cookie(local, remote),
         task: task.map(Arc::new),
         direction,
-        is_direction_guessed: false,
+        is_direction_unknown: false,
         local: local.ip(),
         remote: remote.ip(),
         port: if direction == Direction::Outgoing { remote.port() } else { local.port() },
@@ -405,7 +405,7 @@ fn connections_without_a_cookie_are_counted_once_in_the_end() {
     world.expect("7.70/to/10.9.9.9/80 0/1");
     // If a connection is older than the eBPF program, the report of its end has the ports of both ends. So a connection that
     // a scan listed can be found by its addresses, without a cookie.
-    let older = |text| EndedConnections { is_direction_guessed: true, cookie: None, ..ended(WEB, &[7], text, 1) };
+    let older = |text| EndedConnections { is_direction_unknown: true, cookie: None, ..ended(WEB, &[7], text, 1) };
     world.round(2.0, &[(WEB, OPEN)], Vec::new());
     world.round(3.0, &[(WEB, "")], vec![older(ENDED), older("172.17.0.2:4001 > 10.9.9.9:80")]);
     world.expect("7.70/to/10.9.9.9/80 0/2");
@@ -424,7 +424,7 @@ fn open_connections_are_not_counted_again_if_their_source_changes() {
 #[test]
 fn a_connection_older_than_the_source_counts_only_if_a_scan_listed_it() {
     let mut world = World::new(EndSource::Ebpf);
-    let older = |text| EndedConnections { is_direction_guessed: true, ..ended(WEB, &[7], text, 1) };
+    let older = |text| EndedConnections { is_direction_unknown: true, ..ended(WEB, &[7], text, 1) };
     world.round(0.0, &[(WEB, OPEN)], vec![older("172.17.0.2:0 > 10.9.9.9:81")]);
     world.expect("7.70/to/10.9.9.9/80 1/1");
     world.round(1.0, &[], vec![older(ENDED)]);

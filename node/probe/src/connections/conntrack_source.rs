@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use flows::{AddressTranslation, LikelyTranslation, NoTranslations, TranslationLookup, UdpFlow};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Protocol, SourceState, SourceStatus};
+use topology::fact::{Direction, Protocol, SourceState, SourceStatus};
 
 use super::conntrack::{self, ConntrackEntry, ConntrackFollower, ConntrackTable};
+use super::sock_diag::InetSocket;
 use crate::schedule::{EarlyRoundTrigger, share};
 use crate::{ProbeUpdate, SourceId};
 
@@ -85,6 +86,14 @@ impl ConntrackSource {
     /// A number that grows each time the results of earlier translation look-ups may have become wrong.
     pub(super) fn generation(&self) -> u64 {
         self.generation
+    }
+
+    /// The direction of a socket's connection, if the table has its entry.
+    pub(super) fn direction(&self, socket: &InetSocket) -> Option<Direction> {
+        let InetSocket { protocol, local, remote, .. } = *socket;
+        let table = self.follower.as_ref()?.table();
+        let outgoing = table.outgoing(protocol, local, remote).map(|_| Direction::Outgoing);
+        outgoing.or_else(|| table.incoming(protocol, local, remote).map(|_| Direction::Incoming))
     }
 
     /// Takes the addresses of the clients and servers of new UDP relations. Such a relation triggers an early round.

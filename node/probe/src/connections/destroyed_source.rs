@@ -81,21 +81,23 @@ impl DestroyedSocketSource {
         }
         let ended = |connection: DestroyedConnection| {
             let scan = scans.namespaces.iter().find(|scan| scan.netns == connection.netns)?;
-            Some(ended(&connection, classifiers.direction(scan, connection.local, connection.remote)))
+            let by_listeners = || classifiers.direction(scan, connection.local, connection.remote);
+            Some(ended(&connection, connection.direction.or_else(by_listeners)))
         };
         (batch.destroyed.into_iter().filter_map(ended).collect(), batch.cpu_time)
     }
 }
 
-fn ended(connection: &DestroyedConnection, direction: Direction) -> EndedConnections {
-    let DestroyedConnection { netns, local, remote, cookie, figures } = *connection;
+fn ended(connection: &DestroyedConnection, known: Option<Direction>) -> EndedConnections {
+    let DestroyedConnection { netns, local, remote, cookie, figures, .. } = *connection;
+    let direction = known.unwrap_or(Direction::Outgoing);
     let (client, service) = if direction == Direction::Incoming { (remote, local) } else { (local, remote) };
     EndedConnections {
         netns,
         cookie,
         task: None,
         direction,
-        is_direction_guessed: false,
+        is_direction_unknown: known.is_none(),
         local: local.ip(),
         remote: remote.ip(),
         port: service.port(),

@@ -1,10 +1,14 @@
-//! Finds out which end opened a connection, because a socket does not store this. A listener covers an address if it accepts
-//! connections there. If listeners of the network namespace cover the address of exactly one end, that end is the server. If
-//! no open listener covers either end, the listeners that closed recently are used in the same way. If the listeners do not
-//! decide, the port numbers do.
+//! Finds out which end opened a connection. The first of these sources that knows the answer decides:
 //!
-//! If both ends of a connection are in the same namespace, the same rules apply to both. So one end is always outgoing, and
-//! the other end is incoming.
+//! 1. The socket itself: its counters show whether it has sent the first SYN ([`InetSocket::direction`]).
+//! 2. The answer of an earlier scan.
+//! 3. The original direction of its conntrack entry. The probe has the entries of UDP and of translated connections.
+//! 4. The listeners of the network namespace. A listener covers an address if it accepts connections there. If exactly one
+//!    end is covered, that end is the server. If no end is covered, the listeners that closed recently count.
+//!
+//! If both ends are covered, the direction is unknown, and the connection is left out. If no end is covered, this end is the
+//! client, but only if the kernel can have chosen its port. Otherwise it may belong to a server that no longer listens.
+//! It never matters which port is the lower one.
 
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -20,17 +24,17 @@ use super::sock_diag::{InetSocket, SocketState};
 /// would be enough; 30 scans leave a margin.
 pub const REMEMBER_SCANS: u64 = 30;
 /// Maximum number of listeners remembered per namespace. Above this number, closed listeners are forgotten after one scan,
-/// and port numbers decide the direction.
+/// and no longer show a direction.
 pub const REMEMBERED_MAX: usize = 4096;
-/// Maximum number of connections whose direction is kept after their listener closed. Above this number, port numbers decide
-/// the direction as soon as the listener is forgotten.
+/// Maximum number of connections whose direction is kept because the open listeners do not show it. Above this number, each
+/// scan must find the direction again.
 pub const HELD_MAX: usize = 4096;
 
 /// One end of a connection, with its direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DirectedConnection {
-    /// Outgoing if this end opened the connection.
-    pub direction: Direction,
+    /// Outgoing if this end opened the connection. `None` if this is unknown.
+    pub direction: Option<Direction>,
     /// Address of this end.
     pub local: SocketAddr,
     /// Address of the other end.
@@ -47,7 +51,7 @@ pub struct DirectionClassifier {
     scan: u64,
     /// For each address that a listener covers, the number of the last scan that found the listener.
     listeners: HashMap<SocketAddr, u64>,
-    /// Connections whose direction a closed listener decided. Each keeps its direction until it ends.
+    /// Connections whose direction the open listeners do not show. Each keeps its direction until it ends.
     held: HashMap<(SocketAddr, SocketAddr), RememberedDirection>,
 }
 
@@ -59,18 +63,19 @@ struct RememberedDirection {
 
 impl DirectionClassifier {
     /// Returns the connections of a scan with their directions, in the same order. Call it only for scans in which something
-    /// changed, because each call counts as one scan for [`REMEMBER_SCANS`].
+    /// changed, because each call counts as one scan for [`REMEMBER_SCANS`]. `tracked` returns the direction that conntrack knows.
     pub fn classify(
         &mut self,
         listeners: &[InetSocket],
         connections: &[InetSocket],
         ephemeral: &RangeInclusive<u16>,
+        tracked: impl Fn(&InetSocket) -> Option<Direction>,
     ) -> Vec<DirectedConnection> {
         self.scan += 1;
         self.note(listeners);
         let here: HashSet<IpAddr> = listeners.iter().chain(connections).map(|socket| socket.local.ip()).collect();
         let directed = |socket: &InetSocket| DirectedConnection {
-            direction: self.direction(socket, &here, ephemeral),
+            direction: self.direction(socket, &here, ephemeral, &tracked),
             local: socket.local,
             remote: socket.remote,
             state: socket.state,
@@ -82,7 +87,7 @@ impl DirectionClassifier {
         connections
     }
 
-    /// Returns the direction of a connection that ended after the last scan. `remote_is_here` says whether the other end has
+    /// Returns the direction of an ended connection by the listeners. `remote_is_here` says whether the other end has
     /// an address of this namespace.
     pub fn direction_of_ended(
         &self,
@@ -90,13 +95,11 @@ impl DirectionClassifier {
         remote: SocketAddr,
         remote_is_here: bool,
         ephemeral: &RangeInclusive<u16>,
-    ) -> Direction {
-        let remote_is_here = remote_is_here || remote.ip().is_loopback();
-        let known = |age_max| {
-            let local = self.is_covered(local, age_max);
-            ListeningEnds { local, remote: remote_is_here && self.is_covered(remote, age_max) }.direction()
-        };
-        known(0).or_else(|| known(REMEMBER_SCANS)).unwrap_or_else(|| by_ports(local, remote, remote_is_here, ephemeral))
+    ) -> Option<Direction> {
+        let ends = |age_max| self.listening_ends(local, remote, remote_is_here || remote.ip().is_loopback(), age_max);
+        let now = ends(0);
+        let ends = if now == ListeningEnds::NEITHER { ends(REMEMBER_SCANS) } else { now };
+        ends.direction(ephemeral.contains(&local.port()))
     }
 
     fn note(&mut self, listeners: &[InetSocket]) {
@@ -108,20 +111,47 @@ impl DirectionClassifier {
         self.listeners.extend(listeners.iter().flat_map(covered).map(|address| (address, scan)));
     }
 
-    fn direction(&mut self, socket: &InetSocket, here: &HashSet<IpAddr>, ephemeral: &RangeInclusive<u16>) -> Direction {
+    fn direction(
+        &mut self,
+        socket: &InetSocket,
+        here: &HashSet<IpAddr>,
+        ephemeral: &RangeInclusive<u16>,
+        tracked: impl Fn(&InetSocket) -> Option<Direction>,
+    ) -> Option<Direction> {
         let (local, remote) = (socket.local, socket.remote);
         let remote_is_here = remote.ip().is_loopback() || here.contains(&remote.ip());
-        let ends = |age_max| ListeningEnds {
-            local: self.is_covered(local, age_max),
-            remote: remote_is_here && self.is_covered(remote, age_max),
-        };
-        let now = ends(0);
-        let known = if now == ListeningEnds::NEITHER {
-            self.remembered(local, remote, ends(REMEMBER_SCANS))
+        let by_open_listeners =
+            self.listening_ends(local, remote, remote_is_here, 0).direction(ephemeral.contains(&local.port()));
+        let direction = socket
+            .direction
+            .or_else(|| self.held.get(&(local, remote)).map(|held| held.direction))
+            // After a long pause, conntrack takes the sender of the next packet for the client. So it is not asked about a
+            // socket that cannot be a server's.
+            .or_else(|| (by_open_listeners != Some(Direction::Outgoing)).then(|| tracked(socket))?)
+            .or_else(|| self.direction_of_ended(local, remote, remote_is_here, ephemeral))?;
+        if Some(direction) != by_open_listeners
+            && (self.held.len() < HELD_MAX || self.held.contains_key(&(local, remote)))
+        {
+            self.held.insert((local, remote), RememberedDirection { direction, seen: self.scan });
+        }
+        Some(direction)
+    }
+
+    fn listening_ends(
+        &self,
+        local: SocketAddr,
+        remote: SocketAddr,
+        remote_is_here: bool,
+        age_max: u64,
+    ) -> ListeningEnds {
+        let is_local_covered = self.is_covered(local, age_max);
+        // The listeners of other namespaces are unknown. An end with the port of our listener probably has a listener too.
+        let is_remote_covered = if remote_is_here {
+            self.is_covered(remote, age_max)
         } else {
-            now.direction()
+            is_local_covered && remote.port() == local.port()
         };
-        known.unwrap_or_else(|| by_ports(local, remote, remote_is_here, ephemeral))
+        ListeningEnds { local: is_local_covered, remote: is_remote_covered }
     }
 
     /// Whether a listener accepts connections to `address`, or accepted them at most `age_max` scans ago.
@@ -132,19 +162,6 @@ impl DirectionClassifier {
         };
         let covers = |key| self.listeners.get(&key).is_some_and(|seen| self.scan - seen <= age_max);
         covers(address) || covers(SocketAddr::new(wildcard, address.port()))
-    }
-
-    /// Finds the direction of a connection whose listener has closed. The first result is kept for later scans.
-    fn remembered(&mut self, local: SocketAddr, remote: SocketAddr, ends: ListeningEnds) -> Option<Direction> {
-        if let Some(held) = self.held.get_mut(&(local, remote)) {
-            held.seen = self.scan;
-            return Some(held.direction);
-        }
-        let direction = ends.direction()?;
-        if self.held.len() < HELD_MAX {
-            self.held.insert((local, remote), RememberedDirection { direction, seen: self.scan });
-        }
-        Some(direction)
     }
 }
 
@@ -158,13 +175,14 @@ struct ListeningEnds {
 impl ListeningEnds {
     const NEITHER: Self = Self { local: false, remote: false };
 
-    /// Returns the direction: the end with a listener is the server. `None` if both ends have a listener, or if neither has
-    /// one.
-    fn direction(self) -> Option<Direction> {
+    /// Returns the direction: the end with a listener is the server. `is_ephemeral` says whether the kernel can have chosen
+    /// the local port.
+    fn direction(self, is_ephemeral: bool) -> Option<Direction> {
         match (self.local, self.remote) {
             (true, false) => Some(Direction::Incoming),
             (false, true) => Some(Direction::Outgoing),
-            (true, true) | (false, false) => None,
+            (true, true) => None,
+            (false, false) => is_ephemeral.then_some(Direction::Outgoing),
         }
     }
 }
@@ -177,30 +195,14 @@ fn covered(listener: &InetSocket) -> impl Iterator<Item = SocketAddr> + use<> {
     [listener.local].into_iter().chain(v4)
 }
 
-/// Guesses the direction from the port numbers. The first rule that applies decides:
-///
-/// 1. Both ports are in the ephemeral range, and the other end is outside this namespace: this end is the client, because a
-///    server would have a listener here. The port of the other end can belong to a server although it is in the range. For
-///    example, gRPC servers often use port 50051.
-/// 2. Only one port is in the ephemeral range: that end is the client, because the kernel chose its port.
-/// 3. The ports differ: the end with the lower port is the server.
-/// 4. The ports are equal: the end with the lower address is the server.
-fn by_ports(local: SocketAddr, remote: SocketAddr, remote_is_here: bool, ephemeral: &RangeInclusive<u16>) -> Direction {
-    let is_client = |end: SocketAddr| ephemeral.contains(&end.port());
-    if is_client(local) && is_client(remote) && !remote_is_here {
-        return Direction::Outgoing;
-    }
-    let order = |end: SocketAddr| (is_client(end), end.port(), end.ip());
-    if order(local) < order(remote) { Direction::Incoming } else { Direction::Outgoing }
-}
-
 #[cfg(test)]
 mod tests {
     use topology::fact::Protocol;
 
     use super::*;
 
-    use Direction::{Incoming, Outgoing};
+    const INCOMING: Option<Direction> = Some(Direction::Incoming);
+    const OUTGOING: Option<Direction> = Some(Direction::Outgoing);
 
     const RANGE: RangeInclusive<u16> = 32768..=60999;
 
@@ -220,6 +222,7 @@ mod tests {
             inode: 1,
             cookie: None,
             figures: None,
+            direction: None,
         }
     }
 
@@ -234,34 +237,40 @@ mod tests {
             inode: 2,
             cookie: None,
             figures: None,
+            direction: None,
         }
     }
 
-    fn directions(classifier: &mut DirectionClassifier, listeners: &[&str], connections: &[&str]) -> Vec<Direction> {
+    fn directions(
+        classifier: &mut DirectionClassifier,
+        listeners: &[&str],
+        connections: &[&str],
+    ) -> Vec<Option<Direction>> {
         let listeners: Vec<_> = listeners.iter().map(|text| listener(text)).collect();
         let connections: Vec<_> = connections.iter().map(|text| connection(text)).collect();
-        let directed = classifier.classify(&listeners, &connections, &RANGE);
+        let directed = classifier.classify(&listeners, &connections, &RANGE, |_| None);
         directed.iter().map(|connection| connection.direction).collect()
     }
 
     #[test]
     fn the_end_with_a_listener_is_the_server() {
-        let cases: [(&[&str], &str, Direction); 14] = [
+        let cases: [(&[&str], &str, Option<Direction>); 15] = [
             // columns: listeners, local and remote address of a connection, expected direction
-            (&["*:40000"], "10.0.0.1:40000 10.0.0.2:80", Incoming), // although the ports suggest outgoing
-            (&["10.0.0.1:40000"], "10.0.0.1:40000 10.0.0.2:80", Incoming),
-            (&["10.0.0.9:40000"], "10.0.0.1:40000 10.0.0.2:80", Outgoing), // listener of another address
-            (&["[::]:40000"], "10.0.0.1:40000 10.0.0.2:80", Incoming),
-            (&["[::]:40000!"], "10.0.0.1:40000 10.0.0.2:80", Outgoing),
-            (&["[::]:40000!"], "[fd00::1]:40000 [fd00::2]:80", Incoming),
-            (&["*:40000"], "[fd00::1]:40000 [fd00::2]:80", Outgoing),
-            (&["[::1]:40000"], "[::1]:40000 [::1]:80", Incoming),
-            (&["127.0.0.1:50000"], "127.0.0.1:80 127.0.0.1:50000", Outgoing), // local server, seen from the client
-            (&["*:50000"], "127.0.0.1:80 127.0.0.2:50000", Outgoing),         // 127.0.0.2 is in this namespace too
-            (&["*:50000"], "10.0.0.1:80 10.0.0.2:50000", Incoming),           // 10.0.0.2 is another host
-            (&["*:50000", "10.0.0.2:1"], "10.0.0.1:80 10.0.0.2:50000", Outgoing), // 10.0.0.2 is in this namespace
-            (&["*:80", "*:50000"], "127.0.0.1:80 127.0.0.1:50000", Incoming), // both listen: ports decide
-            (&["*:80", "*:50000"], "127.0.0.1:50000 127.0.0.1:80", Outgoing),
+            (&["*:40000"], "10.0.0.1:40000 10.0.0.2:80", INCOMING),
+            (&["10.0.0.1:40000"], "10.0.0.1:40000 10.0.0.2:80", INCOMING),
+            (&["10.0.0.9:40000"], "10.0.0.1:40000 10.0.0.2:80", OUTGOING), // listener of another address
+            (&["[::]:40000"], "10.0.0.1:40000 10.0.0.2:80", INCOMING),
+            (&["[::]:40000!"], "10.0.0.1:40000 10.0.0.2:80", OUTGOING),
+            (&["[::]:40000!"], "[fd00::1]:40000 [fd00::2]:80", INCOMING),
+            (&["*:40000"], "[fd00::1]:40000 [fd00::2]:80", OUTGOING),
+            (&["[::1]:40000"], "[::1]:40000 [::1]:80", INCOMING),
+            (&["127.0.0.1:50000"], "127.0.0.1:80 127.0.0.1:50000", OUTGOING), // local server, seen from the client
+            (&["*:50000"], "127.0.0.1:80 127.0.0.2:50000", OUTGOING),         // 127.0.0.2 is in this namespace too
+            (&["*:50000"], "10.0.0.1:80 10.0.0.2:50000", None),               // 10.0.0.2 is another host
+            (&["*:50000", "10.0.0.2:1"], "10.0.0.1:80 10.0.0.2:50000", OUTGOING), // 10.0.0.2 is in this namespace
+            (&["*:4001"], "10.0.0.1:4001 10.0.0.2:4001", None),               // the other host probably listens too
+            (&["*:80", "*:50000"], "127.0.0.1:80 127.0.0.1:50000", None),     // both listen
+            (&["*:80", "*:50000"], "127.0.0.1:50000 127.0.0.1:80", None),
         ];
         for (listeners, connection, want) in cases {
             let got = directions(&mut DirectionClassifier::default(), listeners, &[connection]);
@@ -270,19 +279,13 @@ mod tests {
     }
 
     #[test]
-    fn without_listeners_the_ports_decide() {
+    fn without_listeners_only_a_port_that_the_kernel_chose_belongs_to_a_client() {
         let cases = [
-            ("10.0.0.1:40000 10.0.0.2:443", Outgoing),
-            ("10.0.0.1:443 10.0.0.2:40000", Incoming),
-            ("10.0.0.1:60999 10.0.0.2:61000", Outgoing), // server port above the range
-            ("10.0.0.1:32768 10.0.0.2:32767", Outgoing),
-            ("10.0.0.1:22 10.0.0.2:1023", Incoming),     // neither in the range
-            ("10.0.0.1:40000 10.0.0.2:50000", Outgoing), // both in the range, no listener here
-            ("10.0.0.1:50000 10.0.0.2:40000", Outgoing),
-            ("127.0.0.1:40000 127.0.0.1:50000", Incoming), // both ends are here: the lower port is the server's
-            ("10.0.0.1:179 10.0.0.2:179", Incoming),
-            ("10.0.0.2:179 10.0.0.1:179", Outgoing),
-            ("10.0.0.1:179 10.0.0.1:179", Outgoing), // connected to itself
+            ("10.0.0.1:40000 10.0.0.2:443", OUTGOING),
+            ("10.0.0.1:40000 10.0.0.2:50000", OUTGOING),
+            ("10.0.0.1:443 10.0.0.2:40000", None),
+            ("10.0.0.1:700 10.0.0.2:2049", None), // a client of NFS
+            ("10.0.0.1:179 10.0.0.2:179", None),
         ];
         for (connection, want) in cases {
             assert_eq!(directions(&mut DirectionClassifier::default(), &[], &[connection]), [want], "{connection}");
@@ -290,21 +293,19 @@ mod tests {
     }
 
     #[test]
-    fn one_end_of_a_connection_is_outgoing_and_the_other_incoming() {
-        let hosts = ["127.0.0.1", "127.0.0.2", "10.0.0.1"];
-        let ports = [22, 8080, 40000, 50000];
-        let listener_sets: [&[&str]; 5] =
-            [&[], &["*:8080"], &["127.0.0.1:40000", "*:50000"], &["[::]:22"], &["*:22", "*:40000"]];
-        let ends: Vec<_> = hosts.iter().flat_map(|host| ports.map(|port| format!("{host}:{port}"))).collect();
-        for listeners in listener_sets {
-            for (a, b) in ends.iter().flat_map(|a| ends.iter().map(move |b| (a, b))).filter(|(a, b)| a != b) {
-                let pair = [&*format!("{a} {b}"), &*format!("{b} {a}")];
-                let mut classifier = DirectionClassifier::default();
-                let open = directions(&mut classifier, listeners, &pair);
-                assert_ne!(open[0], open[1], "{a} {b} with {listeners:?}");
-                let closed = directions(&mut classifier, &[], &pair);
-                assert_ne!(closed[0], closed[1], "{a} {b} after {listeners:?}");
-            }
+    fn the_kernel_knows_the_direction_of_a_connection_from_a_listening_port() {
+        let listeners = [listener("*:4001"), listener("*:4002")];
+        for ends in ["10.0.0.1:4001 10.0.0.2:4001", "127.0.0.1:4001 127.0.0.1:4002", "10.0.0.1:700 10.0.0.2:2049"] {
+            let mut classifier = DirectionClassifier::default();
+            let mut scan = |direction, tracked| {
+                let sockets = [InetSocket { direction, ..connection(ends) }];
+                classifier.classify(&listeners, &sockets, &RANGE, |_| tracked)[0].direction
+            };
+            assert_eq!(scan(None, OUTGOING), OUTGOING, "{ends}: by conntrack");
+            assert_eq!(scan(None, None), OUTGOING, "{ends}: remembered");
+            assert_eq!(scan(INCOMING, OUTGOING), INCOMING, "{ends}: a new connection with the same addresses");
+            assert_eq!(scan(None, None), INCOMING, "{ends}: remembered");
+            assert_eq!(scan(OUTGOING, None), OUTGOING, "{ends}: by the socket");
         }
     }
 
@@ -316,14 +317,14 @@ mod tests {
         // The server closed its listener after it accepted the connection, so scans show the connection without the
         // listener.
         for _ in 0..=REMEMBER_SCANS {
-            assert_eq!(directions(&mut classifier, &[], &[early]), [Incoming]);
+            assert_eq!(directions(&mut classifier, &[], &[early]), [INCOMING]);
         }
         // The listener is forgotten. A new connection from the same port is outgoing, but the first connection stays
         // incoming.
-        assert_eq!(directions(&mut classifier, &[], &[early, late]), [Incoming, Outgoing]);
+        assert_eq!(directions(&mut classifier, &[], &[early, late]), [INCOMING, OUTGOING]);
         // The direction is forgotten when the connection ends.
         assert_eq!(directions(&mut classifier, &[], &[]), []);
-        assert_eq!(directions(&mut classifier, &[], &[early]), [Outgoing]);
+        assert_eq!(directions(&mut classifier, &[], &[early]), [OUTGOING]);
     }
 
     #[test]
@@ -333,7 +334,7 @@ mod tests {
         let listeners: Vec<_> = (1..=many).map(|port| format!("*:{port}")).collect();
         let listeners: Vec<_> = listeners.iter().map(String::as_str).collect();
         directions(&mut classifier, &listeners, &[]);
-        let ends: Vec<_> = (1..=many).map(|port| format!("10.0.0.1:{port} 10.0.0.2:{port}")).collect();
+        let ends: Vec<_> = (1..=many).map(|port| format!("10.0.0.1:{port} 10.0.0.2:40000")).collect();
         let ends: Vec<_> = ends.iter().map(String::as_str).collect();
         directions(&mut classifier, &[], &ends);
         assert_eq!(classifier.held.len(), HELD_MAX);

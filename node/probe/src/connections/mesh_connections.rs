@@ -24,7 +24,6 @@ impl MeshConnections {
     }
 
     pub(super) fn has_socket(&self, socket: &SocketEnd) -> bool {
-        // The peer may open connections from its own port. Their direction is then wrong, so it must not matter.
         socket.protocol == Protocol::Tcp
             && (self.listens_on(socket.local.ip(), socket.local.port())
                 || socket.direction == Direction::Outgoing && self.has_opened(socket.owner, socket.remote.port()))
@@ -82,7 +81,7 @@ mod tests {
                 cookie: None,
                 task: owner.map(|id| flows::Task { id, ancestors: Vec::new(), name: String::new() }.into()),
                 direction,
-                is_direction_guessed: false,
+                is_direction_unknown: false,
                 local: local.ip(),
                 remote: remote.ip(),
                 port: if direction == Incoming { local.port() } else { remote.port() },

@@ -43,30 +43,36 @@ impl NetnsClassifiers {
     }
 
     /// The direction of an ended connection, from the present and past listeners of its namespace.
-    pub(super) fn direction(&self, scan: &NetnsScan, local: SocketAddr, remote: SocketAddr) -> Direction {
+    pub(super) fn direction(&self, scan: &NetnsScan, local: SocketAddr, remote: SocketAddr) -> Option<Direction> {
         let is_here = |address| scan.networks.iter().any(|network| network.address == address);
-        let unknown = DirectionClassifier::default(); // decides by the ports
-        let tcp = self.0.get(&scan.netns).map_or(&unknown, |pair| &pair.tcp);
-        tcp.direction_of_ended(local, remote, is_here(remote.ip()), &scan.ephemeral)
+        self.0.get(&scan.netns)?.tcp.direction_of_ended(local, remote, is_here(remote.ip()), &scan.ephemeral)
     }
 
     /// The sockets of a scan, with at most `listeners_max` listeners. Call it only for scans that may contain changes,
-    /// because the classifiers count each call as one scan.
-    pub(super) fn snapshot(&mut self, scan: &NetnsScan, owners: &SocketOwners, listeners_max: usize) -> SocketSnapshot {
+    /// because the classifiers count each call as one scan. `tracked` returns the direction that conntrack knows.
+    pub(super) fn snapshot(
+        &mut self,
+        scan: &NetnsScan,
+        owners: &SocketOwners,
+        listeners_max: usize,
+        tracked: impl Fn(&InetSocket) -> Option<Direction>,
+    ) -> SocketSnapshot {
         let pair = self.0.entry(scan.netns).or_default();
         let (bound, connected): (Vec<InetSocket>, Vec<InetSocket>) =
             scan.datagrams.iter().partition(|socket| matches!(socket.state, SocketState::Bound { .. }));
         let servers = udp_servers(&bound, &connected, &scan.ephemeral, &scan.networks);
         pair.listeners = scan.listeners.len() + servers.len();
         let listeners = listeners(scan.netns, scan.listeners.iter().chain(&servers), owners, listeners_max);
-        let tcp = pair.tcp.classify(&scan.listeners, &scan.connections, &scan.ephemeral);
-        let udp = pair.udp.classify(&as_listening(&servers), &connected, &scan.ephemeral);
+        let tcp = pair.tcp.classify(&scan.listeners, &scan.connections, &scan.ephemeral, &tracked);
+        let udp = pair.udp.classify(&as_listening(&servers), &connected, &scan.ephemeral, &tracked);
+        // Conntrack may list the flow of a UDP socket without a direction later. Then the flow needs the socket's process.
+        let undirected = connected.iter().zip(&udp).filter(|(_, it)| it.direction.is_none()).map(|(socket, _)| socket);
+        let unconnected = bound.iter().chain(undirected).map(|socket| (socket.local, owner(socket, owners))).collect();
         let directions = tcp.into_iter().chain(udp);
         let sockets = scan.connections.iter().chain(&connected).zip(directions);
-        let unconnected = bound.iter().map(|socket| (socket.local, owner(socket, owners))).collect();
         SocketSnapshot {
             listeners,
-            sockets: sockets.map(|(socket, direction)| end(socket, direction.direction, owners)).collect(),
+            sockets: sockets.filter_map(|(socket, it)| Some(end(socket, it.direction?, owners))).collect(),
             unconnected,
             is_truncated: scan.is_truncated,
             source: match scan.source {
@@ -158,7 +164,16 @@ mod tests {
 
     fn socket(local: u16, remote: &str, state: SocketState) -> InetSocket {
         let (local, remote) = (([127, 0, 0, 1], local).into(), remote.parse().unwrap());
-        InetSocket { local, remote, protocol: Protocol::Udp, state, inode: 1, cookie: None, figures: None }
+        InetSocket {
+            local,
+            remote,
+            protocol: Protocol::Udp,
+            state,
+            inode: 1,
+            cookie: None,
+            figures: None,
+            direction: None,
+        }
     }
 
     #[test]

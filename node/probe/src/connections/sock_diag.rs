@@ -9,6 +9,7 @@
 //! takes 1 µs.
 
 pub mod destroyed;
+mod handshake;
 mod message;
 mod reader;
 mod request;
@@ -20,7 +21,7 @@ use netlink_packet_sock_diag::constants::{
     TCP_CLOSE, TCP_CLOSE_WAIT, TCP_CLOSING, TCP_ESTABLISHED, TCP_FIN_WAIT1, TCP_FIN_WAIT2, TCP_LAST_ACK, TCP_LISTEN,
     TCP_TIME_WAIT,
 };
-use topology::fact::Protocol;
+use topology::fact::{Direction, Protocol};
 
 pub use message::parse;
 pub use reader::{dump, refresh};
@@ -44,6 +45,8 @@ pub struct InetSocket {
     pub cookie: Option<SocketCookie>,
     /// Traffic and round trip time so far. `None` for UDP, for `TIME_WAIT`, and if the source does not deliver them.
     pub figures: Option<TcpInfo>,
+    /// Outgoing if this end opened the connection. `None` if there are no figures, or if they do not show the direction.
+    pub direction: Option<Direction>,
 }
 
 /// State of a socket. The states of TCP are those of RFC 9293 §3.3.2. A UDP socket is either `Established` or `Bound`. The

@@ -76,10 +76,8 @@ pub(super) fn ended(relation: &RelationBytes, figures: &FiguresBytes, task: Opti
         2 => Some(Direction::Outgoing),
         _ => None,
     };
-    // The lower port is probably the port of the service, because the kernel usually gives clients a high port.
-    let likely = if local_port < remote_port { Direction::Incoming } else { Direction::Outgoing };
-    let is_direction_guessed = direction.is_none();
-    let direction = direction.unwrap_or(likely);
+    let is_direction_unknown = direction.is_none();
+    let direction = direction.unwrap_or(Direction::Outgoing);
     let (client_port, port) = match direction {
         Direction::Incoming => (remote_port, local_port),
         Direction::Outgoing => (local_port, remote_port),
@@ -90,7 +88,7 @@ pub(super) fn ended(relation: &RelationBytes, figures: &FiguresBytes, task: Opti
         cookie: SocketCookie::new(u64::from_ne_bytes(at(relation, 64))),
         task,
         direction,
-        is_direction_guessed,
+        is_direction_unknown,
         local: address(at(relation, 16)),
         remote: address(at(relation, 32)),
         port,
@@ -199,17 +197,17 @@ mod tests {
         use Direction::{Incoming, Outgoing};
         let cases = [
             // columns: local address, remote address, local and remote port, direction in the struct, expected direction,
-            // whether it is guessed, expected service port
+            // whether it is unknown, expected service port
             ("10.0.0.1", "10.0.0.2", (0, 443), 2, Outgoing, false, 443),
             ("10.0.0.1", "10.0.0.2", (80, 0), 1, Incoming, false, 80),
             ("fd00::1", "fd00::2", (0, 443), 2, Outgoing, false, 443),
             ("::1", "::1", (80, 0), 1, Incoming, false, 80),
             ("10.0.0.1", "10.0.0.2", (40_000, 443), 0, Outgoing, true, 443),
-            ("10.0.0.1", "10.0.0.2", (443, 40_000), 0, Incoming, true, 443),
+            ("10.0.0.1", "10.0.0.2", (443, 40_000), 0, Outgoing, true, 40_000),
             ("10.0.0.1", "10.0.0.2", (443, 443), 0, Outgoing, true, 443),
-            ("10.0.0.1", "10.0.0.2", (443, 40_000), 99, Incoming, true, 443),
+            ("10.0.0.1", "10.0.0.2", (443, 40_000), 99, Outgoing, true, 40_000),
         ];
-        for (local, remote, ports, written, direction, is_direction_guessed, port) in cases {
+        for (local, remote, ports, written, direction, is_direction_unknown, port) in cases {
             let bytes = relation(local, remote, ports, written, 7);
             assert_eq!(process_of(&bytes), process(10_000_000, 42));
             let want = EndedConnections {
@@ -217,7 +215,7 @@ mod tests {
                 cookie: SocketCookie::new(7),
                 task: None,
                 direction,
-                is_direction_guessed,
+                is_direction_unknown,
                 local: local.parse().expect("an address"),
                 remote: remote.parse().expect("an address"),
                 port,

@@ -102,6 +102,7 @@ mod tests {
             inode: 1,
             cookie: None,
             figures: None,
+            direction: None,
         }
     }
 

@@ -295,7 +295,7 @@ pub(super) fn replace(known: &mut Arc<[InetSocket]>, now: Vec<InetSocket>) -> So
 }
 
 fn compare(before: &[InetSocket], now: &[InetSocket]) -> SocketDifference {
-    let without_figures = |socket: &InetSocket| InetSocket { figures: None, ..*socket };
+    let without_figures = |socket: &InetSocket| InetSocket { figures: None, direction: None, ..*socket };
     let is_same = |(before, now): (&InetSocket, &InetSocket)| without_figures(before) == without_figures(now);
     if before == now {
         SocketDifference::Unchanged

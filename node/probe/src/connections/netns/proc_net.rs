@@ -58,7 +58,7 @@ fn parse(line: &[u8], protocol: Protocol) -> Option<InetSocket> {
     let remote = endpoint(words.next()?)?;
     let state = SocketState::from_kernel(protocol, u8::from_str_radix(words.next()?, 16).ok()?)?;
     let inode = words.nth(5)?.parse().ok()?;
-    Some(InetSocket { local, remote, protocol, state, inode, cookie: None, figures: None })
+    Some(InetSocket { local, remote, protocol, state, inode, cookie: None, figures: None, direction: None })
 }
 
 /// Parses an endpoint such as `0100007F:1F90`. The address consists of 32-bit words, printed as numbers in the machine's

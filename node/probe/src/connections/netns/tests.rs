@@ -40,7 +40,8 @@ fn trio(address: impl Into<std::net::IpAddr>) -> Trio {
 }
 
 fn find(scan: &NetnsScan, stream: &TcpStream) -> Option<DirectedConnection> {
-    let connections = DirectionClassifier::default().classify(&scan.listeners, &scan.connections, &scan.ephemeral);
+    let connections =
+        DirectionClassifier::default().classify(&scan.listeners, &scan.connections, &scan.ephemeral, |_| None);
     let ends = (stream.local_addr().unwrap(), stream.peer_addr().unwrap());
     connections.into_iter().find(|connection| (connection.local, connection.remote) == ends)
 }
@@ -63,11 +64,38 @@ fn our_own_sockets_are_found_with_direction_and_owner() {
     let us = process(std::process::id());
     for trio in &trios {
         let (outgoing, incoming) = (find(scan, &trio.client).unwrap(), find(scan, &trio.server).unwrap());
-        assert_eq!((outgoing.direction, incoming.direction), (Direction::Outgoing, Direction::Incoming));
+        assert_eq!((outgoing.direction, incoming.direction), (Some(Direction::Outgoing), Some(Direction::Incoming)));
         let listening = inode_of(scan, trio.listener.local_addr().unwrap());
         for inode in [outgoing.inode, incoming.inode, listening] {
             assert_eq!(owners.of(inode), [us], "{:?}", trio.listener);
         }
+    }
+}
+
+#[test]
+fn a_client_that_connects_from_its_listening_port_is_outgoing() {
+    use rustix::net::{AddressFamily, SocketType, bind, connect, listen, socket, sockopt};
+    let bound = |port| {
+        let socket = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
+        sockopt::set_socket_reuseport(&socket, true).unwrap();
+        bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port))).unwrap();
+        socket
+    };
+    let listeners = [bound(0), bound(0)].map(TcpListener::from);
+    for listener in &listeners {
+        listen(listener, 1).unwrap();
+    }
+    for (from, to) in [(0, 1), (1, 0)] {
+        let client = TcpStream::from(bound(listeners[from].local_addr().unwrap().port()));
+        connect(&client, &listeners[to].local_addr().unwrap()).unwrap();
+        let server = listeners[to].accept().unwrap().0;
+        let scans = NetnsScanner::new(Path::new(PROC)).scan(&ourselves(), Instant::now());
+        let directions = [&client, &server].map(|end| find(&scans.namespaces[0], end).unwrap().direction);
+        assert_eq!(directions, [Some(Direction::Outgoing), Some(Direction::Incoming)]);
+        // A reset frees the addresses for the second connection.
+        sockopt::set_socket_linger(&client, Some(Duration::ZERO)).unwrap();
+        drop(client);
+        assert!(std::io::Read::read(&mut &server, &mut [0]).is_err());
     }
 }
 
@@ -162,6 +190,7 @@ fn connections_are_settled_if_the_counters_agree_or_did_not_change() {
             inode,
             cookie: None,
             figures: None,
+            direction: None,
         };
         let connections = connections.chars().map(|letter| match letter {
             'E' => socket(1, SocketState::Established),

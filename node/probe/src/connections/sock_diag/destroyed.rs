@@ -26,6 +26,7 @@ use std::time::Duration;
 use flows::{SocketCookie, TcpInfo};
 use rustix::io::Errno;
 use topology::Netns;
+use topology::fact::Direction;
 
 pub use listener::{DestroyListener, DestroyNotification};
 pub(in crate::connections) use nsid::NetnsIds;
@@ -44,6 +45,8 @@ pub struct DestroyedConnection {
     pub cookie: Option<SocketCookie>,
     /// Its total traffic, and its round trip time.
     pub figures: TcpInfo,
+    /// Outgoing if its figures show that this end opened it. Otherwise `None`.
+    pub direction: Option<Direction>,
 }
 
 /// Everything that was received since the last [`DestroyedConnectionFeed::drain`].

@@ -6,6 +6,7 @@ use netlink_packet_sock_diag::constants::{INET_DIAG_INFO, INET_DIAG_SKV6ONLY};
 use netlink_packet_sock_diag::inet::InetResponseHeader;
 use topology::fact::Protocol;
 
+use super::handshake::{BYTES_ACKED_AT, SendCounters};
 use super::request::{SOCK_DIAG_BY_FAMILY, TCPDIAG_GETSOCK};
 use super::{InetSocket, SOCKET_BYTES, SocketState, address, cookie};
 use crate::connections::netlink::{self, DumpProgress, MalformedPayload, NetlinkError};
@@ -64,6 +65,7 @@ fn socket(payload: &[u8], protocol: Protocol) -> Result<Option<InetSocket>, Malf
         inode: header.inode.into(),
         cookie: cookie(id.cookie),
         figures: attributes.figures,
+        direction: attributes.sent.and_then(|sent| sent.direction(state, header.send_queue)),
     }))
 }
 
@@ -72,6 +74,7 @@ fn socket(payload: &[u8], protocol: Protocol) -> Result<Option<InetSocket>, Malf
 pub(super) struct SocketAttributes {
     v6_only: bool,
     pub(super) figures: Option<TcpInfo>,
+    pub(super) sent: Option<SendCounters>,
 }
 
 impl SocketAttributes {
@@ -81,7 +84,9 @@ impl SocketAttributes {
             let attribute = attribute.map_err(|_| MalformedPayload)?;
             match attribute.kind() {
                 INET_DIAG_SKV6ONLY => read.v6_only = attribute.value().first().is_some_and(|flag| *flag != 0),
-                INET_DIAG_INFO => read.figures = figures(attribute.value()),
+                INET_DIAG_INFO => {
+                    (read.figures, read.sent) = (figures(attribute.value()), SendCounters::read(attribute.value()));
+                }
                 _ => {}
             }
         }
@@ -92,7 +97,6 @@ impl SocketAttributes {
 /// Offsets in `struct tcp_info`, `linux/tcp.h`. New versions of Linux only add fields at its end.
 const RTT_AT: usize = 68;
 const TOTAL_RETRANS_AT: usize = 100;
-const BYTES_ACKED_AT: usize = 120;
 const BYTES_RECEIVED_AT: usize = 128;
 
 /// `None` if `info` is too short to contain the byte counts, which is the case before Linux 4.1.

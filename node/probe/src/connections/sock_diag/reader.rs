@@ -53,6 +53,7 @@ fn refresh_batch(netlink: &mut NetlinkSocket, batch: &mut [&mut InetSocket]) -> 
             // listener. The cookie shows that it is another socket.
             if asked.cookie == found.cookie && found.figures.is_some() {
                 asked.figures = found.figures;
+                asked.direction = asked.direction.or(found.direction);
                 refreshed += 1;
             }
         })?;

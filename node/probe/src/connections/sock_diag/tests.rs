@@ -107,6 +107,16 @@ fn a_dump_can_include_byte_counts() {
 }
 
 #[test]
+fn the_byte_counts_show_which_end_has_connected() {
+    let (sockets, _) = parsed(FIGURES).unwrap();
+    for socket in sockets.iter().filter(|socket| socket.figures.is_some()) {
+        let is_client = socket.local.port() > 40_000;
+        let want = if is_client { Direction::Outgoing } else { Direction::Incoming };
+        assert_eq!(socket.direction, Some(want), "{socket:?}");
+    }
+}
+
+#[test]
 fn connections_have_no_figures_before_linux_4_1() {
     const INFO: u16 = 2;
     let socket = &FIGURES[..16 + SOCKET_BYTES];

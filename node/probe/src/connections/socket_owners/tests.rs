@@ -50,6 +50,7 @@ fn scan(listeners: &[u64], connections: &[u64]) -> NetnsScan {
             inode: *inode,
             cookie: None,
             figures: None,
+            direction: None,
         }
     };
     NetnsScan {

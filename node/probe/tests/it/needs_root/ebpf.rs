@@ -138,7 +138,7 @@ fn a_thousand_short_connections_are_counted_with_both_processes() {
         for (direction, sent, received) in [(Outgoing, 10, 500), (Incoming, 500, 10)] {
             let row = find(&rows, direction);
             assert!((COUNT * 99 / 100..=COUNT).contains(&row.totals.count), "{row:#?}, {drained:?}");
-            let ends = (row.local, row.remote, row.port, row.is_direction_guessed);
+            let ends = (row.local, row.remote, row.port, row.is_direction_unknown);
             let localhost = IpAddr::from(Ipv4Addr::LOCALHOST);
             assert_eq!(ends, (localhost, localhost, local(&listener).port(), false));
             let process = row.task.as_ref().expect("a known process");
@@ -271,16 +271,17 @@ fn a_connection_that_was_never_established_is_not_counted() {
 }
 
 #[test]
-fn an_older_connection_has_the_process_that_closes_it_and_a_guessed_direction() {
+fn an_older_connection_has_the_process_that_closes_it_and_no_direction() {
     in_new_netns(|netns| {
         let listener = listen(Ipv4Addr::LOCALHOST, 80);
         let connection = connect_to(&listener);
         let (mut tracer, _news) = load();
         drop(connection);
         let (rows, _) = ended(&mut tracer, netns, 2);
-        for direction in [Incoming, Outgoing] {
-            let row = find(&rows, direction);
-            assert_eq!((row.port, row.totals.count, row.is_direction_guessed), (80, 1, true));
+        assert_eq!(rows.len(), 2);
+        for row in &rows {
+            assert!([row.port, row.client_port].contains(&80), "{row:?}");
+            assert_eq!((row.totals.count, row.is_direction_unknown), (1, true));
             assert_eq!(row.task.as_ref().map(|process| process.id), Some(us()));
         }
     });

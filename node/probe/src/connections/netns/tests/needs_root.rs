@@ -50,7 +50,10 @@ fn sockets_of_another_namespace_are_found_and_our_threads_stay_in_their_own() {
             assert_eq!((scan.listeners.len(), scan.connections.len()), (2, 4));
             for trio in &trios {
                 let (outgoing, incoming) = (find(scan, &trio.client).unwrap(), find(scan, &trio.server).unwrap());
-                assert_eq!((outgoing.direction, incoming.direction), (Direction::Outgoing, Direction::Incoming));
+                assert_eq!(
+                    (outgoing.direction, incoming.direction),
+                    (Some(Direction::Outgoing), Some(Direction::Incoming))
+                );
                 assert_eq!(owners.of(outgoing.inode), [process(thread)]);
                 assert!(find(&scans.namespaces[0], &trio.client).is_none(), "not in our own namespace");
             }
@@ -299,7 +302,7 @@ fn without_privileges_sockets_are_read_from_proc() {
             );
             let scan = &scans.namespaces[1];
             assert_eq!((scan.netns, scan.listeners.len(), scan.connections.len()), (netns, 1, 2));
-            assert_eq!(find(scan, &trio.client).unwrap().direction, Direction::Outgoing);
+            assert_eq!(find(scan, &trio.client).unwrap().direction, Some(Direction::Outgoing));
         },
     );
 }

@@ -8,9 +8,11 @@ use netlink_packet_core::Parseable;
 use netlink_packet_sock_diag::inet::InetResponseHeader;
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use rustix::io::Errno;
+use topology::fact::Direction;
 
 use super::{DestroyListenerError, DestroyListenerHealth};
 use crate::connections::netlink::{self, MalformedPayload, NetlinkSocket};
+use crate::connections::sock_diag::handshake::SendCounters;
 use crate::connections::sock_diag::message::SocketAttributes;
 use crate::connections::sock_diag::request::SOCK_DIAG_BY_FAMILY;
 use crate::connections::sock_diag::{SOCKET_BYTES, address, cookie};
@@ -35,6 +37,8 @@ pub struct DestroyNotification {
     pub cookie: Option<SocketCookie>,
     /// Its total traffic, and its round trip time.
     pub figures: TcpInfo,
+    /// Outgoing if its figures show that this end opened it. Otherwise `None`.
+    pub direction: Option<Direction>,
 }
 
 /// Receives a notification for each TCP socket that the kernel destroys.
@@ -100,7 +104,8 @@ pub(super) fn parse(datagram: &[u8], nsid: Option<i32>) -> Vec<DestroyNotificati
 fn connection(payload: &[u8], nsid: Option<i32>) -> Result<Option<DestroyNotification>, MalformedPayload> {
     let header = InetResponseHeader::parse(payload).map_err(|_| MalformedPayload)?;
     let id = header.socket_id;
-    let Some(figures) = SocketAttributes::read(&payload[SOCKET_BYTES..])?.figures else { return Ok(None) };
+    let attributes = SocketAttributes::read(&payload[SOCKET_BYTES..])?;
+    let Some(figures) = attributes.figures else { return Ok(None) };
     let was_established = figures.rtt_micros > 0 || figures.sent > 0 || figures.received > 0;
     Ok((id.destination_port != 0 && was_established).then(|| DestroyNotification {
         nsid,
@@ -108,5 +113,6 @@ fn connection(payload: &[u8], nsid: Option<i32>) -> Result<Option<DestroyNotific
         remote: address(id.destination_address, id.destination_port),
         cookie: cookie(id.cookie),
         figures,
+        direction: attributes.sent.and_then(SendCounters::direction_of_ended),
     }))
 }

@@ -18,6 +18,8 @@ fn recorded_notifications_are_parsed_without_listeners_and_failed_attempts() {
         "[::1]:9090 [::1]:40014 1 1",
     ];
     assert_eq!(ended.iter().map(line).collect::<Vec<_>>(), want);
+    let outgoing = Some(Direction::Outgoing);
+    assert_eq!(ended.iter().map(|end| end.direction).collect::<Vec<_>>(), [outgoing, None, outgoing, None]);
     assert!(ended.iter().all(|end| end.nsid == Some(3) && end.figures.rtt_micros > 0));
 }
 

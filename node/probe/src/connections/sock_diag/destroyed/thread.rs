@@ -93,10 +93,10 @@ impl DestroyedConnectionFeed {
 
     fn find_namespace(
         &self,
-        DestroyNotification { nsid, local, remote, cookie, figures }: DestroyNotification,
+        DestroyNotification { nsid, local, remote, cookie, figures, direction }: DestroyNotification,
     ) -> Option<DestroyedConnection> {
         let netns = nsid.map_or(self.own, |id| self.ids.get(id))?;
-        Some(DestroyedConnection { netns, local, remote, cookie, figures })
+        Some(DestroyedConnection { netns, local, remote, cookie, figures, direction })
     }
 }
 
@@ -227,7 +227,7 @@ mod tests {
 
     fn ended(nsid: Option<i32>, port: u16) -> DestroyNotification {
         let local = SocketAddr::new([10, 0, 0, 1].into(), port);
-        DestroyNotification { nsid, local, remote: local, cookie: None, figures: TcpInfo::default() }
+        DestroyNotification { nsid, local, remote: local, cookie: None, figures: TcpInfo::default(), direction: None }
     }
 
     #[test]
