@@ -94,7 +94,8 @@ pub(crate) enum AddressConfidence {
     /// An address of the host itself, or one that a container runtime reported.
     Reported,
     /// An address that is known only from an interface in a namespace. Either the namespace belongs to one container,
-    /// or the address is private.
+    /// or the address is private. An address on the host's loopback interface has this rank too, because a load balancer
+    /// that has the same address receives the connections first.
     NamespaceOnly,
     /// A public address that is known only from an interface in a namespace without an owner. The address leads to this
     /// host only if it is in a network of some host.
@@ -107,6 +108,8 @@ pub(crate) struct AddressClaims {
     netns: Option<Netns>,
     /// The host's own addresses.
     pub(crate) addresses: BTreeSet<IpAddr>,
+    /// The addresses that connect the host to a network. No other machine in that network has them.
+    link_addresses: BTreeSet<IpAddr>,
     /// The host's own networks, including bridges of container runtimes.
     pub(crate) networks: BTreeSet<IpNetwork>,
     /// The networks in `networks` and the networks of the host's namespaces. Networks that are too wide to be local are
@@ -117,7 +120,7 @@ pub(crate) struct AddressClaims {
     pub(crate) container_networks: BTreeSet<IpNetwork>,
     /// Addresses of containers and of namespaces.
     namespace_addresses: HashMap<IpAddr, AddressTarget>,
-    /// Confidence in addresses that only interfaces of namespaces have. The confidence in all other addresses is
+    /// Confidence in addresses that only namespaces or the loopback interface have. The confidence in all other addresses is
     /// [`AddressConfidence::Reported`].
     address_confidence: HashMap<IpAddr, AddressConfidence>,
     /// Addresses of the host or of a runtime's containers that another namespace has too. For example, Docker inside a
@@ -193,10 +196,11 @@ impl AddressClaims {
     /// Whether `address` means the same machine on this host and on `other`. The result is `false` if the hosts have
     /// separate networks with the same range. This is the case if both hosts themselves have the same address in the
     /// network of `address`. For example, every host can have the address 172.17.0.1 in the network of Docker's default
-    /// bridge.
+    /// bridge. A virtual address that both hosts serve does not count.
     pub(crate) fn agrees_on(&self, address: IpAddr, other: &Self) -> bool {
         let mut around = self.networks.iter().filter(|net| address::contains(**net, address));
-        !around.any(|net| self.addresses.intersection(&other.addresses).any(|own| address::contains(*net, *own)))
+        let shared = || self.link_addresses.intersection(&other.link_addresses);
+        !around.any(|net| shared().any(|own| address::contains(*net, *own)))
     }
 
     /// The server at a port of a network namespace. `to` is the address that the client connected to, and `from`

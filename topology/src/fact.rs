@@ -64,7 +64,7 @@ pub struct Host {
     pub memory_bytes: u64,
     /// The host's own network namespace. The host's addresses and published ports are in this namespace.
     pub netns: Option<Netns>,
-    /// Addresses of the host's interfaces with their networks, without loopback.
+    /// Addresses of the host's interfaces with their networks, without 127.0.0.0/8 and ::1.
     pub networks: Vec<InterfaceAddress>,
 }
 
@@ -84,6 +84,21 @@ impl InterfaceAddress {
     #[must_use]
     pub fn contains(&self, other: IpAddr) -> bool {
         address::contains(address::network(self.address.to_canonical(), self.prefix), other.to_canonical())
+    }
+
+    /// Whether the address is on the loopback interface, as for anycast or for load balancing with direct return. An address
+    /// with a label has an interface name such as `lo:0`.
+    #[must_use]
+    pub fn is_on_loopback(&self) -> bool {
+        self.interface == "lo" || self.interface.starts_with("lo:")
+    }
+
+    /// Whether the address connects its owner to a network. If not, it is an additional address, which other machines of the
+    /// same network can have too.
+    #[must_use]
+    pub fn has_neighbours(&self) -> bool {
+        let is_single = self.prefix >= if self.address.is_ipv4() { 32 } else { 128 };
+        !(is_single || self.is_on_loopback() || self.interface.starts_with("dummy"))
     }
 
     /// Recognises a local bridge by the interface's name. `None` for all other interfaces.
@@ -575,7 +590,7 @@ impl std::ops::BitOrAssign for Evidence {
 pub struct Namespace {
     /// Id of the namespace.
     pub netns: Netns,
-    /// Addresses of its interfaces with their networks, without loopback.
+    /// Addresses of its interfaces with their networks, without 127.0.0.0/8 and ::1.
     #[serde(default)]
     pub networks: Vec<InterfaceAddress>,
 }

@@ -58,7 +58,7 @@ pub(crate) use relation::{HostEdges, relations};
 
 use crate::address;
 use crate::claims::{AddressClaims, ClientAddressFilter, Party, ResolvedServer};
-use crate::fact::{Direction, Flow, Protocol};
+use crate::fact::{Direction, Flow, InterfaceAddress, Protocol};
 use crate::graph::HostGraph;
 use crate::id::{ContainerId, HostId, Netns, ProcessId};
 use crate::services::ServiceCatalog;
@@ -197,8 +197,9 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
             return Some((ResolvedServer { party: Party::Internet, netns: None, port }, Box::default()));
         }
         let own = self.own;
-        if to.is_loopback() && !own.is_host_netns(flow.netns) {
-            let party = own.server_at_port((flow.netns, protocol, port), to, &|remote| remote.is_loopback())?;
+        if !own.is_host_netns(flow.netns) && self.is_loopback_in(flow.netns, to) {
+            let from = |remote: IpAddr| remote.is_loopback() || remote == to;
+            let party = own.server_at_port((flow.netns, protocol, port), to, &from)?;
             return Some((ResolvedServer { party, netns: Some(flow.netns), port }, Box::default()));
         }
         if to.is_loopback() || own.has(to) {
@@ -226,6 +227,13 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
         Some((ResolvedServer { party, netns: None, port }, Box::default()))
     }
 
+    /// Whether connections to `address` stay in the namespace `netns`, even if other namespaces have the address too.
+    fn is_loopback_in(&self, netns: Netns, address: IpAddr) -> bool {
+        let namespace = || self.graph.namespaces.get(&netns).filter(|_| !self.own.is_host_netns(netns));
+        let is_it = |network: &InterfaceAddress| network.address == address && network.is_on_loopback();
+        address.is_loopback() || namespace().is_some_and(|namespace| namespace.networks.iter().any(is_it))
+    }
+
     /// The value for [`Edge::servers`]. Empty if it is unknown which client uses which server. This is the case if the
     /// servers are in several containers and the target has other clients on this host.
     fn servers_of(
@@ -249,7 +257,7 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
     fn incoming(&mut self, flow: &Flow) -> Option<Edge> {
         let server = self.own.owner(self.graph, flow)?;
         let from = flow.key.remote.to_canonical();
-        if from.is_loopback() {
+        if self.is_loopback_in(flow.netns, from) {
             return None; // The client is in the same namespace, and the edge comes from its own flow.
         }
         let client = self.client_at_address(flow.netns, from)?;
@@ -312,7 +320,7 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
         let claims = (self.around.claims_of)(peer).filter(|claims| self.own.agrees_on(address, claims))?;
         let inside = self.graph.namespaces.get(&netns);
         for network in inside.iter().flat_map(|namespace| &namespace.networks) {
-            if !network.contains(address) {
+            if !(network.contains(address) && network.has_neighbours()) {
                 continue;
             }
             // If the other host also has the namespace's own address, the two hosts have separate networks with the

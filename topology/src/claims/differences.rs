@@ -31,7 +31,10 @@ impl ClaimDifferences {
     /// Compares the claims of a host with their next version.
     pub(crate) fn between(old: &AddressClaims, new: &AddressClaims) -> Self {
         let mut differences = Self {
-            host: old.netns != new.netns || old.networks != new.networks || old.addresses != new.addresses,
+            host: old.netns != new.netns
+                || old.networks != new.networks
+                || old.addresses != new.addresses
+                || old.link_addresses != new.link_addresses,
             networks: old.local != new.local || old.container_networks != new.container_networks,
             ..Self::default()
         };

@@ -11,7 +11,7 @@ use super::{
     party, process, published_ports,
 };
 use crate::address::{self, IpNetwork};
-use crate::fact::{Direction, Flow, FlowOwner, Listener, LocalBridge, Namespace};
+use crate::fact::{Direction, Flow, FlowOwner, InterfaceAddress, Listener, LocalBridge, Namespace};
 use crate::graph::HostGraph;
 use crate::id::Netns;
 
@@ -23,16 +23,7 @@ impl AddressClaims {
     pub(crate) fn of(graph: &HostGraph) -> Self {
         let mut claims = Self { netns: graph.host.netns, ..Self::default() };
         for network in &graph.host.networks {
-            let address = network.address.to_canonical();
-            claims.addresses.insert(address);
-            let net = address::network(address, network.prefix);
-            let least = if address.is_ipv4() { NETWORK_V4.start } else { NETWORK_V6.start };
-            if !address::is_link_scoped(address) && network.prefix >= least {
-                claims.networks.insert(net);
-            }
-            if network.local_bridge() == Some(LocalBridge::Containers) {
-                claims.container_networks.insert(net);
-            }
+            claims.take_host_address(network);
         }
         claims.local.clone_from(&claims.networks);
         claims.take_processes(graph);
@@ -50,6 +41,25 @@ impl AddressClaims {
             claims.take_flow(graph, flow);
         }
         claims
+    }
+
+    fn take_host_address(&mut self, network: &InterfaceAddress) {
+        let address = network.address.to_canonical();
+        let is_new = self.addresses.insert(address);
+        if network.is_on_loopback() {
+            self.address_confidence.extend(is_new.then_some((address, AddressConfidence::NamespaceOnly)));
+            return;
+        }
+        self.address_confidence.remove(&address);
+        self.link_addresses.extend(network.has_neighbours().then_some(address));
+        let net = address::network(address, network.prefix);
+        let least = if address.is_ipv4() { NETWORK_V4.start } else { NETWORK_V6.start };
+        if !address::is_link_scoped(address) && network.prefix >= least {
+            self.networks.insert(net);
+        }
+        if network.local_bridge() == Some(LocalBridge::Containers) {
+            self.container_networks.insert(net);
+        }
     }
 
     /// The smallest local network around each address in `namespace_addresses`. The cost is the number of addresses
@@ -127,7 +137,7 @@ impl AddressClaims {
             let address = network.address.to_canonical();
             // A network of one address is not added, because it contains no other machines.
             let sizes = if address.is_ipv4() { NETWORK_V4 } else { NETWORK_V6 };
-            if sizes.contains(&network.prefix) && !address::is_link_scoped(address) {
+            if sizes.contains(&network.prefix) && !network.is_on_loopback() && !address::is_link_scoped(address) {
                 self.local.insert(address::network(address, network.prefix));
             }
             self.take_home(address, namespace.netns);

@@ -16,4 +16,5 @@ mod resolution;
 mod search;
 mod sums;
 mod views;
+mod virtual_addresses;
 mod weave_scope;

@@ -1,16 +1,15 @@
 //! Addresses of the host's interfaces, with the networks they are in.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use nix::ifaddrs::getifaddrs;
-use nix::net::if_::InterfaceFlags;
 use nix::sys::socket::SockaddrStorage;
 use topology::fact::InterfaceAddress;
 
 /// Maximum number of networks. If there are more, the first ones are kept. A host with many bridges has a few dozen.
 const NETWORKS_MAX: usize = 512;
 
-/// Reads the addresses of this thread's network namespace, sorted. Leaves out loopback addresses. Also leaves out IPv6
+/// Reads the addresses of this thread's network namespace, sorted. Leaves out 127.0.0.0/8 and ::1. Also leaves out IPv6
 /// link-local addresses, because each is valid only on one link.
 ///
 /// # Errors
@@ -29,7 +28,6 @@ fn is_v6_link_local(address: IpAddr) -> bool {
 /// Like [`read`].
 pub(crate) fn read_all() -> std::io::Result<Vec<InterfaceAddress>> {
     let mut networks: Vec<InterfaceAddress> = getifaddrs()?
-        .filter(|interface| !interface.flags.contains(InterfaceFlags::IFF_LOOPBACK))
         .filter_map(|interface| {
             let address = ip(interface.address.as_ref()?)?;
             let prefix = prefix(ip(interface.netmask.as_ref()?)?);
@@ -47,9 +45,13 @@ pub(crate) fn read_all() -> std::io::Result<Vec<InterfaceAddress>> {
 }
 
 /// The addresses that other hosts can use. The addresses of local bridges are left out, because only this host's own containers and
-/// virtual machines can use them.
+/// virtual machines can use them. Addresses on the loopback interface are left out, because several hosts can have them.
 pub(crate) fn reachable(networks: Vec<InterfaceAddress>) -> Vec<IpAddr> {
-    networks.into_iter().filter(|network| network.local_bridge().is_none()).map(|network| network.address).collect()
+    networks
+        .into_iter()
+        .filter(|network| network.local_bridge().is_none() && !network.is_on_loopback())
+        .map(|network| network.address)
+        .collect()
 }
 
 fn ip(address: &SockaddrStorage) -> Option<IpAddr> {
@@ -67,10 +69,7 @@ fn prefix(netmask: IpAddr) -> u8 {
 }
 
 fn is_worth_telling(address: IpAddr) -> bool {
-    match address {
-        IpAddr::V4(v4) => v4 != Ipv4Addr::UNSPECIFIED,
-        IpAddr::V6(v6) => v6 != Ipv6Addr::UNSPECIFIED,
-    }
+    !address.is_unspecified() && !address.is_loopback()
 }
 
 #[cfg(test)]
@@ -97,6 +96,8 @@ mod tests {
         let cases = [
             ("fe80::1", true, false),
             ("::", false, false),
+            ("::1", false, false),
+            ("127.0.0.53", false, false),
             ("0.0.0.0", false, false),
             ("169.254.1.1", true, true),
             ("10.0.0.1", true, true),
@@ -111,7 +112,7 @@ mod tests {
 
     #[test]
     fn other_hosts_cannot_use_the_addresses_of_local_bridges() {
-        let networks = ["br-0123456789ab", "br-lan", "docker0", "eth0", "virbr0"].into_iter().zip(1..);
+        let networks = ["br-0123456789ab", "br-lan", "docker0", "eth0", "lo", "virbr0"].into_iter().zip(1..);
         let networks = networks.map(|(interface, last)| InterfaceAddress {
             interface: interface.to_owned(),
             address: [10, 0, 0, last].into(),
@@ -124,5 +125,31 @@ mod tests {
     fn our_own_networks_are_sorted_and_without_loopback() {
         let networks = read().expect("interfaces");
         assert!(networks.is_sorted() && networks.iter().all(|network| !network.address.is_loopback()), "{networks:?}");
+    }
+}
+
+#[cfg(test)]
+mod needs_root {
+    use std::process::Command;
+
+    use super::*;
+    use crate::new_netns::with_new_netns;
+
+    fn ip(arguments: &str) {
+        assert!(Command::new("ip").args(arguments.split(' ')).status().unwrap().success(), "ip {arguments}");
+    }
+
+    #[test]
+    fn addresses_on_the_loopback_interface_belong_to_the_host() {
+        let add_and_read = || {
+            ip("address add 203.0.113.77/32 dev lo label lo:0");
+            ip("address add 2001:db8::77/128 dev lo");
+            read().unwrap()
+        };
+        with_new_netns(add_and_read, |_, networks| {
+            let addresses: Vec<_> = networks.iter().map(|network| network.address.to_string()).collect();
+            assert_eq!(addresses, ["2001:db8::77", "203.0.113.77"]);
+            assert!(networks.iter().all(InterfaceAddress::is_on_loopback));
+        });
     }
 }
