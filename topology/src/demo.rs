@@ -199,6 +199,7 @@ impl DemoHost {
             memory_bytes: 32 << 30,
             netns: Some(HOST_NETNS),
             networks: vec![InterfaceAddress { interface: "eth0".into(), address, prefix: 16 }],
+            omitted_networks: 0,
         };
         let works = SourceStatus { state: SourceState::Ok, mode: "demo".into(), reason: String::new() };
         let sources = ["host", "process", "connections", ProbeStatus::EBPF, "docker"];

@@ -32,7 +32,7 @@ pub enum Fact {
     Listener(Listener),
     /// All connections between one local owner and one remote address, with one server port and in one direction.
     Flow(Flow),
-    /// A network namespace that is not the host's own.
+    /// The addresses of a network namespace.
     Namespace(Namespace),
     /// DNS names of an address that a flow leads to.
     RemoteName(RemoteName),
@@ -66,6 +66,8 @@ pub struct Host {
     pub netns: Option<Netns>,
     /// Addresses of the host's interfaces with their networks, without 127.0.0.0/8 and ::1.
     pub networks: Vec<InterfaceAddress>,
+    /// Number of further addresses that did not fit into `networks`.
+    pub omitted_networks: usize,
 }
 
 /// An address of an interface, and its network.
@@ -585,7 +587,7 @@ impl std::ops::BitOrAssign for Evidence {
 }
 
 /// A network namespace and its addresses. Through this fact, the addresses of a container are known even if its runtime
-/// reports none.
+/// reports none. The host's own namespace has this fact only for addresses that are in use and missing in [`Host::networks`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Namespace {
     /// Id of the namespace.

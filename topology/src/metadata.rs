@@ -133,7 +133,7 @@ fn of_host(host: &Host, clock: ClockOffset, until: Timestamp) -> Vec<MetadataRow
         row("uptime", "Uptime", uptime, 2.0, DURATION),
         row("host_name", "Hostname", &host.name, 11.0, TEXT),
         row("os_release", "Distribution", &host.os, 12.5, TEXT),
-        row("local_networks", "Local networks", join(networks), 13.0, TEXT),
+        row("local_networks", "Local networks", with_more(join(networks), host.omitted_networks), 13.0, TEXT),
         row("host_scope_version", "Scope version", &host.scope_version, 14.0, TEXT),
     ]
 }
@@ -236,6 +236,11 @@ pub(crate) fn port(port: &Port) -> String {
         Some(SocketAddr::V6(outside)) => format!("{outside}->{inside}"),
         None => inside,
     }
+}
+
+/// A list, and the number of entries that a limit has removed from it.
+fn with_more(list: String, omitted: usize) -> String {
+    if omitted == 0 { list } else { format!("{list} and {omitted} more") }
 }
 
 /// The values, separated by commas.

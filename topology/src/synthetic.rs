@@ -172,6 +172,7 @@ impl SyntheticHost {
             memory_bytes: 32 << 30,
             netns: Some(ROOT_NETNS),
             networks: vec![network("eth0", Self::address(self.number), 16), network("docker0", ip(172, 17, 0, 1), 16)],
+            omitted_networks: 0,
         }
     }
 

@@ -36,7 +36,7 @@ use flows::{EndSource, EndedConnections, FLOWS_MAX, NamespaceReport, RoundInput,
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{SourceState, SourceStatus};
+use topology::fact::{Fact, Namespace, SourceState, SourceStatus};
 use topology::gauges::Gauges;
 use topology::{Netns, ProcessId};
 
@@ -162,6 +162,8 @@ pub fn spawn(
 /// The state of the probe between two rounds.
 struct ConnectionProbe {
     proc_root: PathBuf,
+    /// The namespace whose addresses are in the fact of the host. The peer itself can run in another one.
+    host_netns: Option<Netns>,
     mesh: MeshConnections,
     channels: ConnectionProbeChannels,
     scanner: NetnsScanner,
@@ -199,6 +201,7 @@ impl ConnectionProbe {
     ) -> Self {
         Self {
             proc_root: proc_root.to_owned(),
+            host_netns: crate::host::host_netns(proc_root),
             mesh,
             scanner: NetnsScanner::new(proc_root),
             without_process: NetnsWithoutProcess::new(proc_root, host_path("/run/netns").into()),
@@ -265,6 +268,9 @@ impl ConnectionProbe {
             self.destroyed.take(now.clock, !has_ebpf, &self.namespaces, &scans, &self.classifiers, &mut updates);
         ended.extend(destroyed);
         ended.retain(|ended| Some(ended.netns) != scans.own || !self.mesh.has_ended(ended));
+        for ended in &ended {
+            self.scanner.note_use(ended.netns, ended.local, now.clock);
+        }
         self.conntrack.poll_source(now.clock, &mut updates);
         self.sums.before_round(&self.channels.sums, &mut self.tracker);
         let tasks = ended.iter().filter_map(|ended| ended.task.as_deref()).chain(self.tracker.awaited_tasks());
@@ -274,7 +280,7 @@ impl ConnectionProbe {
         if self.tracker.waits_for_processes() || self.owners.found_unlisted_process() {
             self.channels.nudge_processes.trigger_round_after(PROCESS_SCAN_DELAY);
         }
-        updates.extend(self.publish(scans.own, now));
+        updates.extend(self.publish(now));
         // If we are root, only the kernel's own sockets have no known process. That is no problem to report.
         let has_orphans = !rustix::process::geteuid().is_root() && self.has_orphans(&scans);
         let status = self.status(now.clock, &scans, is_cut || self.tracker.is_cut(), has_orphans);
@@ -384,7 +390,8 @@ impl ConnectionProbe {
     }
 
     /// Returns the facts if they changed, and the gauges if they changed and are due.
-    fn publish(&mut self, host: Option<Netns>, now: ClockReading) -> Vec<ProbeUpdate> {
+    fn publish(&mut self, now: ClockReading) -> Vec<ProbeUpdate> {
+        let host = self.host_netns;
         let facts = self.tracker.facts_if_changed(host);
         let age = self.gauges_at.map(|at| now.clock.saturating_duration_since(at));
         self.needs_gauges |= facts.is_some();
@@ -401,7 +408,11 @@ impl ConnectionProbe {
             let block = self.tracker.gauges_if_changed(now);
             updates.extend(block.map(|block| ProbeUpdate::Gauges(SourceId::Connections, Gauges::Flows(block))));
         }
-        if let Some(facts) = facts {
+        if let Some(mut facts) = facts {
+            // The fact of the host has all other addresses of its namespace.
+            let own = host.map(|netns| Namespace { netns, networks: self.scanner.further_addresses(netns) });
+            facts
+                .extend(own.filter(|own| !own.networks.is_empty()).map(Fact::Namespace).map(|fact| (fact.key(), fact)));
             self.remotes = self.tracker.external_addresses();
             self.send_remotes();
             updates.insert(0, ProbeUpdate::Facts(SourceId::Connections, facts));

@@ -70,7 +70,7 @@ pub fn addresses() -> Vec<std::net::IpAddr> {
 /// Addresses of this machine's interfaces, with prefix length and interface name. Empty if the addresses cannot be read.
 #[must_use]
 pub fn networks() -> Vec<topology::fact::InterfaceAddress> {
-    networks::read().unwrap_or_default()
+    networks::read().unwrap_or_default().listed
 }
 
 /// State of the probe between two rounds.
@@ -124,6 +124,12 @@ impl HostProbe {
                 Err(reason) => reasons.push(format!("cannot read networks: {reason}")),
             }
         }
+        if self.host.omitted_networks > 0 {
+            let (listed, more) = (self.host.networks.len(), self.host.omitted_networks);
+            reasons.push(format!(
+                "too many addresses: {listed} are listed, and {more} more count only while they are in use"
+            ));
+        }
         let mut updates = Vec::new();
         if self.published.as_ref() != Some(&self.host) {
             self.published = Some(self.host.clone());
@@ -157,7 +163,8 @@ impl HostProbe {
             }
             _ => (read(), Duration::ZERO),
         };
-        self.host.networks = networks.map_err(|error| error.to_string())?;
+        let networks = networks.map_err(|error| error.to_string())?;
+        (self.host.networks, self.host.omitted_networks) = (networks.listed, networks.omitted.len());
         self.address_changes = changes;
         Ok(cpu_time)
     }
@@ -175,6 +182,7 @@ impl HostProbe {
             memory_bytes: self.kernel.memory_bytes,
             netns: host_netns(proc_root),
             networks: std::mem::take(&mut self.host.networks),
+            omitted_networks: self.host.omitted_networks,
         };
     }
 
@@ -198,7 +206,7 @@ impl HostProbe {
 
 /// The network namespace of the host's first process. If that namespace cannot be read, the result is this peer's own
 /// namespace.
-fn host_netns(proc_root: &Path) -> Option<Netns> {
+pub(crate) fn host_netns(proc_root: &Path) -> Option<Netns> {
     netns_by(proc_root, &INIT.to_string()).or_else(|| netns_by(proc_root, "self"))
 }
 

@@ -22,7 +22,9 @@ const NETWORK_V6: Range<u8> = 32..128;
 impl AddressClaims {
     pub(crate) fn of(graph: &HostGraph) -> Self {
         let mut claims = Self { netns: graph.host.netns, ..Self::default() };
-        for network in &graph.host.networks {
+        let own_namespace = graph.host.netns.and_then(|netns| graph.namespaces.get(&netns));
+        let further = own_namespace.into_iter().flat_map(|namespace| &namespace.networks);
+        for network in graph.host.networks.iter().chain(further.filter(|it| !address::is_link_scoped(it.address))) {
             claims.take_host_address(network);
         }
         claims.local.clone_from(&claims.networks);

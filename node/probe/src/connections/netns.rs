@@ -37,6 +37,7 @@ use topology::{Netns, ProcessId};
 
 use super::netlink::{DumpExtent, NetlinkError};
 use super::sock_diag::{self, InetSocket, SocketQuery, SocketState};
+use crate::host::networks::NETWORKS_MAX;
 use crate::kernel_file;
 use crate::process::{cpu_clock, living_thread};
 use cache::{NetnsCache, NetnsReadContext};
@@ -117,6 +118,11 @@ pub enum NetnsProblem {
     /// There are more namespaces than [`NAMESPACES_MAX`].
     #[error("too many network namespaces: only {NAMESPACES_MAX} are read")]
     TooManyNamespaces,
+    /// A namespace has more addresses than are listed.
+    #[error(
+        "too many addresses in a network namespace: {NETWORKS_MAX} are listed, and up to {NETWORKS_MAX} more while they are in use"
+    )]
+    TooManyAddresses,
     /// The scanning thread could not be started, or failed.
     #[error("cannot run a thread to scan network namespaces: {0}")]
     Thread(String),
@@ -147,7 +153,7 @@ pub struct NetnsScan {
     /// How the sockets differ from the last scan of this namespace. A list without a difference is the same `Arc` as in the
     /// last scan.
     pub freshness: SocketDifference,
-    /// Addresses of the namespace, without loopback. The same `Arc` as long as they do not change.
+    /// Addresses of the namespace, without 127.0.0.0/8 and ::1. The same `Arc` as long as they do not change.
     pub networks: Arc<[InterfaceAddress]>,
     /// Range from which the kernel chooses the ports of clients.
     pub ephemeral: RangeInclusive<u16>,
@@ -215,6 +221,9 @@ impl NetnsScans {
     fn take(&mut self, known: &NetnsCache, netns: Netns, freshness: SocketDifference) {
         if known.is_truncated() {
             self.add_problem(NetnsProblem::Truncated);
+        }
+        if known.addresses.is_cut() {
+            self.add_problem(NetnsProblem::TooManyAddresses);
         }
         self.namespaces.push(known.scan(netns, freshness));
     }
@@ -302,6 +311,19 @@ impl NetnsScanner {
             let has_address = known.addresses.networks().iter().any(|network| addresses.contains(&network.address));
             known.datagrams.are_outdated |= has_address || Some(*netns) == own;
         }
+    }
+
+    /// Notes the local address of a connection that no scan may have listed.
+    pub fn note_use(&mut self, netns: Netns, address: IpAddr, now: Instant) {
+        if let Some(known) = self.known.get_mut(&netns) {
+            known.addresses.note_use(now, [address]);
+        }
+    }
+
+    /// The addresses of a namespace that its scans contain only because they are in use.
+    #[must_use]
+    pub fn further_addresses(&self, netns: Netns) -> Vec<InterfaceAddress> {
+        self.known.get(&netns).into_iter().flat_map(|known| known.addresses.used()).cloned().collect()
     }
 
     /// Forgets a namespace. Call this when a new namespace has the same number.

@@ -1,24 +1,95 @@
 //! Addresses of the host's interfaces, with the networks they are in.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
+use std::path::Path;
 
 use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::SockaddrStorage;
 use topology::fact::InterfaceAddress;
 
-/// Maximum number of networks. If there are more, the first ones are kept. A host with many bridges has a few dozen.
-const NETWORKS_MAX: usize = 512;
+use crate::kernel_file;
 
-/// Reads the addresses of this thread's network namespace, sorted. Leaves out 127.0.0.0/8 and ::1. Also leaves out IPv6
-/// link-local addresses, because each is valid only on one link.
+/// Maximum number of listed addresses of a network namespace. IPv6 link-local addresses have a limit of their own with the same
+/// value. A host with many bridges has a few dozen addresses, but IPVS adds one for each service of Kubernetes.
+pub(crate) const NETWORKS_MAX: usize = 512;
+
+/// The interface of a default route gets this number of places before all other interfaces, for each IP version.
+const DEFAULT_ROUTE_PLACES: usize = NETWORKS_MAX / 4;
+
+/// The addresses of a network namespace, without 127.0.0.0/8 and ::1.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Networks {
+    /// The most useful addresses, sorted.
+    pub(crate) listed: Vec<InterfaceAddress>,
+    /// The addresses that did not fit into `listed`, sorted by address.
+    pub(crate) omitted: Vec<InterfaceAddress>,
+}
+
+impl Networks {
+    /// Divides addresses, which are in the kernel's order. `default_interfaces` is called only if there are too many.
+    pub(crate) fn select(all: Vec<InterfaceAddress>, default_interfaces: impl Fn() -> Vec<String>) -> Self {
+        let (link_local, others): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|network| is_v6_link_local(network.address));
+        let mut networks = Self::default();
+        for mut kind in [link_local, others] {
+            if kind.len() > NETWORKS_MAX {
+                kind = most_useful_first(kind, &default_interfaces());
+                networks.omitted.extend(kind.drain(NETWORKS_MAX..));
+            }
+            networks.listed.extend(kind);
+        }
+        networks.listed.sort_unstable();
+        networks.listed.dedup();
+        networks.omitted.sort_by_key(|network| network.address);
+        networks
+    }
+}
+
+/// The interfaces of default routes come first. Then the interfaces take turns, so that one interface with thousands of addresses
+/// leaves room for the others.
+fn most_useful_first(networks: Vec<InterfaceAddress>, default_interfaces: &[String]) -> Vec<InterfaceAddress> {
+    let mut turns: HashMap<(String, bool), usize> = HashMap::new();
+    let with_rank = |network: InterfaceAddress| {
+        let interface = network.interface.split(':').next().unwrap_or_default().to_owned(); // without its label
+        let is_default = default_interfaces.contains(&interface);
+        let turn = turns.entry((interface, network.address.is_ipv4())).or_default();
+        *turn += 1;
+        ((!is_default || *turn > DEFAULT_ROUTE_PLACES, *turn), network)
+    };
+    let mut ranked: Vec<_> = networks.into_iter().map(with_rank).collect();
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().map(|(_, network)| network).collect()
+}
+
+/// The interfaces of the default routes in this thread's network namespace.
+fn default_interfaces() -> Vec<String> {
+    let read = |name| kernel_file::read(&Path::new("/proc/thread-self/net").join(name)).unwrap_or_default();
+    let routes = read("route") + &read("ipv6_route");
+    routes.lines().filter_map(default_interface).map(str::to_owned).collect()
+}
+
+/// The interface in a line of `/proc/net/route` or `/proc/net/ipv6_route`, if the line is a default route.
+fn default_interface(route: &str) -> Option<&str> {
+    match route.split_whitespace().collect::<Vec<_>>()[..] {
+        [.., "lo"] => None, // the kernel lists an unreachable default route there
+        [interface, _, _, _, _, _, _, "00000000", _, _, _] | [_, "00", _, _, _, _, _, _, _, interface] => {
+            Some(interface)
+        }
+        _ => None,
+    }
+}
+
+/// Reads the addresses of this thread's network namespace. Leaves out IPv6 link-local addresses, because each is valid only on
+/// one link.
 ///
 /// # Errors
 /// If the operating system does not list the interfaces.
-pub(crate) fn read() -> std::io::Result<Vec<InterfaceAddress>> {
-    Ok(read_all()?.into_iter().filter(|network| !is_v6_link_local(network.address)).take(NETWORKS_MAX).collect())
+pub(crate) fn read() -> std::io::Result<Networks> {
+    Ok(Networks::select(list()?.filter(|network| !is_v6_link_local(network.address)).collect(), default_interfaces))
 }
 
-fn is_v6_link_local(address: IpAddr) -> bool {
+pub(crate) fn is_v6_link_local(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(v6) if v6.is_unicast_link_local())
 }
 
@@ -26,22 +97,16 @@ fn is_v6_link_local(address: IpAddr) -> bool {
 ///
 /// # Errors
 /// Like [`read`].
-pub(crate) fn read_all() -> std::io::Result<Vec<InterfaceAddress>> {
-    let mut networks: Vec<InterfaceAddress> = getifaddrs()?
-        .filter_map(|interface| {
-            let address = ip(interface.address.as_ref()?)?;
-            let prefix = prefix(ip(interface.netmask.as_ref()?)?);
-            is_worth_telling(address).then_some(InterfaceAddress {
-                interface: interface.interface_name,
-                address,
-                prefix,
-            })
-        })
-        .collect();
-    networks.sort_unstable();
-    networks.dedup();
-    networks.truncate(2 * NETWORKS_MAX);
-    Ok(networks)
+pub(crate) fn read_all() -> std::io::Result<Networks> {
+    Ok(Networks::select(list()?.collect(), default_interfaces))
+}
+
+fn list() -> std::io::Result<impl Iterator<Item = InterfaceAddress>> {
+    Ok(getifaddrs()?.filter_map(|interface| {
+        let address = ip(interface.address.as_ref()?)?;
+        let prefix = prefix(ip(interface.netmask.as_ref()?)?);
+        is_worth_telling(address).then_some(InterfaceAddress { interface: interface.interface_name, address, prefix })
+    }))
 }
 
 /// The addresses that other hosts can use. The addresses of local bridges are left out, because only this host's own containers and
@@ -122,8 +187,47 @@ mod tests {
     }
 
     #[test]
+    fn the_default_route_and_small_interfaces_keep_their_addresses() {
+        let network = |interface: String, number: u32| InterfaceAddress {
+            interface,
+            address: (0x0a00_0000 + number).to_be_bytes().into(),
+            prefix: 32,
+        };
+        let many = |name: fn(u32) -> String| (0..600).map(move |number| network(name(number), number));
+        let few = |name: &str| [network(name.to_owned(), 1000), network(name.to_owned(), 1001)];
+        let cases = [
+            // columns: name of the interface of each of 600 addresses, a further interface that must keep its addresses
+            ((|_| "cbr0".to_owned()) as fn(u32) -> String, "wg0"),
+            (|number| format!("br{number}"), "eth0"),
+            (|number| format!("eth0:{number}"), "wg0"),
+        ];
+        for (name, kept) in cases {
+            let got = Networks::select(many(name).chain(few(kept)).collect(), || vec!["eth0".to_owned()]);
+            assert!(few(kept).iter().all(|network| got.listed.contains(network)), "{kept} beside {}", name(0));
+            assert_eq!((got.listed.len(), got.omitted.len()), (NETWORKS_MAX, 602 - NETWORKS_MAX));
+        }
+    }
+
+    #[test]
+    fn default_routes_are_recognized() {
+        let v6 = |prefix: &str, interface: &str| {
+            format!("{0} {prefix} {0} 00 {0} 00000400 00000001 00000000 00000003 {interface}", "0".repeat(32))
+        };
+        let cases = [
+            ("eth0\t00000000\t0100000A\t0003\t0\t0\t0\t00000000\t0\t0\t0".to_owned(), Some("eth0")),
+            ("eth0\t0000000A\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0".to_owned(), None),
+            (v6("00", "eth1"), Some("eth1")),
+            (v6("40", "eth1"), None),
+            (v6("00", "lo"), None),
+        ];
+        for (route, want) in cases {
+            assert_eq!(default_interface(&route), want, "{route}");
+        }
+    }
+
+    #[test]
     fn our_own_networks_are_sorted_and_without_loopback() {
-        let networks = read().expect("interfaces");
+        let networks = read().expect("interfaces").listed;
         assert!(networks.is_sorted() && networks.iter().all(|network| !network.address.is_loopback()), "{networks:?}");
     }
 }
@@ -144,7 +248,7 @@ mod needs_root {
         let add_and_read = || {
             ip("address add 203.0.113.77/32 dev lo label lo:0");
             ip("address add 2001:db8::77/128 dev lo");
-            read().unwrap()
+            read().unwrap().listed
         };
         with_new_netns(add_and_read, |_, networks| {
             let addresses: Vec<_> = networks.iter().map(|network| network.address.to_string()).collect();

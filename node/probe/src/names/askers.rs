@@ -54,8 +54,8 @@ impl AskerNamespaces {
     /// CPU time that another thread spent on this.
     pub(super) fn read(proc_root: &Path, door: u32, namespaces: &NetnsProcesses) -> (Self, Duration) {
         let read = |host: Option<Netns>| {
-            let own =
-                networks::read_all().unwrap_or_default().into_iter().map(|network| Asker::Address(network.address));
+            let networks::Networks { listed, omitted } = networks::read_all().unwrap_or_default();
+            let own = listed.into_iter().chain(omitted).map(|network| Asker::Address(network.address));
             let own = own.chain([Asker::LOOPBACK]).filter_map(|asker| Some((asker, host?)));
             let others: NetnsProcesses =
                 namespaces.iter().filter(|(netns, _)| Some(**netns) != host).map(|(a, b)| (*a, b.clone())).collect();
