@@ -201,6 +201,33 @@ pub struct Container {
     /// Pid of the container's first process, in the host's pid namespace. `None` if the container does not run.
     #[serde(default)]
     pub init_pid: Option<u32>,
+    /// Entries that did not fit into this fact.
+    #[serde(default, skip_serializing_if = "OmittedEntries::is_empty")]
+    pub omitted: OmittedEntries,
+}
+
+/// For each list of a [`Container`], the number of entries that a limit of the probe has removed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OmittedEntries {
+    /// Networks.
+    pub networks: usize,
+    /// Ports.
+    pub ports: usize,
+    /// Mounts.
+    pub mounts: usize,
+    /// Labels.
+    pub labels: usize,
+    /// Environment variables.
+    pub env: usize,
+}
+
+impl OmittedEntries {
+    /// Whether all lists are complete.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 impl Container {
@@ -229,6 +256,7 @@ impl Container {
             runtime: String::new(),
             user: None,
             init_pid: None,
+            omitted: OmittedEntries::default(),
         }
     }
 

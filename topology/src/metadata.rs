@@ -5,6 +5,7 @@ pub(crate) mod weave_scope;
 
 use std::fmt::{Display, Write as _};
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 
 use serde::Serialize;
 
@@ -55,6 +56,9 @@ pub struct MetadataTable {
     pub kind: &'static str,
     /// The rows, in the order in which they are shown.
     pub rows: Vec<MetadataTableRow>,
+    /// Number of further rows that a limit has removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub truncation_count: Option<NonZeroUsize>,
 }
 
 /// One name with its value.
@@ -171,9 +175,21 @@ fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> 
         row("docker_container_oom_killed", "Out of memory", oom_killed, 4.4, TEXT),
         row("docker_container_uptime", "Uptime", uptime, 5.0, DURATION),
         row("docker_container_restart_count", "Restart #", container.restart_count.to_string(), 6.0, NUMBER),
-        row("docker_container_networks", "Networks", join(container.networks.keys()), 7.0, TEXT),
+        row(
+            "docker_container_networks",
+            "Networks",
+            with_more(join(container.networks.keys()), container.omitted.networks),
+            7.0,
+            TEXT,
+        ),
         row("docker_container_ips", "IPs", join(addresses), 8.0, "ip"),
-        row("docker_container_ports", "Ports", join(container.ports.iter().map(port)), 9.0, TEXT),
+        row(
+            "docker_container_ports",
+            "Ports",
+            with_more(join(container.ports.iter().map(port)), container.omitted.ports),
+            9.0,
+            TEXT,
+        ),
         row("docker_container_created", "Created", created, 10.0, DATETIME),
         MetadataRow { truncate: 12, ..row("docker_container_id", "ID", container.id.to_string(), 11.0, TEXT) },
         row("docker_container_runtime", "Runtime", runtime, 12.0, TEXT),
@@ -255,16 +271,29 @@ pub(crate) fn join<T: Display>(values: impl IntoIterator<Item = T>) -> String {
     text
 }
 
-fn table(
+fn table(name: (&'static str, &'static str), rows: impl Iterator<Item = (String, String)>) -> Option<MetadataTable> {
+    partial_table(name, rows, 0)
+}
+
+/// A table that lacks `omitted` rows.
+fn partial_table(
     (id, label): (&'static str, &'static str),
     rows: impl Iterator<Item = (String, String)>,
+    omitted: usize,
 ) -> Option<MetadataTable> {
     let entry = |(name, value): (String, String)| MetadataTableRow {
         id: [id, &name].concat(),
         entries: MetadataTableCells { label: name, value },
     };
     let rows: Vec<MetadataTableRow> = rows.map(entry).collect();
-    (!rows.is_empty()).then_some(MetadataTable { id, label, kind: "property-list", rows })
+    let truncation_count = NonZeroUsize::new(omitted);
+    (!rows.is_empty() || omitted > 0).then_some(MetadataTable {
+        id,
+        label,
+        kind: "property-list",
+        rows,
+        truncation_count,
+    })
 }
 
 /// Mounts, labels and environment of a container. A hidden value is shown as `***`. Probes use the same mask for secrets
@@ -274,7 +303,11 @@ pub(crate) fn tables(node: &Node) -> Vec<MetadataTable> {
     let labels = container.labels.iter().map(|(name, value)| (name.clone(), value.clone()));
     let env = container.env.iter().map(|(name, value)| (name.clone(), value.clone().unwrap_or_else(|| HIDDEN.into())));
     let mounts = container.mounts.iter().map(|mount| (mount.target.clone(), mount_text(mount)));
-    let tables = [table(("docker_mount_", "Mounts"), mounts), table(LABELS, labels), table(ENVIRONMENT, env)];
+    let tables = [
+        partial_table(("docker_mount_", "Mounts"), mounts, container.omitted.mounts),
+        partial_table(LABELS, labels, container.omitted.labels),
+        partial_table(ENVIRONMENT, env, container.omitted.env),
+    ];
     tables.into_iter().flatten().collect()
 }
 
@@ -319,4 +352,24 @@ fn source_text(name: &str, source: &SourceStatus, entry: &HostEntry) -> String {
     let words = [Some(word(source.state).to_owned()), Some(source.mode.clone()), cost, lost];
     let words = join(words.into_iter().flatten().filter(|word| !word.is_empty()));
     if source.reason.is_empty() { words } else { format!("{words}: {}", source.reason) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fact::OmittedEntries;
+    use crate::id::ContainerId;
+
+    #[test]
+    fn lists_and_tables_say_how_many_entries_are_missing() {
+        let container = Container {
+            networks: [("shop".to_owned(), Vec::new())].into(),
+            omitted: OmittedEntries { networks: 3, ..OmittedEntries::default() },
+            ..Container::new(ContainerId::new("a").expect("an id"))
+        };
+        let mut rows = of_container(&container, ClockOffset::default(), Timestamp(0));
+        assert!(rows.any(|row| row.value == "shop and 3 more"));
+        let table = partial_table(LABELS, std::iter::empty(), 151);
+        assert_eq!(table.and_then(|table| table.truncation_count), NonZeroUsize::new(151));
+    }
 }

@@ -36,7 +36,7 @@ mod event_feed;
 mod exchange;
 #[cfg(test)]
 mod fake_daemon;
-mod ports;
+pub(crate) mod ports;
 mod publisher;
 mod registry;
 #[cfg(test)]
@@ -75,7 +75,7 @@ use self::session::{DaemonSession, now_unix};
 use super::backoff::Backoff;
 use super::runtime_containers::ABSENT;
 use super::schedule::{supervise, thread_cpu_time};
-use super::{RuntimeContainers, SourceId, UpdateSender};
+use super::{ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
 
 /// The daemons that root runs. Each has a probe, even while the daemon does not exist.
 pub const DAEMONS: [SourceId; 2] = [SourceId::Docker, SourceId::Podman];
@@ -232,9 +232,19 @@ pub fn spawn(
 /// Follows the daemons of users until `stop` is cancelled. Each gets its own thread while its socket exists.
 pub async fn follow_users(config: Config, channels: DockerProbeChannels, stop: CancellationToken) {
     let mut threads: BTreeMap<SourceId, thread::JoinHandle<()>> = BTreeMap::new();
+    let mut reported = None;
     loop {
         threads.retain(|_, thread| !thread.is_finished());
-        for daemon in user_daemons::find() {
+        let (daemons, left_out) = user_daemons::find();
+        let left_out = left_out.filter(|daemon| !threads.contains_key(daemon));
+        if left_out != reported {
+            let ended = std::mem::replace(&mut reported, left_out).map(ProbeUpdate::Ended);
+            let status = left_out.map(|daemon| ProbeUpdate::Status(daemon, user_daemons::too_many_users()));
+            for update in ended.into_iter().chain(status) {
+                let _ = channels.updates.send(update).await; // an error means that the program is ending
+            }
+        }
+        for daemon in daemons {
             if threads.contains_key(&daemon) {
                 continue;
             }

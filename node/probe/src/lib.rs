@@ -12,6 +12,7 @@ pub mod docker;
 pub mod host;
 mod image_names;
 mod kernel_file;
+mod limits;
 pub mod names;
 #[cfg(test)]
 mod new_netns;

@@ -23,6 +23,10 @@ const ROUNDS_UNTIL_SHOWN: u8 = 2;
 /// Name of an additional source in the status of this host. It reports that other hosts lack some facts.
 const FACTS: &str = "facts";
 
+/// Reason in the status of a runtime whose containers exceed a limit of the probe.
+const OMITTED_ENTRIES: &str =
+    "a container has too many labels, variables, mounts, ports or networks: its details say how many are not shown";
+
 /// The merged facts of all probes.
 #[derive(Debug, Default)]
 pub(super) struct LocalFacts {
@@ -34,6 +38,8 @@ pub(super) struct LocalFacts {
     runtime_gauges: BTreeMap<SourceId, ContainerGauges>,
     /// Runtimes that do not answer.
     silent_runtimes: BTreeSet<SourceId>,
+    /// Runtimes with a container whose fact lacks entries.
+    cut_runtimes: BTreeSet<SourceId>,
     /// Containers that have processes. This set is filled only if a silent runtime has described containers.
     populated: BTreeSet<ContainerId>,
     /// Containers that only the process probe knows, each with the number of measurements since it was found.
@@ -86,6 +92,10 @@ impl LocalFacts {
         let differs = facts.iter().filter(|(key, fact)| old.get(key) != Some(fact)).map(|(key, _)| key);
         let gone = old.keys().filter(|key| !facts.contains_key(key));
         self.changed_keys.extend(differs.chain(gone).cloned());
+        let is_cut = |fact: &Fact| matches!(fact, Fact::Container(container) if !container.omitted.is_empty());
+        let is_cut = name.is_runtime() && facts.values().any(is_cut);
+        let has_changed = if is_cut { self.cut_runtimes.insert(name) } else { self.cut_runtimes.remove(&name) };
+        self.changed_keys.extend(has_changed.then_some(FactKey::Status));
         self.facts_by_probe.insert(name, facts);
         if name == SourceId::Process || self.silent_runtimes.contains(&name) {
             self.find_populated();
@@ -194,6 +204,13 @@ impl LocalFacts {
             if source.mode == ABSENT && self.misses_runtime(name) {
                 source.mode.clear();
             }
+        }
+        for name in &self.cut_runtimes {
+            let source = status.sources.get_mut(&name.to_string());
+            let Some(source) = source.filter(|source| source.state != SourceState::Off) else { continue };
+            let separator = if source.reason.is_empty() { "" } else { "; " };
+            source.reason.extend([separator, OMITTED_ENTRIES]);
+            source.state = SourceState::Degraded;
         }
         status
     }
@@ -351,6 +368,22 @@ mod tests {
             (by_docker(&[]), vec![None]), // Docker has removed it, and the process probe has not noticed it yet
             (measured(), vec![]),
         ]);
+    }
+
+    #[test]
+    fn a_runtime_is_degraded_while_a_container_exceeds_a_limit() {
+        let mut local_facts = LocalFacts::default();
+        local_facts.take(docker(SourceState::Ok));
+        for (labels, want) in [(151, SourceState::Degraded), (0, SourceState::Ok)] {
+            local_facts.changes();
+            let mut container = Container::new(id());
+            container.omitted.labels = labels;
+            let fact = Fact::Container(container);
+            local_facts.take(ProbeUpdate::Facts(SourceId::Docker, [(fact.key(), fact)].into()));
+            let status = local_facts.published_status();
+            assert_eq!(status.sources["docker"].state, want);
+            assert!(local_facts.changes().contains(&FactChange::put(Fact::Status(status))));
+        }
     }
 
     #[test]

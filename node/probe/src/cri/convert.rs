@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use topology::fact::{self, ContainerState, Port, Protocol};
+use topology::fact::{self, ContainerState, OmittedEntries, Port, Protocol};
 use topology::{ContainerId, Timestamp};
 
 use super::Config;
@@ -14,6 +14,8 @@ use super::runtime_info::{PodPort, PodPortProtocol, RuntimeInfo};
 use crate::SourceId;
 use crate::docker::convert::{MOUNTS_MAX, NAME_BYTES_MAX, PATH_BYTES_MAX, command, cut, env, image_id, labels, short};
 use crate::docker::event::id_of;
+use crate::docker::ports::bounded;
+use crate::limits::first;
 
 /// Labels with the names of a pod and a container. Kubernetes sets them on most containers. If another program created the pod,
 /// the labels are missing, so the probe adds them.
@@ -38,9 +40,6 @@ const POD_NETWORK: &str = "pod";
 /// Maximum number of names of an image.
 const TAGS_MAX: usize = 256;
 
-/// Maximum number of ports of a pod or container.
-const PORTS_MAX: usize = 256;
-
 /// A pod. Its containers share the network namespace of its sandbox.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Pod {
@@ -61,7 +60,7 @@ impl Pod {
         let names = status.metadata.clone().unwrap_or_default();
         let spec = info.spec.unwrap_or_default();
         let hostname = cut(&spec.hostname, NAME_BYTES_MAX).to_owned();
-        let ports = match info.config {
+        let (ports, omitted_ports) = match info.config {
             Some(config) => ports(&config.port_mappings),
             None => ports_in(spec.annotations.get(CRI_O_PORTS)),
         };
@@ -72,6 +71,7 @@ impl Pod {
         let addresses = network
             .flat_map(|network| std::iter::once(&network.ip).chain(network.additional_ips.iter().map(|ip| &ip.ip)));
         let addresses: Vec<IpAddr> = addresses.filter_map(|address| address.parse().ok()).collect();
+        let (labels, omitted_labels) = with_names(&status.labels, &names, SANDBOX);
         let sandbox = (info.pid > 0).then(|| fact::Container {
             name: cut(&names.name, NAME_BYTES_MAX).to_owned(),
             image: cut(&info.image, NAME_BYTES_MAX).to_owned(),
@@ -81,7 +81,8 @@ impl Pod {
             network_mode: if is_in_host_network { "host" } else { POD_NETWORK }.to_owned(),
             networks: if addresses.is_empty() { BTreeMap::new() } else { [(POD_NETWORK.to_owned(), addresses)].into() },
             ports,
-            labels: with_names(&status.labels, &names, SANDBOX),
+            labels,
+            omitted: OmittedEntries { ports: omitted_ports, labels: omitted_labels, ..OmittedEntries::default() },
             runtime: runtime.to_string(),
             init_pid: Some(info.pid),
             ..fact::Container::new(id)
@@ -107,7 +108,7 @@ pub(super) fn container(
     let names = pod.map(|pod| pod.names.clone()).unwrap_or_default();
     let image = image_of(listed, images);
     let (program, arguments) = process.args.split_first().unzip();
-    fact::Container {
+    let mut container = fact::Container {
         name: cut(&metadata.name, NAME_BYTES_MAX).to_owned(),
         image: cut(image_name(listed, image), NAME_BYTES_MAX).to_owned(),
         image_id: image.and_then(|image| image_id(Some(&image.id))),
@@ -126,14 +127,16 @@ pub(super) fn container(
         restart_count: metadata.attempt.into(),
         hostname: pod.map(|pod| pod.hostname.clone()).unwrap_or_default(),
         network_mode: pod.map(|pod| pod.network_mode.clone()).unwrap_or_default(),
-        ports: ports_in(status.and_then(|status| status.annotations.get(CONTAINER_PORTS))),
-        mounts: mounts(status.map(|status| status.mounts.as_slice()).unwrap_or_default()),
-        labels: with_names(&listed.labels, &names, (CONTAINER_NAME, &metadata.name)),
-        env: env(&process.env, config.variables),
         runtime: config.runtime.to_string(),
         init_pid: Some(info.pid).filter(|pid| *pid > 0),
         ..fact::Container::new(id)
-    }
+    };
+    let omitted = &mut container.omitted;
+    (container.ports, omitted.ports) = ports_in(status.and_then(|status| status.annotations.get(CONTAINER_PORTS)));
+    (container.mounts, omitted.mounts) = mounts(status.map(|status| status.mounts.as_slice()).unwrap_or_default());
+    (container.labels, omitted.labels) = with_names(&listed.labels, &names, (CONTAINER_NAME, &metadata.name));
+    (container.env, omitted.env) = env(&process.env, config.variables);
+    container
 }
 
 /// The fact of an image. `None` if its ID is not usable.
@@ -169,13 +172,14 @@ fn image_name<'a>(listed: &'a Container, image: Option<&'a Image>) -> &'a str {
 }
 
 /// Parses ports from JSON.
-fn ports_in(text: Option<&String>) -> Vec<Port> {
+fn ports_in(text: Option<&String>) -> (Vec<Port>, usize) {
     let all: Option<Vec<PodPort>> = text.and_then(|text| serde_json::from_str(text).ok());
     all.map(|all| ports(&all)).unwrap_or_default()
 }
 
-/// Converts ports, and sorts them. A port is published if it has a port on the host.
-fn ports(ports: &[PodPort]) -> Vec<Port> {
+/// Converts ports, and sorts them. A port is published if it has a port on the host. Also returns the number of ports that
+/// did not fit.
+fn ports(ports: &[PodPort]) -> (Vec<Port>, usize) {
     const PROTOCOLS: [Protocol; 3] = [Protocol::Tcp, Protocol::Udp, Protocol::Sctp];
     let convert = |port: &PodPort| {
         let protocol = match &port.protocol {
@@ -192,13 +196,11 @@ fn ports(ports: &[PodPort]) -> Vec<Port> {
             published: host_port.map(|port| SocketAddr::new(address, port)),
         })
     };
-    let mut ports: Vec<Port> = ports.iter().take(PORTS_MAX).filter_map(convert).collect();
-    ports.sort_unstable();
-    ports
+    bounded(ports.iter().filter_map(convert).collect())
 }
 
-/// The mounts, ordered by their path in the container.
-fn mounts(mounts: &[Mount]) -> Vec<fact::Mount> {
+/// The mounts, ordered by their path in the container, and the number of those that did not fit.
+fn mounts(mounts: &[Mount]) -> (Vec<fact::Mount>, usize) {
     let mount = |mount: &Mount| fact::Mount {
         target: short(&mount.container_path, PATH_BYTES_MAX),
         kind: "bind".to_owned(),
@@ -207,23 +209,22 @@ fn mounts(mounts: &[Mount]) -> Vec<fact::Mount> {
     };
     let mut mounts: Vec<fact::Mount> = mounts.iter().map(mount).collect();
     mounts.sort_unstable_by(|a, b| a.target.cmp(&b.target));
-    mounts.truncate(MOUNTS_MAX);
-    mounts
+    first(mounts, MOUNTS_MAX)
 }
 
-/// Labels of a container, with the names of its pod and one more label.
+/// Labels of a container, with the names of its pod and one more label. Also returns the number of labels that did not fit.
 fn with_names(
     of_runtime: &HashMap<String, String>,
     pod: &PodSandboxMetadata,
     more: (&str, &str),
-) -> BTreeMap<String, String> {
-    let mut labels = labels(Some(of_runtime));
+) -> (BTreeMap<String, String>, usize) {
+    let (mut labels, omitted) = labels(Some(of_runtime));
     let PodSandboxMetadata { name, uid, namespace } = pod;
     let names: [(&str, &str); 4] = [(POD_NAME, name), (POD_NAMESPACE, namespace), (POD_UID, uid), more];
     for (name, value) in names.into_iter().filter(|(_, value)| !value.is_empty()) {
         labels.entry(name.to_owned()).or_insert_with(|| cut(value, NAME_BYTES_MAX).to_owned());
     }
-    labels
+    (labels, omitted)
 }
 
 /// Converts nanoseconds since 1970. `None` for 0, which means that the event has not happened.

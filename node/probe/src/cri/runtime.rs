@@ -173,6 +173,7 @@ impl CriRuntime {
     }
 
     async fn refresh_pods(&mut self, client: &RuntimeClient, mut listed: Vec<PodSandbox>) -> Result<(), RuntimeError> {
+        listed.sort_by_key(|pod| pod.state); // if there are too many, keep ready ones, whose state is 0
         listed.truncate(CONTAINERS_MAX);
         let is_new = |pod: &&PodSandbox| self.pods.get(&pod.id).is_none_or(|(state, _)| *state != pod.state);
         let new: Vec<&PodSandbox> = listed.iter().filter(is_new).collect();
@@ -194,6 +195,8 @@ impl CriRuntime {
     async fn refresh_containers(&mut self, client: &RuntimeClient, listed: Vec<Container>) -> Result<(), RuntimeError> {
         let listed = listed.into_iter().filter_map(|container| Some((id_of(&container.id)?, container)));
         let mut listed: Vec<(ContainerId, Container)> = listed.collect();
+        // If there are too many, keep running ones.
+        listed.sort_by_key(|(_, container)| container.state() != super::messages::ContainerState::Running);
         self.left_out = listed.len().saturating_sub(CONTAINERS_MAX);
         listed.truncate(CONTAINERS_MAX);
         let is_new = |(id, container): &&(ContainerId, Container)| {

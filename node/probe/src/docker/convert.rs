@@ -12,6 +12,7 @@ use topology::{ImageId, Timestamp};
 
 use super::event::id_of;
 use super::{ShownVariables, ports};
+use crate::limits::{first, shortened};
 use crate::secrets::{MASK, masked, masked_value};
 
 /// Longest name of a container, image, host or network, in bytes.
@@ -31,6 +32,10 @@ const TEXT_BYTES_MAX: usize = 1024;
 /// Maximum size of all labels, or of all variables, of one container or image. A fact with two such tables stays well below
 /// [`topology::codec::VALUE_BYTES_MAX`].
 const TABLE_BYTES_MAX: usize = 64 * 1024;
+
+/// Labels with these prefixes are kept first, because they decide how the map groups and names containers.
+const ORCHESTRATOR_LABELS: [&str; 5] =
+    ["com.docker.", "io.kubernetes.", "io.podman.", "works.weave.", "com.amazonaws.ecs."];
 
 /// The fact of an inspected container; `None` if the answer has no usable id.
 pub(super) fn container(
@@ -57,14 +62,16 @@ pub(super) fn container(
     if let Some(config) = &answer.config {
         container.image = cut(config.image.as_deref().unwrap_or_default(), NAME_BYTES_MAX).to_owned();
         container.hostname = hostname(config.hostname.as_deref(), config.domainname.as_deref());
-        container.labels = labels(config.labels.as_ref());
-        container.env = env(config.env.as_deref().unwrap_or_default(), variables);
+        (container.labels, container.omitted.labels) = labels(config.labels.as_ref());
+        (container.env, container.omitted.env) = env(config.env.as_deref().unwrap_or_default(), variables);
     }
     let settings = answer.network_settings.as_ref();
-    container.networks = networks(settings.and_then(|settings| settings.networks.as_ref()));
+    (container.networks, container.omitted.networks) =
+        networks(settings.and_then(|settings| settings.networks.as_ref()));
     let exposed = answer.config.as_ref().and_then(|config| config.exposed_ports.as_deref()).unwrap_or_default();
-    container.ports = ports::of_inspected(settings.and_then(|settings| settings.ports.as_ref()), exposed);
-    container.mounts = mounts(answer.mounts.as_deref().unwrap_or_default());
+    (container.ports, container.omitted.ports) =
+        ports::of_inspected(settings.and_then(|settings| settings.ports.as_ref()), exposed);
+    (container.mounts, container.omitted.mounts) = mounts(answer.mounts.as_deref().unwrap_or_default());
     Some(container)
 }
 
@@ -84,13 +91,14 @@ pub(super) fn listed_container(summary: &ContainerSummary, runtime: &str) -> Opt
     let state = summary.state.and_then(|state| state_named(state.as_ref(), exit_code(status)));
     container.state = state.unwrap_or_else(|| listed_state(status));
     container.health = listed_health(status);
-    container.labels = labels(summary.labels.as_ref());
+    (container.labels, container.omitted.labels) = labels(summary.labels.as_ref());
     container.runtime = runtime.to_owned();
     container.network_mode =
         network_mode(summary.host_config.as_ref().and_then(|config| config.network_mode.as_deref()));
-    container.networks = networks(summary.network_settings.as_ref().and_then(|settings| settings.networks.as_ref()));
-    container.ports = ports::of_listed(summary.ports.as_deref().unwrap_or_default());
-    container.mounts = mounts(summary.mounts.as_deref().unwrap_or_default());
+    (container.networks, container.omitted.networks) =
+        networks(summary.network_settings.as_ref().and_then(|settings| settings.networks.as_ref()));
+    (container.ports, container.omitted.ports) = ports::of_listed(summary.ports.as_deref().unwrap_or_default());
+    (container.mounts, container.omitted.mounts) = mounts(summary.mounts.as_deref().unwrap_or_default());
     Some(container)
 }
 
@@ -105,7 +113,7 @@ pub(super) fn image(answer: &ImageInspect) -> Option<Image> {
         id: image_id(answer.id.as_deref())?,
         tags,
         size_bytes: answer.size.and_then(|size| u64::try_from(size).ok()).unwrap_or_default(),
-        labels: labels(answer.config.as_ref().and_then(|config| config.labels.as_ref())),
+        labels: labels(answer.config.as_ref().and_then(|config| config.labels.as_ref())).0,
     })
 }
 
@@ -121,7 +129,7 @@ pub(crate) fn image_id(text: Option<&str>) -> Option<ImageId> {
 }
 
 fn name(text: Option<&str>) -> String {
-    cut(text.unwrap_or_default().trim_start_matches('/'), NAME_BYTES_MAX).to_owned()
+    shortened(text.unwrap_or_default().trim_start_matches('/'), false, NAME_BYTES_MAX).into_owned()
 }
 
 /// Parses a time. `None` for the year 1 or 1970, which the daemon writes for "never".
@@ -131,6 +139,7 @@ fn time(text: &str) -> Option<Timestamp> {
 
 pub(crate) fn command(path: Option<&str>, args: &[String]) -> String {
     let mut line = cut(path.unwrap_or_default(), COMMAND_BYTES_MAX).to_owned();
+    let whole_bytes = path.map_or(0, str::len) + args.iter().map(|arg| 1 + arg.len()).sum::<usize>();
     for arg in args {
         if line.len() >= COMMAND_BYTES_MAX {
             break;
@@ -138,7 +147,7 @@ pub(crate) fn command(path: Option<&str>, args: &[String]) -> String {
         line.push('\0'); // The end of an argument, as `masked` expects it.
         line.push_str(cut(arg, COMMAND_BYTES_MAX - line.len()));
     }
-    short(&line, COMMAND_BYTES_MAX).replace('\0', " ")
+    shortened(&masked(&line), whole_bytes > line.len(), COMMAND_BYTES_MAX).replace('\0', " ")
 }
 
 fn hostname(host: Option<&str>, domain: Option<&str>) -> String {
@@ -217,11 +226,15 @@ fn exit_code(status: &str) -> Option<i64> {
     status.split_once('(')?.1.split_once(')')?.0.parse().ok()
 }
 
-fn networks(networks: Option<&HashMap<String, EndpointSettings>>) -> BTreeMap<String, Vec<IpAddr>> {
+/// The networks, and the number of those that did not fit.
+fn networks(networks: Option<&HashMap<String, EndpointSettings>>) -> (BTreeMap<String, Vec<IpAddr>>, usize) {
     let mut rows: Vec<_> = networks.into_iter().flatten().collect();
     rows.sort_unstable_by_key(|(name, _)| *name);
-    rows.truncate(NETWORKS_MAX);
-    rows.into_iter().map(|(name, endpoint)| (cut(name, NAME_BYTES_MAX).to_owned(), addresses(endpoint))).collect()
+    let (rows, omitted) = first(rows, NETWORKS_MAX);
+    (
+        rows.into_iter().map(|(name, endpoint)| (cut(name, NAME_BYTES_MAX).to_owned(), addresses(endpoint))).collect(),
+        omitted,
+    )
 }
 
 /// The addresses of an endpoint, IPv4 first. An endpoint that is not up has no addresses.
@@ -230,8 +243,9 @@ fn addresses(endpoint: &EndpointSettings) -> Vec<IpAddr> {
     texts.into_iter().flatten().filter_map(|text| text.parse().ok()).collect()
 }
 
-/// The mounts, ordered by their path in the container, because the daemon sends them in any order.
-fn mounts(mounts: &[MountPoint]) -> Vec<Mount> {
+/// The mounts, ordered by their path in the container, because the daemon sends them in any order. Also returns the number of
+/// mounts that did not fit.
+fn mounts(mounts: &[MountPoint]) -> (Vec<Mount>, usize) {
     let text = |text: Option<&String>| short(text.map_or("", String::as_str), PATH_BYTES_MAX);
     let mount = |mount: &MountPoint| Mount {
         target: text(mount.destination.as_ref()),
@@ -242,22 +256,22 @@ fn mounts(mounts: &[MountPoint]) -> Vec<Mount> {
     };
     let mut mounts: Vec<Mount> = mounts.iter().map(mount).collect();
     mounts.sort_unstable_by(|a, b| a.target.cmp(&b.target));
-    mounts.truncate(MOUNTS_MAX);
-    mounts
+    first(mounts, MOUNTS_MAX)
 }
 
-pub(crate) fn labels(labels: Option<&HashMap<String, String>>) -> BTreeMap<String, String> {
+/// The labels, and the number of those that did not fit.
+pub(crate) fn labels(labels: Option<&HashMap<String, String>>) -> (BTreeMap<String, String>, usize) {
     let mut rows: Vec<_> = labels.into_iter().flatten().collect();
-    rows.sort_unstable();
+    rows.sort_by_cached_key(|(name, _)| (!ORCHESTRATOR_LABELS.iter().any(|prefix| name.starts_with(prefix)), *name));
     let rows = rows.into_iter().map(|(name, value)| (short(name, TEXT_BYTES_MAX), short_value(name, value)));
     within_budget(rows, |(name, value)| name.len() + value.len())
 }
 
 /// Environment variables by name. If a name is set twice, the last value counts. The value is `None` if the whole value is
-/// secret or the map shows no values.
-pub(crate) fn env(variables: &[String], shown: ShownVariables) -> BTreeMap<String, Option<String>> {
+/// secret or the map shows no values. Also returns the number of variables that did not fit.
+pub(crate) fn env(variables: &[String], shown: ShownVariables) -> (BTreeMap<String, Option<String>>, usize) {
     if shown == ShownVariables::None {
-        return BTreeMap::new();
+        return (BTreeMap::new(), 0);
     }
     let rows = variables.iter().map(|variable| {
         let (name, value) = variable.split_once('=').unwrap_or((variable, ""));
@@ -270,26 +284,27 @@ pub(crate) fn env(variables: &[String], shown: ShownVariables) -> BTreeMap<Strin
 /// A text without secrets, of limited length. The text is cut before secrets are masked, because masking a long text is
 /// slow. It is cut again afterwards, because a mask can be longer than the secret.
 pub(crate) fn short(text: &str, bytes_max: usize) -> String {
-    cut(&masked(cut(text, bytes_max)), bytes_max).to_owned()
+    shortened(&masked(cut(text, bytes_max)), text.len() > bytes_max, bytes_max).into_owned()
 }
 
 /// The value of a variable or label without secrets, of limited length.
 fn short_value(name: &str, value: &str) -> String {
-    cut(&masked_value(name, cut(value, TEXT_BYTES_MAX)), TEXT_BYTES_MAX).to_owned()
+    let shown = masked_value(name, cut(value, TEXT_BYTES_MAX));
+    shortened(&shown, value.len() > TEXT_BYTES_MAX && shown != MASK, TEXT_BYTES_MAX).into_owned()
 }
 
-/// The first rows that fit in [`ROWS_MAX`] and [`TABLE_BYTES_MAX`].
+/// The first rows that fit in [`ROWS_MAX`] and [`TABLE_BYTES_MAX`], and the number of the others.
 fn within_budget<V>(
-    rows: impl Iterator<Item = (String, V)>,
+    rows: impl ExactSizeIterator<Item = (String, V)>,
     bytes: impl Fn(&(String, V)) -> usize,
-) -> BTreeMap<String, V> {
-    let mut left = TABLE_BYTES_MAX;
-    rows.take(ROWS_MAX)
-        .map_while(|row| {
-            left = left.checked_sub(bytes(&row))?;
-            Some(row)
-        })
-        .collect()
+) -> (BTreeMap<String, V>, usize) {
+    let (mut left, mut omitted) = (TABLE_BYTES_MAX, rows.len());
+    let fitting = rows.take(ROWS_MAX).map_while(|row| {
+        left = left.checked_sub(bytes(&row))?;
+        omitted -= 1;
+        Some(row)
+    });
+    (fitting.collect(), omitted)
 }
 
 /// An id for tests.
@@ -302,7 +317,7 @@ pub(super) fn id(text: &str) -> topology::ContainerId {
 mod tests {
     use bollard::models::ContainerConfig;
     use topology::codec;
-    use topology::fact::{Fact, Port, Protocol};
+    use topology::fact::{Fact, OmittedEntries, Port, Protocol};
 
     use super::*;
 
@@ -370,6 +385,7 @@ mod tests {
             runtime: "docker".to_owned(),
             user: None,
             init_pid: Some(225),
+            omitted: OmittedEntries::default(),
         };
         assert_eq!(got, want);
         assert_eq!(got.created_at.to_string()[..19], *"2026-11-22T09:35:15");
@@ -550,7 +566,7 @@ mod tests {
             (ShownVariables::Masked, masked.into()),
         ];
         for (shown, want) in cases {
-            assert_eq!(env(&variables, shown), want, "{shown:?}");
+            assert_eq!(env(&variables, shown).0, want, "{shown:?}");
         }
     }
 
@@ -579,8 +595,23 @@ mod tests {
         assert!(got.name.len() <= NAME_BYTES_MAX && got.command.len() <= COMMAND_BYTES_MAX);
         assert!(got.labels.len() <= ROWS_MAX && got.env.len() <= ROWS_MAX && got.networks.len() <= NETWORKS_MAX);
         assert!(got.labels.iter().all(|(name, value)| name.len().max(value.len()) <= TEXT_BYTES_MAX));
+        let OmittedEntries { networks, ports, mounts, labels, env } = got.omitted;
+        let all = [networks + got.networks.len(), ports + got.ports.len(), mounts + got.mounts.len()];
+        assert_eq!((all, labels + got.labels.len()), ([1000, 65_536, 1000], 500), "all TCP ports, and one of UDP");
+        assert!(env > 0 && got.command.ends_with('…') && got.name.ends_with('…'));
         let bytes = codec::encode(&Fact::Container(got));
         assert!(bytes.len() <= codec::VALUE_BYTES_MAX, "{} bytes", bytes.len());
+    }
+
+    #[test]
+    fn too_many_labels_are_counted_and_those_of_orchestrators_stay() {
+        let mut all: HashMap<_, _> = (0..405).map(|number| (format!("b{number}"), "x".to_owned())).collect();
+        all.insert("a".to_owned(), "long text ".repeat(300));
+        all.insert("com.docker.compose.service".to_owned(), "web".to_owned());
+        let (kept, omitted) = labels(Some(&all));
+        assert_eq!((kept.len(), omitted), (ROWS_MAX, 407 - ROWS_MAX));
+        assert_eq!(kept["com.docker.compose.service"], "web");
+        assert!(kept["a"].ends_with('…') && kept["a"].len() <= TEXT_BYTES_MAX, "{}", kept["a"]);
     }
 
     #[test]

@@ -7,11 +7,14 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use bollard::models::{PortBinding, PortMap, PortSummary};
 use topology::fact::{Port, Protocol};
 
-/// Maximum number of ports per container. Media servers publish ranges of thousands of ports. The first ports are enough.
+use crate::limits::first;
+
+/// Maximum number of ports per container. Media servers publish ranges of thousands of ports.
 const PORTS_MAX: usize = 512;
 
 /// Ports of an inspected container, sorted: the published ports, and the ports that the container or its image only exposes.
-pub(super) fn of_inspected(map: Option<&PortMap>, exposed: &[String]) -> Vec<Port> {
+/// The second value is that of [`bounded`].
+pub(super) fn of_inspected(map: Option<&PortMap>, exposed: &[String]) -> (Vec<Port>, usize) {
     let mut ports = BTreeSet::new();
     for (name, bindings) in map.into_iter().flatten() {
         let Some((container_port, protocol)) = parse(name) else { continue };
@@ -23,8 +26,8 @@ pub(super) fn of_inspected(map: Option<&PortMap>, exposed: &[String]) -> Vec<Por
     bounded(ports)
 }
 
-/// Ports of a listed container, sorted.
-pub(super) fn of_listed(rows: &[PortSummary]) -> Vec<Port> {
+/// Ports of a listed container, sorted. The second value is that of [`bounded`].
+pub(super) fn of_listed(rows: &[PortSummary]) -> (Vec<Port>, usize) {
     let mut ports = BTreeSet::new();
     let row_port = |row: &PortSummary| Some((row.private_port, protocol(row.typ?.as_ref())?));
     for row in rows {
@@ -44,8 +47,13 @@ fn add_exposed(ports: &mut BTreeSet<Port>, exposed: impl Iterator<Item = (u16, P
     ports.extend(only_exposed.map(|(container_port, protocol)| Port { container_port, protocol, published: None }));
 }
 
-fn bounded(ports: BTreeSet<Port>) -> Vec<Port> {
-    ports.into_iter().take(PORTS_MAX).collect()
+/// At most [`PORTS_MAX`] ports, sorted, and the number of the others. Published ports are kept first, because edges lead
+/// through them.
+pub(crate) fn bounded(ports: BTreeSet<Port>) -> (Vec<Port>, usize) {
+    let (published, exposed): (Vec<_>, Vec<_>) = ports.into_iter().partition(|port| port.published.is_some());
+    let (mut ports, omitted) = first([published, exposed].concat(), PORTS_MAX);
+    ports.sort_unstable();
+    (ports, omitted)
 }
 
 /// Parses `80/tcp`. A port without a protocol is a TCP port.
@@ -98,7 +106,7 @@ mod tests {
         for (map, exposed, want) in cases {
             let exposed: Vec<String> = exposed.iter().map(|port| (*port).to_owned()).collect();
             let map: PortMap = serde_json::from_str(map).expect("a port map");
-            assert_eq!(show(&of_inspected(Some(&map), &exposed)), want, "{map:?}");
+            assert_eq!(show(&of_inspected(Some(&map), &exposed).0), want, "{map:?}");
         }
     }
 
@@ -114,13 +122,17 @@ mod tests {
         ];
         for (rows, want) in cases {
             let rows: Vec<PortSummary> = serde_json::from_str(rows).expect("rows");
-            assert_eq!(show(&of_listed(&rows)), want, "{rows:?}");
+            assert_eq!(show(&of_listed(&rows).0), want, "{rows:?}");
         }
     }
 
     #[test]
     fn the_number_of_ports_is_limited() {
         let exposed: Vec<String> = (1..=60_000).map(|port| format!("{port}/udp")).collect();
-        assert_eq!(of_inspected(None, &exposed).len(), PORTS_MAX);
+        let binding = PortBinding { host_ip: None, host_port: Some("80".to_owned()) };
+        let published = [("60000/sctp".to_owned(), Some(vec![binding]))].into();
+        let (ports, omitted) = of_inspected(Some(&published), &exposed);
+        assert_eq!((ports.len(), omitted), (PORTS_MAX, exposed.len() + 1 - PORTS_MAX));
+        assert!(ports[PORTS_MAX - 1].published.is_some(), "the published port stays");
     }
 }

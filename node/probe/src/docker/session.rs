@@ -327,6 +327,7 @@ impl<'a> DaemonSession<'a> {
             }
         }));
         reasons.extend(self.list_problem.clone());
+        reasons.extend(self.stats.problem());
         if unshown > 0 {
             reasons.push(format!("{unshown} containers are not shown, because there are too many"));
         }

@@ -32,6 +32,8 @@ struct DockerStatsSample {
 /// The streams and the newest sample of each. Dropping this ends the streams.
 #[derive(Debug)]
 pub(super) struct DockerStatsStreams {
+    /// Whether containers have no stream because of [`STREAMS_MAX`].
+    is_cut: bool,
     tasks: JoinSet<()>,
     streams: BTreeMap<ContainerId, AbortHandle>,
     sender: mpsc::Sender<(ContainerId, DockerStatsSample)>,
@@ -46,6 +48,7 @@ impl DockerStatsStreams {
     pub(super) fn new() -> Self {
         let (sender, samples) = mpsc::channel(STREAMS_MAX);
         Self {
+            is_cut: false,
             tasks: JoinSet::new(),
             streams: BTreeMap::new(),
             sender,
@@ -55,10 +58,16 @@ impl DockerStatsStreams {
         }
     }
 
-    /// Opens streams for the `wanted` containers, at most [`STREAMS_MAX`], and ends all other streams. Reopens streams that
+    /// Why some containers have no samples.
+    pub(super) fn problem(&self) -> Option<String> {
+        self.is_cut.then(|| format!("too many containers without readable cgroups: only {STREAMS_MAX} have metrics"))
+    }
+
+    /// Opens streams for `all` containers, at most [`STREAMS_MAX`], and ends all other streams. Reopens streams that
     /// have ended.
-    pub(super) fn follow<'a>(&mut self, client: &DaemonClient, wanted: impl Iterator<Item = &'a ContainerId>) {
-        let wanted: BTreeSet<&ContainerId> = wanted.take(STREAMS_MAX).collect();
+    pub(super) fn follow<'a>(&mut self, client: &DaemonClient, mut all: impl Iterator<Item = &'a ContainerId>) {
+        let wanted: BTreeSet<&ContainerId> = all.by_ref().take(STREAMS_MAX).collect();
+        self.is_cut = all.next().is_some();
         self.streams.retain(|id, stream| {
             let is_wanted = wanted.contains(id);
             if !is_wanted {

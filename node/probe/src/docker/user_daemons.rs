@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
 use topology::codec;
-use topology::fact::{Container, Fact};
+use topology::fact::{Fact, SourceState, SourceStatus};
 
 use crate::SourceId;
 use crate::host::host_path;
@@ -37,13 +37,21 @@ pub(super) fn socket(daemon: SourceId) -> Option<String> {
 }
 
 /// The daemons whose sockets exist. Without permission to see a user's directory, the result lacks the daemons of this user.
-pub(super) fn find() -> Vec<SourceId> {
+/// The second value is the first daemon that is left out because of [`USERS_MAX`].
+pub(super) fn find() -> (Vec<SourceId>, Option<SourceId>) {
     let users = fs::read_dir(host_path(USERS)).into_iter().flatten().flatten();
     let mut users: Vec<u32> = users.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
     users.sort_unstable();
     let daemons = users.into_iter().map(|user| [SourceId::UserPodman(user), SourceId::UserDocker(user)]);
     let daemons = daemons.map(|daemons| daemons.into_iter().filter(|daemon| exists(*daemon)).collect::<Vec<_>>());
-    daemons.filter(|daemons| !daemons.is_empty()).take(USERS_MAX).flatten().collect()
+    let mut by_user = daemons.filter(|daemons| !daemons.is_empty());
+    (by_user.by_ref().take(USERS_MAX).flatten().collect(), by_user.flatten().next())
+}
+
+/// The status of the first daemon that is left out.
+pub(super) fn too_many_users() -> SourceStatus {
+    let reason = format!("too many users run containers: only the daemons of the first {USERS_MAX} are asked");
+    SourceStatus { state: SourceState::Off, mode: String::new(), reason }
 }
 
 /// Whether the user has a socket for this daemon. A link or the socket of somebody else does not count, because this peer would
@@ -68,9 +76,11 @@ pub(super) fn restricted(fact: Fact, user: u32) -> Fact {
     if codec::encode(&fact).len() <= FACT_BYTES_MAX {
         return fact;
     }
-    let Fact::Container(container) = fact else { return fact };
-    let (labels, env, mounts) = Default::default();
-    Fact::Container(Container { labels, env, mounts, ..container })
+    let Fact::Container(mut container) = fact else { return fact };
+    container.omitted.labels += std::mem::take(&mut container.labels).len();
+    container.omitted.env += std::mem::take(&mut container.env).len();
+    container.omitted.mounts += std::mem::take(&mut container.mounts).len();
+    Fact::Container(container)
 }
 
 #[cfg(test)]
@@ -79,6 +89,7 @@ mod tests {
     use std::os::unix::net::UnixListener;
 
     use topology::ContainerId;
+    use topology::fact::Container;
 
     use super::*;
 
@@ -109,5 +120,6 @@ mod tests {
         container.labels = (0..FACT_BYTES_MAX).map(|n| (n.to_string(), String::new())).collect();
         let large = restricted(Fact::Container(container), 7);
         assert!(codec::encode(&large).len() <= FACT_BYTES_MAX);
+        assert!(matches!(large, Fact::Container(large) if large.omitted.labels == FACT_BYTES_MAX));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use crate::limits::shortened;
 use crate::secrets::masked;
 
 /// Maximum length of a name, in bytes. A daemon can replace its arguments with a title of any length.
@@ -14,10 +15,12 @@ pub const COMMAND_LINE_BYTES_MAX: usize = 4096;
 const COMM_BYTES: usize = 15;
 
 /// The arguments of a process, joined by spaces. In `/proc/PID/cmdline`, each argument ends with a NUL. The result is cut at
-/// [`COMMAND_LINE_BYTES_MAX`]. Invalid UTF-8 becomes `U+FFFD`. Secrets are masked.
+/// [`COMMAND_LINE_BYTES_MAX`], and then ends with an ellipsis. Invalid UTF-8 becomes `U+FFFD`. Secrets are masked.
 #[must_use]
 pub(super) fn command_line(arguments: &[u8]) -> String {
-    printable(masked(&text(trimmed(arguments))).as_bytes(), COMMAND_LINE_BYTES_MAX)
+    let line = printable(masked(&text(trimmed(arguments))).as_bytes(), COMMAND_LINE_BYTES_MAX);
+    // The reader stops at the same limit.
+    shortened(&line, arguments.len() >= COMMAND_LINE_BYTES_MAX, COMMAND_LINE_BYTES_MAX).into_owned()
 }
 
 /// The name of a process. Usually it is the base name of the first argument. If the process replaced its arguments with a
@@ -215,6 +218,7 @@ mod tests {
                 "{unit:?}: {}",
                 line.len()
             );
+            assert!(line.ends_with('…'), "{unit:?}");
             let name = name(unit.repeat(100).as_bytes(), b"");
             assert!((NAME_BYTES_MAX - 3..=NAME_BYTES_MAX).contains(&name.len()), "{unit:?}: {name}");
         }
