@@ -205,7 +205,7 @@ impl Tracker {
     fn take_snapshots(&mut self, round: &mut RoundInput<'_>, reported: &HashSet<SocketCookie>) {
         let reports = std::mem::take(&mut round.namespaces);
         let has_snapshot = reports.iter().any(|report| report.snapshot.is_some());
-        let by_relation = if has_snapshot { self.flows.by_relation() } else { HashMap::new() };
+        let by_relation = if has_snapshot { self.flows.by_relation(round.processes) } else { HashMap::new() };
         for report in &reports {
             let Some(mut sockets) = self.namespaces.remove(&report.netns) else { continue };
             if let Some(snapshot) = &report.snapshot {

@@ -1,5 +1,8 @@
 //! Finds the successor of a process that has ended: its nearest ancestor that still runs in the same network namespace. For
 //! example, the connections of short commands go to the shell that started these commands.
+//!
+//! A port forwarder has no successor, because its connections belong to other programs. Its flows keep the id of the ended
+//! process until they are removed. Such a flow has no edge.
 
 use std::collections::HashMap;
 
@@ -18,10 +21,21 @@ const INIT: u32 = 1;
 /// Programs that run on the host and start the processes of containers. They are never successors.
 const CONTAINER_STARTERS: [&str; 4] = ["containerd-shim", "conmon", "runc", "crun"];
 
+/// Programs that a container runtime starts to forward connections into containers or out of them.
+const FORWARDERS: [&str; 7] =
+    ["docker-proxy", "rootlessport", "rootlesskit", "slirp4netns", "pasta", "passt", "gvproxy"];
+
+/// Whether a program is a port forwarder. Variants such as `pasta.avx2` and `rootlessport-child` count too.
+pub(super) fn is_forwarder(name: &str) -> bool {
+    let mut suffixes = FORWARDERS.iter().filter_map(|forwarder| name.strip_prefix(forwarder));
+    suffixes.any(|suffix| suffix.is_empty() || suffix.starts_with(['.', '-']))
+}
+
 /// The ancestors of all processes that have flows.
 #[derive(Default)]
 pub(super) struct Ancestry {
-    ancestors: HashMap<ProcessId, Vec<ProcessId>>,
+    /// The value is `None` for a port forwarder.
+    ancestors: HashMap<ProcessId, Option<Vec<ProcessId>>>,
 }
 
 impl Ancestry {
@@ -36,7 +50,7 @@ impl Ancestry {
         }
     }
 
-    /// The new owner of a flow whose process has ended.
+    /// The new owner of a flow whose process has ended. A port forwarder stays the owner.
     pub(super) fn successor(
         &self,
         id: ProcessId,
@@ -44,7 +58,9 @@ impl Ancestry {
         host: Option<Netns>,
         processes: &ProcessTable,
     ) -> FlowOwner {
-        let ancestors = self.ancestors.get(&id).map_or(&[][..], Vec::as_slice);
+        let Some(ancestors) = self.ancestors.get(&id).map_or(Some(&[][..]), Option::as_deref) else {
+            return FlowOwner::Process(id);
+        };
         running_ancestor(ancestors, netns, host, processes).map_or(FlowOwner::Netns(netns), FlowOwner::Process)
     }
 }
@@ -66,11 +82,14 @@ pub(super) fn running_ancestor(
 }
 
 /// The nearest ancestors of a process, the parent first. Stops before the first ancestor that is not in the same container.
-/// For a process outside containers, stops before the first ancestor in a container.
-fn ancestors(id: ProcessId, processes: &ProcessTable) -> Vec<ProcessId> {
+/// For a process outside containers, stops before the first ancestor in a container. `None` for a port forwarder.
+fn ancestors(id: ProcessId, processes: &ProcessTable) -> Option<Vec<ProcessId>> {
+    if processes.rows.get(&id.pid).is_some_and(|row| is_forwarder(&row.name)) {
+        return None;
+    }
     let parent = |pid: &u32| processes.rows.get(pid).map(|row| row.parent);
     let container = processes.rows.get(&id.pid).and_then(|row| row.container.as_ref());
     let rows = std::iter::successors(parent(&id.pid), parent).map_while(|pid| processes.rows.get(&pid));
     let in_container = rows.take_while(|row| row.container.as_ref() == container);
-    in_container.map(|row| row.id).take(ANCESTORS_MAX).collect()
+    Some(in_container.map(|row| row.id).take(ANCESTORS_MAX).collect())
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use topology::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
 
-use super::ancestry::running_ancestor;
+use super::ancestry::{is_forwarder, running_ancestor};
 use super::flow_table::{CountedConnection, OwnerlessFlowKey};
 use super::namespace::ListedConnection;
 use super::{Tracker, flow_key, likely_flow, listeners_flow};
@@ -92,7 +92,7 @@ impl Tracker {
             return;
         }
         let is_task_missing = self.waiting.iter().any(|waiting| waiting.ended.task.is_none());
-        let by_relation = if is_task_missing { self.flows.by_relation() } else { HashMap::new() };
+        let by_relation = if is_task_missing { self.flows.by_relation(round.processes) } else { HashMap::new() };
         let too_many = self.waiting.len().saturating_sub(WAITING_MAX);
         for (number, waiting) in std::mem::take(&mut self.waiting).into_iter().enumerate() {
             let is_late = number < too_many || round.now.clock.saturating_duration_since(waiting.since) >= WAIT_MAX;
@@ -156,6 +156,9 @@ impl Tracker {
     ) {
         let EndedConnections { netns, direction, .. } = *ended;
         let Some(namespace) = self.namespaces.get(&netns) else { return };
+        if ended.task.as_ref().is_some_and(|task| is_forwarder(&task.name) && !round.processes.contains(task.id)) {
+            return; // A port forwarder has no successor.
+        }
         let process = ended.task.as_ref().and_then(|task| {
             let itself = round.processes.contains(task.id).then_some(task.id);
             itself.or_else(|| running_ancestor(&task.ancestors, netns, round.host, round.processes))

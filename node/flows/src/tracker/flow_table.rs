@@ -15,7 +15,7 @@ use topology::gauges::FlowGauges;
 use topology::sums::is_sum;
 
 use crate::translation::RemoteEnd;
-use crate::{ClockReading, TcpInfo, TrafficTotals, free_spare_room};
+use crate::{ClockReading, ProcessTable, TcpInfo, TrafficTotals, free_spare_room};
 use recent::{EndedMarks, MarkTimes};
 #[cfg(test)]
 pub(super) use review::{NAMED_MAX, REGULAR_AFTER, SUMMED_KEPT};
@@ -360,14 +360,15 @@ impl FlowTable {
         self.flows.values().map(|entry| &entry.flow)
     }
 
-    /// The flows that belong to processes, by relation. If several flows have the same relation, the flow with the
-    /// lowest key is taken.
-    pub(super) fn by_relation(&self) -> HashMap<OwnerlessFlowKey, FlowKey> {
+    /// The flows that belong to running processes, by relation. If several flows have the same relation, the flow with
+    /// the lowest key is taken.
+    pub(super) fn by_relation(&self, processes: &ProcessTable) -> HashMap<OwnerlessFlowKey, FlowKey> {
         let mut flows = HashMap::new();
         // The process of an incoming connection is known from its listener.
         let summed = self.summed.iter().filter(|(key, _)| key.direction == Direction::Outgoing);
         let all = self.flows.iter().chain(summed.map(|(key, entry)| (key, &**entry)));
-        for (key, entry) in all.filter(|(key, _)| matches!(key.owner, FlowOwner::Process(_))) {
+        for (key, entry) in all.filter(|(key, _)| matches!(key.owner, FlowOwner::Process(id) if processes.contains(id)))
+        {
             let lowest = flows.entry(relation(entry.flow.netns, key)).or_insert(*key);
             *lowest = (*lowest).min(*key);
         }

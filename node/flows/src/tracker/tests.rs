@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use topology::fact::{Evidence, InterfaceAddress, Listener};
 use topology::{ProcessId, Timestamp};
 
+mod forwarders;
 mod late;
 mod model;
 mod sums;
