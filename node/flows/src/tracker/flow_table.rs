@@ -1,6 +1,7 @@
 //! The flows of this host with their totals and rates. A flow keeps its serial number for as long as it is in the table.
 //! After its last connection, it stays in the table for a while, so that its edge on the map fades before it disappears.
 
+mod intervals;
 mod recent;
 mod review;
 mod sums;
@@ -16,6 +17,9 @@ use topology::sums::is_sum;
 
 use crate::translation::RemoteEnd;
 use crate::{ClockReading, ProcessTable, TcpInfo, TrafficTotals, free_spare_room};
+use intervals::Intervals;
+#[cfg(test)]
+pub(super) use intervals::PAUSE_MAX;
 use recent::{EndedMarks, MarkTimes};
 #[cfg(test)]
 pub(super) use review::{NAMED_MAX, REGULAR_AFTER, SUMMED_KEPT};
@@ -29,8 +33,12 @@ pub const FLOWS_MAX: usize = 20_000;
 /// seconds never fades.
 pub(super) const FADES_AFTER: Duration = Duration::from_secs(12);
 
-/// Time after the last connection until a flow is removed from the table.
+/// Time after the last connection until a flow is removed from the table. A flow that has returned stays longer, see
+/// [`intervals`].
 pub(super) const REMOVED_AFTER: Duration = Duration::from_secs(45);
+
+/// Number of flows above which no flow stays longer than [`REMOVED_AFTER`]. So idle flows leave room for new ones.
+const CROWDED: usize = FLOWS_MAX / 4;
 
 /// Interval at which rates are computed.
 const RATE_INTERVAL: Duration = Duration::from_secs(5);
@@ -73,6 +81,8 @@ struct FlowEntry {
     rtt_micros: u32,
     /// When the flow last had an open connection, or when its last connection ended.
     active_at: Instant,
+    /// Time from `active_at` until the flow is removed, if it is published.
+    stay: Duration,
     /// When byte counts were last read.
     read_at: Instant,
     /// The totals at the last computation of the rates. Their byte counts were read at `rated_at`.
@@ -93,6 +103,7 @@ impl FlowEntry {
             marks: EndedMarks::default(),
             rtt_micros: 0,
             active_at: now,
+            stay: REMOVED_AFTER,
             read_at: now,
             rated: TrafficTotals::default(),
             rated_at,
@@ -165,6 +176,7 @@ impl FlowEntry {
         self.marks = self.marks.plus(other.marks);
         self.rated = self.rated.plus(other.rated);
         self.active_at = self.active_at.max(other.active_at);
+        self.stay = self.stay.max(other.stay);
         self.read_at = self.read_at.max(other.read_at);
         self.flow.first_seen = self.flow.first_seen.min(other.flow.first_seen);
         self.flow.evidence |= other.flow.evidence;
@@ -186,6 +198,7 @@ pub(super) struct FlowTable {
     /// The flows that are published only as a part of their sum.
     summed: BTreeMap<FlowKey, Box<FlowEntry>>,
     ports: BTreeMap<ServicePort, PortAddresses>,
+    intervals: Intervals,
     /// Without a test, no flow is summed.
     internet_test: Option<InternetTest>,
     is_test_new: bool,
@@ -229,6 +242,7 @@ impl FlowTable {
         let rated_at = self.rated_at.unwrap_or(now.clock);
         let mut entry = FlowEntry::new(Flow::new(key, 0, netns, now.at), now.clock, rated_at);
         entry.observe(remote, evidence, now.clock);
+        entry.stay = self.intervals.stay_of_new_flow(&relation(netns, &key), now.clock);
         self.insert_new(entry, now.clock)
     }
 
@@ -442,21 +456,29 @@ impl FlowTable {
         for entry in self.flows.values_mut() {
             self.has_changed |= entry.update_open(now);
         }
-        let before = self.flows.len();
-        // The review removes a sum together with its last flow.
-        self.flows.retain(|key, entry| entry.idle(now) < REMOVED_AFTER || is_sum(key.remote));
-        free_spare_room(&mut self.flows);
-        self.has_changed |= before != self.flows.len();
+        self.remove_idle(now);
         let is_due = self.rated_at.is_none_or(|at| now.saturating_duration_since(at) >= RATE_INTERVAL);
         if is_due {
             self.flows.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
             self.summed.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
             self.rated_at = Some(now);
             self.mark_times.push(now);
+            self.intervals.forget_old(now);
         }
         if is_due || self.is_test_new {
             self.review(now);
         }
+    }
+
+    /// Removes the published flows whose stay is over. The review removes a sum together with its last flow.
+    fn remove_idle(&mut self, now: Instant) {
+        let is_crowded = self.flows.len() > CROWDED;
+        let is_over = |entry: &FlowEntry| entry.idle(now) >= if is_crowded { REMOVED_AFTER } else { entry.stay };
+        for (key, entry) in self.flows.extract_if(|key, entry| is_over(entry) && !is_sum(key.remote)) {
+            self.intervals.remember(relation(entry.flow.netns, &key), entry.active_at);
+            self.has_changed = true;
+        }
+        free_spare_room(&mut self.flows);
     }
 
     /// Whether a flow was added, removed or changed since the last call. Changes of totals and rates do not count.

@@ -11,6 +11,7 @@ use topology::{ProcessId, Timestamp};
 mod forwarders;
 mod late;
 mod model;
+mod rare;
 mod sums;
 
 use super::ended::{WAIT_MAX, WAITING_MAX};

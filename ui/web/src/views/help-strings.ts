@@ -13,7 +13,7 @@ export const helpStrings = {
   helpLinesNote:
     "Point at a line to see its traffic, or click it for details. In a node's details, the button before a name opens the same details. " +
     "An open arrow means that only one end reports the connection. " +
-    "A pale line has had no connection for at least 12 seconds. It disappears after 45 seconds.",
+    "A pale line has had no connection for at least 12 seconds. It disappears after 45 seconds, or later if its client returns regularly.",
   lineSteps: { connections: WEIGHT_STEPS.connections.map(formatNumber), traffic: BYTE_STEPS },
   lineLegend: {
     connections: "open connections, if Lines is set to Connections",

@@ -1,0 +1,72 @@
+//! Learns the intervals of clients that connect regularly but rarely, such as a monitor that asks once a minute.
+//!
+//! If a relation returns after its flow was removed, the new flow stays long enough for such a pause. A longer stay for all
+//! flows would avoid this first gap. But most flows never return, and every host would have to keep them.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::{OwnerlessFlowKey, REMOVED_AFTER};
+
+/// Longest pause that is learned. It covers a job that runs every five minutes.
+pub(in crate::tracker) const PAUSE_MAX: Duration = Duration::from_secs(6 * 60);
+
+/// Maximum number of remembered relations, about 250 KB. Further ones are not remembered until older ones expire.
+const RELATIONS_MAX: usize = 2048;
+
+/// A relation whose flow was removed.
+struct Pause {
+    /// Time of the last connection.
+    since: Instant,
+    /// `None` until the relation returns.
+    length: Option<Duration>,
+}
+
+/// The pauses of the relations. The key has no process, because a regular job
+/// has a new process each time.
+#[derive(Default)]
+pub(super) struct Intervals {
+    pauses: BTreeMap<OwnerlessFlowKey, Pause>,
+}
+
+impl Intervals {
+    /// Remembers the last connection of a removed flow.
+    pub(super) fn remember(&mut self, relation: OwnerlessFlowKey, active_at: Instant) {
+        if self.pauses.len() < RELATIONS_MAX || self.pauses.contains_key(&relation) {
+            self.pauses.insert(relation, Pause { since: active_at, length: None });
+        }
+    }
+
+    /// How long a new flow stays after its last connection. The client may leave out one connection. The relation stays
+    /// remembered, because its first new flow is often replaced when the process becomes known.
+    pub(super) fn stay_of_new_flow(&mut self, relation: &OwnerlessFlowKey, now: Instant) -> Duration {
+        let pause = self.pauses.get_mut(relation);
+        let pause = pause.map(|pause| *pause.length.get_or_insert(now.saturating_duration_since(pause.since)));
+        pause.filter(|pause| *pause <= PAUSE_MAX).map_or(REMOVED_AFTER, |pause| REMOVED_AFTER.max(pause * 5 / 2))
+    }
+
+    /// Forgets the pauses that began too long ago.
+    pub(super) fn forget_old(&mut self, now: Instant) {
+        self.pauses.retain(|_, pause| now.saturating_duration_since(pause.since) <= PAUSE_MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use topology::Netns;
+    use topology::fact::{Direction, Protocol};
+
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "an `Instant` cannot be made in another way; any will do")]
+    fn the_number_and_the_age_of_remembered_relations_are_limited() {
+        let (mut intervals, start) = (Intervals::default(), Instant::now());
+        for port in 0..5000 {
+            intervals.remember((Netns(1), Direction::Outgoing, Protocol::Tcp, [10, 0, 0, 1].into(), port), start);
+        }
+        assert_eq!(intervals.pauses.len(), RELATIONS_MAX);
+        intervals.forget_old(start + 2 * PAUSE_MAX);
+        assert!(intervals.pauses.is_empty());
+    }
+}
