@@ -91,6 +91,8 @@ pub(crate) struct Hub {
     /// Time of the last report about the mesh. Zero means that a new report is due.
     reported: Time,
     cluster: watch::Sender<Cluster>,
+    /// The connections probe takes these flows.
+    pub(crate) flows_to_mark: probe::connections::FlowsToMark,
     peers: watch::Sender<Arc<ui::MeshReport>>,
     updates: mpsc::Receiver<ProbeUpdate>,
     fetched_gauges: mpsc::Receiver<ui::FetchedGauges>,
@@ -147,6 +149,7 @@ impl Hub {
             metrics,
             writer: ClusterWriter::default(),
             cluster_changed: false,
+            flows_to_mark: probe::connections::FlowsToMark::default(),
             mesh_status,
             reported: Time::ZERO,
             cluster,
@@ -185,7 +188,9 @@ impl Hub {
             }
             self.perform().await;
             if std::mem::take(&mut self.cluster_changed) {
-                self.cluster.send_replace(self.writer.cluster());
+                let (host, cluster) = (self.host_id(self.mesh.origin().peer), self.writer.cluster());
+                let before = self.cluster.send_replace(cluster.clone());
+                self.flows_to_mark.compare(&host, &before, &cluster);
             }
             if self.now() >= self.reported + REPORT_EVERY {
                 self.report();

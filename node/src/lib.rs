@@ -187,6 +187,7 @@ pub async fn run(
     let dial_back = hub::DialBackSync::new(identity.peer(), request_opener.dial_back_calls(), callers_out);
     let (hub, HubChannels { updates, gauges, cluster, peers }) =
         Hub::new(mesh, started, links, mesh_status, metrics, epoch_raiser(identity), (revoked_logins, dial_back));
+    let flows_to_mark = hub.flows_to_mark.clone();
     let mut tasks = JoinSet::new();
     // The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers. Otherwise
     // each timer would wake two threads.
@@ -207,7 +208,8 @@ pub async fn run(
     let sums = connections::SumChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
     let (viewed_at, viewers) = watch::channel(None);
     let threads = if config.probe {
-        let channels = ProbeChannels { updates, runtime_containers, sums, viewers: probe::Viewers::new(viewers) };
+        let viewers = probe::Viewers::new(viewers);
+        let channels = ProbeChannels { updates, runtime_containers, flows_to_mark, sums, viewers };
         start_probes(&config, mesh_addresses, channels, &stop, &mut tasks)?
     } else {
         Vec::new()
@@ -332,6 +334,7 @@ fn host_controls(
 struct ProbeChannels {
     updates: probe::UpdateSender,
     runtime_containers: watch::Sender<probe::RuntimeContainers>,
+    flows_to_mark: connections::FlowsToMark,
     sums: connections::SumChannels,
     viewers: probe::Viewers,
 }
@@ -340,7 +343,7 @@ struct ProbeChannels {
 fn start_probes(
     config: &Config,
     mesh_addresses: Vec<SocketAddr>,
-    ProbeChannels { updates, runtime_containers, sums, viewers }: ProbeChannels,
+    ProbeChannels { updates, runtime_containers, flows_to_mark, sums, viewers }: ProbeChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> Result<Vec<thread::JoinHandle<()>>, RunError> {
@@ -359,6 +362,7 @@ fn start_probes(
         nudge: connection_trigger.clone(),
         nudge_processes: process_trigger.clone(),
         remotes,
+        flows_to_mark,
         sums,
         viewers: viewers.clone(),
     };

@@ -226,6 +226,17 @@ impl AddressClaims {
         best.map(|(_, party)| party.clone())
     }
 
+    /// Whether a port of a namespace accepted connections from one of these addresses. False if the namespace is unknown.
+    pub(crate) fn has_accepted(
+        &self,
+        (netns, port): (Option<Netns>, u16),
+        protocol: Protocol,
+        from: &ClientAddressFilter<'_>,
+    ) -> bool {
+        let accepted = netns.and_then(|netns| self.accepted.get(&(netns, protocol, port)));
+        accepted.into_iter().flatten().any(|it| from(it.remote))
+    }
+
     /// The server behind `to:port`, where `to` is an address of this host or of one of its namespaces.
     pub(crate) fn server_at_address(
         &self,

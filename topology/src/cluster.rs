@@ -14,7 +14,7 @@ use crate::id::{HostId, Timestamp};
 use crate::key::FactKey;
 use crate::liveness::HostLiveness;
 use crate::resolve::{
-    self, AddressIndex, ClusterLookup, DependentHosts, Edge, HostEdges, Relation, ResolutionDependencies,
+    self, AddressIndex, ClusterLookup, DependentHosts, Edge, HostEdges, Relation, Resolution, ResolutionDependencies,
 };
 use crate::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
 use crate::sums::InternetAddresses;
@@ -38,6 +38,8 @@ pub struct HostEntry {
     /// cannot change a view.
     pub version: u64,
     claims: Arc<AddressClaims>,
+    /// See [`Resolution::confirming_edges`].
+    confirming_edges: Arc<Vec<Edge>>,
     resolution_dependencies: Arc<ResolutionDependencies>,
 }
 
@@ -53,6 +55,7 @@ impl HostEntry {
             clock: ClockOffset::default(),
             version: 0,
             claims: Arc::default(),
+            confirming_edges: Arc::default(),
             resolution_dependencies: Arc::default(),
         }
     }
@@ -128,11 +131,20 @@ impl Cluster {
     pub fn relations(&self) -> Arc<Vec<Relation>> {
         let make = || {
             resolve::relations(self.hosts.values().map(|entry| {
-                let HostEntry { graph, claims, edges, .. } = &**entry;
-                HostEdges { graph, claims, edges }
+                let HostEntry { graph, claims, edges, confirming_edges, .. } = &**entry;
+                HostEdges { graph, claims, edges, confirming_edges }
             }))
         };
         self.relations.get_or_init(|| Arc::new(make())).clone()
+    }
+
+    /// Serial numbers of the flows of a host that need the mark [`remote_has_left`](crate::fact::Flow::remote_has_left).
+    /// `before` are the edges of this host in an earlier cluster.
+    #[must_use]
+    pub fn flows_whose_remote_left(&self, peer: &HostId, before: &[Edge]) -> Vec<u32> {
+        let Some(entry) = self.host(peer) else { return Vec::new() };
+        let claims_of = |peer: &HostId| self.host(peer).map(|entry| &*entry.claims);
+        resolve::flows_whose_remote_left(&entry.graph, &entry.claims, [before, &entry.edges], claims_of)
     }
 
     /// Service rules of a host that are not used. `None` if all are used.
@@ -359,14 +371,16 @@ impl ClusterWriter {
         let Some(entry) = self.cluster.hosts.get(peer) else { return };
         let claims_of = |peer: &HostId| self.cluster.hosts.get(peer).map(|entry| entry.claims.clone());
         let around = ClusterLookup { index: &self.index, services: &self.cluster.internet.services, claims_of };
-        let (edges, asked) = resolve::resolve(&entry.graph, &entry.claims, &around);
+        let Resolution { edges, confirming_edges, dependencies: asked } =
+            resolve::resolve(&entry.graph, &entry.claims, &around);
         self.dependent_hosts.update(peer, &entry.resolution_dependencies, &asked);
         let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
         entry.resolution_dependencies = Arc::new(asked);
-        if *entry.edges != edges {
+        if *entry.edges != edges || *entry.confirming_edges != confirming_edges {
             self.last_version += 1;
             entry.version = self.last_version;
             entry.edges = Arc::new(edges);
+            entry.confirming_edges = Arc::new(confirming_edges);
             self.cluster.relations = Arc::default();
         }
     }

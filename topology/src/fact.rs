@@ -532,9 +532,13 @@ pub struct Flow {
     /// Network namespace of the owner. Loopback addresses in this flow belong to this namespace, and so does the
     /// listener of an incoming flow.
     pub netns: Netns,
-    /// When the probe first saw it.
+    /// When the probe first saw it. The first connection after `remote_has_left` starts the flow again.
     #[serde(default)]
     pub first_seen: Timestamp,
+    /// Whether the party at the remote end has ended or lost its address since the newest connection. See
+    /// `resolve/owner_changes.rs`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub remote_has_left: bool,
     /// Whether a connection is open, or the last one ended only a few seconds ago. A flow that is not open is kept for a
     /// while, so that its edge can fade out on the map.
     #[serde(default)]
@@ -556,7 +560,17 @@ impl Flow {
     #[must_use]
     pub fn new(key: FlowKey, serial: u32, netns: Netns, first_seen: Timestamp) -> Self {
         let evidence = Evidence::default();
-        Self { key, serial, netns, first_seen, open: true, via: None, masquerade: None, evidence }
+        Self {
+            key,
+            serial,
+            netns,
+            first_seen,
+            remote_has_left: false,
+            open: true,
+            via: None,
+            masquerade: None,
+            evidence,
+        }
     }
 }
 

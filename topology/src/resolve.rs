@@ -21,6 +21,8 @@
 //! but only one of them still reports, that host is used. This happens when a peer loses its key and returns as a new
 //! peer, because its old entry stays on the map for a while.
 //!
+//! A flow does not lead to a party that got the address after the connections were opened, see [`owner_changes`].
+//!
 //! Limits:
 //! - An address leads to a host only if the host has it, or reports it as its masquerade address. If a router or a
 //!   cloud gateway translates addresses, client and server see addresses that no host has. Then there is one edge from
@@ -43,6 +45,7 @@
 
 mod address_index;
 mod dependencies;
+mod owner_changes;
 mod relation;
 
 use std::cell::OnceCell;
@@ -53,6 +56,7 @@ use foldhash::HashMap;
 
 pub(crate) use address_index::{AddressIndex, NetworkCounts};
 pub(crate) use dependencies::{DependentHosts, ResolutionDependencies};
+pub(crate) use owner_changes::flows_whose_remote_left;
 pub use relation::{FlowRef, Relation};
 pub(crate) use relation::{HostEdges, relations};
 
@@ -64,6 +68,7 @@ use crate::id::{ContainerId, HostId, Netns, ProcessId};
 use crate::services::ServiceCatalog;
 use crate::sums;
 use address_index::AddressHolder;
+use owner_changes::may_be_older;
 
 /// An edge between two parties, as one flow reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,6 +111,14 @@ impl Edge {
         }
     }
 
+    /// The party at the remote end of the flow.
+    fn remote_party(&self) -> &Party {
+        match self.seen_from {
+            Direction::Outgoing => &self.server,
+            Direction::Incoming => &self.client,
+        }
+    }
+
     /// Whether this edge was created from `flow`.
     fn is_of(&self, flow: &Flow) -> bool {
         let key = flow.key;
@@ -122,21 +135,34 @@ pub(crate) struct ClusterLookup<'a, F> {
     pub(crate) claims_of: F,
 }
 
-/// The edges of one host's flows, in the order of the flows, and the lookups on other hosts that the edges depend on.
+/// The result for the flows of one host. Both lists are in the order of the flows.
+pub(crate) struct Resolution {
+    pub(crate) edges: Vec<Edge>,
+    /// Edges of incoming flows that may be older than their client. They are not drawn, and only confirm a client's report.
+    pub(crate) confirming_edges: Vec<Edge>,
+    /// The lookups on other hosts that the edges depend on.
+    pub(crate) dependencies: ResolutionDependencies,
+}
+
+/// Resolves the flows of one host.
 pub(crate) fn resolve<F: Fn(&HostId) -> Option<Arc<AddressClaims>>>(
     graph: &HostGraph,
     own: &AddressClaims,
     around: &ClusterLookup<'_, F>,
-) -> (Vec<Edge>, ResolutionDependencies) {
+) -> Resolution {
     let mut resolver =
         FlowResolver { graph, own, around, clients: OnceCell::new(), asked: ResolutionDependencies::default() };
-    let edges = graph.flows.values().filter_map(|flow| match flow.key.direction {
-        Direction::Outgoing => resolver.outgoing(flow),
-        Direction::Incoming => resolver.incoming(flow),
-    });
-    let mut all = Vec::with_capacity(graph.flows.len());
-    all.extend(edges);
-    (all, resolver.asked)
+    let (mut edges, mut confirming_edges) = (Vec::with_capacity(graph.flows.len()), Vec::new());
+    for flow in graph.flows.values() {
+        match flow.key.direction {
+            Direction::Outgoing => edges.extend(resolver.outgoing(flow)),
+            Direction::Incoming => match resolver.incoming(flow) {
+                Some(edge) if may_be_older(flow, &graph.peer, &edge.client) => confirming_edges.push(edge),
+                edge => edges.extend(edge),
+            },
+        }
+    }
+    Resolution { edges, confirming_edges, dependencies: resolver.asked }
 }
 
 struct FlowResolver<'a, F> {
@@ -200,7 +226,8 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
         if !own.is_host_netns(flow.netns) && self.is_loopback_in(flow.netns, to) {
             let from = |remote: IpAddr| remote.is_loopback() || remote == to;
             let party = own.server_at_port((flow.netns, protocol, port), to, &from)?;
-            return Some((ResolvedServer { party, netns: Some(flow.netns), port }, Box::default()));
+            let place = ResolvedServer { party, netns: Some(flow.netns), port };
+            return self.unless_older(flow, own, (place, Box::default()), &from);
         }
         if to.is_loopback() || own.has(to) {
             let from = |remote| own.is_from(flow, client, remote);
@@ -209,7 +236,7 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
             let is_turned = own.addresses.contains(&to);
             let from = |remote| from(remote) || (is_turned && own.may_be_from(flow, client, remote));
             let servers = self.servers_of(own, Some(&place), flow, client, &from);
-            return Some((place, servers));
+            return self.unless_older(flow, own, (place, servers), &from);
         }
         let party = match self.holder_of_socket(to, protocol, port) {
             AddressHolder::One(peer) => {
@@ -219,7 +246,7 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
                 let place = claims.server_at_address(protocol, to, port, &from);
                 let servers = self.servers_of(&claims, place.as_ref(), flow, client, &from);
                 let on_host = || ResolvedServer { party: Party::Host(peer.clone()), netns: None, port };
-                return Some((place.unwrap_or_else(on_host), servers));
+                return self.unless_older(flow, &claims, (place.unwrap_or_else(on_host), servers), &from);
             }
             AddressHolder::Several => return None,
             AddressHolder::Nobody => self.outside(to, Some(flow.netns))?,
@@ -232,6 +259,20 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
         let namespace = || self.graph.namespaces.get(&netns).filter(|_| !self.own.is_host_netns(netns));
         let is_it = |network: &InterfaceAddress| network.address == address && network.is_on_loopback();
         address.is_loopback() || namespace().is_some_and(|namespace| namespace.networks.iter().any(is_it))
+    }
+
+    /// Returns `found`, unless the flow may be older than this server and the server reports no connections of the client.
+    fn unless_older(
+        &self,
+        flow: &Flow,
+        claims: &AddressClaims,
+        found: (ResolvedServer, Box<[Party]>),
+        from: &ClientAddressFilter<'_>,
+    ) -> Option<(ResolvedServer, Box<[Party]>)> {
+        let (place, servers) = &found;
+        let is_reported =
+            || !servers.is_empty() || claims.has_accepted((place.netns, place.port), flow.key.protocol, from);
+        (!may_be_older(flow, &self.graph.peer, &place.party) || is_reported()).then_some(found)
     }
 
     /// The value for [`Edge::servers`]. Empty if it is unknown which client uses which server. This is the case if the

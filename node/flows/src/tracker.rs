@@ -75,6 +75,13 @@ impl Tracker {
         self.waiting.retain(|waiting| waiting.ended.netns != netns);
     }
 
+    /// Gives the flows with these serial numbers the mark [`remote_has_left`](topology::fact::Flow::remote_has_left).
+    pub fn mark_remote_left(&mut self, serials: &[u32], now: ClockReading) {
+        if !serials.is_empty() {
+            self.flows.mark_remote_left(&serials.iter().copied().collect(), now.clock);
+        }
+    }
+
     /// Sets the test for flows that can be summed. Call it again when the test has new results for known addresses.
     pub fn set_internet_test(&mut self, test: InternetTest) {
         self.flows.set_internet_test(test);

@@ -15,6 +15,7 @@ mod destroyed_source;
 pub mod direction;
 pub mod ebpf;
 mod ebpf_source;
+mod flows_to_mark;
 pub(crate) mod links;
 mod loss;
 mod mesh_connections;
@@ -47,6 +48,7 @@ use super::{ProbeUpdate, ProcessTable, SourceId, UpdateSender, Viewers};
 use conntrack_source::ConntrackSource;
 use destroyed_source::DestroyedSocketSource;
 use ebpf_source::EbpfSource;
+pub use flows_to_mark::FlowsToMark;
 use mesh_connections::MeshConnections;
 use netns::{
     NetnsProcesses, NetnsScan, NetnsScanFocus, NetnsScanner, NetnsScans, NetnsWithoutProcess, SocketDifference,
@@ -113,6 +115,8 @@ pub struct ConnectionProbeChannels {
     /// Receives all remote addresses of flows, except those of this host. The names probe finds the names of these
     /// addresses.
     pub remotes: watch::Sender<Arc<RemoteAddresses>>,
+    /// The flows whose remote party has left.
+    pub flows_to_mark: FlowsToMark,
     /// The channels for sums of Internet addresses.
     pub sums: SumChannels,
     /// Without viewers, a host with many connections reads their byte counts less often.
@@ -273,6 +277,7 @@ impl ConnectionProbe {
         }
         self.conntrack.poll_source(now.clock, &mut updates);
         self.sums.before_round(&self.channels.sums, &mut self.tracker);
+        self.tracker.mark_remote_left(&self.channels.flows_to_mark.take(), now);
         let tasks = ended.iter().filter_map(|ended| ended.task.as_deref()).chain(self.tracker.awaited_tasks());
         let unlisted = unlisted_processes::find(&self.proc_root, &self.table, tasks);
         self.track(now, &scans, namespaces, ended, &unlisted);

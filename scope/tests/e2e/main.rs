@@ -21,6 +21,7 @@ mod launch;
 mod matrix;
 mod mesh;
 mod metrics;
+mod owner_changes;
 mod packages;
 mod page;
 mod partition;

@@ -151,7 +151,7 @@ impl RelationBuilder {
     /// Adds a server's report that matches no client's report. Connections over loopback are left out, because they
     /// have no edge at the server's end.
     fn add_server_report(&mut self, reports: &FlowReports<'_>, heard: &ServerReport<'_>) {
-        if let Some(report) = &heard.report {
+        if let Some(report) = heard.report.as_ref().filter(|_| !heard.only_confirms) {
             let relation = self.entry(report.bond(), report, &report.edge.server);
             relation.server_flows.push(reports.flow_ref(heard.host, heard.flow));
         }

@@ -10,6 +10,7 @@ mod gauge_summary;
 mod incremental;
 mod life;
 mod outside;
+mod owner_changes;
 mod relations;
 mod report;
 mod resolution;

@@ -174,6 +174,7 @@ impl Tracker {
             None => likely_flow(netns, direction, Protocol::Tcp, local, remote_end, namespace, by_relation),
         };
         self.is_cut |= !self.flows.observe(flow, netns, remote_end, evidence(round.end_source(netns)), round.now);
+        self.flows.note_new_connection(&flow, round.now);
         self.flows.add_ended(&flow, ended.totals, rated, ended.rtt_micros, round.now.clock);
     }
 }

@@ -3,6 +3,7 @@
 
 mod intervals;
 mod recent;
+mod remote_left;
 mod review;
 mod sums;
 
@@ -21,6 +22,8 @@ use intervals::Intervals;
 #[cfg(test)]
 pub(super) use intervals::PAUSE_MAX;
 use recent::{EndedMarks, MarkTimes};
+#[cfg(test)]
+pub(super) use remote_left::MARK_KEPT;
 #[cfg(test)]
 pub(super) use review::{NAMED_MAX, REGULAR_AFTER, SUMMED_KEPT};
 use review::{PortAddresses, SUMMED_MAX, ServicePort};
@@ -75,6 +78,8 @@ struct FlowEntry {
     is_internet: bool,
     /// When the flow began.
     since: Instant,
+    /// When the flow got the mark [`Flow::remote_has_left`], if it has the mark.
+    marked_at: Instant,
     open: TrafficTotals,
     ended: TrafficTotals,
     marks: EndedMarks,
@@ -98,6 +103,7 @@ impl FlowEntry {
             flow,
             is_internet: false,
             since: now,
+            marked_at: now,
             open: TrafficTotals::default(),
             ended: TrafficTotals::default(),
             marks: EndedMarks::default(),
@@ -178,7 +184,9 @@ impl FlowEntry {
         self.active_at = self.active_at.max(other.active_at);
         self.stay = self.stay.max(other.stay);
         self.read_at = self.read_at.max(other.read_at);
-        self.flow.first_seen = self.flow.first_seen.min(other.flow.first_seen);
+        // If only one flow is marked, the other one is about the party that has the address now.
+        let starts = [&self.flow, &other.flow].map(|flow| (flow.remote_has_left, flow.first_seen));
+        (self.flow.remote_has_left, self.flow.first_seen) = starts[0].min(starts[1]);
         self.flow.evidence |= other.flow.evidence;
         self.flow.via = self.flow.via.or(other.flow.via);
         self.flow.masquerade = self.flow.masquerade.or(other.flow.masquerade);

@@ -125,7 +125,10 @@ impl Tracker {
         let read_at = Some(namespace.snapshot.read_at.unwrap_or(now.clock));
         match &previous {
             Some(previous) => self.flows.replace(&previous.counted, &counted, read_at),
-            None => self.flows.add(&counted, namespace.had_all, read_at),
+            None => {
+                self.flows.note_new_connection(&flow, now);
+                self.flows.add(&counted, namespace.had_all, read_at);
+            }
         }
         Some(ListedConnection {
             counted,
@@ -153,6 +156,7 @@ impl Tracker {
             self.is_cut = true;
         }
         let info = socket.info.unwrap_or_default();
+        self.flows.note_new_connection(&flow, now);
         self.flows.add_ended(&flow, TrafficTotals::of_one(info), TrafficTotals::default(), 0, now.clock);
         let connection = ListedConnection {
             counted: CountedConnection { flow, info, is_open: false },

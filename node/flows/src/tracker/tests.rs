@@ -12,6 +12,7 @@ mod forwarders;
 mod late;
 mod model;
 mod rare;
+mod remote_left;
 mod sums;
 
 use super::ended::{WAIT_MAX, WAITING_MAX};

@@ -78,7 +78,10 @@ impl Tracker {
         let counted = CountedConnection { flow, info: TcpInfo::default(), is_open: true };
         match &previous {
             Some(previous) => self.flows.replace(previous, &counted, None),
-            None => self.flows.add(&counted, true, None),
+            None => {
+                self.flows.note_new_connection(&flow, round.now);
+                self.flows.add(&counted, true, None);
+            }
         }
         Some(counted)
     }

@@ -19,6 +19,8 @@ pub(crate) struct HostEdges<'a> {
     pub(crate) claims: &'a AddressClaims,
     /// Edges of the graph's flows, in the order of the flows.
     pub(crate) edges: &'a [Edge],
+    /// Edges of further incoming flows, in the same order. They count only if they match a client's report.
+    pub(crate) confirming_edges: &'a [Edge],
 }
 
 /// Identifies a flow and its gauges.
@@ -88,6 +90,8 @@ pub(super) struct ServerReport<'a> {
     pub(super) candidates: Rc<[usize]>,
     /// Whether the report matches one relation only.
     pub(super) is_of_one: bool,
+    /// Whether the report counts only if it matches a client's report.
+    pub(super) only_confirms: bool,
 }
 
 impl<'a> ServerReport<'a> {
@@ -97,7 +101,7 @@ impl<'a> ServerReport<'a> {
         report: Option<FlowReport<'a>>,
         server: Option<(NumberedParty, &'a Party)>,
     ) -> Self {
-        Self { host, flow, report, server, candidates: Rc::default(), is_of_one: false }
+        Self { host, flow, report, server, candidates: Rc::default(), is_of_one: false, only_confirms: false }
     }
 }
 
@@ -143,6 +147,7 @@ impl<'a> FlowReports<'a> {
 
     fn read(&mut self, host: usize, source: &HostEdges<'a>, numbers: &mut PartyNumbering<'a>) {
         let mut edges = source.edges.iter().peekable();
+        let mut confirming_edges = source.confirming_edges.iter().peekable();
         // Flows and edges are sorted by owner, so the local end is often the same as in the previous edge.
         let mut last: Option<(&Party, NumberedParty)> = None;
         let mut own_end = |party: &'a Party, numbers: &mut PartyNumbering<'a>| match last {
@@ -150,7 +155,8 @@ impl<'a> FlowReports<'a> {
             _ => last.insert((party, numbers.end(party))).1,
         };
         for flow in source.graph.flows.values() {
-            let Some(edge) = edges.next_if(|edge| edge.is_of(flow)) else {
+            let confirming = confirming_edges.next_if(|edge| edge.is_of(flow));
+            let Some(edge) = confirming.or_else(|| edges.next_if(|edge| edge.is_of(flow))) else {
                 let key = flow.key;
                 if key.direction == Direction::Incoming && key.remote.to_canonical().is_loopback() {
                     self.server_reports.push(ServerReport::new(host, flow, None, None));
@@ -166,7 +172,8 @@ impl<'a> FlowReports<'a> {
                 Direction::Outgoing => self.client_reports.push(report),
                 Direction::Incoming => {
                     let server = Some((server, &edge.server));
-                    self.server_reports.push(ServerReport::new(host, flow, Some(report), server));
+                    let report = ServerReport::new(host, flow, Some(report), server);
+                    self.server_reports.push(ServerReport { only_confirms: confirming.is_some(), ..report });
                 }
             }
         }

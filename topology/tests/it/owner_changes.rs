@@ -1,0 +1,96 @@
+//! Addresses and ports that change their owner while a flow still has them.
+
+use topology::cluster::ClusterWriter;
+
+use crate::edges::amend;
+use crate::fixture::{cluster, peer, relations, write};
+
+/// The relations in the cluster `after`, if host `a` has marked its flows by comparing it with the cluster `before`.
+/// Also returns the number of marked flows.
+fn after_change(before: &str, after: &str) -> (usize, String) {
+    let before = cluster(before);
+    let mut writer = ClusterWriter::default();
+    write(&mut writer, after);
+    let marked = writer.cluster().flows_whose_remote_left(&peer("a"), &before.host(&peer("a")).expect("a host").edges);
+    marked.iter().for_each(|serial| amend(&mut writer, "a", *serial, |flow| flow.remote_has_left = true));
+    (marked.len(), relations(&writer.cluster()))
+}
+
+/// Host `a` with a client that has a flow to `target`. The lines of `rest` follow.
+fn client_of(target: &str, rest: &str) -> String {
+    format!("host a 10.0.0.1/24 \n process 10 app \n flow 10 -> {target} \n {rest}")
+}
+
+#[test]
+fn a_flow_does_not_lead_to_the_next_owner_of_an_address_or_port() {
+    let db = |name: &str, options: &str, pid: u32| {
+        format!("container {name} 172.17.0.2 init={pid} {options} \n process {pid} db in {name} listen 5432")
+    };
+    let on_b = |facts: &str| format!("host b 10.0.0.2/24 \n {facts}");
+    let published = |name, pid| db(name, "publish=80:5432", pid);
+    let server = |pid: u32| format!("process {pid} db listen 80");
+    let cases = [
+        // target of the client, its first owner, its next owner
+        ("172.17.0.2:5432", db("old", "", 20), db("new", "", 30)),
+        ("172.17.0.2:5432", db("old", "", 20), db("old", "", 30)),
+        ("172.17.0.2:5432", on_b(&db("old", "", 20)), on_b(&db("new", "", 30))),
+        ("127.0.0.1:80", published("old", 20), published("new", 30)),
+        ("10.0.0.2:80", on_b(&published("old", 20)), on_b(&published("new", 30))),
+        ("127.0.0.1:80", server(20), server(30)),
+        ("127.0.0.1:80", server(20), String::new()),
+        ("10.0.0.2:80", on_b(&server(20)), on_b(&server(30))),
+        ("10.0.0.2:80", on_b(&server(20)), format!("host c 10.0.0.2/24 \n {}", server(20))),
+    ];
+    for (target, old, new) in cases {
+        assert_eq!(after_change(&client_of(target, &old), &client_of(target, &new)), (1, String::new()), "{new}");
+    }
+}
+
+#[test]
+fn a_marked_flow_leads_to_a_server_that_reports_its_connections() {
+    let old = client_of("10.0.0.2:80", "host b 10.0.0.2/24 \n process 20 old listen 80");
+    let new = client_of("10.0.0.2:80", "host c 10.0.0.2/24 \n process 20 new listen 80 \n flow 20:80 <- 10.0.0.1");
+    assert_eq!(after_change(&old, &new), (1, "app@a -> new@c tcp 80 at 10.0.0.2 [a1|c1|] confirmed".to_owned()));
+}
+
+#[test]
+fn a_flow_is_not_marked_if_its_server_only_becomes_known_more_precisely() {
+    let steps = [
+        "",
+        "host b 10.0.0.2/24",
+        "host b 10.0.0.2/24 \n process 20 master listen 80",
+        "host b 10.0.0.2/24 \n process 20 master listen 80 \n process 21 worker \n flow 21:80 <- 10.0.0.1",
+        "host b 10.0.0.2/24 \n process 20 master listen 80 \n flow 20:80 <- 10.0.0.1",
+    ];
+    for pair in steps.map(|step| client_of("10.0.0.2:80", step)).windows(2) {
+        assert_eq!(after_change(&pair[0], &pair[1]).0, 0, "{}", pair[1]);
+    }
+}
+
+#[test]
+fn datagrams_reach_the_next_owner_of_a_port() {
+    let to = |pid| client_of("10.0.0.2:53/udp", &format!("host b 10.0.0.2/24 \n process {pid} dns listen udp/53"));
+    assert_eq!(after_change(&to(20), &to(30)).1, "app@a -> dns@b udp 53 at 10.0.0.2 [a1||]");
+}
+
+#[test]
+fn an_accepted_flow_does_not_come_from_the_next_owner_of_an_address() {
+    let from = |name: &str, flow: &str| {
+        format!(
+            "host a 10.0.0.1/24 \n process 10 db listen 80 \n flow 10:80 <- 10.1.0.2
+             host b 10.0.0.2/24 \n container {name} 10.1.0.2 init=20 \n process 20 app in {name} \n {flow}"
+        )
+    };
+    assert_eq!(after_change(&from("old", ""), &from("new", "")), (1, String::new()));
+    let connected = after_change(&from("old", ""), &from("new", "flow 20 -> 10.0.0.1:80"));
+    assert_eq!(connected.1, "new/app@b -> db@a tcp 80 at 10.0.0.1 [b1|a1|] confirmed");
+}
+
+#[test]
+fn the_start_of_a_container_is_compared_only_with_flows_of_its_own_host() {
+    let db = "container db 172.17.0.2 init=20 started=later \n process 20 db in db listen 80";
+    let with = |rest: &str| relations(&cluster(&client_of("172.17.0.2:80", rest)));
+    assert_eq!(with(db), "");
+    assert_eq!(with(&format!("{db} \n flow 10:80 <- 172.17.0.2")), "");
+    assert_eq!(with(&format!("host b 10.0.0.2/24 \n {db}")), "app@a -> db/db@b tcp 80 at 172.17.0.2 [a1||]");
+}
