@@ -669,8 +669,8 @@ impl RemoteName {
         self.received_by(netns).chain(self.reverse.as_deref())
     }
 
-    /// What people see as the name for connections from `netns`. If the namespace received several names, it is unknown which of
-    /// them a connection belongs to. Then the text has all of them.
+    /// The name to show for connections from `netns`. If the namespace received several names, the text has all of them,
+    /// because a connection can belong to any of them.
     pub fn label_for(&self, netns: Netns) -> Option<String> {
         let received: Vec<&str> = self.received_by(netns).collect();
         if received.is_empty() { self.reverse.clone() } else { Some(received.join(" or ")) }

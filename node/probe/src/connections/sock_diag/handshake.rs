@@ -16,7 +16,7 @@ const NOTSENT_BYTES_AT: usize = 144;
 const BYTES_SENT_AT: usize = 200;
 const BYTES_RETRANS_AT: usize = 208;
 
-/// What a socket has sent.
+/// The counters of the data that a socket has sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SendCounters {
     /// Bytes of data, without retransmissions.
