@@ -190,7 +190,7 @@ fn an_edge_has_details_of_all_its_connections() {
           "address": "172.17.0.3",
           "via": "10.0.0.1:8080",
           "masquerade": "10.0.0.1",
-          "name": "web.shop.example",
+          "name": "web.shop.example or web",
           "open": 3,
           "opened": 120,
           "sent": 1200,
