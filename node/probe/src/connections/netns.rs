@@ -20,6 +20,7 @@ mod mounted;
 mod proc_net;
 mod sleep;
 mod tcp_info_schedule;
+mod traffic_classes;
 mod without_process;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -383,7 +384,11 @@ impl NetnsScanner {
         let may_sleep = self.has_cpu_clocks && known.connections.sockets.is_empty();
         let clocks = may_sleep.then(|| sleep::read_clocks(processes)).flatten();
         known.datagrams.are_outdated |= known.sleep.observe(clocks, now);
-        let can_wait = self.focus.is_calm(netns) && known.can_wait(netns, interval, self.pace.every, now);
+        let can_wait = match self.without_process.get(&netns) {
+            // Each reading copies a socket of another program, so one reading per interval must be enough.
+            Some(NetnsHandle::Socket(_)) if self.focus == NetnsScanFocus::Everywhere => known.was_read_in(interval),
+            _ => self.focus.is_calm(netns) && known.can_wait(netns, interval, self.pace.every, now),
+        };
         if can_wait {
             scans.take(known, netns, SocketDifference::Unchanged);
         }

@@ -72,6 +72,11 @@ impl NetnsCache {
         !had_turn(netns, last, interval, every) && !self.connections.has_unaccepted && !self.addresses.are_awaited(now)
     }
 
+    /// Whether a scan has read the namespace in this `interval`.
+    pub(super) fn was_read_in(&self, interval: u64) -> bool {
+        self.connections.interval == Some(interval)
+    }
+
     /// Whether sockets were left out because of a limit.
     pub(super) fn is_truncated(&self) -> bool {
         [self.listed, self.connections.extent, self.datagrams.extent].contains(&DumpExtent::Truncated)

@@ -10,6 +10,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 use topology::{Netns, ProcessId};
 
+use super::traffic_classes;
 use crate::process::living_thread;
 
 /// `SIOCGSKNS` of `linux/sockios.h`: opens the network namespace of a socket.
@@ -21,7 +22,7 @@ const OF_THREAD: PidfdFlags = PidfdFlags::from_bits_retain(libc::O_EXCL.cast_uns
 /// Maximum number of threads of a process that are searched for a namespace.
 const THREADS_MAX: usize = 1024;
 
-/// The thing that keeps a namespace alive. A handle only names this thing, so the handle itself keeps nothing alive.
+/// Names the mount, thread or socket that keeps a namespace alive. The handle itself keeps nothing alive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::connections) enum NetnsHandle {
     /// A mount of the namespace, or the file `ns/net` of a thread.
@@ -64,12 +65,16 @@ impl HeldSocket {
         self.path(proc_root).and_then(read).is_some() && (name.starts_with(b"TCP") || name.starts_with(b"UDP"))
     }
 
-    /// The namespace of the socket, and a handle of it. A thread in that namespace is preferred, because it outlives its sockets.
-    pub(super) fn find_netns(self, proc_root: &Path) -> Option<(Netns, NetnsHandle)> {
-        let netns = Netns(self.open_netns(proc_root).ok()?.metadata().ok()?.ino());
-        let threads = fs::read_dir(proc_root.join(format!("{}/task", self.process.pid))).ok()?;
-        let mut files = threads.flatten().take(THREADS_MAX).map(|it| NetnsHandle::File(it.path().join("ns/net")));
-        Some((netns, files.find(|file| file.is_valid(proc_root, netns)).unwrap_or(NetnsHandle::Socket(self))))
+    /// The namespaces of the holder's threads. The socket is often in one of them.
+    pub(super) fn namespaces_of_threads(self, proc_root: &Path) -> impl Iterator<Item = (Netns, NetnsHandle)> {
+        let threads = fs::read_dir(proc_root.join(format!("{}/task", self.process.pid)));
+        let files = threads.into_iter().flatten().flatten().take(THREADS_MAX).map(|it| it.path().join("ns/net"));
+        files.filter_map(|file| Some((Netns(fs::metadata(&file).ok()?.ino()), NetnsHandle::File(file))))
+    }
+
+    /// The namespace of the socket. This needs a copy of the socket.
+    pub(super) fn netns(self, proc_root: &Path) -> Option<Netns> {
+        Some(Netns(self.open_netns(proc_root).ok()?.metadata().ok()?.ino()))
     }
 
     /// The path of the descriptor. `None` if the descriptor is no longer this socket.
@@ -82,11 +87,13 @@ impl HeldSocket {
         of(self.process.pid).or_else(|| of(living_thread(proc_root, self.process.pid)?))
     }
 
-    /// Copies the descriptor for a moment (pidfd_getfd(2)), and asks the copy for its namespace. This is the last resort, because
-    /// the kernel gives a copied socket our class and priority, if the controllers `net_cls` and `net_prio` are in use.
+    /// Copies the descriptor for a moment (pidfd_getfd(2)), and asks the copy for its namespace. Fails like a closed socket if the
+    /// copy could change the traffic of the socket.
     fn open_netns(self, proc_root: &Path) -> io::Result<File> {
-        self.path(proc_root).ok_or(Errno::NOENT)?;
         let pid = self.process.pid;
+        if self.path(proc_root).is_none() || !traffic_classes::are_all_equal(proc_root, pid) {
+            return Err(Errno::NOENT.into());
+        }
         let (id, flags) = living_thread(proc_root, pid).map_or((pid, PidfdFlags::empty()), |id| (id, OF_THREAD));
         let holder = pidfd_open(Pid::from_raw(id.cast_signed()).ok_or(Errno::SRCH)?, flags)?;
         let socket = File::from(pidfd_getfd(holder, self.fd, PidfdGetfdFlags::empty())?);
