@@ -23,8 +23,8 @@ const STRANGER_GAP: Duration = Duration::from_secs(5);
 /// Pause after the first read that found no addresses. Each further read without addresses doubles the pause. A container
 /// gets its addresses a moment after its namespace was created, or never.
 const EMPTY_WAIT: Duration = Duration::from_millis(500);
-/// A further address stays in the list for this time after its last use. This is longer than the edge of a connection stays.
-const USE_REMEMBERED: Duration = Duration::from_secs(600);
+/// A further address stays in the list for this time after its last use. The edge of a rare client stays up to 15 minutes.
+const USE_REMEMBERED: Duration = Duration::from_secs(20 * 60);
 
 /// The addresses of one namespace, as last read.
 #[derive(Debug)]

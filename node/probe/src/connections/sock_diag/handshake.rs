@@ -58,7 +58,9 @@ impl SendCounters {
         };
         match self.acknowledged.checked_add(in_flight.into())?.checked_sub(self.data)?.checked_sub(fin)? {
             0 => Some(Direction::Incoming),
-            1 => Some(Direction::Outgoing),
+            // The kernel reads the state a moment before the counters. A server that closes in this moment has sent a FIN.
+            // After `CloseWait`, a local client acknowledges this FIN at once, and the FIN would look like a SYN.
+            1 if state != SocketState::CloseWait => Some(Direction::Outgoing),
             _ => None,
         }
     }
@@ -82,7 +84,9 @@ mod tests {
             // columns: state, data, acknowledged, segments in flight, queued bytes, unsent bytes, expected direction
             (Established, 0, 1, 0, 0, 0, Some(Outgoing)),
             (Established, 0, 0, 0, 0, 0, Some(Incoming)),
-            (CloseWait, 500, 501, 0, 70, 70, Some(Outgoing)),
+            (Established, 500, 501, 0, 70, 70, Some(Outgoing)),
+            (CloseWait, 500, 500, 0, 0, 0, Some(Incoming)),
+            (CloseWait, 500, 501, 0, 0, 0, None), // a client, or a server that has just closed
             (FinWait2, 500, 502, 0, 0, 0, Some(Outgoing)),
             (FinWait2, 500, 501, 0, 0, 0, Some(Incoming)),
             (FinWait1, 500, 501, 1, 1, 0, None),
