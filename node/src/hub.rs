@@ -91,6 +91,7 @@ pub(crate) struct Hub {
     /// Time of the last report about the mesh. Zero means that a new report is due.
     reported: Time,
     cluster: watch::Sender<Cluster>,
+    remote_watch: topology::resolve::RemoteWatch,
     /// The connections probe takes these flows.
     pub(crate) flows_to_mark: probe::connections::FlowsToMark,
     peers: watch::Sender<Arc<ui::MeshReport>>,
@@ -149,6 +150,7 @@ impl Hub {
             metrics,
             writer: ClusterWriter::default(),
             cluster_changed: false,
+            remote_watch: topology::resolve::RemoteWatch::default(),
             flows_to_mark: probe::connections::FlowsToMark::default(),
             mesh_status,
             reported: Time::ZERO,
@@ -190,7 +192,7 @@ impl Hub {
             if std::mem::take(&mut self.cluster_changed) {
                 let (host, cluster) = (self.host_id(self.mesh.origin().peer), self.writer.cluster());
                 let before = self.cluster.send_replace(cluster.clone());
-                self.flows_to_mark.compare(&host, &before, &cluster);
+                self.flows_to_mark.add(self.remote_watch.compare(&host, &before, &cluster));
             }
             if self.now() >= self.reported + REPORT_EVERY {
                 self.report();

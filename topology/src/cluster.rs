@@ -37,9 +37,9 @@ pub struct HostEntry {
     /// Grows with each change of facts, edges or liveness that can change a view. Gauges and the probe's status
     /// cannot change a view.
     pub version: u64,
-    claims: Arc<AddressClaims>,
+    pub(crate) claims: Arc<AddressClaims>,
     /// See [`Resolution::confirming_edges`].
-    confirming_edges: Arc<Vec<Edge>>,
+    pub(crate) confirming_edges: Arc<Vec<Edge>>,
     resolution_dependencies: Arc<ResolutionDependencies>,
 }
 
@@ -136,15 +136,6 @@ impl Cluster {
             }))
         };
         self.relations.get_or_init(|| Arc::new(make())).clone()
-    }
-
-    /// Serial numbers of the flows of a host that need the mark [`remote_has_left`](crate::fact::Flow::remote_has_left).
-    /// `before` are the edges of this host in an earlier cluster.
-    #[must_use]
-    pub fn flows_whose_remote_left(&self, peer: &HostId, before: &[Edge]) -> Vec<u32> {
-        let Some(entry) = self.host(peer) else { return Vec::new() };
-        let claims_of = |peer: &HostId| self.host(peer).map(|entry| &*entry.claims);
-        resolve::flows_whose_remote_left(&entry.graph, &entry.claims, [before, &entry.edges], claims_of)
     }
 
     /// Service rules of a host that are not used. `None` if all are used.

@@ -56,7 +56,7 @@ use foldhash::HashMap;
 
 pub(crate) use address_index::{AddressIndex, NetworkCounts};
 pub(crate) use dependencies::{DependentHosts, ResolutionDependencies};
-pub(crate) use owner_changes::flows_whose_remote_left;
+pub use owner_changes::RemoteWatch;
 pub use relation::{FlowRef, Relation};
 pub(crate) use relation::{HostEdges, relations};
 
@@ -138,7 +138,8 @@ pub(crate) struct ClusterLookup<'a, F> {
 /// The result for the flows of one host. Both lists are in the order of the flows.
 pub(crate) struct Resolution {
     pub(crate) edges: Vec<Edge>,
-    /// Edges of incoming flows that may be older than their client. They are not drawn, and only confirm a client's report.
+    /// Edges of flows that may be older than their remote party. They are not drawn. Those of incoming flows can confirm a
+    /// client's report.
     pub(crate) confirming_edges: Vec<Edge>,
     /// The lookups on other hosts that the edges depend on.
     pub(crate) dependencies: ResolutionDependencies,
@@ -154,12 +155,16 @@ pub(crate) fn resolve<F: Fn(&HostId) -> Option<Arc<AddressClaims>>>(
         FlowResolver { graph, own, around, clients: OnceCell::new(), asked: ResolutionDependencies::default() };
     let (mut edges, mut confirming_edges) = (Vec::with_capacity(graph.flows.len()), Vec::new());
     for flow in graph.flows.values() {
-        match flow.key.direction {
-            Direction::Outgoing => edges.extend(resolver.outgoing(flow)),
-            Direction::Incoming => match resolver.incoming(flow) {
-                Some(edge) if may_be_older(flow, &graph.peer, &edge.client) => confirming_edges.push(edge),
-                edge => edges.extend(edge),
-            },
+        let found = match flow.key.direction {
+            Direction::Outgoing => resolver.outgoing(flow),
+            Direction::Incoming => {
+                resolver.incoming(flow).map(|edge| (may_be_older(flow, &graph.peer, &edge.client), edge))
+            }
+        };
+        match found {
+            Some((true, edge)) => confirming_edges.push(edge),
+            Some((false, edge)) => edges.push(edge),
+            None => {}
         }
     }
     Resolution { edges, confirming_edges, dependencies: resolver.asked }
@@ -173,6 +178,21 @@ struct FlowResolver<'a, F> {
     /// need it.
     clients: OnceCell<HashMap<FlowTarget, Option<ClientIdentity>>>,
     asked: ResolutionDependencies,
+}
+
+/// The server of an outgoing flow.
+struct FoundServer {
+    place: ResolvedServer,
+    /// The value for [`Edge::servers`].
+    servers: Box<[Party]>,
+    /// Whether the flow may be older than this server, and the server reports no connections of the client.
+    is_doubtful: bool,
+}
+
+impl FoundServer {
+    fn outside(party: Party, port: u16) -> Self {
+        Self { place: ResolvedServer { party, netns: None, port }, servers: Box::default(), is_doubtful: false }
+    }
 }
 
 /// Protocol, remote address and port of a flow.
@@ -207,27 +227,27 @@ fn clients(graph: &HostGraph, own: &AddressClaims) -> HashMap<FlowTarget, Option
 }
 
 impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
-    fn outgoing(&mut self, flow: &Flow) -> Option<Edge> {
+    /// Returns [`FoundServer::is_doubtful`] and the edge.
+    fn outgoing(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
         let client = self.own.owner(self.graph, flow)?;
         if self.own.is_docker_proxy(&client) {
             return None; // The edge comes from the client's connection to the published port.
         }
-        let (place, servers) = self.server(flow, &client)?;
-        Some(Edge { servers, ..Edge::of(flow, client, place.party, (place.netns, place.port)) })
+        let FoundServer { place, servers, is_doubtful } = self.server(flow, &client)?;
+        Some((is_doubtful, Edge { servers, ..Edge::of(flow, client, place.party, (place.netns, place.port)) }))
     }
 
-    /// The server of a flow, and the value for [`Edge::servers`].
-    fn server(&mut self, flow: &Flow, client: &Party) -> Option<(ResolvedServer, Box<[Party]>)> {
+    fn server(&mut self, flow: &Flow, client: &Party) -> Option<FoundServer> {
         let (to, protocol, port) = (flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port);
         if sums::is_sum(to) {
-            return Some((ResolvedServer { party: Party::Internet, netns: None, port }, Box::default()));
+            return Some(FoundServer::outside(Party::Internet, port));
         }
         let own = self.own;
         if !own.is_host_netns(flow.netns) && self.is_loopback_in(flow.netns, to) {
             let from = |remote: IpAddr| remote.is_loopback() || remote == to;
             let party = own.server_at_port((flow.netns, protocol, port), to, &from)?;
             let place = ResolvedServer { party, netns: Some(flow.netns), port };
-            return self.unless_older(flow, own, (place, Box::default()), &from);
+            return Some(self.inside(flow, own, (place, Box::default()), &from));
         }
         if to.is_loopback() || own.has(to) {
             let from = |remote| own.is_from(flow, client, remote);
@@ -236,7 +256,7 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
             let is_turned = own.addresses.contains(&to);
             let from = |remote| from(remote) || (is_turned && own.may_be_from(flow, client, remote));
             let servers = self.servers_of(own, Some(&place), flow, client, &from);
-            return self.unless_older(flow, own, (place, servers), &from);
+            return Some(self.inside(flow, own, (place, servers), &from));
         }
         let party = match self.holder_of_socket(to, protocol, port) {
             AddressHolder::One(peer) => {
@@ -246,12 +266,12 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
                 let place = claims.server_at_address(protocol, to, port, &from);
                 let servers = self.servers_of(&claims, place.as_ref(), flow, client, &from);
                 let on_host = || ResolvedServer { party: Party::Host(peer.clone()), netns: None, port };
-                return self.unless_older(flow, &claims, (place.unwrap_or_else(on_host), servers), &from);
+                return Some(self.inside(flow, &claims, (place.unwrap_or_else(on_host), servers), &from));
             }
             AddressHolder::Several => return None,
             AddressHolder::Nobody => self.outside(to, Some(flow.netns))?,
         };
-        Some((ResolvedServer { party, netns: None, port }, Box::default()))
+        Some(FoundServer::outside(party, port))
     }
 
     /// Whether connections to `address` stay in the namespace `netns`, even if other namespaces have the address too.
@@ -261,18 +281,18 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
         address.is_loopback() || namespace().is_some_and(|namespace| namespace.networks.iter().any(is_it))
     }
 
-    /// Returns `found`, unless the flow may be older than this server and the server reports no connections of the client.
-    fn unless_older(
+    /// A server in the cluster. `claims` are those of its host.
+    fn inside(
         &self,
         flow: &Flow,
         claims: &AddressClaims,
-        found: (ResolvedServer, Box<[Party]>),
+        (place, servers): (ResolvedServer, Box<[Party]>),
         from: &ClientAddressFilter<'_>,
-    ) -> Option<(ResolvedServer, Box<[Party]>)> {
-        let (place, servers) = &found;
+    ) -> FoundServer {
         let is_reported =
             || !servers.is_empty() || claims.has_accepted((place.netns, place.port), flow.key.protocol, from);
-        (!may_be_older(flow, &self.graph.peer, &place.party) || is_reported()).then_some(found)
+        let is_doubtful = may_be_older(flow, &self.graph.peer, &place.party) && !is_reported();
+        FoundServer { place, servers, is_doubtful }
     }
 
     /// The value for [`Edge::servers`]. Empty if it is unknown which client uses which server. This is the case if the

@@ -75,10 +75,10 @@ impl Tracker {
         self.waiting.retain(|waiting| waiting.ended.netns != netns);
     }
 
-    /// Gives the flows with these serial numbers the mark [`remote_has_left`](topology::fact::Flow::remote_has_left).
-    pub fn mark_remote_left(&mut self, serials: &[u32], now: ClockReading) {
-        if !serials.is_empty() {
-            self.flows.mark_remote_left(&serials.iter().copied().collect(), now.clock);
+    /// Sets or removes the mark [`remote_has_left`](topology::fact::Flow::remote_has_left) of flows, by their serial numbers.
+    pub fn mark_remote_left(&mut self, marks: &BTreeMap<u32, bool>, now: ClockReading) {
+        if !marks.is_empty() {
+            self.flows.mark_remote_left(marks, now.clock);
         }
     }
 

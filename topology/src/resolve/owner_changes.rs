@@ -4,20 +4,23 @@
 //! A flow *may be older* than its remote party in two cases. Neither compares the clocks of two hosts.
 //! - The remote party is a container of the same host, and it started after the flow.
 //! - The flow has the mark [`Flow::remote_has_left`]. Each host watches the edges of its own flows, and marks a flow when the
-//!   remote party disappears or is replaced ([`flows_whose_remote_left`]). The next connection removes the mark. The mark is a
+//!   remote party disappears or is replaced ([`RemoteWatch`]). The next connection removes the mark. The mark is also
+//!   removed if the same party returns, because a peer that restarts publishes its facts one after the other. The mark is a
 //!   part of the fact, so all peers draw the same map, even those that start later.
 //!
 //! Both cases are only suspicions. For example, a client can connect to the next owner before its host learns of the change.
 //! So such a flow still counts if the other end reports the connections too.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
 use super::Edge;
 use crate::claims::{AddressClaims, Party};
+use crate::cluster::{Cluster, HostEntry};
 use crate::fact::{Direction, Flow, Protocol};
-use crate::graph::HostGraph;
 use crate::id::HostId;
 
 /// Whether the connections of a flow of `host` may be older than the party that has the remote address now.
@@ -29,28 +32,65 @@ pub(super) fn may_be_older(flow: &Flow, host: &HostId, remote: &Party) -> bool {
     flow.remote_has_left || started_at.is_some_and(|started_at| flow.first_seen.0 > 0 && started_at > flow.first_seen)
 }
 
-/// Serial numbers of the flows whose remote party in the edges `before` is not their remote party in the edges `now`.
-pub(crate) fn flows_whose_remote_left<'a>(
-    graph: &HostGraph,
-    own: &AddressClaims,
-    [before, now]: [&[Edge]; 2],
-    claims_of: impl Fn(&HostId) -> Option<&'a AddressClaims>,
-) -> Vec<u32> {
-    let before: HashMap<u32, &Edge> = before.iter().map(|edge| (edge.serial, edge)).collect();
-    let mut edges = now.iter().peekable();
-    let has_left = |flow: &&Flow| {
-        let new = edges.next_if(|edge| edge.is_of(flow));
-        let Some(old) = before.get(&flow.serial).map(|edge| edge.remote_party()) else { return false };
-        if flow.remote_has_left || old.peer().is_none() {
-            return false;
+/// Decides which flows of one host have the mark [`Flow::remote_has_left`].
+#[derive(Debug, Default)]
+pub struct RemoteWatch {
+    /// The parties that have left, by the serial number of the flow. An entry ends with its flow.
+    left: HashMap<u32, Party>,
+}
+
+impl RemoteWatch {
+    /// Compares the edges of `host` in two consecutive versions of the cluster. Returns the new marks by serial number.
+    pub fn compare(&mut self, host: &HostId, before: &Cluster, now: &Cluster) -> BTreeMap<u32, bool> {
+        let mut marks = BTreeMap::new();
+        let entries = before.host(host).zip(now.host(host));
+        let Some((old, new)) = entries.filter(|(old, new)| !Arc::ptr_eq(&old.edges, &new.edges)) else { return marks };
+        for edge in new.edges.iter().chain(new.confirming_edges.iter()) {
+            if self.left.get(&edge.serial).is_some_and(|left| has_returned(left, edge.remote_party())) {
+                marks.insert(edge.serial, false);
+            }
         }
-        // An edge also disappears for a moment when the local process ends.
-        let Some(new) = new else { return own.owner(graph, flow).is_some() };
-        let claims = || new.server.peer().and_then(&claims_of);
-        !includes(old, new.remote_party())
-            && !claims().is_some_and(|claims| is_handed_over(flow, old, new, own, claims))
+        if !self.left.is_empty() {
+            let serials: HashSet<u32> = new.graph.flows.values().map(|flow| flow.serial).collect();
+            self.left.retain(|serial, _| serials.contains(serial) && !marks.contains_key(serial));
+        }
+        for (serial, party) in parties_that_left(&old.edges, new, now) {
+            if *marks.entry(serial).or_insert(true) {
+                self.left.insert(serial, party.clone());
+            }
+        }
+        marks
+    }
+}
+
+/// The remote parties of the edges `before` that are no longer those of the host's flows, with the serial numbers of the flows.
+fn parties_that_left<'a>(before: &'a [Edge], host: &HostEntry, cluster: &Cluster) -> Vec<(u32, &'a Party)> {
+    let before: HashMap<u32, &Edge> = before.iter().map(|edge| (edge.serial, edge)).collect();
+    let mut edges = host.edges.iter().peekable();
+    let left = |flow: &Flow| {
+        let new = edges.next_if(|edge| edge.is_of(flow));
+        let old = before.get(&flow.serial).copied()?.remote_party();
+        if flow.remote_has_left || old.peer().is_none() {
+            return None;
+        }
+        let has_left = match new {
+            // An edge also disappears for a moment when the local process ends.
+            None => host.claims.owner(&host.graph, flow).is_some(),
+            Some(new) => {
+                let server_host = || cluster.host(new.server.peer()?);
+                !includes(old, new.remote_party())
+                    && !server_host().is_some_and(|it| is_handed_over(flow, old, new, &host.claims, &it.claims))
+            }
+        };
+        has_left.then_some((flow.serial, old))
     };
-    graph.flows.values().map(AsRef::as_ref).filter(has_left).map(|flow| flow.serial).collect()
+    host.graph.flows.values().map(AsRef::as_ref).filter_map(left).collect()
+}
+
+/// Whether `new` is the party that has `left`, and has not restarted. A container keeps its id when it restarts.
+fn has_returned(left: &Party, new: &Party) -> bool {
+    let started_at = |party: &Party| party.container().and_then(|container| container.started_at);
+    includes(left, new) && (!matches!(left, Party::Container { .. }) || started_at(left) == started_at(new))
 }
 
 /// Whether `new` is the same party as `old`, or a part of it.

@@ -1,6 +1,9 @@
 //! Addresses and ports that change their owner while a flow still has them.
 
+use std::collections::BTreeMap;
+
 use topology::cluster::ClusterWriter;
+use topology::resolve::RemoteWatch;
 
 use crate::edges::amend;
 use crate::fixture::{cluster, peer, relations, write};
@@ -8,12 +11,26 @@ use crate::fixture::{cluster, peer, relations, write};
 /// The relations in the cluster `after`, if host `a` has marked its flows by comparing it with the cluster `before`.
 /// Also returns the number of marked flows.
 fn after_change(before: &str, after: &str) -> (usize, String) {
-    let before = cluster(before);
-    let mut writer = ClusterWriter::default();
-    write(&mut writer, after);
-    let marked = writer.cluster().flows_whose_remote_left(&peer("a"), &before.host(&peer("a")).expect("a host").edges);
-    marked.iter().for_each(|serial| amend(&mut writer, "a", *serial, |flow| flow.remote_has_left = true));
-    (marked.len(), relations(&writer.cluster()))
+    after_changes(&[before, after])
+}
+
+/// Like [`after_change`], for several consecutive clusters.
+fn after_changes(steps: &[&str]) -> (usize, String) {
+    let (mut watch, mut marks, mut last) = (RemoteWatch::default(), BTreeMap::new(), cluster(steps[0]));
+    for step in &steps[1..] {
+        let mut writer = ClusterWriter::default();
+        write(&mut writer, step);
+        let set_marks = |writer: &mut ClusterWriter, marks: &BTreeMap<u32, bool>| {
+            for (serial, mark) in marks {
+                amend(writer, "a", *serial, |flow| flow.remote_has_left = *mark);
+            }
+            writer.cluster()
+        };
+        let now = set_marks(&mut writer, &marks);
+        marks.extend(watch.compare(&peer("a"), &last, &now));
+        last = set_marks(&mut writer, &marks);
+    }
+    (marks.values().filter(|mark| **mark).count(), relations(&last))
 }
 
 /// Host `a` with a client that has a flow to `target`. The lines of `rest` follow.
@@ -93,4 +110,23 @@ fn the_start_of_a_container_is_compared_only_with_flows_of_its_own_host() {
     assert_eq!(with(db), "");
     assert_eq!(with(&format!("{db} \n flow 10:80 <- 172.17.0.2")), "");
     assert_eq!(with(&format!("host b 10.0.0.2/24 \n {db}")), "app@a -> db/db@b tcp 80 at 172.17.0.2 [a1||]");
+}
+
+#[test]
+fn the_edge_of_an_idle_connection_returns_after_the_peer_of_its_server_has_restarted() {
+    // The server reports no connection of this client, for example because a router hides the client's address.
+    let on_b = |facts: &str| client_of("10.0.0.2:80", &format!("host b 10.0.0.2/24 \n {facts}"));
+    let (whole, other) = (on_b("process 20 db listen 80"), on_b("process 30 db listen 80"));
+    for gap in [on_b(""), client_of("10.0.0.2:80", "")] {
+        assert_eq!(after_changes(&[&whole, &gap, &whole]), (0, "app@a -> db@b tcp 80 at 10.0.0.2 [a1||]".to_owned()));
+        assert_eq!(after_changes(&[&whole, &gap, &other]), (1, String::new()));
+    }
+}
+
+#[test]
+fn a_container_that_returns_after_a_restart_is_a_new_party() {
+    let on_b = |facts: &str| client_of("10.1.0.2:80", &format!("host b 10.0.0.2/24 \n {facts}"));
+    let (first, second) = (on_b("container db 10.1.0.2"), on_b("container db 10.1.0.2 started=later"));
+    assert_eq!(after_changes(&[&first, &on_b(""), &first]).0, 0);
+    assert_eq!(after_changes(&[&first, &on_b(""), &second]), (1, String::new()));
 }

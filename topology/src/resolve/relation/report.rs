@@ -19,7 +19,7 @@ pub(crate) struct HostEdges<'a> {
     pub(crate) claims: &'a AddressClaims,
     /// Edges of the graph's flows, in the order of the flows.
     pub(crate) edges: &'a [Edge],
-    /// Edges of further incoming flows, in the same order. They count only if they match a client's report.
+    /// Edges of further flows, in the same order. Only those of incoming flows count, if they match a client's report.
     pub(crate) confirming_edges: &'a [Edge],
 }
 
@@ -155,7 +155,8 @@ impl<'a> FlowReports<'a> {
             _ => last.insert((party, numbers.end(party))).1,
         };
         for flow in source.graph.flows.values() {
-            let confirming = confirming_edges.next_if(|edge| edge.is_of(flow));
+            let confirming =
+                confirming_edges.next_if(|edge| edge.is_of(flow)).filter(|edge| edge.seen_from == Direction::Incoming);
             let Some(edge) = confirming.or_else(|| edges.next_if(|edge| edge.is_of(flow))) else {
                 let key = flow.key;
                 if key.direction == Direction::Incoming && key.remote.to_canonical().is_loopback() {

@@ -1,6 +1,6 @@
 //! Sets and removes the mark [`remote_has_left`](topology::fact::Flow::remote_has_left) of flows.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use topology::fact::FlowKey;
@@ -13,11 +13,12 @@ use crate::ClockReading;
 pub(in crate::tracker) const MARK_KEPT: Duration = Duration::from_secs(5);
 
 impl FlowTable {
-    /// Marks the flows with these serial numbers.
-    pub(in crate::tracker) fn mark_remote_left(&mut self, serials: &BTreeSet<u32>, now: Instant) {
-        for entry in self.flows.values_mut().filter(|entry| serials.contains(&entry.flow.serial)) {
-            self.has_changed |= !entry.flow.remote_has_left;
-            (entry.flow.remote_has_left, entry.marked_at) = (true, now);
+    /// Sets or removes the marks of flows, by their serial numbers.
+    pub(in crate::tracker) fn mark_remote_left(&mut self, marks: &BTreeMap<u32, bool>, now: Instant) {
+        for entry in self.flows.values_mut() {
+            let Some(&mark) = marks.get(&entry.flow.serial) else { continue };
+            self.has_changed |= entry.flow.remote_has_left != mark;
+            (entry.flow.remote_has_left, entry.marked_at) = (mark, now);
         }
     }
 

@@ -12,7 +12,7 @@ fn mark(world: &mut World) -> Option<(bool, u64)> {
 }
 
 #[test]
-fn only_a_new_connection_removes_the_mark_of_a_flow() {
+fn a_new_connection_removes_the_mark_of_a_flow_but_an_old_one_does_not() {
     let short = |pid| vec![ended(WEB, &[pid], "172.17.0.2:0 > 10.9.9.9:80", 1)];
     let second = format!("{OPEN}\n7 172.17.0.2:4001 > 10.9.9.9:80");
     // The new connection is open, is short, or belongs to a child that ends.
@@ -20,9 +20,11 @@ fn only_a_new_connection_removes_the_mark_of_a_flow() {
         let mut world = World::new(EndSource::Ebpf);
         world.round(0.0, &[(WEB, OPEN)], short(7));
         assert_eq!(mark(&mut world), Some((false, 0)));
-        let serials: Vec<u32> = world.tracker.flows.flows().map(|flow| flow.serial).collect();
-        world.tracker.mark_remote_left(&serials, world.now());
-        assert_eq!(mark(&mut world), Some((true, 0)));
+        for is_marked in [true, false, true] {
+            let marks = world.tracker.flows.flows().map(|flow| (flow.serial, is_marked)).collect();
+            world.tracker.mark_remote_left(&marks, world.now());
+            assert_eq!(mark(&mut world), Some((is_marked, 0)));
+        }
         world.round(MARK_KEPT.as_secs_f64() - 1.0, &[], short(7));
         assert_eq!(mark(&mut world), None, "a late report of a connection with the party that has left");
         world.round(20.0, &[(WEB, OPEN)], Vec::new());
