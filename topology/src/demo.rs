@@ -241,10 +241,10 @@ fn listener(netns: Netns, port: u16, owner: ProcessId) -> Fact {
 
 fn image(name: &str) -> Image {
     Image {
-        id: image_id(name),
         tags: vec![name.to_owned()],
         size_bytes: (20 + scramble(&[text_number(name)]) % 400) << 20,
         labels: [("org.opencontainers.image.title".to_owned(), image_name(name).to_owned())].into(),
+        ..Image::new(image_id(name))
     }
 }
 

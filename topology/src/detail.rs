@@ -165,13 +165,15 @@ impl Detail {
         if let Some(entry) = node.subject.peer().and_then(|peer| cluster.host(peer)).filter(|it| it.life.is_live()) {
             summary.metadata.splice(..0, metadata::missing_gauges(&node.subject, entry, now));
         }
+        let (ports, omitted) = ports::of(cluster, kind, id);
+        summary.metadata.extend(metadata::omitted_ports(ports.len(), omitted));
         let (connections, summing_hosts) = connections::of(cluster, kind, id, drawn, fetched);
         Some(Self {
             summary,
             controls: controls::of(&node),
             children: children::of(cluster, kind, &node.id, now),
             connections,
-            ports: ports::of(cluster, kind, id),
+            ports,
             summing_hosts,
         })
     }

@@ -206,7 +206,7 @@ pub struct Container {
     pub omitted: OmittedEntries,
 }
 
-/// For each list of a [`Container`], the number of entries that a limit of the probe has removed.
+/// For each list of a [`Container`] or an [`Image`], the number of entries that a limit of the probe has removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct OmittedEntries {
@@ -220,6 +220,8 @@ pub struct OmittedEntries {
     pub labels: usize,
     /// Environment variables.
     pub env: usize,
+    /// Tags of an image.
+    pub tags: usize,
 }
 
 impl OmittedEntries {
@@ -375,6 +377,17 @@ pub struct Image {
     /// Labels.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
+    /// Tags and labels that did not fit into this fact.
+    #[serde(default, skip_serializing_if = "OmittedEntries::is_empty")]
+    pub omitted: OmittedEntries,
+}
+
+impl Image {
+    /// An image of which only the id is known.
+    #[must_use]
+    pub fn new(id: ImageId) -> Self {
+        Self { id, tags: Vec::new(), size_bytes: 0, labels: BTreeMap::new(), omitted: OmittedEntries::default() }
+    }
 }
 
 /// A process.

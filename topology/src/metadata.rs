@@ -254,6 +254,12 @@ pub(crate) fn port(port: &Port) -> String {
     }
 }
 
+/// The row that says how many open ports the details do not list.
+pub(crate) fn omitted_ports(listed: usize, omitted: usize) -> Option<MetadataRow> {
+    let text = || format!("{listed} are listed, and {omitted} more are open");
+    (omitted > 0).then(|| row("omitted_ports", "Open ports", text(), 20.0, TEXT))
+}
+
 /// A list, and the number of entries that a limit has removed from it.
 fn with_more(list: String, omitted: usize) -> String {
     if omitted == 0 { list } else { format!("{list} and {omitted} more") }

@@ -178,10 +178,10 @@ impl SyntheticHost {
 
     fn image(self, number: u32) -> Image {
         Image {
-            id: ImageId::new(&format!("{number:064x}")).expect("hexadecimal digits make an id"),
             tags: vec![format!("example.org/team/image-{number}:1.{number}")],
             size_bytes: 80 << 20,
             labels: [("maintainer".to_owned(), "team@example.org".to_owned())].into(),
+            ..Image::new(ImageId::new(&format!("{number:064x}")).expect("hexadecimal digits make an id"))
         }
     }
 

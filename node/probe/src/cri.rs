@@ -142,10 +142,12 @@ fn status(runtime: &CriRuntime, now: ClockReading) -> SourceStatus {
         RuntimeState::Absent => (SourceState::Off, ABSENT, format!("no container runtime at {socket}")),
         RuntimeState::Works => {
             let mode = if runtime.has_events() { "events" } else { "polling" };
-            match runtime.left_out {
-                0 => (SourceState::Ok, mode, String::new()),
-                left_out => {
-                    let reason = format!("{left_out} containers are not shown: the limit is {CONTAINERS_MAX}");
+            match (runtime.left_out, runtime.pods_left_out) {
+                (0, 0) => (SourceState::Ok, mode, String::new()),
+                (containers, pods) => {
+                    let reason = format!(
+                        "{pods} pods and {containers} containers are not shown: the limit is {CONTAINERS_MAX} of each"
+                    );
                     (SourceState::Degraded, mode, reason)
                 }
             }

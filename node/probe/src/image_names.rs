@@ -49,7 +49,8 @@ fn valid_name(container: &Container, image: Option<&Image>) -> Option<String> {
     if name.contains('@') {
         return Some(name.clone()); // A digest never moves to another image.
     }
-    let is_valid = match image {
+    // An incomplete list of tags does not show that the image has lost a name.
+    let is_valid = match image.filter(|image| image.omitted.tags == 0) {
         Some(image) => image.tags.iter().any(|tag| is_same_name(tag, name)),
         None => !name.is_empty() && !is_id(container),
     };
@@ -101,7 +102,7 @@ mod tests {
         };
         let containers: Vec<Container> = created_from.iter().enumerate().map(container).collect();
         let tags = tags.map(|tags| tags.iter().map(|tag| (*tag).to_owned()).collect());
-        let image = tags.map(|tags| Image { id: id.clone(), tags, size_bytes: 1, labels: BTreeMap::new() });
+        let image = tags.map(|tags| Image { tags, size_bytes: 1, ..Image::new(id.clone()) });
         let name = |fact| if let Fact::Container(container) = fact { Some(container.image) } else { None };
         facts(containers.iter(), image.iter()).into_values().filter_map(name).collect()
     }

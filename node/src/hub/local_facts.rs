@@ -23,9 +23,9 @@ const ROUNDS_UNTIL_SHOWN: u8 = 2;
 /// Name of an additional source in the status of this host. It reports that other hosts lack some facts.
 const FACTS: &str = "facts";
 
-/// Reason in the status of a runtime whose containers exceed a limit of the probe.
+/// Reason in the status of a runtime whose containers or images exceed a limit of the probe.
 const OMITTED_ENTRIES: &str =
-    "a container has too many labels, variables, mounts, ports or networks: its details say how many are not shown";
+    "a container or image has too many labels, tags, variables, mounts, ports or networks: some are not shown";
 
 /// The merged facts of all probes.
 #[derive(Debug, Default)]
@@ -38,7 +38,7 @@ pub(super) struct LocalFacts {
     runtime_gauges: BTreeMap<SourceId, ContainerGauges>,
     /// Runtimes that do not answer.
     silent_runtimes: BTreeSet<SourceId>,
-    /// Runtimes with a container whose fact lacks entries.
+    /// Runtimes with a container or image whose fact lacks entries.
     cut_runtimes: BTreeSet<SourceId>,
     /// Containers that have processes. This set is filled only if a silent runtime has described containers.
     populated: BTreeSet<ContainerId>,
@@ -92,7 +92,11 @@ impl LocalFacts {
         let differs = facts.iter().filter(|(key, fact)| old.get(key) != Some(fact)).map(|(key, _)| key);
         let gone = old.keys().filter(|key| !facts.contains_key(key));
         self.changed_keys.extend(differs.chain(gone).cloned());
-        let is_cut = |fact: &Fact| matches!(fact, Fact::Container(container) if !container.omitted.is_empty());
+        let is_cut = |fact: &Fact| match fact {
+            Fact::Container(container) => !container.omitted.is_empty(),
+            Fact::Image(image) => !image.omitted.is_empty(),
+            _ => false,
+        };
         let is_cut = name.is_runtime() && facts.values().any(is_cut);
         let has_changed = if is_cut { self.cut_runtimes.insert(name) } else { self.cut_runtimes.remove(&name) };
         self.changed_keys.extend(has_changed.then_some(FactKey::Status));

@@ -36,8 +36,8 @@ fn protocol<S: Serializer>(protocol: &Protocol, serializer: S) -> Result<S::Ok, 
 }
 
 /// The open ports of a node, by number. For a host, these are the ports in its own network namespace, and the published
-/// ports of its containers.
-pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId) -> Vec<OpenPort> {
+/// ports of its containers. Also returns the number of ports that did not fit.
+pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId) -> (Vec<OpenPort>, usize) {
     let is_host = matches!(id, NodeId::Host(_));
     let mut ports = BTreeMap::new();
     for (peer, entry) in cluster.hosts() {
@@ -60,7 +60,8 @@ pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId) -> Vec<OpenPort
             port.programs.insert(process.name.clone());
         }
     }
-    ports.into_values().take(PORTS_MAX).collect()
+    let omitted = ports.len().saturating_sub(PORTS_MAX);
+    (ports.into_values().take(PORTS_MAX).collect(), omitted)
 }
 
 /// Where the host publishes a port of the container.

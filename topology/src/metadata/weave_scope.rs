@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use super::{MetadataRow, MetadataTable, NUMBER, TEXT, join, port, row, table};
+use super::{MetadataRow, MetadataTable, NUMBER, TEXT, join, partial_table, port, row, table, with_more};
 use crate::cluster::Cluster;
 use crate::fact::{Container, ContainerState, Host, InterfaceAddress, Port};
 use crate::node::{Node, NodeId, NodeSubject};
@@ -54,7 +54,9 @@ pub(crate) fn extend_rows(rows: &mut Vec<MetadataRow>, node: &Node) {
                 match (row.id, container.state) {
                     ("docker_container_state_human", ContainerState::Running) => row.value.clone_from(&up),
                     ("docker_container_state_human", ContainerState::Paused) => row.value = format!("{up} (Paused)"),
-                    ("docker_container_ports", _) => row.value = ports(container, host),
+                    ("docker_container_ports", _) => {
+                        row.value = with_more(ports(container, host), container.omitted.ports);
+                    }
                     _ => {}
                 }
             }
@@ -80,7 +82,8 @@ pub(crate) fn image_table(node: &Node, cluster: &Cluster) -> Option<MetadataTabl
         }
         NodeSubject::Group { hosts, .. } => {
             let image = hosts.iter().find_map(|host| host.image.as_ref())?;
-            table(IMAGE_LABELS, image.labels.iter().map(|(name, value)| (name.clone(), value.clone())))
+            let labels = image.labels.iter().map(|(name, value)| (name.clone(), value.clone()));
+            partial_table(IMAGE_LABELS, labels, image.omitted.labels)
         }
         _ => None,
     }

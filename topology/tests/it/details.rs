@@ -418,3 +418,11 @@ fn open_ports_show_who_listens_and_where_they_are_published() {
     ");
     assert_snapshot!(ports(ViewKind::Processes, NodeId::Process(peer("a"), 42)), @"8080/tcp docker-proxy at 0.0.0.0 published []");
 }
+
+#[test]
+fn the_details_say_how_many_open_ports_are_not_listed() {
+    let servers: Vec<String> = (1..=1003).map(|port| format!("process {port} server listen {port}")).collect();
+    let cluster = cluster(&format!("host a 10.0.0.1/24 \n {}", servers.join("\n")));
+    let detail = Detail::of(&cluster, ViewKind::Hosts, &NodeId::Host(peer("a")), NOW).expect("a host");
+    assert!(detail.summary.metadata.iter().any(|row| row.value == "1000 are listed, and 3 more are open"));
+}

@@ -28,7 +28,7 @@ const HOSTS: &str = "
 
 fn image() -> Image {
     let (id, labels) = (ImageId::new("2dcb").expect("an id"), [("maintainer".into(), "me".into())].into());
-    Image { id, tags: vec!["nginx:1.27".into()], size_bytes: 276_000_000, labels }
+    Image { tags: vec!["nginx:1.27".into()], size_bytes: 276_000_000, labels, ..Image::new(id) }
 }
 
 /// The hosts, without the fact of [`image`].

@@ -143,8 +143,9 @@ pub(super) fn container(
 pub(super) fn image(image: &Image) -> Option<fact::Image> {
     let mut tags: Vec<String> = image.repo_tags.iter().map(|tag| cut(tag, NAME_BYTES_MAX).to_owned()).collect();
     tags.sort_unstable();
-    tags.truncate(TAGS_MAX);
-    Some(fact::Image { id: image_id(Some(&image.id))?, tags, size_bytes: image.size, labels: BTreeMap::new() })
+    let mut converted = fact::Image { size_bytes: image.size, ..fact::Image::new(image_id(Some(&image.id))?) };
+    (converted.tags, converted.omitted.tags) = first(tags, TAGS_MAX);
+    Some(converted)
 }
 
 /// The image of a container. Runtimes identify it by its ID, or by one of its names.

@@ -60,6 +60,8 @@ pub(super) struct CriRuntime {
     /// The socket that was used last.
     pub(super) socket: PathBuf,
     pub(super) state: RuntimeState,
+    /// Number of pods beyond [`CONTAINERS_MAX`].
+    pub(super) pods_left_out: usize,
     /// Number of containers beyond [`CONTAINERS_MAX`].
     pub(super) left_out: usize,
     backoff: Backoff,
@@ -80,6 +82,7 @@ impl CriRuntime {
             socket: config.socket().to_owned(),
             config,
             state: RuntimeState::Absent,
+            pods_left_out: 0,
             left_out: 0,
             backoff: Backoff::new(POLL_INTERVAL, RETRY_MAX),
             events: None,
@@ -174,6 +177,7 @@ impl CriRuntime {
 
     async fn refresh_pods(&mut self, client: &RuntimeClient, mut listed: Vec<PodSandbox>) -> Result<(), RuntimeError> {
         listed.sort_by_key(|pod| pod.state); // if there are too many, keep ready ones, whose state is 0
+        self.pods_left_out = listed.len().saturating_sub(CONTAINERS_MAX);
         listed.truncate(CONTAINERS_MAX);
         let is_new = |pod: &&PodSandbox| self.pods.get(&pod.id).is_none_or(|(state, _)| *state != pod.state);
         let new: Vec<&PodSandbox> = listed.iter().filter(is_new).collect();

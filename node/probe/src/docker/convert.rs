@@ -108,13 +108,11 @@ pub(super) fn image(answer: &ImageInspect) -> Option<Image> {
     let mut tags: Vec<String> = tags.map(|tag| cut(tag, NAME_BYTES_MAX).to_owned()).collect();
     tags.sort_unstable();
     tags.dedup();
-    tags.truncate(ROWS_MAX);
-    Some(Image {
-        id: image_id(answer.id.as_deref())?,
-        tags,
-        size_bytes: answer.size.and_then(|size| u64::try_from(size).ok()).unwrap_or_default(),
-        labels: labels(answer.config.as_ref().and_then(|config| config.labels.as_ref())).0,
-    })
+    let mut image = Image::new(image_id(answer.id.as_deref())?);
+    image.size_bytes = answer.size.and_then(|size| u64::try_from(size).ok()).unwrap_or_default();
+    (image.tags, image.omitted.tags) = first(tags, ROWS_MAX);
+    (image.labels, image.omitted.labels) = labels(answer.config.as_ref().and_then(|config| config.labels.as_ref()));
+    Some(image)
 }
 
 /// The longest prefix of `text` with at most `bytes_max` bytes that ends at a character boundary.
@@ -595,12 +593,19 @@ mod tests {
         assert!(got.name.len() <= NAME_BYTES_MAX && got.command.len() <= COMMAND_BYTES_MAX);
         assert!(got.labels.len() <= ROWS_MAX && got.env.len() <= ROWS_MAX && got.networks.len() <= NETWORKS_MAX);
         assert!(got.labels.iter().all(|(name, value)| name.len().max(value.len()) <= TEXT_BYTES_MAX));
-        let OmittedEntries { networks, ports, mounts, labels, env } = got.omitted;
+        let OmittedEntries { networks, ports, mounts, labels, env, .. } = got.omitted;
         let all = [networks + got.networks.len(), ports + got.ports.len(), mounts + got.mounts.len()];
         assert_eq!((all, labels + got.labels.len()), ([1000, 65_536, 1000], 500), "all TCP ports, and one of UDP");
         assert!(env > 0 && got.command.ends_with('…') && got.name.ends_with('…'));
         let bytes = codec::encode(&Fact::Container(got));
         assert!(bytes.len() <= codec::VALUE_BYTES_MAX, "{} bytes", bytes.len());
+    }
+
+    #[test]
+    fn too_many_tags_of_an_image_are_counted() {
+        let repo_tags = Some((0..300).map(|number| format!("web:{number}")).collect());
+        let got = image(&ImageInspect { id: Some("sha256:2dcb".to_owned()), repo_tags, ..ImageInspect::default() });
+        assert_eq!(got.map(|got| (got.tags.len(), got.omitted.tags)), Some((ROWS_MAX, 300 - ROWS_MAX)));
     }
 
     #[test]

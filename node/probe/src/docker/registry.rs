@@ -263,7 +263,7 @@ impl ContainerRegistry {
             // The image was deleted by force while containers use it. The known facts of the image are still correct, but
             // the image has no name any more.
             InspectOutcome::Gone => {
-                let unknown = Image { id: id.clone(), tags: Vec::new(), size_bytes: 0, labels: BTreeMap::new() };
+                let unknown = Image::new(id.clone());
                 Some(Image { tags: Vec::new(), ..entry.image.clone().unwrap_or(unknown) })
             }
             InspectOutcome::Refused | InspectOutcome::Failed => return,

@@ -192,8 +192,7 @@ fn running_containers_are_kept_when_there_are_too_many() {
 fn images_come_and_go_with_their_containers() {
     let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
     let image_id = |text: &str| ImageId::new(text).expect("an id");
-    let image =
-        |tag: &str| Image { id: image_id("i1"), tags: vec![tag.to_owned()], size_bytes: 1, labels: BTreeMap::new() };
+    let image = |tag: &str| Image { tags: vec![tag.to_owned()], size_bytes: 1, ..Image::new(image_id("i1")) };
     let made = Container { image_id: Some(image_id("i1")), ..container("a", ContainerState::Running) };
     list(&mut registry, vec![made.clone()], true);
     assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
@@ -252,7 +251,7 @@ fn an_image_that_the_daemon_refuses_is_asked_for_again_only_after_a_while() {
     list(&mut registry, made(), false);
     assert_eq!(requests(&mut registry, now), ["image:i1"]);
     let tags = vec!["t:1".to_owned()];
-    let found = Image { id: image.clone(), tags, size_bytes: 1, labels: BTreeMap::new() };
+    let found = Image { tags, size_bytes: 1, ..Image::new(image.clone()) };
     registry.image_answered(&image, InspectOutcome::Found(found));
     assert!(!registry.problem().images_refused);
     list(&mut registry, Vec::new(), false);
@@ -268,7 +267,7 @@ fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
         image_id: Some(image.clone()),
         ..container("a", ContainerState::Running)
     };
-    let named = Image { id: image.clone(), tags: vec!["web:1".to_owned()], size_bytes: 1, labels: BTreeMap::new() };
+    let named = Image { tags: vec!["web:1".to_owned()], size_bytes: 1, ..Image::new(image.clone()) };
     list(&mut registry, vec![made("web:1")], true);
     assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
     registry.image_answered(&image, InspectOutcome::Found(named));
@@ -280,7 +279,7 @@ fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
     list(&mut registry, vec![made("web:1")], false);
     assert_eq!(requests(&mut registry, now), ["image:i1"], "after a new connection");
     list(&mut registry, vec![made("sha256:i1")], false);
-    let named = Image { id: image.clone(), tags: vec!["web:1".to_owned()], size_bytes: 1, labels: BTreeMap::new() };
+    let named = Image { tags: vec!["web:1".to_owned()], size_bytes: 1, ..Image::new(image.clone()) };
     registry.image_answered(&image, InspectOutcome::Found(named));
     list(&mut registry, vec![made("sha256:i1")], false);
     assert_eq!(requests(&mut registry, now), ["image:i1"], "after a list has shown the id");
