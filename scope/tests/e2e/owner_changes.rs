@@ -5,6 +5,7 @@ use crate::harness::dockerd::Dockerd;
 use crate::harness::image::TRAFFIC;
 use crate::harness::lab::lab;
 use crate::harness::peer::Peer;
+use crate::harness::process::Process;
 use crate::harness::sockets::Awaited;
 use crate::harness::wait::ensure;
 
@@ -38,4 +39,31 @@ fn an_idle_connection_does_not_lead_to_the_next_owner_of_a_port_on_another_host(
     // The edge of this client shows that a peer knows the new container.
     connect(&servers, "fresh", format!("{}:80", servers.address("new", "bridge", "IPAddress")));
     wait_for_edges(("fresh", "new"));
+}
+
+#[test]
+fn dockerd_does_not_become_a_client_when_a_published_container_restarts() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let docker = Dockerd::start(&host);
+    docker.run("server", &["--publish", "8080:80"], &[TRAFFIC, "serve", "80"]);
+    docker.wait_socket("server", Awaited::Listener(80));
+    let peer = Peer::launch(&host, &[]);
+    let _asker = Process::applet(&host, &["sh", "-c", "while true; do nc 127.0.0.1 8080 </dev/null; sleep 1; done"]);
+    // Each round has a new process of the server. The edge to it shows that the peer has seen the restart.
+    let mut earlier = Vec::new();
+    for round in 0..3 {
+        if round > 0 {
+            docker.docker(&["restart", "-t", "0", "server"]);
+            docker.wait_socket("server", Awaited::Listener(80));
+        }
+        let _holder = Process::applet(&host, &["nc", "127.0.0.1", "8080"]);
+        docker.wait_socket("server", Awaited::ConnectionAt(80));
+        let view = peer.api().wait_view("processes", |view| {
+            let is_new = !earlier.contains(&view.find(TRAFFIC)?["id"]);
+            ensure(is_new && view.edges().contains(&("nc", TRAFFIC)), || "no edge to the new server".to_owned())
+        });
+        assert!(view.edges().iter().all(|(from, _)| *from != "dockerd"), "round {round}: {:?}", view.edges());
+        earlier.push(view.find(TRAFFIC).expect("just found")["id"].clone());
+    }
 }
