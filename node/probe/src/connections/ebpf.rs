@@ -35,14 +35,24 @@ pub fn missing_because() -> Option<&'static str> {
 /// Counters of the tracer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Drained {
-    /// Number of connections and processes that the tracer missed since it was loaded. Each run that the kernel skipped
-    /// counts as one, although most runs end no connection.
+    /// Number of connections and processes that the tracer missed since it was loaded. It includes `skipped`.
     pub losses: u64,
+    /// Number of runs of the program that the kernel skipped since then. Most runs end no connection.
+    pub skipped: u64,
     /// Number of state changes of TCP sockets since the tracer was loaded.
     pub events: u64,
     /// CPU time in the kernel since the last [`Tracer::drain`], estimated from occasional measurements. `None` before the
     /// first measurement. Measuring needs `CAP_SYS_ADMIN`. Without this capability, the value is always `None`.
     pub cpu_time: Option<Duration>,
+}
+
+impl Drained {
+    /// Whether the losses since `before` matter. A busy kernel always skips a few runs. They matter if they exceed 1 % of all.
+    pub(super) fn has_lost_since(&self, before: &Drained) -> bool {
+        let since = |counter: fn(&Drained) -> u64| counter(self).saturating_sub(counter(before));
+        let skipped = since(|it| it.skipped);
+        since(|it| it.losses) > skipped || skipped > since(|it| it.events).div_ceil(100)
+    }
 }
 
 /// Why the tracer could not be loaded.

@@ -10,7 +10,7 @@ use topology::fact::{SourceState, SourceStatus};
 use topology::{Netns, ProcessId};
 
 use super::ConnectionProbeChannels;
-use super::ebpf::{self, Tracer, TracerNews, Watcher};
+use super::ebpf::{self, Drained, Tracer, TracerNews, Watcher};
 use super::loss::LOSS_SHOWN;
 use super::netns::{HeldSocket, NAMESPACES_MAX, NetnsScanFocus};
 use crate::backoff::Backoff;
@@ -39,7 +39,8 @@ pub(super) struct EbpfSource {
     published_losses: Option<u64>,
     /// Number of losses of earlier tracers, which have failed.
     losses_before: u64,
-    losses: u64,
+    /// The counters of the current tracer.
+    drained: Drained,
     lost_at: Option<Instant>,
     /// The problem with the last list of socket holders.
     holders_problem: Option<String>,
@@ -59,7 +60,7 @@ impl EbpfSource {
             published_status: None,
             published_losses: None,
             losses_before: 0,
-            losses: 0,
+            drained: Drained::default(),
             lost_at: None,
             holders_problem: None,
             cpu_time: Duration::ZERO,
@@ -126,10 +127,10 @@ impl EbpfSource {
         if let Some((tracer, _)) = &mut self.tracer {
             match tracer.drain(&mut ended) {
                 Ok(drained) => {
-                    if drained.losses > self.losses {
+                    if drained.has_lost_since(&self.drained) {
                         self.lost_at = Some(now);
                     }
-                    self.losses = drained.losses;
+                    self.drained = drained;
                     self.cpu_time += drained.cpu_time.unwrap_or_default();
                 }
                 Err(error) => {
@@ -192,7 +193,7 @@ impl EbpfSource {
     fn fail(&mut self, now: Instant) {
         self.tracer = None;
         self.holders_problem = None;
-        self.losses_before += std::mem::take(&mut self.losses);
+        self.losses_before += std::mem::take(&mut self.drained).losses;
         self.backoff.failed(now);
     }
 
@@ -204,7 +205,7 @@ impl EbpfSource {
             self.published_status = Some(source.clone());
             updates.push(ProbeUpdate::Status(SourceId::Ebpf, source));
         }
-        let losses = self.losses_before + self.losses;
+        let losses = self.losses_before + self.drained.losses;
         if Some(losses) != self.published_losses {
             self.published_losses = Some(losses);
             updates.push(ProbeUpdate::Lost(SourceId::Ebpf, losses));
@@ -236,6 +237,18 @@ fn holders_problem(answer: &Result<bool, String>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_few_skipped_runs_are_no_problem() {
+        let before = Drained { losses: 7, skipped: 5, events: 1000, cpu_time: None };
+        // columns: further losses, skipped runs among them, further events, whether they matter
+        for (losses, skipped, events, want) in
+            [(0, 0, 0, false), (8, 8, 9000, false), (8, 8, 90, true), (9, 8, 9000, true)]
+        {
+            let now = Drained { losses: 7 + losses, skipped: 5 + skipped, events: 1000 + events, cpu_time: None };
+            assert_eq!(now.has_lost_since(&before), want, "{now:?}");
+        }
+    }
 
     #[test]
     fn the_status_names_a_problem_for_as_long_as_it_lasts() {

@@ -163,7 +163,7 @@ impl Tracer {
         for counter in LOSSES {
             losses += self.sum(counter)?;
         }
-        self.drained = Drained { losses, events, cpu_time: spent.cpu_time };
+        self.drained = Drained { losses, skipped: spent.missed, events, cpu_time: spent.cpu_time };
         Ok(self.drained)
     }
 
