@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::chown;
 use std::process::Output;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::Signal;
 
@@ -88,11 +88,12 @@ fn scope_stop_stops_a_peer_cleanly_while_a_browser_is_connected() {
     let status = peer::run(&host, "status", &[]);
     assert_eq!(status.status.code(), Some(0), "the peer runs: {}", text(&status));
 
-    let asked = Instant::now();
+    // Loading the eBPF program cannot be interrupted, and takes seconds in a debug build.
+    peer.api().wait_source("ebpf", &["ok", "degraded"]);
     let stop = peer::run(&host, "stop", &[]);
     assert_eq!(stop.status.code(), Some(0), "{}", text(&stop));
-    assert!(asked.elapsed() < EXIT_BOUND, "stop took {:?}", asked.elapsed());
-    let status = peer.process().wait_exit(EXIT_BOUND.saturating_sub(asked.elapsed()));
+    let status = peer.process().wait_exit(EXIT_BOUND);
+    assert!(!peer.output().contains("did not end in time"), "{}", peer.output());
     assert_eq!(status.code(), Some(0), "{}", peer.output());
     assert!(says_ended(&peer), "the log contains the end: {}", peer.output());
 

@@ -46,11 +46,11 @@ pub(super) fn check(lab: &Lab, row: &Row) {
     let mut world = (row.world)(lab);
     for mode in Mode::ALL {
         let peers = world.launch(mode);
-        (row.once_launched)(&mut world);
         let apis: Vec<Api> = peers.iter().map(Peer::api).collect();
         for api in &apis {
             check_sources(api, &world, mode);
         }
+        (row.once_launched)(&mut world);
         let wanted = Wanted::of(row, mode);
         for api in &apis {
             let what = format!("{mode:?}: the edges at {}", api.address());
