@@ -71,15 +71,6 @@ impl Node {
             .map_or("", |row| row["value"].as_str().unwrap_or_default())
     }
 
-    /// The state of a container without its uptime: `Running` instead of `Up 2 hours`.
-    pub(crate) fn state(&self) -> &str {
-        match self.metadata("docker_container_state_human") {
-            state if state.ends_with("(Paused)") => "Paused",
-            state if state.starts_with("Up") => "Running",
-            state => state,
-        }
-    }
-
     /// The newest value of a metric.
     pub(crate) fn metric(&self, id: &str) -> Option<f64> {
         let metric = self.list("metrics").iter().find(|metric| metric["id"] == id)?;

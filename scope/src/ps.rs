@@ -47,7 +47,7 @@ fn view(listed: Listed) -> &'static str {
 
 /// Whether the node is a container that does not run, or a service of systemd.
 fn is_left_out(node: &Node) -> bool {
-    let state = node.state();
+    let state = node.metadata("docker_container_state_human");
     let has_ended = ["Created", "Exited", "Dead"].iter().any(|ended| state.starts_with(ended));
     has_ended || node.metadata("docker_container_runtime") == "systemd"
 }
@@ -74,7 +74,7 @@ fn table<const CELLS: usize>(
 fn container(node: &Node) -> [String; 7] {
     let [image, tag] = ["docker_image_name", "docker_image_tag"].map(|id| node.metadata(id));
     let id: String = node.metadata("docker_container_id").chars().take(SHORT_ID_CHARS).collect();
-    let state = node.state();
+    let state = node.metadata("docker_container_state_human");
     [
         Container::of(node).map_or_else(|| name(node.name()), |container| container.label()),
         name(&if tag.is_empty() { image.to_owned() } else { format!("{image}:{tag}") }),
@@ -141,7 +141,7 @@ mod tests {
             "id": "4f5e6a7b8c9d0e1f4f5e6a7b8c9d0e1f;<container>", "label": "web\u{1b}[2J", "labelMinor": "db1",
             "metadata": [
                 {"id": "docker_image_name", "value": "nginx"}, {"id": "docker_image_tag", "value": "1.27"},
-                {"id": "docker_container_state_human", "value": "Up 2 hours"},
+                {"id": "docker_container_state_human", "value": "Running"},
                 {"id": "docker_container_uptime", "value": "7300"},
                 {"id": "docker_container_id", "value": "4f5e6a7b8c9d0e1f4f5e6a7b8c9d0e1f"},
             ],

@@ -116,7 +116,7 @@ impl Container {
     pub(crate) fn of(node: &Node) -> Option<Self> {
         let id = node.id().strip_suffix(";<container>")?.to_owned();
         let host = Host { id: node.host()?.to_owned(), name: node.host_name().to_owned() };
-        let [state, pod] = [node.state(), node.metadata("kubernetes_pod")].map(str::to_owned);
+        let [state, pod] = ["docker_container_state_human", "kubernetes_pod"].map(|row| node.metadata(row).to_owned());
         let restarts = node.metadata("docker_container_restart_count").parse().unwrap_or_default();
         Some(Self { id, name: node.name().to_owned(), host, pod, restarts, state })
     }

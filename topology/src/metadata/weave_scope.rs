@@ -1,12 +1,11 @@
-//! Rows and tables that clients of Weave Scope expect, and that `/api/live` leaves out. They repeat other rows, or their text changes with
-//! time.
+//! Rows and tables that clients of Weave Scope expect, and that `/api/live` leaves out. They repeat what other rows say.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use super::{MetadataRow, MetadataTable, NUMBER, TEXT, join, partial_table, port, row, table, with_more};
 use crate::cluster::Cluster;
-use crate::fact::{Container, ContainerState, Host, InterfaceAddress, Port};
+use crate::fact::{Container, Host, InterfaceAddress, Port};
 use crate::node::{Node, NodeId, NodeSubject};
 use crate::view::options::{image_name, image_tag};
 
@@ -47,18 +46,8 @@ pub(crate) fn extend_rows(rows: &mut Vec<MetadataRow>, node: &Node) {
             rows.insert(rows.partition_point(|row| row.priority < os.priority), os);
         }
         (_, NodeSubject::Container { host, container, .. }) => {
-            let uptime =
-                rows.iter().find(|row| row.id == "docker_container_uptime").and_then(|row| row.value.parse().ok());
-            let up = uptime.map_or_else(|| "Up".to_owned(), |seconds| format!("Up {}", duration(seconds)));
-            for row in rows {
-                match (row.id, container.state) {
-                    ("docker_container_state_human", ContainerState::Running) => row.value.clone_from(&up),
-                    ("docker_container_state_human", ContainerState::Paused) => row.value = format!("{up} (Paused)"),
-                    ("docker_container_ports", _) => {
-                        row.value = with_more(ports(container, host), container.omitted.ports);
-                    }
-                    _ => {}
-                }
+            if let Some(row) = rows.iter_mut().find(|row| row.id == "docker_container_ports") {
+                row.value = with_more(ports(container, host), container.omitted.ports);
             }
         }
         (NodeId::ImageName(_), NodeSubject::Group { members, .. }) => {
@@ -109,25 +98,6 @@ fn ports(container: &Container, host: &Host) -> String {
     join(texts)
 }
 
-/// A duration in the words of `docker ps`.
-fn duration(seconds: u64) -> String {
-    let (minutes, hours) = (seconds / 60, seconds.saturating_add(1800) / 3600);
-    let days = hours / 24;
-    match (seconds, minutes, hours, days) {
-        (0, ..) => "Less than a second".to_owned(),
-        (1, ..) => "1 second".to_owned(),
-        (_, 0, ..) => format!("{seconds} seconds"),
-        (_, 1, ..) => "About a minute".to_owned(),
-        (_, ..60, ..) => format!("{minutes} minutes"),
-        (_, _, 1, _) => "About an hour".to_owned(),
-        (.., 0 | 1) => format!("{hours} hours"),
-        (.., 2..14) => format!("{days} days"),
-        (.., 14..60) => format!("{} weeks", days / 7),
-        (.., 60..730) => format!("{} months", days / 30),
-        _ => format!("{} years", days / 365),
-    }
-}
-
 /// A size such as `2.0 MB` or `276 MB`. Empty for 0, which means that the size is unknown.
 #[expect(clippy::cast_precision_loss, reason = "shown to three digits")]
 pub(crate) fn size(bytes: u64) -> String {
@@ -144,22 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_and_sizes_are_written_as_in_weave_scope() {
-        let cases = [
-            (0, "Less than a second"),
-            (59, "59 seconds"),
-            (119, "About a minute"),
-            (239, "3 minutes"),
-            (3600, "About an hour"),
-            (5400, "2 hours"),
-            (2 * 86_400, "2 days"),
-            (14 * 86_400, "2 weeks"),
-            (90 * 86_400, "3 months"),
-            (800 * 86_400, "2 years"),
-        ];
-        for (seconds, want) in cases {
-            assert_eq!(duration(seconds), want);
-        }
+    fn sizes_are_written_as_in_weave_scope() {
         assert_eq!([0, 5, 1_982_256, 276_400_000].map(size), ["", "5 B", "2.0 MB", "276 MB"]);
     }
 }

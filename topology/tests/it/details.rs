@@ -203,7 +203,7 @@ fn a_container_shows_its_health_its_orchestrator_its_network_and_its_mounts() {
         "Pod: web-0",
         "Stack: store",
         "Service: store_web",
-        "State: Up",
+        "State: Running",
         "Health: unhealthy",
         "Out of memory: a process was killed",
         "Restart #: 0",
@@ -280,7 +280,7 @@ fn a_summary_has_the_json_format_of_weave_scope() {
           "id": "docker_container_state_human",
           "label": "State",
           "priority": 4.0,
-          "value": "Up"
+          "value": "Running"
         },
         {
           "dataType": "number",

@@ -176,8 +176,8 @@ test("each open port shows its program and its clients", () => {
 test("a container shows how it is doing", () => {
   const row = (id: string, value: string) => ({ id: `docker_container_${id}`, label: id, value });
   const cases: [Record<string, string>, string[], string[]][] = [
-    [{ state_human: "Up 2 hours", uptime: "7384", restart_count: "0" }, ["Running for 2h 3m"], []],
-    [{ state_human: "Up About a minute (Paused)" }, ["Paused"], []],
+    [{ state_human: "Running", uptime: "7384", restart_count: "0" }, ["Running for 2h 3m"], []],
+    [{ state_human: "Paused" }, ["Paused"], []],
     [{ state_human: "Exited (0)" }, ["Exited (0)"], []],
     [
       { state_human: "Exited (137)", oom_killed: "a process was killed" },

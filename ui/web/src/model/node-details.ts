@@ -1,7 +1,7 @@
 /** The details of one node. The page loads this when it opens them. Like the parsers of `protocol.ts`, these never throw. */
 import { fields, list, number, shownText, text, wholeNumber, withId } from "./parse";
 import { parsePort, type ListeningPort } from "./ports";
-import { parseNode, type MetadataRow, type NodeSummary } from "./protocol";
+import { parseNode, type NodeSummary } from "./protocol";
 
 export interface Column {
   id: string;
@@ -106,12 +106,6 @@ const parseConnections = withId("id", (f, id): ConnectionGroup => ({
   more: wholeNumber(f["more"]),
 }));
 
-/** Details have the state in Docker's words, such as `Up 2 hours (Paused)`. The page shows the uptime separately, as on the map. */
-function withPlainState(row: MetadataRow): MetadataRow {
-  if (row.id !== "docker_container_state_human" || !row.value.startsWith("Up")) return row;
-  return { ...row, value: row.value.endsWith("(Paused)") ? "Paused" : "Running" };
-}
-
 /** Parses `GET api/topology/{t}/{id}`. Returns `null` if the response has no node. */
 export function parseDetail(raw: unknown): NodeDetail | null {
   const f = fields(fields(raw)?.["node"]);
@@ -119,7 +113,6 @@ export function parseDetail(raw: unknown): NodeDetail | null {
   if (!f || !node) return null;
   return {
     ...node,
-    metadata: node.metadata.map(withPlainState),
     tables: list(f["tables"], parseTable),
     children: list(f["children"], parseChildren),
     connections: list(f["connections"], parseConnections),
