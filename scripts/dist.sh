@@ -48,8 +48,10 @@ build_program() {
     local link=(-Clink-arg=-Wl,-z,pack-relative-relocs)
     # Stores identical functions only once. Only LLD can do this, and Rust uses it only for this target.
     [ "$triple" != x86_64-unknown-linux-gnu ] || link+=(-Clink-arg=-Wl,--icf=all)
+    # Optimising the whole program at once makes it smaller, but takes several minutes longer.
+    local profile=(--config 'profile.release.lto="fat"' --config 'profile.release.strip="none"')
     # With --target, the flags do not apply to programs that run only during the build.
-    cargo rustc --locked --release --package scope --target "$triple" --config 'profile.release.strip="none"' -- "${link[@]}"
+    cargo rustc --locked --release --package scope --target "$triple" "${profile[@]}" -- "${link[@]}"
 
     local program=$target/$triple/release/scope found bytes
     found=$(nm "$program" | grep -oE " ($LOOK_UPS)\$" | sort -u | tr -d '\n') || true
