@@ -18,6 +18,9 @@
 //! that asked for it: see [`askers`]. Names are only used for display. For addresses outside the cluster they decide which
 //! known service is shown. No edge between hosts, containers and processes depends on them.
 //!
+//! There is one exception. A namespace whose own questions are never seen gets the names from the host's loopback interface,
+//! because Docker relays its questions there. These names can come from the questions of other containers.
+//!
 //! If a namespace connects to an address for which it received no name, the probe does a reverse lookup of this
 //! address. It does at most ten lookups per second. The result usually shows who runs the machine. The name counts only
 //! if a lookup of the name returns the same address.

@@ -21,7 +21,7 @@ use crate::{ClockReading, ProcessTable, TcpInfo, TrafficTotals, free_spare_room}
 use intervals::Intervals;
 #[cfg(test)]
 pub(super) use intervals::PAUSE_MAX;
-use recent::{EndedMarks, MarkTimes};
+use recent::{EndedSamples, SampleTimes};
 #[cfg(test)]
 pub(super) use remote_left::MARK_KEPT;
 #[cfg(test)]
@@ -82,7 +82,7 @@ struct FlowEntry {
     marked_at: Instant,
     open: TrafficTotals,
     ended: TrafficTotals,
-    marks: EndedMarks,
+    samples: EndedSamples,
     rtt_micros: u32,
     /// When the flow last had an open connection, or when its last connection ended.
     active_at: Instant,
@@ -106,7 +106,7 @@ impl FlowEntry {
             marked_at: now,
             open: TrafficTotals::default(),
             ended: TrafficTotals::default(),
-            marks: EndedMarks::default(),
+            samples: EndedSamples::default(),
             rtt_micros: 0,
             active_at: now,
             stay: REMOVED_AFTER,
@@ -161,7 +161,7 @@ impl FlowEntry {
     fn compute_rates(&mut self, now: Instant, reading_interval: Duration) {
         let elapsed = self.read_at.saturating_duration_since(self.rated_at);
         let total = self.total();
-        self.marks.push(self.ended.count);
+        self.samples.push(self.ended.count);
         if !elapsed.is_zero() {
             self.sent_rate = per_second(total.sent.saturating_sub(self.rated.sent), elapsed);
             self.received_rate = per_second(total.received.saturating_sub(self.rated.received), elapsed);
@@ -179,7 +179,7 @@ impl FlowEntry {
     fn absorb(&mut self, other: &Self) {
         self.open = self.open.plus(other.open);
         self.ended = self.ended.plus(other.ended);
-        self.marks = self.marks.plus(other.marks);
+        self.samples = self.samples.plus(other.samples);
         self.rated = self.rated.plus(other.rated);
         self.active_at = self.active_at.max(other.active_at);
         self.stay = self.stay.max(other.stay);
@@ -214,7 +214,7 @@ pub(super) struct FlowTable {
     is_list_due: bool,
     last_serial: u32,
     rated_at: Option<Instant>,
-    mark_times: MarkTimes,
+    sample_times: SampleTimes,
     /// Whether a flow changed since the last [`FlowTable::take_changed`].
     has_changed: bool,
     /// Whether a connection was opened or closed since the last [`FlowTable::take_activity`].
@@ -470,7 +470,7 @@ impl FlowTable {
             self.flows.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
             self.summed.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
             self.rated_at = Some(now);
-            self.mark_times.push(now);
+            self.sample_times.push(now);
             self.intervals.forget_old(now);
         }
         if is_due || self.is_test_new {
@@ -504,7 +504,7 @@ impl FlowTable {
         let mut entries: Vec<&FlowEntry> = self.flows.values().collect();
         entries.sort_unstable_by_key(|entry| entry.flow.serial);
         let mut gauges = FlowGauges::default();
-        let period = self.mark_times.period(now.clock);
+        let period = self.sample_times.period(now.clock);
         for entry in entries {
             gauges.serials.push(entry.flow.serial);
             gauges.open.push(clamped(entry.open.count));

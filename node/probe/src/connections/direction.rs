@@ -125,8 +125,8 @@ impl DirectionClassifier {
         let direction = socket
             .direction
             .or_else(|| self.held.get(&(local, remote)).map(|held| held.direction))
-            // After a long pause, conntrack takes the sender of the next packet for the client. So it is not asked about a
-            // socket that cannot be a server's.
+            // After a long pause, conntrack regards the sender of the next packet as the client. So we do not ask
+            // conntrack if the listeners show that this end is the client.
             .or_else(|| (by_open_listeners != Some(Direction::Outgoing)).then(|| tracked(socket))?)
             .or_else(|| self.direction_of_ended(local, remote, remote_is_here, ephemeral))?;
         if Some(direction) != by_open_listeners

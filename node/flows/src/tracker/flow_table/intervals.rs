@@ -37,8 +37,9 @@ impl Intervals {
         }
     }
 
-    /// How long a new flow stays after its last connection. The client may leave out one connection. The relation stays
-    /// remembered, because its first new flow is often replaced when the process becomes known.
+    /// Returns the time for which a new flow stays after its last connection. It is 2.5 times the pause, so the flow stays even if
+    /// the client skips one connection. The pause stays stored, because another flow often replaces this one when its process
+    /// becomes known.
     pub(super) fn stay_of_new_flow(&mut self, relation: &OwnerlessFlowKey, now: Instant) -> Duration {
         let pause = self.pauses.get_mut(relation);
         let pause = pause.map(|pause| *pause.length.get_or_insert(now.saturating_duration_since(pause.since)));

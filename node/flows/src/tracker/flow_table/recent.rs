@@ -1,7 +1,7 @@
 //! The number of a flow's connections that ended in the last [`RECENT`].
 //!
-//! A flow does not store when each connection ended. It stores its number of ended connections at the last few computations of the rates.
-//! Such a number is a *mark*. The number at the beginning of the period is interpolated between two marks.
+//! A flow does not store when each connection ended. Whenever the rates are computed, it stores a *sample*: its total number of ended
+//! connections. The total at the beginning of the period is estimated from the samples before and after that time.
 
 use std::time::{Duration, Instant};
 
@@ -10,36 +10,36 @@ use super::{FlowEntry, RATE_INTERVAL, clamped};
 /// The period in which Weave Scope counts connections.
 const RECENT: Duration = Duration::from_secs(15);
 
-/// Number of marks. They are at least [`RATE_INTERVAL`] apart, so they cover [`RECENT`].
-const MARKS: usize = 4;
+/// Number of samples. They are at least [`RATE_INTERVAL`] apart, so they cover [`RECENT`].
+const SAMPLES: usize = 4;
 
-/// The marks of one flow, newest first.
+/// The samples of one flow, newest first.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct EndedMarks([u64; MARKS]);
+pub(super) struct EndedSamples([u64; SAMPLES]);
 
-/// The times of the marks of all flows, newest first.
+/// The times of the samples of all flows, newest first.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct MarkTimes([Option<Instant>; MARKS]);
+pub(super) struct SampleTimes([Option<Instant>; SAMPLES]);
 
-/// The beginning of the period: this many thousandths of the way from mark number `newer` to the mark before it.
+/// The beginning of the period: this many thousandths of the way from sample number `newer` to the sample before it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecentPeriod {
     newer: usize,
     thousandths: u64,
 }
 
-impl EndedMarks {
+impl EndedSamples {
     pub(super) fn push(&mut self, ended: u64) {
         self.0.rotate_right(1);
         self.0[0] = ended;
     }
 
     pub(super) fn plus(self, other: Self) -> Self {
-        Self(std::array::from_fn(|mark| self.0[mark].saturating_add(other.0[mark])))
+        Self(std::array::from_fn(|sample| self.0[sample].saturating_add(other.0[sample])))
     }
 
     pub(super) fn minus(self, other: Self) -> Self {
-        Self(std::array::from_fn(|mark| self.0[mark].saturating_sub(other.0[mark])))
+        Self(std::array::from_fn(|sample| self.0[sample].saturating_sub(other.0[sample])))
     }
 
     fn at_start_of(self, period: RecentPeriod) -> u64 {
@@ -48,7 +48,7 @@ impl EndedMarks {
     }
 }
 
-impl MarkTimes {
+impl SampleTimes {
     pub(super) fn push(&mut self, now: Instant) {
         self.0.rotate_right(1);
         self.0[0] = Some(now);
@@ -57,12 +57,12 @@ impl MarkTimes {
     /// The period that ends at `now`.
     pub(super) fn period(&self, now: Instant) -> RecentPeriod {
         let ages = self.0.map(|at| Some(now.saturating_duration_since(at?)));
-        match ages.iter().enumerate().find_map(|(mark, age)| Some((mark, age.filter(|age| *age >= RECENT)?))) {
-            None => RecentPeriod { newer: MARKS, thousandths: 0 },
+        match ages.iter().enumerate().find_map(|(sample, age)| Some((sample, age.filter(|age| *age >= RECENT)?))) {
+            None => RecentPeriod { newer: SAMPLES, thousandths: 0 },
             Some((0, _)) => RecentPeriod { newer: 0, thousandths: 0 },
             Some((older, age)) => {
                 let newer_age = ages[older - 1].unwrap_or_default();
-                // After a long pause between two marks, the connections have ended shortly before the second one.
+                // After a long pause between two samples, the connections have ended shortly before the second one.
                 let gap = age.saturating_sub(newer_age).min(2 * RATE_INTERVAL);
                 let thousandths = RECENT.saturating_sub(newer_age).as_micros() / gap.as_millis().max(1);
                 RecentPeriod { newer: older - 1, thousandths: u64::try_from(thousandths).unwrap_or(1000).min(1000) }
@@ -79,7 +79,7 @@ impl FlowEntry {
         }
         // The time of the last connection is known exactly.
         let at_least = u64::from(self.open.count == 0).min(self.ended.count);
-        clamped(self.ended.count.saturating_sub(self.marks.at_start_of(period)).max(at_least))
+        clamped(self.ended.count.saturating_sub(self.samples.at_start_of(period)).max(at_least))
     }
 }
 

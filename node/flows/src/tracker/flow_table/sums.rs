@@ -31,7 +31,7 @@ impl FlowEntry {
     fn subtract(&mut self, other: &Self) {
         self.open = self.open.minus(other.open);
         self.ended = self.ended.minus(other.ended);
-        self.marks = self.marks.minus(other.marks);
+        self.samples = self.samples.minus(other.samples);
         self.rated = self.rated.minus(other.rated);
         self.sent_rate = self.sent_rate.saturating_sub(other.sent_rate);
         self.received_rate = self.received_rate.saturating_sub(other.received_rate);
@@ -108,7 +108,7 @@ impl FlowTable {
             by_sum.entry(entry.sum_key()).or_default().push((entry.importance(now.clock), entry));
         }
         let per_sum = (LISTED_MAX / by_sum.len().max(1)).clamp(1, LISTED_PER_SUM_MAX);
-        let period = self.mark_times.period(now.clock);
+        let period = self.sample_times.period(now.clock);
         let list = |(key, members)| Some(content(self.flows.get(&key)?, members, per_sum, period, now));
         Some(SummedAddresses { sums: by_sum.into_iter().take(LISTED_MAX).filter_map(list).collect() })
     }

@@ -26,8 +26,8 @@ const CANDIDATES_MAX: usize = 4096;
 /// Maximum number of remembered sockets that led to no new namespace. Above this number, all of them are forgotten.
 const CHECKED_MAX: usize = 65_536;
 
-/// Maximum number of copies of one process's sockets that may find no new namespace in one [`COPY_PERIOD`]. No scan lists a
-/// socket that is unbound or was reset, so ordinary programs have candidates too.
+/// Maximum number of useless copies for each process and [`COPY_PERIOD`]. A copy is useless if it finds no new namespace.
+/// Ordinary programs cause such copies, because no scan lists a socket that is unbound or was reset.
 const USELESS_COPIES_MAX: u8 = 4;
 
 /// The period of [`USELESS_COPIES_MAX`].
