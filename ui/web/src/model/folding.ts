@@ -62,9 +62,11 @@ export function* fold(
   yield* each(all, (node) => kinds.set(node.id, kindOf(node, graph, grouping, isGrouped)));
   const ofSeries = series.map(groupOfSeries);
   const inSeries = new Set(ofSeries.flatMap(({ members }) => members));
+  yield;
   const steady = all.filter(({ id }) => !inSeries.has(id));
   const groups = [...stacks(yield* groupSimilar(steady, graph, kinds), kinds, opened), ...ofSeries];
   const standIns = new Map<string, string>();
+  yield;
   yield* each(groups, ({ id, members }) => members.forEach((member) => standIns.set(member, id)));
   const replicas = countBy([...kinds.values()].map((kind) => kind.key));
   yield;
@@ -86,6 +88,7 @@ export function* fold(
       adjacency: [...new Set(targets.flatMap((target) => standIns.get(target) ?? []))],
     });
   });
+  yield;
   shortenSimilarNames(shown.values());
   const hasOneHost = grouping === "host" || new Set(hosts.values()).size === 1;
   return { shown, standIns, hosts: hasOneHost ? new Map() : hosts };
@@ -350,8 +353,10 @@ export function* foldStats(stats: StatsByEdge, { standIns, shown }: Folding): St
   if (shown.size === standIns.size) return stats;
   const found = new Map<string, EdgeStats>();
   yield* each(stats, ([key, one]) => {
-    const [source = "", target = ""] = key.split("\u0000").map((id) => standIns.get(id) ?? id);
-    const folded = edgeKey(source, target);
+    const [source = "", target = ""] = key.split("\u0000");
+    const [from, to] = [standIns.get(source) ?? source, standIns.get(target) ?? target];
+    // Most edges keep their key. A copy of each key would make the garbage collector pause for longer.
+    const folded = from === source && to === target ? key : edgeKey(from, to);
     const other = found.get(folded);
     found.set(folded, other ? sumOfStats(one, other) : one);
   });

@@ -5,6 +5,7 @@
   import { listedNodes } from "../model/graph";
   import { statusOf } from "../model/status";
   import type { NodeSummary } from "../model/protocol";
+  import { NEW_SLICE, type Steps } from "../model/steps";
   import { outlineOf } from "../scene/shapes";
   import type { Session } from "../session.svelte";
   import { viewStrings } from "./strings";
@@ -24,11 +25,55 @@
   const LISTED_MAX = 300;
 
   /** Ids of the listed nodes. Without a search, they are computed only when nodes or edges change, not for new metrics. */
-  const shown = $derived.by(() => {
+  const listed = $derived.by(() => {
     const { graph, found } = session;
     return untrack(() => listedNodes(session.nodes, graph, found, LISTED_MAX)).map(({ id }) => id);
   });
-  const more = $derived(session.nodes.size - shown.length);
+  const more = $derived(session.nodes.size - listed.length);
+
+  interface Row {
+    id: string;
+    label: string;
+    name: string;
+    servers: { id: string; label: string }[];
+    place: Point | undefined;
+  }
+
+  /** The rows of the last update, by their JSON text. */
+  let known = new Map<string, Row>();
+
+  /**
+   * The elements read only their row, and a row stays the same object until it changes. If each of them read the session, Svelte would
+   * check thousands of elements for each new metric.
+   */
+  const nextRows = $derived.by(() => {
+    const before = known;
+    known = new Map(
+      listed.flatMap(rowOf).map((row) => {
+        const text = JSON.stringify(row);
+        return [text, before.get(text) ?? row];
+      }),
+    );
+    return [...known.values()];
+  });
+
+  /** Follows `nextRows` in a task of its own. The map reacts to the same change, and both together would delay a frame. */
+  let rows = $state.raw(untrack(() => nextRows));
+  $effect(() => session.jobs.add(show(nextRows)));
+
+  function* show(next: Row[]): Steps {
+    yield NEW_SLICE;
+    rows = next;
+  }
+
+  /** Empty if the node has left the map. */
+  function rowOf(id: string): Row[] {
+    const { nodes, graph } = session;
+    const node = nodes.get(id);
+    if (!node) return [];
+    const servers = graph.of(id).servers.map((id) => ({ id, label: nodes.get(id)?.label ?? id }));
+    return [{ id, label: node.label, name: name(node), servers, place: places.get(session.standInOf(id)) }];
+  }
 
   function name(node: NodeSummary): string {
     const { clients, servers } = session.graph.of(node.id);
@@ -44,32 +89,27 @@
       servers.length,
     );
   }
-
-  function label(id: string): string {
-    return session.nodes.get(id)?.label ?? id;
-  }
 </script>
 
 <!-- The content of the canvas for keyboards and screen readers. Each button is a node on the map. -->
 <div class="hidden-visually">
   <ul aria-label={viewStrings.nodeList} role="list">
-    {#each shown.map((id) => session.nodes.get(id)).filter((node) => node !== undefined) as node, i (node.id)}
-      {@const servers = session.graph.of(node.id).servers}
-      {@const place = places.get(session.standInOf(node.id))}
-      <li data-node={node.id} data-label={node.label} data-x={place?.x} data-y={place?.y}>
+    {#each rows as { id, label, name, servers, place } (id)}
+      {@const edgesId = `edges-${encodeURIComponent(id)}`}
+      <li data-node={id} data-label={label} data-x={place?.x} data-y={place?.y}>
         <button
           type="button"
-          aria-pressed={node.id === session.selected}
-          aria-describedby={servers.length > 0 ? `edges-${i}` : undefined}
-          onfocus={() => onfocus(node.id)}
+          aria-pressed={id === session.selected}
+          aria-describedby={servers.length > 0 ? edgesId : undefined}
+          onfocus={() => onfocus(id)}
           onblur={() => onfocus(null)}
-          onclick={() => onselect(node.id)}>{name(node)}</button
+          onclick={() => onselect(id)}>{name}</button
         >
         {#if servers.length > 0}
-          <span id="edges-{i}"
+          <span id={edgesId}
             >{viewStrings.connectsTo}
-            {#each servers as server, j (server)}{#if j > 0},
-              {/if}<span data-server={server}>{label(server)}</span>{/each}</span
+            {#each servers as server, j (server.id)}{#if j > 0},
+              {/if}<span data-server={server.id}>{server.label}</span>{/each}</span
           >
         {/if}
       </li>
