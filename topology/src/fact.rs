@@ -676,12 +676,6 @@ pub struct RemoteName {
 }
 
 impl RemoteName {
-    /// The names for connections from the network namespace `netns`: first the names that it received, then the name from
-    /// the reverse lookup.
-    pub fn names_for(&self, netns: Netns) -> impl Iterator<Item = &str> {
-        self.received_by(netns).chain(self.reverse.as_deref())
-    }
-
     /// The name to show for connections from `netns`. If the namespace received several names, the text has all of them,
     /// because a connection can belong to any of them.
     pub fn label_for(&self, netns: Netns) -> Option<String> {
@@ -689,7 +683,8 @@ impl RemoteName {
         if received.is_empty() { self.reverse.clone() } else { Some(received.join(" or ")) }
     }
 
-    fn received_by(&self, netns: Netns) -> impl Iterator<Item = &str> {
+    /// The names that the network namespace `netns` received in DNS answers.
+    pub(crate) fn received_by(&self, netns: Netns) -> impl Iterator<Item = &str> {
         let received = self.names.iter().enumerate().filter(move |(index, _)| {
             self.receivers.is_empty()
                 || self.receivers.get(*index).is_some_and(|namespaces| namespaces.contains(&netns))

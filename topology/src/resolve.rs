@@ -401,8 +401,9 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
     /// a container can run a DNS server that returns false names.
     fn outside(&self, address: IpAddr, client: Option<Netns>) -> Option<Party> {
         let known = client.and_then(|netns| Some((netns, self.graph.names.get(&address)?)));
-        let names: Vec<&str> = known.iter().flat_map(|(netns, known)| known.names_for(*netns)).collect();
-        if let Some(service) = self.around.services.find(address, &names) {
+        let received = known.into_iter().flat_map(|(netns, known)| known.received_by(netns));
+        let reverse = known.and_then(|(_, known)| known.reverse.as_deref());
+        if let Some(service) = self.around.services.find_unambiguous(address, received, reverse) {
             return Some(Party::Service(service));
         }
         let index = self.around.index;

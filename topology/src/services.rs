@@ -98,6 +98,25 @@ impl ServiceCatalog {
         let by_rule = self.own.find(address.to_canonical(), &names);
         by_rule.or_else(|| names.iter().find_map(|name| builtin::find(name)))
     }
+
+    /// The service that a client reaches at `address`. The client's namespace has looked up the names in `received`.
+    /// `reverse` is the name from a reverse lookup.
+    ///
+    /// A connection can belong to any of the received names. So they count only if all of them lead to the same service.
+    /// The time of a lookup cannot decide, because programs keep answers and connect much later.
+    pub(crate) fn find_unambiguous<'a>(
+        &self,
+        address: IpAddr,
+        received: impl Iterator<Item = &'a str>,
+        reverse: Option<&'a str>,
+    ) -> Option<Arc<Service>> {
+        let find = |name: Option<&'a str>| self.find(address, &name.into_iter().chain(reverse).collect::<Vec<_>>());
+        let mut services = received.map(|name| find(Some(name)));
+        match services.next() {
+            Some(first) if services.all(|other| other == first) => first,
+            _ => find(None),
+        }
+    }
 }
 
 /// A DNS name in lower case, without the final dot. `None` if it is empty or too long.

@@ -46,6 +46,35 @@ fn a_known_service_is_a_node_of_every_view() {
 }
 
 #[test]
+fn names_of_one_address_lead_to_a_service_only_if_they_agree() {
+    let named = |pattern, name: &str| ServiceRule { pattern, name: Some(name.into()), icon: None, group: None };
+    let suffix = |name: &str| named(RulePattern::Suffix(format!("{name}.example")), name);
+    let office = named(RulePattern::Net { address: [198, 51, 100, 0].into(), prefix: 24 }, "office");
+    let cases = [
+        // address, names that the namespace received, target of the edge
+        ("203.0.113.5", "a.shop.example b.shop.example", "shop"),
+        ("203.0.113.5", "a.shop.example a.mail.example", "The Internet"),
+        ("203.0.113.5", "a.shop.example unknown.example", "The Internet"),
+        ("203.0.113.5", "unknown.example a.shop.example", "The Internet"),
+        ("203.0.113.5", "bucket.s3.amazonaws.com api.github.com", "The Internet"),
+        ("198.51.100.5", "a.shop.example a.mail.example", "office"),
+    ];
+    for (address, names, want) in cases {
+        let mut writer = told(&format!("host a 10.0.0.1/24\nprocess 1 wget\nflow 1 -> {address}:443"), "");
+        let received = RemoteName {
+            address: address.parse().expect("an address"),
+            names: names.split(' ').map(str::to_owned).collect(),
+            receivers: Vec::new(),
+            reverse: None,
+        };
+        let rules = vec![suffix("shop"), suffix("mail"), office.clone()];
+        writer.apply(&peer("a"), [Fact::RemoteName(received), Fact::Services(rules)].map(FactChange::put));
+        let drawn = draw(&writer.cluster(), ViewKind::Hosts, "");
+        assert!(drawn.contains(&format!("a circle -> {want}")), "{names}: {drawn}");
+    }
+}
+
+#[test]
 fn unknown_addresses_of_a_network_are_a_node_of_every_view() {
     let text = "host a 10.0.0.1/24\nprocess 1 wget\nflow 1 -> 10.0.0.9:443\nflow 1 -> 10.0.0.8:443";
     let cluster = told(text, "a 1 open=1 opened=9\na 2 open=1 opened=2").cluster();

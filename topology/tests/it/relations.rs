@@ -481,7 +481,7 @@ fn an_address_outside_the_cluster_is_a_known_service_or_the_internet() {
             "host a 10.0.0.1/24
             process 20 curl
             process 30 nginx listen 80
-            name 203.0.113.9 files.example.com,cdn.example.net
+            name 203.0.113.9 files.example.com,cdn.example.com
             name 203.0.113.10 sqs.eu-west-1.amazonaws.com
             name 203.0.113.11 reverse=db.example.com
             service .example.com Example
