@@ -466,6 +466,8 @@ impl ConnectionProbe {
             (false, false) => SourceState::Degraded,
             (false, true) => SourceState::Ok,
         };
+        // A server with many workers is normal, and none of its edges is missing. So the state does not change.
+        reasons.extend(self.classifiers.omitted_owners());
         let mode = scans.namespaces.iter().map(|scan| scan.source).min().map_or("", netns::SocketSource::as_str);
         SourceStatus { state, mode: mode.to_owned(), reason: reasons.join("; ") }
     }

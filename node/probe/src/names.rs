@@ -66,8 +66,11 @@ const BUDGET: f64 = snoop::BUDGET + 0.005;
 /// Maximum number of addresses whose names are published. If there are more, all network namespaces have the same share.
 pub const ADDRESSES_MAX: usize = 4096;
 
-/// Maximum number of names that an asker (see [`askers`]) can have for one address.
+/// Maximum number of names that an asker (see [`askers`]) can publish for one address.
 const NAMES_PER_ASKER_MAX: usize = 4;
+
+/// Maximum number of names kept per asker and address. The additional name shows that [`NAMES_PER_ASKER_MAX`] is exceeded.
+const NAMES_PER_ASKER_KEPT: usize = NAMES_PER_ASKER_MAX + 1;
 
 /// After this many rounds without a change, all addresses are checked again, because answers to reverse lookups may have
 /// expired.
@@ -167,6 +170,8 @@ struct NamesProbe {
     is_due: bool,
     /// Whether names were left out when they were last published.
     is_cut: bool,
+    /// Whether an asker had more than [`NAMES_PER_ASKER_MAX`] names for an address at that time.
+    is_asker_cut: bool,
     published_at: Option<Instant>,
     /// Total CPU time of the worker until the last round.
     spent: Duration,
@@ -183,6 +188,7 @@ impl NamesProbe {
             quiet_rounds: 0,
             is_due: false,
             is_cut: false,
+            is_asker_cut: false,
             published_at: None,
             spent: Duration::ZERO,
         }
@@ -231,7 +237,7 @@ impl NamesProbe {
         }
         (self.is_due, self.published_at) = (false, Some(now));
         let (names, is_cut) = self.published.names();
-        self.is_cut = is_cut;
+        (self.is_cut, self.is_asker_cut) = (is_cut, self.published.is_asker_cut());
         let facts: BTreeMap<_, _> = names.into_iter().map(Fact::RemoteName).map(|fact| (fact.key(), fact)).collect();
         Some(ProbeUpdate::Facts(SourceId::Names, facts))
     }
@@ -254,7 +260,12 @@ impl NamesProbe {
         let others = [self.namespaces.problem.clone(), too_many, cut];
         let is_incomplete = others.iter().any(Option::is_some);
         let state = if is_incomplete && state == SourceState::Ok { SourceState::Degraded } else { state };
-        let reasons: Vec<String> = [snooping.problem, resolver].into_iter().chain(others).flatten().collect();
+        // A proxy with many names is normal. So this limit does not change the state.
+        let asker_cut = self.is_asker_cut.then(|| {
+            format!("a container or the host uses many names for one address: only {NAMES_PER_ASKER_MAX} of them count")
+        });
+        let reasons: Vec<String> =
+            [snooping.problem, resolver].into_iter().chain(others).chain([asker_cut]).flatten().collect();
         SourceStatus { state, mode: mode.to_owned(), reason: reasons.join("; ") }
     }
 }

@@ -1,7 +1,8 @@
 //! The conntrack source: finds out where translated connections lead, and lists the UDP flows, even those without a
 //! connected socket.
 
-use std::collections::{HashMap, HashSet};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -12,7 +13,9 @@ use tokio_util::sync::CancellationToken;
 use topology::fact::{Direction, Protocol, SourceState, SourceStatus};
 
 use super::conntrack::{self, ConntrackEntry, ConntrackFollower, ConntrackTable};
+use super::loss::LOSS_SHOWN;
 use super::sock_diag::InetSocket;
+use crate::limits::first;
 use crate::schedule::{EarlyRoundTrigger, share};
 use crate::{ProbeUpdate, SourceId};
 
@@ -36,7 +39,8 @@ const INDEX_INTERVAL: Duration = Duration::from_secs(2);
 /// A table with at most this many entries is small. Its index is rebuilt for each use.
 const SMALL_TABLE: usize = 2_000;
 
-/// Maximum number of different translations for one pair of addresses, for example the backends of one service.
+/// Maximum number of different translations for one pair of addresses, for example the backends of one service. Those with
+/// the most connections are kept.
 const TRANSLATIONS_MAX: usize = 64;
 
 /// Interval between two reports of the CPU time.
@@ -122,6 +126,7 @@ impl ConntrackSource {
                 mode: health.mode.to_owned(),
                 reason: if health.reason.is_empty() { String::new() } else { format!("{}{missing}", health.reason) },
             };
+            self.likely.report_limit(now, &mut source);
             if health.resyncs != std::mem::replace(&mut self.resyncs, health.resyncs) {
                 self.generation += 1;
             }
@@ -254,24 +259,44 @@ type TranslationIndex = HashMap<(Protocol, IpAddr, SocketAddr), TranslationCount
 #[derive(Debug)]
 struct TranslationCounts {
     first: (AddressTranslation, u32),
-    others: Vec<(AddressTranslation, u32)>,
+    /// By destination and source.
+    others: BTreeMap<(SocketAddr, SocketAddr), u32>,
 }
 
 impl TranslationCounts {
     fn add(&mut self, translation: AddressTranslation) {
-        let mut counts = std::iter::once(&mut self.first).chain(&mut self.others);
-        if let Some((_, count)) = counts.find(|(counted, _)| *counted == translation) {
-            *count = count.saturating_add(1);
-        } else if self.others.len() + 1 < TRANSLATIONS_MAX {
-            self.others.push((translation, 1));
+        let count = if translation == self.first.0 {
+            &mut self.first.1
+        } else {
+            self.others.entry((translation.destination, translation.source)).or_default()
+        };
+        *count = count.saturating_add(1);
+    }
+
+    fn all(&self) -> Vec<(AddressTranslation, u32)> {
+        let others = self.others.iter();
+        let others = others.map(|(&(destination, source), count)| (AddressTranslation { source, destination }, *count));
+        std::iter::once(self.first).chain(others).collect()
+    }
+
+    /// Keeps the [`TRANSLATIONS_MAX`] translations with the most connections. Returns the number of the others.
+    fn keep_most_used(&mut self) -> usize {
+        if self.others.len() < TRANSLATIONS_MAX {
+            return 0;
         }
+        let mut all = self.all();
+        all.sort_unstable_by_key(|(it, count)| (Reverse(*count), it.destination, it.source));
+        let (kept, omitted) = first(all, TRANSLATIONS_MAX);
+        self.first = kept[0];
+        self.others = kept[1..].iter().map(|(it, count)| ((it.destination, it.source), *count)).collect();
+        omitted
     }
 
     fn likely(&self) -> LikelyTranslation {
         if self.others.is_empty() {
             return LikelyTranslation::As(self.first.0);
         }
-        let mut translations: Vec<_> = std::iter::once(&self.first).chain(&self.others).copied().collect();
+        let mut translations = self.all();
         // The result must not depend on the order in which the table got its entries.
         translations.sort_unstable_by_key(|(translation, _)| (translation.destination, translation.source));
         LikelyTranslation::Several(translations)
@@ -284,9 +309,25 @@ struct AddressPairIndex {
     built_at: Option<Instant>,
     outgoing: TranslationIndex,
     incoming: TranslationIndex,
+    /// Whether an address leads to more than [`TRANSLATIONS_MAX`] servers.
+    has_omitted_servers: bool,
 }
 
 impl AddressPairIndex {
+    /// Adds a reason to `status` if a recent index lacked servers.
+    fn report_limit(&self, now: Instant, status: &mut SourceStatus) {
+        let is_recent = self.built_at.is_some_and(|at| now.saturating_duration_since(at) < LOSS_SHOWN);
+        if self.has_omitted_servers && is_recent && status.state != SourceState::Off {
+            let separator = if status.reason.is_empty() { "" } else { "; " };
+            status.state = SourceState::Degraded;
+            status.reason = format!(
+                "{}{separator}an address leads to too many servers: short connections count only for the \
+                 {TRANSLATIONS_MAX} most used",
+                status.reason
+            );
+        }
+    }
+
     fn is_due(&self, now: Instant, entries: usize) -> bool {
         let age = self.built_at.map(|at| now.saturating_duration_since(at));
         entries <= SMALL_TABLE || age.is_none_or(|age| age >= INDEX_INTERVAL)
@@ -309,12 +350,16 @@ impl AddressPairIndex {
                 AddressTranslation { source: without_port(original.source), destination: original.destination };
             add(&mut index.incoming, (reply.protocol, reply.destination.ip(), reply.source), incoming);
         }
+        let limit = |all: &mut TranslationIndex| all.values_mut().map(TranslationCounts::keep_most_used).sum::<usize>();
+        index.has_omitted_servers = limit(&mut index.outgoing) > 0;
+        // A server cannot distinguish several clients behind one address. So this limit loses no edge.
+        limit(&mut index.incoming);
         index
     }
 }
 
 fn add(index: &mut TranslationIndex, key: (Protocol, IpAddr, SocketAddr), translation: AddressTranslation) {
-    let counts = index.entry(key).or_insert(TranslationCounts { first: (translation, 0), others: Vec::new() });
+    let counts = index.entry(key).or_insert(TranslationCounts { first: (translation, 0), others: BTreeMap::new() });
     counts.add(translation);
 }
 
@@ -439,5 +484,29 @@ mod tests {
                 && !index.is_stale(start, SMALL_TABLE + 1)
                 && !index.is_stale(later, SMALL_TABLE)
         );
+    }
+
+    #[test]
+    fn an_address_with_too_many_servers_keeps_the_most_used_and_is_reported() {
+        let now = Instant::now();
+        for servers in [TRANSLATIONS_MAX, 200] {
+            let mut table = ConntrackTable::default();
+            // The last ten servers have two connections each.
+            for (port, server) in (4000..).zip((0..servers).chain(servers - 10..servers)) {
+                let client = format!("172.17.0.2:{port}");
+                let entry = entry(&client, "10.96.0.1:443", &format!("10.1.0.{server}:443"), &client);
+                table.apply(ConntrackChange::Seen(entry), now);
+            }
+            let index = AddressPairIndex::of(&table, now);
+            let kept = index.outgoing.values().next().expect("one pair of addresses").all();
+            let busy = kept.iter().filter(|(_, count)| *count == 2).count();
+            assert_eq!((kept.len(), busy), (TRANSLATIONS_MAX, 10));
+            let is_reported = |now| {
+                let mut status = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
+                index.report_limit(now, &mut status);
+                status.state == SourceState::Degraded && status.reason.contains("too many servers")
+            };
+            assert_eq!((is_reported(now), is_reported(now + LOSS_SHOWN)), (servers > TRANSLATIONS_MAX, false));
+        }
     }
 }

@@ -7,12 +7,12 @@ use netlink_packet_core::{NLM_F_DUMP, NLM_F_REQUEST, NlasIterator};
 use netlink_sys::protocols::NETLINK_ROUTE;
 use topology::Netns;
 
-use super::netlink::{self, DumpProgress, HEADER_BYTES, MalformedPayload, NetlinkError, write_header};
+use super::netlink::{self, DumpExtent, DumpProgress, HEADER_BYTES, MalformedPayload, NetlinkError, write_header};
 use super::netns::NetnsProcesses;
 use super::sock_diag::destroyed::NetnsIds;
 
-/// Maximum number of interfaces that are read. A host with 1,000 containers has a few thousand.
-const LINKS_MAX: usize = 16_384;
+/// Maximum number of interfaces that lead to the wanted namespaces. A host with 1,000 containers has a few thousand.
+pub(crate) const LINKS_MAX: usize = 16_384;
 
 /// `linux/rtnetlink.h`, `linux/if_link.h`.
 const RTM_NEWLINK: u16 = 16;
@@ -34,16 +34,20 @@ struct NetnsLink {
 }
 
 /// Finds the interfaces of this thread's network namespace that lead to one of `namespaces`. Returns the index of each
-/// interface, and the namespace that it leads to.
+/// interface, and the namespace that it leads to. Also returns whether [`LINKS_MAX`] has cut the list.
 ///
 /// # Errors
 /// If the kernel does not list the interfaces.
-pub(crate) fn links_to(proc_root: &Path, namespaces: &NetnsProcesses) -> Result<Vec<(u32, Netns)>, NetlinkError> {
+pub(crate) fn links_to(
+    proc_root: &Path,
+    namespaces: &NetnsProcesses,
+) -> Result<(Vec<(u32, Netns)>, DumpExtent), NetlinkError> {
     let mut ids = NetnsIds::default();
     ids.update(proc_root, namespaces);
     let mut links = Vec::new();
-    netlink::dump(NETLINK_ROUTE, &[request()], LINKS_MAX, &mut links, parse)?;
-    Ok(links.into_iter().filter_map(|link| Some((link.index, ids.get(link.nsid)?))).collect())
+    let parse = |datagram: &[u8], links: &mut Vec<_>| parse(datagram, |nsid| ids.get(nsid), links);
+    let extent = netlink::dump(NETLINK_ROUTE, &[request()], LINKS_MAX, &mut links, parse)?;
+    Ok((links, extent))
 }
 
 /// Requests all interfaces, without their counters.
@@ -55,10 +59,15 @@ fn request() -> Vec<u8> {
     request
 }
 
-fn parse(datagram: &[u8], links: &mut Vec<NetnsLink>) -> Result<DumpProgress, NetlinkError> {
+/// Appends the interfaces for whose namespace id `wanted` returns a namespace. So other interfaces do not count for the limit.
+fn parse(
+    datagram: &[u8],
+    wanted: impl Fn(i32) -> Option<Netns>,
+    links: &mut Vec<(u32, Netns)>,
+) -> Result<DumpProgress, NetlinkError> {
     netlink::parse(datagram, |message_type, payload| {
         if message_type == RTM_NEWLINK {
-            links.extend(link(payload)?);
+            links.extend(link(payload)?.and_then(|link| Some((link.index, wanted(link.nsid)?))));
         }
         Ok(())
     })
@@ -82,17 +91,31 @@ fn link(payload: &[u8]) -> Result<Option<NetnsLink>, MalformedPayload> {
 mod tests {
     use super::*;
 
+    fn interface(index: u32, attributes: &[(u16, i32)]) -> Vec<u8> {
+        let mut payload = vec![0; INTERFACE_BYTES];
+        payload[INDEX_AT..INDEX_AT + 4].copy_from_slice(&index.to_ne_bytes());
+        for (kind, value) in attributes {
+            payload.extend([8, *kind].map(u16::to_ne_bytes).as_flattened());
+            payload.extend(value.to_ne_bytes());
+        }
+        payload
+    }
+
+    #[test]
+    fn interfaces_of_other_namespaces_do_not_count_for_the_limit() {
+        let message = |(index, nsid)| {
+            let mut message = [vec![0; HEADER_BYTES], interface(index, &[(IFLA_LINK_NETNSID, nsid)])].concat();
+            write_header(&mut message, RTM_NEWLINK, 0, 0);
+            message
+        };
+        let datagram = [(7, 1), (8, 2), (9, 1)].map(message).concat();
+        let mut links = Vec::new();
+        parse(&datagram, |nsid| (nsid == 2).then_some(Netns(20)), &mut links).expect("valid messages");
+        assert_eq!(links, [(8, Netns(20))]);
+    }
+
     #[test]
     fn only_interfaces_with_another_namespace_count() {
-        let interface = |index: u32, attributes: &[(u16, i32)]| {
-            let mut payload = vec![0; INTERFACE_BYTES];
-            payload[INDEX_AT..INDEX_AT + 4].copy_from_slice(&index.to_ne_bytes());
-            for (kind, value) in attributes {
-                payload.extend([8, *kind].map(u16::to_ne_bytes).as_flattened());
-                payload.extend(value.to_ne_bytes());
-            }
-            payload
-        };
         let cases = [
             // columns: payload, expected link
             (interface(1, &[]), Ok(None)),

@@ -13,6 +13,7 @@ use super::direction::DirectionClassifier;
 use super::netns::{NetnsScan, SocketSource};
 use super::sock_diag::{InetSocket, SocketState};
 use super::socket_owners::{OWNERS_MAX, SocketOwners};
+use crate::limits::first;
 
 /// Maximum number of listeners of a host.
 pub(super) const LISTENERS_MAX: usize = 10_000;
@@ -25,6 +26,8 @@ pub(super) struct NetnsClassifiers(HashMap<Netns, ProtocolClassifiers>);
 struct ProtocolClassifiers {
     /// Number of listeners in the last scan, including those beyond the limit.
     listeners: usize,
+    /// Whether a listener of the last scan had more than [`OWNERS_MAX`] owners.
+    has_omitted_owners: bool,
     tcp: DirectionClassifier,
     udp: DirectionClassifier,
 }
@@ -40,6 +43,12 @@ impl NetnsClassifiers {
     /// Number of listeners that a namespace had in its last snapshot.
     pub(super) fn listeners(&self, netns: Netns) -> usize {
         self.0.get(&netns).map_or(0, |pair| pair.listeners)
+    }
+
+    /// Says if a listener has more owners than its fact lists.
+    pub(super) fn omitted_owners(&self) -> Option<String> {
+        let is_cut = self.0.values().any(|pair| pair.has_omitted_owners);
+        is_cut.then(|| format!("many processes listen on one port: only the {OWNERS_MAX} oldest show it as open"))
     }
 
     /// The direction of an ended connection, from the present and past listeners of its namespace.
@@ -62,7 +71,8 @@ impl NetnsClassifiers {
             scan.datagrams.iter().partition(|socket| matches!(socket.state, SocketState::Bound { .. }));
         let servers = udp_servers(&bound, &connected, &scan.ephemeral, &scan.networks);
         pair.listeners = scan.listeners.len() + servers.len();
-        let listeners = listeners(scan.netns, scan.listeners.iter().chain(&servers), owners, listeners_max);
+        let mut listeners = listeners(scan.netns, scan.listeners.iter().chain(&servers), owners, listeners_max);
+        pair.has_omitted_owners = listeners.iter_mut().map(keep_oldest_owners).sum::<usize>() > 0;
         let tcp = pair.tcp.classify(&scan.listeners, &scan.connections, &scan.ephemeral, &tracked);
         let udp = pair.udp.classify(&as_listening(&servers), &connected, &scan.ephemeral, &tracked);
         // Conntrack may list the flow of a UDP socket without a direction later. Then the flow needs the socket's process.
@@ -151,11 +161,20 @@ fn listeners<'a>(
         }
         let listener = listeners.entry(key).or_insert(Listener { key, v6_only, owners: Vec::new() });
         listener.owners.extend(owners.of(socket.inode));
-        listener.owners.sort_unstable();
-        listener.owners.dedup();
-        listener.owners.truncate(OWNERS_MAX);
     }
     listeners.into_values().collect()
+}
+
+/// Keeps the [`OWNERS_MAX`] owners that started first, and sorts them. These include the master, and they change least often.
+/// Returns the number of the others.
+fn keep_oldest_owners(listener: &mut Listener) -> usize {
+    let mut owners = std::mem::take(&mut listener.owners);
+    owners.sort_unstable_by_key(|process| (process.start, process.pid));
+    owners.dedup();
+    let (mut oldest, omitted) = first(owners, OWNERS_MAX);
+    oldest.sort_unstable();
+    listener.owners = oldest;
+    omitted
 }
 
 #[cfg(test)]

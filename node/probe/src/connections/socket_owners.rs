@@ -25,9 +25,11 @@ use walk::FdWalk;
 
 pub use walk::{FDS_MAX, FdWalkSummary};
 
-/// Maximum number of owners kept per listener, for example a master and its workers. The processes that started first are
-/// kept.
+/// Maximum number of owners published per listener, for example a master and its workers. The processes that started first
+/// are kept.
 pub const OWNERS_MAX: usize = 16;
+/// Maximum number of owners kept per socket. The additional owner shows that a listener exceeds [`OWNERS_MAX`].
+const OWNERS_KEPT: usize = OWNERS_MAX + 1;
 /// Longest pause between two searches for the holder of a socket, in scans.
 const RETRY_SCANS_MAX: u64 = 64;
 /// Number of scans after which the processes of a namespace with listeners are read again, even if no socket is new. After a
@@ -95,7 +97,7 @@ impl SocketHolder {
         match (kind, processes.last()) {
             (OwnedSocketKind::Connection, Some(youngest)) => Self::One(*youngest),
             _ => {
-                processes.truncate(OWNERS_MAX);
+                processes.truncate(OWNERS_KEPT);
                 processes.sort_unstable();
                 Self::Many(processes.into())
             }
@@ -146,7 +148,7 @@ impl SocketOwners {
 
     /// Processes that hold the socket `inode`, sorted. Empty if the socket is unknown or we may not see its holders.
     ///
-    /// For a listener, these are all holders, up to [`OWNERS_MAX`], because a master and its workers share it. For a
+    /// For a listener, these are all holders, up to one more than [`OWNERS_MAX`], because a master and its workers share it. For a
     /// connection, this is only the holder that started last, because some servers fork a process for each connection. Such
     /// a server accepts the connection, forks the process, and then closes its own copy of the socket. If a program leaks
     /// descriptors into its children, the result is wrong, but such programs are rare.

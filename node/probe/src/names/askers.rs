@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use topology::Netns;
 
-use crate::connections::links::links_to;
-use crate::connections::netlink::NetlinkError;
+use crate::connections::links::{LINKS_MAX, links_to};
+use crate::connections::netlink::{DumpExtent, NetlinkError};
 use crate::connections::netns::{self, NetnsProblem, NetnsProcesses};
 use crate::host::networks;
 
@@ -45,7 +45,7 @@ impl Asker {
 #[derive(Debug, Default)]
 pub(super) struct AskerNamespaces {
     pub(super) by_asker: HashMap<Asker, Netns>,
-    /// Why the askers in containers are unknown.
+    /// Why some or all askers in containers are unknown.
     pub(super) problem: Option<String>,
 }
 
@@ -59,20 +59,31 @@ impl AskerNamespaces {
             let own = own.chain([Asker::LOOPBACK]).filter_map(|asker| Some((asker, host?)));
             let others: NetnsProcesses =
                 namespaces.iter().filter(|(netns, _)| Some(**netns) != host).map(|(a, b)| (*a, b.clone())).collect();
-            let links = if others.is_empty() { Ok(Vec::new()) } else { links_to(proc_root, &others) };
-            let (links, problem) = links.map_or_else(|error| (Vec::new(), Some(error)), |links| (links, None));
+            let links = if others.is_empty() { Ok(Default::default()) } else { links_to(proc_root, &others) };
+            let (links, problem) = with_problem(links);
             let links = links.into_iter().map(|(index, netns)| (Asker::Interface(index), netns));
             (own.chain(links).collect(), problem)
         };
-        let because = |error: &dyn std::error::Error| Some(format!("no DNS names for containers: {error}"));
         match run_in_host_netns(proc_root, door, read) {
-            Ok(((by_asker, problem), cpu_time)) => {
-                let problem = problem.and_then(|error: NetlinkError| because(&error));
-                (Self { by_asker, problem }, cpu_time)
-            }
-            Err(error) => (Self { by_asker: HashMap::new(), problem: because(&error) }, Duration::ZERO),
+            Ok(((by_asker, problem), cpu_time)) => (Self { by_asker, problem }, cpu_time),
+            Err(error) => (Self { by_asker: HashMap::new(), problem: Some(no_names(&error)) }, Duration::ZERO),
         }
     }
+}
+
+/// The interfaces that were read, and why some or all are missing.
+fn with_problem<T>(links: Result<(Vec<T>, DumpExtent), NetlinkError>) -> (Vec<T>, Option<String>) {
+    match links {
+        Ok((links, DumpExtent::Whole)) => (links, None),
+        Ok((links, DumpExtent::Truncated)) => {
+            (links, Some(format!("some containers have no DNS names: only {LINKS_MAX} interfaces are read")))
+        }
+        Err(error) => (Vec::new(), Some(no_names(&error))),
+    }
+}
+
+fn no_names(error: &dyn std::error::Error) -> String {
+    format!("no DNS names for containers: {error}")
 }
 
 /// Runs `work` in the network namespace of process `door`, and passes that namespace to `work`. Also returns the CPU
@@ -93,5 +104,17 @@ pub(super) fn run_in_host_netns<T: Send>(
             netns::run_in_netns(proc_root, host, door, || work(Some(host)))
         }
         _ => Ok((work(own), Duration::ZERO)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cut_list_of_interfaces_is_used_and_reported() {
+        assert_eq!(with_problem(Ok((vec![7], DumpExtent::Whole))), (vec![7], None));
+        let (links, problem) = with_problem(Ok((vec![7], DumpExtent::Truncated)));
+        assert!(links == [7] && problem.is_some_and(|problem| problem.contains("only 16384 interfaces")));
     }
 }

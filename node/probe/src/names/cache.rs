@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::NAMES_PER_ASKER_MAX;
+use super::NAMES_PER_ASKER_KEPT;
 use super::askers::Asker;
 use super::dns_message::DnsAnswer;
 use super::recent_map::RecentMap;
@@ -92,7 +92,7 @@ fn add(names: &mut Vec<CachedDnsName>, name: &Arc<str>, now: Instant, until: Ins
         return false;
     }
     names.retain(|known| known.until > now);
-    if names.len() >= NAMES_PER_ASKER_MAX {
+    if names.len() >= NAMES_PER_ASKER_KEPT {
         let oldest = (0..names.len()).min_by_key(|index| names[*index].at).expect("the list is full");
         if now.saturating_duration_since(names[oldest].at) < KEPT_MIN {
             return false;
@@ -159,15 +159,15 @@ mod tests {
 
     #[test]
     fn a_name_in_use_is_not_replaced() {
-        let four = [(0, "a", 300), (1, "b", 300), (2, "c", 300), (3, "d", 300)];
-        let then = |more: &[Event]| after(&[&four, more].concat());
+        let five = [(0, "a", 300), (1, "b", 300), (2, "c", 300), (3, "d", 300), (4, "x", 300)];
+        let then = |more: &[Event]| after(&[&five, more].concat());
         let cases: [(&[Event], &str); 6] = [
-            (&[], "d c b a"),
-            (&[(4, "e", 300)], "d c b a"),
-            (&[(60, "e", 300)], "e d c b"),
+            (&[], "x d c b a"),
+            (&[(4, "e", 300)], "x d c b a"),
+            (&[(60, "e", 300)], "e x d c b"),
             // The name with the oldest last answer is replaced, not the name that was added first.
-            (&[(59, "a", 300), (61, "e", 300)], "e d c a"),
-            (&[(60, "e", 300), (61, "f", 300), (62, "g", 300), (63, "h", 300), (64, "i", 300)], "h g f e"),
+            (&[(59, "a", 300), (61, "e", 300)], "e x d c a"),
+            (&[(60, "e", 300), (61, "f", 300), (62, "g", 300), (63, "h", 300), (63, "i", 300)], "h g f e x"),
             (&[(310, "e", 300)], "e"),
         ];
         for (more, want) in cases {

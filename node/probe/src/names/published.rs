@@ -14,7 +14,7 @@ use topology::fact::{REMOTE_NAMES_MAX, RemoteName};
 
 use super::askers::{Asker, AskerNamespaces};
 use super::worker_state::LearnedNames;
-use super::{ADDRESSES_MAX, NAMES_PER_ASKER_MAX};
+use super::{ADDRESSES_MAX, NAMES_PER_ASKER_KEPT, NAMES_PER_ASKER_MAX};
 
 /// Remote addresses, each with the network namespaces of its flows.
 type WantedAddresses = BTreeMap<IpAddr, BTreeSet<Netns>>;
@@ -106,6 +106,12 @@ impl PublishedNames {
         });
         (names.collect(), is_cut)
     }
+
+    /// Whether an asker has more than [`NAMES_PER_ASKER_MAX`] names for an address.
+    pub(super) fn is_asker_cut(&self) -> bool {
+        let mut of_askers = self.by_address.values().flat_map(|names| names.received.values());
+        of_askers.any(|names| names.len() > NAMES_PER_ASKER_MAX)
+    }
 }
 
 impl NamesOfAddress {
@@ -160,12 +166,12 @@ fn has_name(address: IpAddr) -> bool {
     !is_link_local && !address.is_loopback() && !address.is_multicast() && !address.is_unspecified()
 }
 
-/// Appends the names in `fresh` that `published` does not contain, until it has [`NAMES_PER_ASKER_MAX`] names. Returns
+/// Appends the names in `fresh` that `published` does not contain, until it has [`NAMES_PER_ASKER_KEPT`] names. Returns
 /// whether anything changed.
 fn append<'a>(published: &mut Vec<Arc<str>>, fresh: impl Iterator<Item = &'a Arc<str>>) -> bool {
     let before = published.len();
     for name in fresh {
-        if published.len() < NAMES_PER_ASKER_MAX && !published.contains(name) {
+        if published.len() < NAMES_PER_ASKER_KEPT && !published.contains(name) {
             published.push(Arc::clone(name));
         }
     }
@@ -227,8 +233,8 @@ mod tests {
             ("a b", "b a", "a b", false),
             ("a b", "c", "a b c", true),
             ("a b", "d c b", "a b d c", true),
-            ("a b c", "e f", "a b c e", true),
-            ("a b c d", "e f g h", "a b c d", false),
+            ("a b c d", "e f", "a b c d e", true),
+            ("a b c d e", "f g h", "a b c d e", false),
         ];
         for (told, fresh, want, differs) in cases {
             let mut got = names(told);

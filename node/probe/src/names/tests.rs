@@ -141,3 +141,16 @@ fn a_missing_worker_thread_is_reported_until_it_runs_again() {
     shared.set_failure(None);
     assert_eq!((status().state, status().reason), (SourceState::Ok, String::new()));
 }
+
+#[test]
+fn the_status_says_that_an_asker_has_too_many_names_for_an_address() {
+    for count in [NAMES_PER_ASKER_MAX, NAMES_PER_ASKER_MAX + 1, 20] {
+        let ((mut probe, shared), now, address) = (probe(), read_clocks(), [192, 0, 2, 1].into());
+        for number in 0..count {
+            learn(&shared, now.clock, &format!("{number}.test"), address);
+        }
+        let round = probe.round(now, &flows_to(&[address]), askers);
+        assert_eq!(told(&round).map(|names| names[0].split(' ').count()), Some(NAMES_PER_ASKER_MAX));
+        assert_eq!(round.status.reason.contains("many names"), count > NAMES_PER_ASKER_MAX, "{count}");
+    }
+}

@@ -4,6 +4,7 @@ use topology::fact::{SourceState, SourceStatus};
 
 use super::PROCESSES_MAX;
 use super::containers::CONTAINERS_MAX;
+use super::users::FILE_BYTES_MAX;
 
 /// Numbers of processes that a scan could and could not read.
 #[derive(Clone, Copy, Debug, Default)]
@@ -12,6 +13,8 @@ pub(super) struct ProcessScanCoverage {
     pub(super) left_out: usize,
     /// Whether processes are shown without their container, because there are too many containers.
     pub(super) too_many_containers: bool,
+    /// Whether only a part of the passwd file is read.
+    pub(super) too_many_users: bool,
     /// Whether `/proc` shows only the processes of this peer's user. This is the case if process 1 is not listed.
     pub(super) hidden: bool,
     /// Processes in user space, without kernel threads.
@@ -25,11 +28,16 @@ pub(super) struct ProcessScanCoverage {
 impl ProcessScanCoverage {
     /// The status of the probe, as text for people.
     pub(super) fn source(self) -> SourceStatus {
-        let reasons: Vec<String> =
-            [self.too_many(), self.without_container(), self.not_shown(), self.not_looked_into()]
-                .into_iter()
-                .flatten()
-                .collect();
+        let reasons: Vec<String> = [
+            self.too_many(),
+            self.without_container(),
+            self.without_user_name(),
+            self.not_shown(),
+            self.not_looked_into(),
+        ]
+        .into_iter()
+        .flatten()
+        .collect();
         let state = if reasons.is_empty() { SourceState::Ok } else { SourceState::Degraded };
         SourceStatus { state, mode: "procfs".to_owned(), reason: reasons.join("; ") }
     }
@@ -46,6 +54,12 @@ impl ProcessScanCoverage {
                  cgroups, and half as many of users and inside of containers"
             )
         })
+    }
+
+    fn without_user_name(self) -> Option<String> {
+        let mib = FILE_BYTES_MAX / (1024 * 1024);
+        self.too_many_users
+            .then(|| format!("some users are shown by number: only the first {mib} MiB of /etc/passwd are read"))
     }
 
     fn not_shown(self) -> Option<String> {
@@ -97,6 +111,7 @@ mod tests {
                 ProcessScanCoverage { too_many_containers: true, ..all },
                 vec!["without their container", "4096"],
             ),
+            ("too many users", ProcessScanCoverage { too_many_users: true, ..all }, vec!["by number", "4 MiB"]),
             (
                 "too many",
                 ProcessScanCoverage { left_out: 7, hidden: true, ..all },

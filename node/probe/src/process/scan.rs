@@ -462,6 +462,7 @@ impl ProcessScanner {
         ProcessScanCoverage {
             left_out: self.left_out,
             too_many_containers: self.too_many_containers,
+            too_many_users: self.users.is_cut,
             hidden: !self.known.is_empty() && !self.known.contains_key(&1),
             programs,
             denied,

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// Maximum number of user names. Further users are shown by number.
-const USERS_MAX: usize = 10_000;
-
-/// Longest passwd file that is read.
-const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+/// Only this part of the passwd file is read. It has room for about 60,000 users, and the system's own users come first.
+/// Further users are shown by number.
+pub(super) const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// Names of the host's users. The passwd file is read again when it changes.
 #[derive(Debug)]
@@ -18,6 +17,8 @@ pub(super) struct UserNames {
     paths: [PathBuf; 2],
     modified: Option<SystemTime>,
     names: BTreeMap<u32, String>,
+    /// Whether the file is longer than [`FILE_BYTES_MAX`].
+    pub(super) is_cut: bool,
 }
 
 impl UserNames {
@@ -25,7 +26,7 @@ impl UserNames {
     /// peer runs in a container.
     pub(super) fn of(proc_root: &Path) -> Self {
         let paths = [proc_root.join("1/root/etc/passwd"), PathBuf::from("/etc/passwd")];
-        Self { paths, modified: None, names: BTreeMap::new() }
+        Self { paths, modified: None, names: BTreeMap::new(), is_cut: false }
     }
 
     /// Reads the file if it has changed. Returns whether it was read.
@@ -33,10 +34,18 @@ impl UserNames {
         let found = self.paths.iter().find_map(|path| Some((path, fs::metadata(path).ok()?)));
         let Some((path, metadata)) = found else { return false };
         let modified = metadata.modified().ok();
-        if modified == self.modified || metadata.len() > FILE_BYTES_MAX {
+        if modified == self.modified {
             return false;
         }
-        let Ok(bytes) = fs::read(path) else { return false };
+        let mut bytes = Vec::new();
+        if fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes)).is_err() {
+            return false;
+        }
+        self.is_cut = metadata.len() > FILE_BYTES_MAX;
+        if self.is_cut {
+            // The last line may end in the middle of a user's number.
+            bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').unwrap_or(0));
+        }
         self.modified = modified;
         self.names = parse(&String::from_utf8_lossy(&bytes));
         true
@@ -51,7 +60,7 @@ impl UserNames {
 /// Users by number. If two users have the same number, the first one is used, as by getpwuid(3).
 fn parse(text: &str) -> BTreeMap<u32, String> {
     let mut names = BTreeMap::new();
-    for line in text.lines().take(USERS_MAX) {
+    for line in text.lines() {
         let mut fields = line.split(':');
         let (name, uid) = (fields.next(), fields.nth(1).and_then(|uid| uid.parse().ok()));
         if let (Some(name), Some(uid)) = (name.filter(|name| is_name(name)), uid) {
@@ -93,5 +102,19 @@ mod tests {
         file.set_modified(later).expect("set");
         assert!(users.refresh());
         assert_eq!(users.name(1001), "bob");
+    }
+
+    #[test]
+    fn a_file_that_is_too_long_names_the_users_of_its_complete_lines() {
+        let proc = tempfile::tempdir().expect("a temporary directory");
+        let etc = proc.path().join("1/root/etc");
+        fs::create_dir_all(&etc).expect("made");
+        let mut text = (100..20_000).map(|uid| format!("u{uid}:x:{uid}:\n")).collect::<Vec<_>>().concat();
+        let before_limit = "\ncut:x:7";
+        text += &"#".repeat(usize::try_from(FILE_BYTES_MAX).expect("small") - text.len() - before_limit.len());
+        fs::write(etc.join("passwd"), text + before_limit + "0000:\n").expect("written");
+        let mut users = UserNames::of(proc.path());
+        assert!(users.refresh() && users.is_cut);
+        assert_eq!([19_999, 7, 70_000].map(|uid| users.name(uid)), ["u19999", "7", "70000"]);
     }
 }

@@ -66,7 +66,8 @@ impl MountedNamespaces {
     fn list(&self) -> (BTreeMap<Netns, PathBuf>, bool) {
         let namespace_device = fs::metadata("/proc/thread-self/ns/net").map(|file| file.dev()).ok();
         let (mut mounts, mut is_complete) = (BTreeMap::new(), true);
-        for entry in fs::read_dir(&self.directory).into_iter().flatten().flatten().take(NAMESPACES_MAX) {
+        // The list can exceed the scanner's limit, so that the scanner reports the missing namespaces.
+        for entry in fs::read_dir(&self.directory).into_iter().flatten().flatten().take(2 * NAMESPACES_MAX) {
             match fs::metadata(entry.path()) {
                 Ok(file) if Some(file.dev()) == namespace_device => {
                     mounts.insert(Netns(file.ino()), entry.path());

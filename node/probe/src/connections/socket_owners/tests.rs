@@ -191,7 +191,7 @@ fn only_the_oldest_owners_of_a_listener_are_kept() {
     let workers: Vec<_> = (0..40).map(|at| proc.run(100 - at, u64::from(at), &[1])).collect();
     let mut owners = proc.owners();
     owners.update(&[scan(&[1], &[])], &namespaces(&workers));
-    let mut oldest = workers[..OWNERS_MAX].to_vec();
+    let mut oldest = workers[..OWNERS_KEPT].to_vec();
     oldest.sort_unstable();
     assert_eq!(owners.of(1), oldest);
 }
@@ -302,4 +302,25 @@ fn a_missing_process_is_no_error() {
     let walked = owners.update(&[scan(&[1], &[2])], &namespaces(&[ProcessId { pid: 1, start: 1 }]));
     assert_eq!((walked.denied, walked.fds), (0, 0));
     assert_eq!(owners.of(1), []);
+}
+
+#[test]
+fn a_listener_with_too_many_owners_keeps_the_oldest_and_is_reported() {
+    // The workers share one socket, or each has its own on the same port. Older workers have higher pids.
+    for (count, is_shared) in [(16, true), (17, true), (16, false), (40, false)] {
+        let proc = Proc::new();
+        let inode = |at: u32| if is_shared { 1 } else { u64::from(at) + 1 };
+        let workers: Vec<_> = (0..count).map(|at| proc.run(100 - at, u64::from(at), &[inode(at)])).collect();
+        let mut scan = scan(&(1..=inode(count - 1)).collect::<Vec<_>>(), &[]);
+        let local = ([0, 0, 0, 0], 80).into();
+        let state = SocketState::Listen { v6_only: false };
+        scan.listeners = scan.listeners.iter().map(|socket| InetSocket { local, state, ..*socket }).collect();
+        let mut owners = proc.owners();
+        owners.update(std::slice::from_ref(&scan), &namespaces(&workers));
+        let mut classifiers = crate::connections::snapshot::NetnsClassifiers::default();
+        let snapshot = classifiers.snapshot(&scan, &owners, 1, |_| None);
+        let oldest: Vec<_> = workers[..OWNERS_MAX].iter().rev().copied().collect();
+        assert_eq!(snapshot.listeners[0].owners, oldest, "{count}, {is_shared}");
+        assert_eq!(classifiers.omitted_owners().is_some(), count > 16, "{count}, {is_shared}");
+    }
 }
