@@ -5,6 +5,7 @@ mod ended;
 mod external_addresses;
 mod flow_table;
 mod namespace;
+mod old_connections;
 mod open;
 #[cfg(test)]
 mod tests;
@@ -65,6 +66,7 @@ impl Tracker {
         self.count_waiting(&round);
         self.take_udp_flows(&mut round);
         self.give_to_successors(&round);
+        self.leave_out_old(round.now);
         self.flows.finish_round(round.now.clock, round.reading_interval);
     }
 
@@ -73,13 +75,6 @@ impl Tracker {
     pub fn forget(&mut self, netns: Netns) {
         self.close_namespaces(&[netns].into());
         self.waiting.retain(|waiting| waiting.ended.netns != netns);
-    }
-
-    /// Sets or removes the mark [`remote_has_left`](topology::fact::Flow::remote_has_left) of flows, by their serial numbers.
-    pub fn mark_remote_left(&mut self, marks: &BTreeMap<u32, bool>, now: ClockReading) {
-        if !marks.is_empty() {
-            self.flows.mark_remote_left(marks, now.clock);
-        }
     }
 
     /// Sets the test for flows that can be summed. Call it again when the test has new results for known addresses.
@@ -222,17 +217,18 @@ impl Tracker {
                 let mut namespace =
                     ScannedNamespace { report, snapshot, sockets: &mut sockets, had_all, by_relation: &by_relation };
                 self.close_unlisted(&mut namespace, round);
+                namespace.sockets.old.begin_snapshot(round.now.clock);
                 for socket in &snapshot.sockets {
                     // The scan can be older than the report of a connection's end. Then the scan still lists a
                     // connection that the tracker has already removed.
                     let has_ended = socket.cookie.is_some_and(|cookie| {
-                        reported.contains(&cookie)
-                            || !is_new_scan && !namespace.sockets.connections.contains_key(&socket.key())
+                        reported.contains(&cookie) || !is_new_scan && !namespace.sockets.knows(&socket.key())
                     });
-                    if !has_ended {
+                    if !has_ended && !self.take_if_old(socket, &mut namespace, round.now) {
                         self.take_socket(socket, &mut namespace, round);
                     }
                 }
+                sockets.old.end_snapshot(round.now.clock);
             }
             sockets.scanned_at = Some(report.scanned_at);
             self.namespaces.insert(report.netns, sockets);

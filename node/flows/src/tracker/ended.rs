@@ -46,7 +46,10 @@ impl Tracker {
         let mut reported = HashSet::new();
         for ended in std::mem::take(&mut round.ended) {
             reported.extend(ended.cookie);
-            let namespace = self.namespaces.get_mut(&ended.netns);
+            let mut namespace = self.namespaces.get_mut(&ended.netns);
+            if namespace.as_mut().is_some_and(|it| ended.keys().any(|key| it.old.forget(&key))) {
+                continue;
+            }
             let listed = namespace.and_then(|it| ended.keys().find_map(|key| it.connections.remove(&key)));
             match listed {
                 Some(connection) => self.finish(connection, ended, round),

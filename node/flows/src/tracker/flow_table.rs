@@ -207,6 +207,8 @@ pub(super) struct FlowTable {
     summed: BTreeMap<FlowKey, Box<FlowEntry>>,
     ports: BTreeMap<ServicePort, PortAddresses>,
     intervals: Intervals,
+    /// The marked flows that have got a new connection, see [`remote_left`].
+    reconnected: BTreeSet<FlowKey>,
     /// Without a test, no flow is summed.
     internet_test: Option<InternetTest>,
     is_test_new: bool,

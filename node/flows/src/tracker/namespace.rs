@@ -9,6 +9,7 @@ use topology::ProcessId;
 use topology::fact::{Direction, Evidence, FlowOwner, InterfaceAddress, Listener, ListenerKey, Protocol};
 
 use super::flow_table::CountedConnection;
+use super::old_connections::OldConnections;
 use crate::{
     AddressTranslation, EndedConnections, ProcessTable, SocketCookie, SocketEnd, SocketSnapshot, free_spare_room,
 };
@@ -19,7 +20,7 @@ const TRANSLATION_WAIT: Duration = Duration::from_secs(3);
 
 /// Maximum time for which a closed connection is kept until its end is reported. The reports are read in each round,
 /// and two rounds are at most 20 seconds apart.
-const END_REPORT_WAIT: Duration = Duration::from_secs(30);
+pub(super) const END_REPORT_WAIT: Duration = Duration::from_secs(30);
 
 /// Identifies one end of a connection within its namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -90,6 +91,7 @@ pub(super) struct NamespaceSockets {
     pub(super) listeners: BTreeMap<ListenerKey, Listener>,
     unconnected: Vec<(SocketAddr, Option<ProcessId>)>,
     pub(super) connections: HashMap<SocketKey, ListedConnection>,
+    pub(super) old: OldConnections,
     /// When its TCP connections were last listed.
     pub(super) scanned_at: Option<Instant>,
     /// Whether all its connections are counted. If not, a connection that is listed for the first time can be old, so its
@@ -100,6 +102,11 @@ pub(super) struct NamespaceSockets {
 }
 
 impl NamespaceSockets {
+    /// Whether an earlier scan listed this connection, and no source has reported its end.
+    pub(super) fn knows(&self, key: &SocketKey) -> bool {
+        self.connections.contains_key(key) || self.old.contains(key)
+    }
+
     /// Takes the addresses of the namespace. Returns whether they changed.
     pub(super) fn set_networks(&mut self, networks: &Arc<[InterfaceAddress]>) -> bool {
         let has_changed = self.networks != *networks;
