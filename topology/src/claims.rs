@@ -229,12 +229,21 @@ impl AddressClaims {
     /// Whether a port of a namespace accepted connections from one of these addresses. False if the namespace is unknown.
     pub(crate) fn has_accepted(
         &self,
-        (netns, port): (Option<Netns>, u16),
+        socket: (Option<Netns>, u16),
         protocol: Protocol,
         from: &ClientAddressFilter<'_>,
     ) -> bool {
+        self.accepted_from(socket, protocol).any(from)
+    }
+
+    /// The addresses from which a port of a namespace has accepted connections.
+    pub(crate) fn accepted_from(
+        &self,
+        (netns, port): (Option<Netns>, u16),
+        protocol: Protocol,
+    ) -> impl Iterator<Item = IpAddr> {
         let accepted = netns.and_then(|netns| self.accepted.get(&(netns, protocol, port)));
-        accepted.into_iter().flatten().any(|it| from(it.remote))
+        accepted.into_iter().flatten().map(|it| it.remote)
     }
 
     /// The server behind `to:port`, where `to` is an address of this host or of one of its namespaces.

@@ -44,6 +44,7 @@
 //!   server. Then the edges lead to the servers' host.
 
 mod address_index;
+mod confirmations;
 mod dependencies;
 mod owner_changes;
 mod relation;
@@ -151,9 +152,9 @@ pub(crate) fn resolve<F: Fn(&HostId) -> Option<Arc<AddressClaims>>>(
     own: &AddressClaims,
     around: &ClusterLookup<'_, F>,
 ) -> Resolution {
-    let mut resolver =
-        FlowResolver { graph, own, around, clients: OnceCell::new(), asked: ResolutionDependencies::default() };
-    let (mut edges, mut confirming_edges) = (Vec::with_capacity(graph.flows.len()), Vec::new());
+    let asked = ResolutionDependencies::default();
+    let mut resolver = FlowResolver { graph, own, around, clients: OnceCell::new(), asked, lists_reports: false };
+    let mut resolved = Vec::with_capacity(graph.flows.len());
     for flow in graph.flows.values() {
         let found = match flow.key.direction {
             Direction::Outgoing => resolver.outgoing(flow),
@@ -161,11 +162,12 @@ pub(crate) fn resolve<F: Fn(&HostId) -> Option<Arc<AddressClaims>>>(
                 resolver.incoming(flow).map(|edge| (may_be_older(flow, &graph.peer, &edge.client), edge))
             }
         };
-        match found {
-            Some((true, edge)) => confirming_edges.push(edge),
-            Some((false, edge)) => edges.push(edge),
-            None => {}
-        }
+        resolved.extend(found.map(|(is_doubtful, edge)| (&**flow, is_doubtful, edge)));
+    }
+    resolver.doubt_explained(&mut resolved);
+    let (mut edges, mut confirming_edges) = (Vec::with_capacity(resolved.len()), Vec::new());
+    for (_, is_doubtful, edge) in resolved {
+        if is_doubtful { &mut confirming_edges } else { &mut edges }.push(edge);
     }
     Resolution { edges, confirming_edges, dependencies: resolver.asked }
 }
@@ -178,6 +180,8 @@ struct FlowResolver<'a, F> {
     /// need it.
     clients: OnceCell<HashMap<FlowTarget, Option<ClientIdentity>>>,
     asked: ResolutionDependencies,
+    /// Whether [`FoundServer::reported_at`] is filled. Only hosts with marked flows need it.
+    lists_reports: bool,
 }
 
 /// The server of an outgoing flow.
@@ -187,11 +191,14 @@ struct FoundServer {
     servers: Box<[Party]>,
     /// Whether the flow may be older than this server, and the server reports no connections of the client.
     is_doubtful: bool,
+    /// The addresses at which the server reports the client, see [`confirmations`].
+    reported_at: Vec<IpAddr>,
 }
 
 impl FoundServer {
     fn outside(party: Party, port: u16) -> Self {
-        Self { place: ResolvedServer { party, netns: None, port }, servers: Box::default(), is_doubtful: false }
+        let place = ResolvedServer { party, netns: None, port };
+        Self { place, servers: Box::default(), is_doubtful: false, reported_at: Vec::new() }
     }
 }
 
@@ -233,7 +240,7 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
         if self.own.is_docker_proxy(&client) {
             return None; // The edge comes from the client's connection to the published port.
         }
-        let FoundServer { place, servers, is_doubtful } = self.server(flow, &client)?;
+        let FoundServer { place, servers, is_doubtful, .. } = self.server(flow, &client)?;
         Some((is_doubtful, Edge { servers, ..Edge::of(flow, client, place.party, (place.netns, place.port)) }))
     }
 
@@ -289,10 +296,18 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
         (place, servers): (ResolvedServer, Box<[Party]>),
         from: &ClientAddressFilter<'_>,
     ) -> FoundServer {
-        let is_reported =
-            || !servers.is_empty() || claims.has_accepted((place.netns, place.port), flow.key.protocol, from);
-        let is_doubtful = may_be_older(flow, &self.graph.peer, &place.party) && !is_reported();
-        FoundServer { place, servers, is_doubtful }
+        let accepted = || claims.accepted_from((place.netns, place.port), flow.key.protocol).filter(|it| from(*it));
+        let may_be_older = may_be_older(flow, &self.graph.peer, &place.party);
+        let is_doubtful = may_be_older && servers.is_empty() && accepted().next().is_none();
+        let mut reported_at = Vec::new();
+        if self.lists_reports && may_be_older == flow.remote_has_left {
+            reported_at.extend(accepted());
+            if reported_at.is_empty() && !servers.is_empty() {
+                // The server's socket is unknown. All clients with the same masquerade address count as one.
+                reported_at.push(flow.masquerade.unwrap_or(flow.key.remote));
+            }
+        }
+        FoundServer { place, servers, is_doubtful, reported_at }
     }
 
     /// The value for [`Edge::servers`]. Empty if it is unknown which client uses which server. This is the case if the

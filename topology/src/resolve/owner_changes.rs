@@ -9,7 +9,8 @@
 //!   part of the fact, so all peers draw the same map, even those that start later.
 //!
 //! Both cases are only suspicions. For example, a client can connect to the next owner before its host learns of the change.
-//! So such a flow still counts if the other end reports the connections too.
+//! So such a flow still counts if the other end reports the connections too, and no newer flow explains that report
+//! (see [`confirmations`](super::confirmations)).
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -130,3 +130,42 @@ fn a_container_that_returns_after_a_restart_is_a_new_party() {
     assert_eq!(after_changes(&[&first, &on_b(""), &first]).0, 0);
     assert_eq!(after_changes(&[&first, &on_b(""), &second]), (1, String::new()));
 }
+
+#[test]
+fn the_connection_of_another_process_does_not_confirm_a_marked_flow() {
+    let db = |name: &str, pid: u32| {
+        format!("container {name} 172.17.0.2 init={pid} publish=80:5432 \n process {pid} db in {name} listen 5432")
+    };
+    let server = |pid: u32| format!("process {pid} db listen 80");
+    let on = |host: &str, facts: String| format!("host {host} 10.0.0.2/24 \n {facts}");
+    let cases = [
+        // target of the clients, its first owner, its next owner, the report of the next owner
+        ("172.17.0.2:5432", db("old", 20), db("new", 30), "5432 <- 10.0.0.1"),
+        ("127.0.0.1:80", server(20), server(30), "80 <- 127.0.0.1"),
+        ("10.0.0.2:80", on("b", server(20)), on("b", server(30)), "80 <- 10.0.0.1"),
+        ("10.0.0.2:80", on("b", server(20)), on("c", server(30)), "80 <- 10.0.0.1"),
+        ("10.0.0.2:80", on("b", db("old", 20)), on("b", db("new", 30)), "5432 <- 10.0.0.1"),
+    ];
+    for (target, old, new, report) in cases {
+        let last = format!("process 11 fresh \n flow 11 -> {target} \n {new} \n flow 30:{report}");
+        let (marks, relations) =
+            after_changes(&[&old, &new, &last].map(|it| client_of(target, it)).each_ref().map(|it| &**it));
+        assert_eq!((marks, relations.lines().count()), (1, 1), "{relations}");
+        assert!(relations.starts_with("fresh@a -> ") && relations.ends_with("confirmed"), "{relations}");
+    }
+}
+
+#[test]
+fn a_newer_flow_explains_only_the_report_of_its_own_address() {
+    let db = |name: &str, pid: u32| {
+        format!("container {name} 172.17.0.2 init={pid} \n process {pid} db in {name} listen 5432")
+    };
+    let step = |facts: String| client_of("172.17.0.2:5432", &facts);
+    let last = format!(
+        "container web 172.17.0.3 init=11 \n process 11 fresh in web \n flow 11 -> 172.17.0.2:5432
+         {} \n flow 30:5432 <- 172.17.0.3 \n flow 30:5432 <- 10.0.0.1",
+        db("new", 30)
+    );
+    let (marks, relations) = after_changes(&[&step(db("old", 20)), &step(db("new", 30)), &step(last)]);
+    assert!(marks == 1 && relations.contains("app@a -> new/db@a"), "{relations}");
+}
