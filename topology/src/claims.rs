@@ -9,6 +9,7 @@
 
 mod differences;
 mod from_facts;
+mod listening_processes;
 mod party;
 mod published_ports;
 
@@ -23,6 +24,7 @@ use crate::graph::HostGraph;
 use crate::id::{HostId, Netns, ProcessId};
 
 pub(crate) use differences::ClaimDifferences;
+use listening_processes::Holder;
 pub use party::Party;
 use published_ports::{PublishedPort, TranslatedPort};
 
@@ -85,6 +87,7 @@ struct AcceptedFlow {
     via: Option<SocketAddr>,
     /// The party that accepted the connections.
     party: Party,
+    holder: Holder,
 }
 
 /// How certain it is that an address belongs to this host. This can be uncertain, because an interface in a namespace
@@ -233,17 +236,34 @@ impl AddressClaims {
         protocol: Protocol,
         from: &ClientAddressFilter<'_>,
     ) -> bool {
-        self.accepted_from(socket, protocol).any(from)
+        self.accepted_at(socket, protocol).any(|it| from(it.remote))
     }
 
-    /// The addresses from which a port of a namespace has accepted connections.
+    /// Like [`Self::has_accepted`], but only the listening processes and their descendants count.
+    pub(crate) fn has_server_accepted(
+        &self,
+        socket: (Option<Netns>, u16),
+        protocol: Protocol,
+        from: &ClientAddressFilter<'_>,
+    ) -> bool {
+        self.accepted_at(socket, protocol).any(|it| it.holder == Holder::Server && from(it.remote))
+    }
+
+    /// The addresses from which a port has accepted connections, without those that can be left from an earlier server.
     pub(crate) fn accepted_from(
+        &self,
+        socket: (Option<Netns>, u16),
+        protocol: Protocol,
+    ) -> impl Iterator<Item = IpAddr> {
+        self.accepted_at(socket, protocol).filter(|it| it.holder != Holder::Other).map(|it| it.remote)
+    }
+
+    fn accepted_at(
         &self,
         (netns, port): (Option<Netns>, u16),
         protocol: Protocol,
-    ) -> impl Iterator<Item = IpAddr> {
-        let accepted = netns.and_then(|netns| self.accepted.get(&(netns, protocol, port)));
-        accepted.into_iter().flatten().map(|it| it.remote)
+    ) -> impl Iterator<Item = &AcceptedFlow> {
+        netns.and_then(|netns| self.accepted.get(&(netns, protocol, port))).into_iter().flatten()
     }
 
     /// The server behind `to:port`, where `to` is an address of this host or of one of its namespaces.

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use foldhash::HashSet;
 
+use super::listening_processes::ListeningProcesses;
 use super::{
     AcceptedFlow, AddressClaims, AddressConfidence, AddressTarget, ListenerClaim, Party, TranslatedPort, of_container,
     party, process, published_ports,
@@ -22,6 +23,7 @@ const NETWORK_V6: Range<u8> = 32..128;
 impl AddressClaims {
     pub(crate) fn of(graph: &HostGraph) -> Self {
         let mut claims = Self { netns: graph.host.netns, ..Self::default() };
+        let listening = ListeningProcesses::of(graph);
         let own_namespace = graph.host.netns.and_then(|netns| graph.namespaces.get(&netns));
         let further = own_namespace.into_iter().flat_map(|namespace| &namespace.networks);
         for network in graph.host.networks.iter().chain(further.filter(|it| !address::is_link_scoped(it.address))) {
@@ -40,7 +42,7 @@ impl AddressClaims {
             claims.take_listener(graph, listener);
         }
         for flow in graph.flows.values() {
-            claims.take_flow(graph, flow);
+            claims.take_flow(graph, flow, &listening);
         }
         claims
     }
@@ -184,11 +186,11 @@ impl AddressClaims {
         self.offers.entry((key.netns, key.protocol, key.port)).or_default().push(offer);
     }
 
-    fn take_flow(&mut self, graph: &HostGraph, flow: &Flow) {
+    fn take_flow(&mut self, graph: &HostGraph, flow: &Flow, listening: &ListeningProcesses) {
         let mask = flow.masquerade.map(|address| address.to_canonical());
         self.masquerade_addresses.extend(mask.filter(|address| self.is_of_no_interface(*address)));
         match flow.key.direction {
-            Direction::Incoming => self.take_accepted(graph, flow),
+            Direction::Incoming => self.take_accepted(graph, flow, listening),
             Direction::Outgoing => self.take_proxied(graph, flow),
         }
     }
@@ -201,14 +203,15 @@ impl AddressClaims {
         self.proxied.extend(door);
     }
 
-    fn take_accepted(&mut self, graph: &HostGraph, flow: &Flow) {
+    fn take_accepted(&mut self, graph: &HostGraph, flow: &Flow, listening: &ListeningProcesses) {
         let key = flow.key;
         if let Some(party) = self.owner(graph, flow) {
             let door = (flow.netns, key.protocol, key.port);
             for port in [Some(key.port), flow.via.map(|via| via.port())].into_iter().flatten() {
                 self.accepted_ports.entry((key.protocol, port)).or_default().insert(door);
             }
-            let accepted = AcceptedFlow { remote: key.remote.to_canonical(), via: flow.via, party };
+            let holder = listening.holder(graph, door, &party);
+            let accepted = AcceptedFlow { remote: key.remote.to_canonical(), via: flow.via, party, holder };
             self.accepted.entry(door).or_default().push(accepted);
         }
         if let Some(via) = flow.via {

@@ -80,7 +80,7 @@ fn parties_that_left<'a>(before: &'a [Edge], host: &HostEntry, cluster: &Cluster
             Some(new) => {
                 let server_host = || cluster.host(new.server.peer()?);
                 !includes(old, new.remote_party())
-                    && !server_host().is_some_and(|it| is_handed_over(flow, old, new, &host.claims, &it.claims))
+                    && !server_host().is_some_and(|it| is_handed_over(flow, old, new, &host.claims, it))
             }
         };
         has_left.then_some((flow.serial, old))
@@ -109,14 +109,17 @@ fn is_in_same_container(a: &Party, b: &Party) -> bool {
 }
 
 /// Whether the new server of an outgoing flow has its connections, for example as another worker. A mark would change
-/// nothing then, and would only cause messages. `claims` are those of the server's host.
-fn is_handed_over(flow: &Flow, old: &Party, new: &Edge, own: &AddressClaims, claims: &AddressClaims) -> bool {
+/// nothing then, and would only cause messages. `server` is the server's host.
+fn is_handed_over(flow: &Flow, old: &Party, new: &Edge, own: &AddressClaims, server: &HostEntry) -> bool {
     let from = |remote: IpAddr| {
         is_in_same_container(old, &new.server)
             || (remote.is_loopback() && new.remote.to_canonical().is_loopback())
             || own.may_be_from(flow, &new.client, remote)
     };
+    // The flows of an ended process pass to an ancestor, which need not serve the port.
+    let has_ended = matches!(old, Party::Process { process, .. } if !server.graph.processes.contains_key(&process.id));
+    let has_accepted = if has_ended { AddressClaims::has_server_accepted } else { AddressClaims::has_accepted };
     new.seen_from == Direction::Outgoing
         && old.peer() == new.server.peer()
-        && claims.has_accepted(new.server_socket, new.protocol, &from)
+        && has_accepted(&server.claims, new.server_socket, new.protocol, &from)
 }

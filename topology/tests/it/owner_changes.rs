@@ -169,3 +169,20 @@ fn a_newer_flow_explains_only_the_report_of_its_own_address() {
     let (marks, relations) = after_changes(&[&step(db("old", 20)), &step(db("new", 30)), &step(last)]);
     assert!(marks == 1 && relations.contains("app@a -> new/db@a"), "{relations}");
 }
+
+#[test]
+fn the_flow_that_an_ended_server_leaves_to_its_parent_does_not_speak_for_the_next_server() {
+    let step = |facts: &str| client_of("127.0.0.1:80", &format!("process 5 shell \n {facts}"));
+    let old = step("process 20 old listen 80 \n flow 20:80 <- 127.0.0.1");
+    let gap = step("flow 5:80 <- 127.0.0.1");
+    let new = step("process 30 new listen 80 \n flow 5:80 <- 127.0.0.1");
+    assert_eq!(after_changes(&[&old, &new]), (1, String::new()));
+    assert_eq!(after_changes(&[&old, &gap, &new]), (1, String::new()));
+}
+
+#[test]
+fn a_flow_is_not_marked_if_a_worker_ends_and_leaves_its_flow_to_the_listener() {
+    let step = |facts: &str| client_of("127.0.0.1:80", &format!("process 20 master listen 80 \n {facts}"));
+    let (worker, master) = (step("process 21 worker \n flow 21:80 <- 127.0.0.1"), step("flow 20:80 <- 127.0.0.1"));
+    assert_eq!(after_change(&worker, &master).0, 0);
+}
