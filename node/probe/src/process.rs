@@ -12,6 +12,7 @@ pub(crate) mod cpu_clock;
 mod details;
 mod display_name;
 mod living_thread;
+mod open_stats;
 mod procfs;
 mod scan;
 mod scanned_process;

@@ -10,6 +10,7 @@ use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawDir, fstatfs, openat, readlinkat
 use rustix::io::Errno;
 
 use super::cpu_clock::{self, CpuClockReading};
+use super::open_stats::OpenStats;
 
 /// `PROC_SUPER_MAGIC` of the kernel's `magic.h`.
 const PROC_MAGIC: u64 = 0x9fa0;
@@ -46,6 +47,8 @@ pub(super) struct Procfs {
     fd_size_counts: bool,
     /// Whether the tree belongs to our own pid namespace, so that system calls understand its pids.
     has_our_pids: bool,
+    /// `None` for a recorded tree, because its files can be replaced.
+    stats: Option<OpenStats>,
     path: String,
 }
 
@@ -57,7 +60,7 @@ impl Procfs {
         let own = statat(&dir, "self/fd", AtFlags::empty());
         let fd_size_counts = is_procfs && own.is_ok_and(|stat| stat.st_size > 0);
         let has_our_pids = is_procfs && cpu_clock::knows_pids_of(root);
-        Ok(Self { dir, fd_size_counts, has_our_pids, path: String::new() })
+        Ok(Self { dir, fd_size_counts, has_our_pids, stats: is_procfs.then(OpenStats::new), path: String::new() })
     }
 
     /// The CPU clock of a process. `None` if the process has ended, or if the tree belongs to another pid namespace.
@@ -104,6 +107,18 @@ impl Procfs {
                 return Ok(&buffer[..filled]);
             }
         }
+    }
+
+    /// Reads the stat of a process. The file may stay open for the next scan.
+    pub(super) fn stat<'b>(&mut self, pid: u32, buffer: &'b mut [u8]) -> Result<&'b [u8], ProcfsReadError> {
+        let Some(stats) = &mut self.stats else { return self.read(pid, "stat", buffer) };
+        let length = stats.read(pid, buffer, || openat(&self.dir, format!("{pid}/stat"), OPEN, Mode::empty()))?;
+        Ok(&buffer[..length])
+    }
+
+    /// Closes the stats that were not read since the last call.
+    pub(super) fn close_unused_stats(&mut self) {
+        self.stats.iter_mut().for_each(OpenStats::close_unused);
     }
 
     /// The inode in a namespace link of a process, such as `net:[4026531840]` (namespaces(7)).

@@ -12,6 +12,7 @@ use topology::{ContainerId, FactKey, ProcessId, Timestamp};
 
 use super::containers::{CgroupContainers, HostCapacity};
 use super::coverage::ProcessScanCoverage;
+use super::cpu_clock::CpuClockReading;
 use super::procfs::Procfs;
 use super::scanned_process::ScannedProcess;
 use super::stat::ProcessStat;
@@ -160,6 +161,9 @@ impl ProcessScanner {
         let runtime_changed = self.take_runtime_containers(runtime_containers);
         let uptime = (self.scans > 0 && !runtime_changed).then(|| procfs.uptime()).flatten();
         let mut changed = self.visit_all(&mut procfs, ScanPlan { is_regular, runtime_changed, uptime });
+        if is_regular {
+            procfs.close_unused_stats();
+        }
         self.procfs = Some(procfs);
         if changed || users_changed || runtime_changed || self.scans == 1 {
             changed |= self.assign_containers_and_users() | (self.scans == 1);
@@ -275,8 +279,10 @@ impl ProcessScanner {
         let is_young = self.known.get(&pid).is_some_and(ScannedProcess::is_young);
         let is_due = plan.is_regular && (is_young || is_turn_of(pid, self.regular_scans, DETAIL_SCANS));
         let is_old = !is_young && self.known.contains_key(&pid);
-        let can_skip = is_old && !is_due && (!plan.is_regular && !plan.runtime_changed || self.is_idle(procfs, pid));
-        let changed = !can_skip && self.read(procfs, pid, is_due, plan);
+        let can_wait = is_old && !plan.is_regular && !plan.runtime_changed;
+        let cpu_clock = if can_wait { None } else { procfs.cpu_clock(pid) };
+        let can_skip = can_wait || is_old && !is_due && self.is_idle(pid, cpu_clock);
+        let changed = !can_skip && self.read(procfs, pid, cpu_clock, is_due, plan);
         // A process that has ended is not marked as seen, so `visit_all` removes it.
         let Some(known) = self.known.get_mut(&pid).filter(|known| can_skip || known.seen == self.scans) else {
             return changed;
@@ -297,22 +303,28 @@ impl ProcessScanner {
 
     /// Whether the stat of a known process is still the same. A process that has not run can only have got a new parent, or
     /// have lost memory to the kernel. The latter is noticed within a minute.
-    fn is_idle(&self, procfs: &Procfs, pid: u32) -> bool {
+    fn is_idle(&self, pid: u32, cpu_clock: Option<CpuClockReading>) -> bool {
         let has_parent = |parent: u32| {
             // The pids are visited in ascending order, so a parent with a lower pid is already marked if it still runs.
             parent == 0 || self.known.get(&parent).is_some_and(|it| parent > pid || it.seen == self.scans)
         };
         self.known.get(&pid).is_some_and(|known| {
-            has_parent(known.fact.parent) && known.cpu_clock.is_some() && known.cpu_clock == procfs.cpu_clock(pid)
+            has_parent(known.fact.parent) && known.cpu_clock.is_some() && known.cpu_clock == cpu_clock
         })
     }
 
     /// Reads the stat of one process, and its details if they are due. Marks the process as seen if it still runs. Returns
-    /// whether its fact changed.
-    fn read(&mut self, procfs: &mut Procfs, pid: u32, is_due: bool, plan: ScanPlan) -> bool {
-        let cpu_clock = procfs.cpu_clock(pid);
+    /// whether its fact changed. `cpu_clock` must be older than the stat.
+    fn read(
+        &mut self,
+        procfs: &mut Procfs,
+        pid: u32,
+        cpu_clock: Option<CpuClockReading>,
+        is_due: bool,
+        plan: ScanPlan,
+    ) -> bool {
         let mut buffer = [0; STAT_BYTES_MAX];
-        let Ok(line) = procfs.read(pid, "stat", &mut buffer) else { return false };
+        let Ok(line) = procfs.stat(pid, &mut buffer) else { return false };
         let Some(stat) = ProcessStat::parse(line).filter(|stat| !stat.has_ended()) else { return false };
         let Some((thread, stat)) = self.of_living_thread(procfs, pid, stat) else { return false };
         let known = match self.known.get_mut(&pid) {
