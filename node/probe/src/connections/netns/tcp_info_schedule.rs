@@ -17,6 +17,10 @@ const MANY_SOCKETS: usize = 1000;
 /// and rates become means over this interval.
 const UNWATCHED_INTERVAL: Duration = Duration::from_secs(60);
 
+/// Number of different times at which the intervals of namespaces start. More times would spread the work more evenly, but each
+/// scan that enters a namespace must start a thread.
+const START_TIMES: u32 = 2;
+
 /// The schedule for reading namespaces without new connections.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReadingPace {
@@ -63,7 +67,8 @@ impl TcpInfoSchedule {
     pub(super) fn count(&mut self, netns: Netns, now: Instant) -> u64 {
         let since = now.saturating_duration_since(*self.start.get_or_insert(now));
         let interval = TCP_INFO_INTERVAL.as_millis();
-        let count = (since.as_millis() + u128::from(scatter(netns)) % interval) / interval;
+        let lead = TCP_INFO_INTERVAL / START_TIMES * (scatter(netns) % START_TIMES);
+        let count = (since + lead).as_millis() / interval;
         u64::try_from(count).unwrap_or(u64::MAX)
     }
 }
@@ -97,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn each_namespace_is_due_once_per_interval_at_its_own_time() {
+    fn each_namespace_is_due_once_per_interval_in_one_of_two_scans() {
         let (mut schedule, start) = (TcpInfoSchedule::default(), Instant::now());
         let namespaces: Vec<_> = (0..65).map(|at| Netns(4_026_531_840 + 57 * at)).collect();
         let mut counts: Vec<_> = namespaces.iter().map(|netns| schedule.count(*netns, start)).collect();
@@ -112,6 +117,6 @@ mod tests {
             due_by_second.push(due);
         }
         assert_eq!(due_by_second.iter().sum::<u64>(), 65);
-        assert!(due_by_second.iter().all(|due| (8..=18).contains(due)), "{due_by_second:?}");
+        assert!(due_by_second.iter().all(|due| *due == 0 || (22..=43).contains(due)), "{due_by_second:?}");
     }
 }
