@@ -16,7 +16,7 @@ pub struct ClockReading {
 }
 
 /// The processes of the last scan.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProcessTable {
     /// By pid.
     pub rows: BTreeMap<u32, ProcessRow>,
@@ -38,7 +38,7 @@ impl ProcessTable {
 }
 
 /// A process in the last scan.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessRow {
     /// Pid and start time.
     pub id: ProcessId,

@@ -25,6 +25,7 @@ mod snapshot;
 pub mod sock_diag;
 pub mod socket_owners;
 mod sums;
+mod unknown_netns;
 mod unlisted_processes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +58,7 @@ use snapshot::{LISTENERS_MAX, NetnsClassifiers};
 use socket_owners::SocketOwners;
 pub use sums::SumChannels;
 use sums::Sums;
+use unknown_netns::UnknownNamespaces;
 
 /// Interval between two scans. The interval grows if the scans take more CPU time than [`BUDGET`] allows.
 const SOCKET_SCAN_INTERVAL: Duration = Duration::from_secs(1);
@@ -172,6 +174,7 @@ struct ConnectionProbe {
     channels: ConnectionProbeChannels,
     scanner: NetnsScanner,
     without_process: NetnsWithoutProcess,
+    unknown: UnknownNamespaces,
     owners: SocketOwners,
     classifiers: NetnsClassifiers,
     ebpf: EbpfSource,
@@ -186,6 +189,9 @@ struct ConnectionProbe {
     generation: u64,
     /// Whether the last round searched for the holders of sockets.
     has_searched: bool,
+    /// Whether the next search must renew all snapshots, even if it finds the same holders. This is the case after the
+    /// processes have changed, and after a limit has left something out.
+    needs_snapshots: bool,
     started_at: Option<Instant>,
     gauges_at: Option<Instant>,
     /// Whether flows were published since the last gauges. New flows have no gauges yet.
@@ -209,6 +215,7 @@ impl ConnectionProbe {
             mesh,
             scanner: NetnsScanner::new(proc_root),
             without_process: NetnsWithoutProcess::new(proc_root, host_path("/run/netns").into()),
+            unknown: UnknownNamespaces::default(),
             owners: SocketOwners::new(proc_root),
             classifiers: NetnsClassifiers::default(),
             ebpf: EbpfSource::new(proc_root, sources.ebpf),
@@ -221,6 +228,7 @@ impl ConnectionProbe {
             namespaces: NetnsProcesses::new(),
             generation: 0,
             has_searched: false,
+            needs_snapshots: false,
             started_at: None,
             gauges_at: None,
             needs_gauges: false,
@@ -265,7 +273,10 @@ impl ConnectionProbe {
         let walked = self.owners.update_with(&scans.namespaces, &self.namespaces, || self.ebpf.holders());
         let has_searched = walked.is_from_kernel || walked.processes > 0;
         // A holder that the last round found may have been too new for the old table.
-        let has_new_owners = std::mem::replace(&mut self.has_searched, has_searched) && has_new_table || has_searched;
+        let had_searched = std::mem::replace(&mut self.has_searched, has_searched);
+        self.needs_snapshots |= has_new_table || self.owners.have_changed();
+        let has_new_owners =
+            (has_searched || had_searched && has_new_table) && std::mem::take(&mut self.needs_snapshots);
         let (namespaces, is_cut) = self.snapshots(&scans, has_new_owners, now.clock);
         // The directions of destroyed sockets need the listeners of these snapshots.
         let (destroyed, listener_cpu_time) =
@@ -288,7 +299,9 @@ impl ConnectionProbe {
         updates.extend(self.publish(now));
         // If we are root, only the kernel's own sockets have no known process. That is no problem to report.
         let has_orphans = !rustix::process::geteuid().is_root() && self.has_orphans(&scans);
-        let status = self.status(now.clock, &scans, is_cut || self.tracker.is_cut(), has_orphans);
+        let is_cut = is_cut || self.tracker.is_cut();
+        self.needs_snapshots |= is_cut;
+        let status = self.status(now.clock, &scans, is_cut, has_orphans);
         RoundReport { updates, status, other_threads_cpu_time: scans.cpu_time + listener_cpu_time }
     }
 
@@ -296,14 +309,19 @@ impl ConnectionProbe {
     fn find_namespaces_without_process(&mut self, focus: &NetnsScanFocus, now: Instant) {
         let is_unknown =
             |netns: Netns| !self.namespaces.contains_key(&netns) && !self.scanner.has_without_process(netns);
-        let has_unknown = matches!(focus, NetnsScanFocus::Only(reported) if reported.iter().copied().any(is_unknown));
+        let unknown: Vec<Netns> = match focus {
+            NetnsScanFocus::Only(reported) => reported.iter().copied().filter(|netns| is_unknown(*netns)).collect(),
+            NetnsScanFocus::Everywhere => Vec::new(),
+        };
+        let has_unknown = !unknown.is_empty();
+        let has_new_unknown = self.unknown.note(&unknown, is_unknown, now);
         let of_kernel = self.ebpf.take_oldest_sockets().into_iter().filter(|(netns, _)| is_unknown(*netns));
         let candidates = of_kernel.map(|(_, socket)| socket).chain(self.owners.take_unlisted());
         self.without_process.add_candidates(candidates, now);
         let is_listed = |inode| self.owners.is_listed(inode);
         let found = self.without_process.update(&self.table, &self.namespaces, has_unknown, is_listed, now);
         // After its mount or its socket is gone, another socket can still keep a namespace alive.
-        if found.is_some_and(|found| self.scanner.set_without_process(found)) || has_unknown {
+        if found.is_some_and(|found| self.scanner.set_without_process(found)) || has_new_unknown {
             self.owners.ask_soon();
         }
     }
@@ -349,7 +367,8 @@ impl ConnectionProbe {
     /// Takes the newest process table. Returns whether it differs from the previous one.
     fn take_processes(&mut self) -> bool {
         let table = self.channels.processes.borrow().clone();
-        let is_new = !Arc::ptr_eq(&table, &self.table);
+        // The process probe also sends a table after changes that no row shows, such as another number of threads.
+        let is_new = table != self.table;
         if is_new {
             let namespaces = namespaces(&table);
             // After a namespace has ended, the kernel can give its number to a new namespace, often at once.
@@ -360,9 +379,9 @@ impl ConnectionProbe {
             self.namespaces = namespaces;
             self.owners.take_processes(&self.namespaces);
             self.without_process.take_processes(&table);
-            self.table = table;
             self.table_version += 1;
         }
+        self.table = table;
         is_new
     }
 

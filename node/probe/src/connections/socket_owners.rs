@@ -12,11 +12,11 @@
 
 mod walk;
 
-use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
 use flows::free_spare_room;
+use foldhash::{HashMap, HashMapExt as _, HashSet, HashSetExt as _};
 use topology::{Netns, ProcessId};
 
 use super::netns::{HeldSocket, NetnsProcesses, NetnsScan, SocketDifference};
@@ -67,6 +67,8 @@ pub struct SocketOwners {
     asked_at: u64,
     /// Whether the last update found a socket whose process may be too new for the process list.
     met_newcomer: bool,
+    /// Number of the last scan in which a socket got other owners.
+    changed_at: Option<u64>,
     /// Before the scan with this number, no socket needs a search, unless the sockets or the processes change.
     settled_until: u64,
     /// The sockets that the last search in `/proc` has passed, and that no scan has listed.
@@ -141,6 +143,7 @@ impl SocketOwners {
             askings: 0,
             asked_at: 0,
             met_newcomer: false,
+            changed_at: None,
             settled_until: 0,
             unlisted: Vec::new(),
         }
@@ -262,6 +265,11 @@ impl SocketOwners {
         self.met_newcomer
     }
 
+    /// Whether the last update gave a socket other owners. Most searches only confirm the known ones.
+    pub(super) fn have_changed(&self) -> bool {
+        self.changed_at == Some(self.scan)
+    }
+
     /// Finds the new sockets that our own process holds, and stores our process as their owner. Our own requests and the
     /// page's visitors open sockets all the time. Without this function, each of these sockets would cause a search in other
     /// processes.
@@ -323,11 +331,15 @@ impl SocketOwners {
     ) {
         self.settled_until = 0;
         for (inode, kind) in wanted {
+            let had_owners = !self.of(*inode).is_empty();
             let holder = match found.remove(inode) {
                 Some(processes) => SocketHolder::new(*kind, processes),
                 None => self.without_new_owner(*inode, *kind, alive),
             };
             let is_known = self.entries.get(inode).is_some_and(|known| known.holder.processes() == holder.processes());
+            if !is_known && (had_owners || !holder.processes().is_empty()) {
+                self.changed_at = Some(self.scan);
+            }
             self.met_newcomer |= match &holder {
                 SocketHolder::Nobody { attempts, .. } => *attempts == 1,
                 holder => !is_known && !holder.processes().iter().all(|process| alive.contains(process)),

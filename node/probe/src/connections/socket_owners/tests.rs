@@ -324,3 +324,19 @@ fn a_listener_with_too_many_owners_keeps_the_oldest_and_is_reported() {
         assert_eq!(classifiers.omitted_owners().is_some(), count > 16, "{count}, {is_shared}");
     }
 }
+
+#[test]
+fn a_search_that_confirms_all_owners_is_no_change() {
+    let proc = Proc::new();
+    let (server, mut owners) = (proc.run(1, 1, &[10, 11]), proc.owners());
+    let mut changes_during_searches = |processes: &[ProcessId]| {
+        let has_changed = |_: &u64| {
+            owners.update(&[scan(&[10], &[11, 12])], &namespaces(processes));
+            owners.have_changed()
+        };
+        (0..3 * REWALK_SCANS).filter(has_changed).count()
+    };
+    assert_eq!(changes_during_searches(&[server]), 1, "the first search");
+    assert_eq!(changes_during_searches(&[server, proc.run(2, 2, &[10])]), 1, "a new worker");
+    assert_eq!(changes_during_searches(&[]), 1, "the owners have ended");
+}
