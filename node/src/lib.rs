@@ -11,6 +11,7 @@ mod demo;
 mod hub;
 mod metrics;
 mod network;
+mod probes;
 mod requests;
 pub mod services_file;
 
@@ -19,12 +20,12 @@ pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
 pub use gossip::{secret, state_dir};
 pub use gossip_net::discovery;
 pub use probe;
+pub use probes::ProbeConfig;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use ui::{Access, RevokedLogins, has_page, peers};
 
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -41,21 +42,14 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
-use topology::fact::{SourceState, SourceStatus};
 use topology::{Cluster, HostId};
 
 use control_setup::ControlSetup;
 use demo::{DemoChannels, DemoTask};
 use hub::{Hub, HubChannels};
 use metrics::PeerMetrics;
-use probe::connections;
-use probe::cri;
-use probe::docker;
-use probe::host;
-use probe::names;
-use probe::process;
-use probe::schedule::EarlyRoundTrigger;
-use probe::{ProbeUpdate, SourceId};
+use probe::{connections, names};
+use probes::ProbeChannels;
 use requests::MeshStreams;
 
 /// Maximum time for the whole shutdown. A probe may have to finish its round, and browsers may close connections slowly.
@@ -82,22 +76,10 @@ const REQUEST_STREAMS_MAX: usize = 16;
 pub struct Config {
     /// Directory with the peer's key, epoch and lock file.
     pub state_dir: StateDir,
+    /// How to probe this host. `None`: the peer only shows what other peers report.
+    pub probes: Option<ProbeConfig>,
     /// Name to show instead of the machine's host name.
     pub hostname: Option<String>,
-    /// The `/proc` of the host.
-    pub proc_root: PathBuf,
-    /// Whether to probe this host.
-    pub probe: bool,
-    /// The daemons with Docker's API. `None` disables them.
-    pub docker: Option<docker::Config>,
-    /// containerd and CRI-O. Empty disables them.
-    pub cri: Vec<cri::Config>,
-    /// Sources of connections that are used besides the socket tables.
-    pub sources: connections::ConnectionSources,
-    /// Whether to find the names of remote addresses, from DNS answers on this host and by reverse lookups.
-    pub names: bool,
-    /// Names that the operator gave to services outside the cluster.
-    pub services: Vec<topology::services::ServiceRule>,
     /// Under which names the web server answers, and which proxies it trusts.
     pub access: Access,
     /// The limits of what people can do on this host, and the ways to log in.
@@ -207,15 +189,15 @@ pub async fn run(
     let (addresses, summed_addresses) = watch::channel(Arc::default());
     let sums = connections::SumChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
     let (viewed_at, viewers) = watch::channel(None);
-    let threads = if config.probe {
+    let threads = if let Some(config) = &config.probes {
         let viewers = probe::Viewers::new(viewers);
         let channels = ProbeChannels { updates, runtime_containers, flows_to_mark, sums, viewers };
-        start_probes(&config, mesh_addresses, channels, &stop, &mut tasks)?
+        probes::start(config, mesh_addresses, channels, &stop, &mut tasks).map_err(RunError::Thread)?
     } else {
         Vec::new()
     };
     let this_peer = ui::PeerAbout { id: peer.to_string(), hostname: hostname(&config), version: config.version };
-    let host_controls = config.probe.then(|| host_controls(&config, known_containers, &stop, &mut tasks));
+    let host_controls = config.probes.as_ref().map(|probes| host_controls(probes, &config.state_dir, known_containers, &stop, &mut tasks));
     let (to_web_server, from_peers) = mpsc::channel(REQUEST_STREAMS_MAX);
     tasks.spawn(requests::forward_incoming(incoming_requests, to_web_server).map(Ok));
     let streams = MeshStreams::new(request_opener, peers.clone());
@@ -309,7 +291,8 @@ fn start_demo(
 
 /// Creates the controls of this host. They end their terminal sessions when the peer stops.
 fn host_controls(
-    config: &Config,
+    config: &ProbeConfig,
+    state_dir: &StateDir,
     runtime_containers: watch::Receiver<probe::RuntimeContainers>,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
@@ -319,7 +302,7 @@ fn host_controls(
         config.docker.clone(),
         config.cri.clone(),
         runtime_containers,
-        config.state_dir.clone(),
+        state_dir.clone(),
     ));
     let (ending, stopping) = (controls.clone(), stop.clone());
     tasks.spawn(async move {
@@ -328,113 +311,6 @@ fn host_controls(
         Ok(())
     });
     controls
-}
-
-/// The channels between the probes and the rest of the program.
-struct ProbeChannels {
-    updates: probe::UpdateSender,
-    runtime_containers: watch::Sender<probe::RuntimeContainers>,
-    flows_to_mark: connections::FlowsToMark,
-    sums: connections::SumChannels,
-    viewers: probe::Viewers,
-}
-
-/// Starts the configured probes. A probe that fails later does not end the peer.
-fn start_probes(
-    config: &Config,
-    mesh_addresses: Vec<SocketAddr>,
-    ProbeChannels { updates, runtime_containers, flows_to_mark, sums, viewers }: ProbeChannels,
-    stop: &CancellationToken,
-    tasks: &mut JoinSet<io::Result<()>>,
-) -> Result<Vec<thread::JoinHandle<()>>, RunError> {
-    let (unmeasured, unreadable) = watch::channel(Arc::default());
-    let (table, processes) = watch::channel(Arc::default());
-    let (remotes, wanted) = watch::channel(Arc::default());
-    let [process_trigger, connection_trigger] = [EarlyRoundTrigger::default(), EarlyRoundTrigger::default()];
-    let root = &config.proc_root;
-
-    let host =
-        host::Config { proc_root: root.clone(), name: config.hostname.clone(), services: config.services.clone() };
-    let names = names::Config { received: sums.names.clone(), ..names::Config::new(root.clone()) };
-    let channels = connections::ConnectionProbeChannels {
-        updates: updates.clone(),
-        processes: processes.clone(),
-        nudge: connection_trigger.clone(),
-        nudge_processes: process_trigger.clone(),
-        remotes,
-        flows_to_mark,
-        sums,
-        viewers: viewers.clone(),
-    };
-    let joins = [
-        host::spawn(host, updates.clone(), stop.clone()),
-        process::spawn(
-            root.clone(),
-            process::ProcessProbeChannels {
-                updates: updates.clone(),
-                table,
-                unmeasured,
-                runtime_containers: runtime_containers.clone(),
-                viewers,
-            },
-            process_trigger.clone(),
-            stop.clone(),
-        ),
-        connections::spawn(root, config.sources, mesh_addresses, channels, stop.clone()),
-    ];
-    for join in joins {
-        tasks.spawn(join.map(|_| Ok(())));
-    }
-    tasks.spawn(nudge_on_new_processes(processes, connection_trigger, stop.clone()).map(Ok));
-    if config.names {
-        tasks.spawn(names::spawn(names, updates.clone(), wanted, stop.clone()).map(|_| Ok(())));
-    } else {
-        let reason = "switched off by --no-names: addresses outside the cluster have no names, and services are \
-                      recognised only by their networks";
-        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Names, reason.to_owned()).map(Ok));
-    }
-    for runtime in &config.cri {
-        let probe = cri::spawn(runtime.clone(), updates.clone(), runtime_containers.clone(), stop.clone());
-        tasks.spawn(probe.map(|_| Ok(())));
-    }
-    if config.cri.is_empty() {
-        let reason = "switched off by --no-cri: containers of containerd are found only through their cgroups, without \
-                      names and pods";
-        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Containerd, reason.to_owned()).map(Ok));
-    }
-    let Some(docker) = config.docker.clone() else {
-        let reason = "switched off by --no-docker: containers are found only through their cgroups, without names, \
-                     images and published ports";
-        tasks.spawn(report_disabled_source(updates, SourceId::Docker, reason.to_owned()).map(Ok));
-        return Ok(Vec::new());
-    };
-    let channels = docker::DockerProbeChannels {
-        updates,
-        runtime_containers,
-        nudge: Arc::new(move || process_trigger.trigger_early_round()),
-        unreadable,
-    };
-    tasks.spawn(docker::follow_users(docker.clone(), channels.clone(), stop.clone()).map(Ok));
-    let start = |daemon| docker::spawn(docker.clone(), daemon, channels.clone(), stop.clone());
-    docker::DAEMONS.into_iter().map(start).collect::<io::Result<_>>().map_err(RunError::Thread)
-}
-
-/// Reports that a source is disabled by the configuration.
-async fn report_disabled_source(updates: probe::UpdateSender, name: SourceId, reason: String) {
-    let off = SourceStatus { state: SourceState::Off, mode: "disabled".to_owned(), reason };
-    // Sending fails only if the hub has ended. Then nobody needs the status.
-    let _ = updates.send(ProbeUpdate::Status(name, off)).await;
-}
-
-/// Triggers an early scan of the connections when the process table changes, because new processes may have opened sockets.
-async fn nudge_on_new_processes(
-    mut processes: watch::Receiver<Arc<probe::ProcessTable>>,
-    connections: EarlyRoundTrigger,
-    stop: CancellationToken,
-) {
-    while let Some(Ok(())) = stop.run_until_cancelled(processes.changed()).await {
-        connections.trigger_early_round();
-    }
 }
 
 fn hostname(config: &Config) -> String {

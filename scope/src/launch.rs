@@ -5,10 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use node::probe::connections::ConnectionSources;
 use node::probe::host::{is_in_container, join_host_cgroups};
-use node::probe::{cri, docker};
-use node::services_file;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -65,27 +62,12 @@ async fn run(launch: LaunchArgs) -> Result<()> {
              --state-dir chooses a directory that stays"
         );
     }
-    ensure!(
-        launch.no_probe || launch.proc_root.join("stat").exists(),
-        "--proc-root {}: this is not a /proc directory",
-        launch.proc_root.display()
-    );
+    let probes = launch.probes()?;
     let listener = listen(launch.http_addr).await?;
     let address = listener.local_addr().context("cannot read the address of the HTTP listener")?;
-    let docker = match (launch.no_docker || launch.no_probe, &launch.docker_host) {
-        (true, _) => None,
-        (false, host) => {
-            let mut config = docker::Config::new(host.as_deref()).context("--docker-host")?;
-            config.variables = launch.show_env.into();
-            Some(config)
-        }
-    };
-    let cri = if launch.no_cri || launch.no_probe { Vec::new() } else { cri::Config::all(launch.show_env.into()) };
     if !launch.no_probe && !rustix::process::geteuid().is_root() {
         warn!("not root: connections of other users' processes are missing; `sudo scope launch` shows all");
     }
-    let services = launch.services.as_deref().map(services_file::read).transpose().context("--services")?;
-    let services = services.unwrap_or_default();
     let announcement = Announcement::new(&launch);
     let control = launch.control.config()?;
     let secret = launch.mesh.secret()?;
@@ -104,13 +86,7 @@ async fn run(launch: LaunchArgs) -> Result<()> {
     let config = node::Config {
         state_dir: state_dir.clone(),
         hostname: launch.hostname,
-        proc_root: launch.proc_root,
-        probe: !launch.no_probe,
-        docker,
-        cri,
-        sources: ConnectionSources { ebpf: !launch.no_ebpf, conntrack: !launch.no_conntrack },
-        names: !launch.no_names,
-        services,
+        probes,
         access: node::Access { host_names: names, trusted_proxies: launch.access.trusted_proxy },
         control,
         mesh: node::MeshConfig { listen: launch.mesh.mesh_addr, secret, discovery },

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use access::Level;
 use anyhow::{Context, Result};
-use node::probe::connections::ConnectionSources;
 use node::{ControlConfig, discovery};
 use tokio::net::TcpListener;
 use tracing::level_filters::LevelFilter;
@@ -43,13 +42,7 @@ async fn run(args: OpenArgs) -> Result<()> {
     let config = node::Config {
         state_dir,
         hostname: None,
-        proc_root: "/proc".into(),
-        probe: false,
-        docker: None,
-        cri: Vec::new(),
-        sources: ConnectionSources { ebpf: false, conntrack: false },
-        names: false,
-        services: Vec::new(),
+        probes: None,
         access: node::Access { host_names: Vec::new(), trusted_proxies: Vec::new() },
         control: ControlConfig {
             // This machine itself is not controlled.

@@ -4,11 +4,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use access::Level;
+use anyhow::{Context, Result, ensure};
 use clap::builder::FalseyValueParser;
 use clap::{Args, ValueEnum};
-use node::DEMO_CONTAINERS_MAX;
 use node::discovery::PeerAddress;
-use node::probe::docker::ShownVariables;
+use node::probe::connections::ConnectionSources;
+use node::probe::cri;
+use node::probe::docker::{self, ShownVariables};
+use node::{DEMO_CONTAINERS_MAX, ProbeConfig, services_file};
 
 use super::control::ControlArgs;
 use super::mesh::MeshArgs;
@@ -139,6 +142,33 @@ impl LaunchArgs {
             self.mesh.isolate();
         }
         self
+    }
+
+    /// The configuration of the probes. `None` if this host is not observed.
+    ///
+    /// # Errors
+    /// If a flag names a wrong directory, daemon or file.
+    pub(crate) fn probes(&self) -> Result<Option<ProbeConfig>> {
+        if self.no_probe {
+            return Ok(None);
+        }
+        let proc_root = self.proc_root.clone();
+        ensure!(proc_root.join("stat").exists(), "--proc-root {}: this is not a /proc directory", proc_root.display());
+        let docker = (!self.no_docker).then(|| docker::Config::new(self.docker_host.as_deref()));
+        let mut docker = docker.transpose().context("--docker-host")?;
+        if let Some(docker) = &mut docker {
+            docker.variables = self.show_env.into();
+        }
+        let services = self.services.as_deref().map(services_file::read).transpose().context("--services")?;
+        Ok(Some(ProbeConfig {
+            hostname: self.hostname.clone(),
+            proc_root,
+            docker,
+            cri: if self.no_cri { Vec::new() } else { cri::Config::all(self.show_env.into()) },
+            sources: ConnectionSources { ebpf: !self.no_ebpf, conntrack: !self.no_conntrack },
+            names: !self.no_names,
+            services: services.unwrap_or_default(),
+        }))
     }
 }
 

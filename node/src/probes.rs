@@ -1,0 +1,144 @@
+//! Starts the probes of this host, and connects them with each other.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread;
+
+use futures_util::FutureExt as _;
+use probe::schedule::EarlyRoundTrigger;
+use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use topology::fact::{SourceState, SourceStatus};
+
+/// Which sources of facts a peer reads, and where it finds them.
+#[derive(Clone, Debug)]
+pub struct ProbeConfig {
+    /// Name to show instead of the machine's host name.
+    pub hostname: Option<String>,
+    /// The `/proc` of the host.
+    pub proc_root: PathBuf,
+    /// The daemons with Docker's API. `None` disables them.
+    pub docker: Option<docker::Config>,
+    /// containerd and CRI-O. Empty disables them.
+    pub cri: Vec<cri::Config>,
+    /// Sources of connections that are used besides the socket tables.
+    pub sources: connections::ConnectionSources,
+    /// Whether to find the names of remote addresses, from DNS answers on this host and by reverse lookups.
+    pub names: bool,
+    /// Names that the operator gave to services outside the cluster.
+    pub services: Vec<topology::services::ServiceRule>,
+}
+
+/// The channels between the probes and the rest of the program.
+pub(crate) struct ProbeChannels {
+    pub(crate) updates: probe::UpdateSender,
+    pub(crate) runtime_containers: watch::Sender<probe::RuntimeContainers>,
+    pub(crate) flows_to_mark: connections::FlowsToMark,
+    pub(crate) sums: connections::SumChannels,
+    pub(crate) viewers: probe::Viewers,
+}
+
+/// Starts the configured probes. A probe that fails later does not end the peer.
+///
+/// # Errors
+/// If a thread cannot be started.
+pub(crate) fn start(
+    config: &ProbeConfig,
+    mesh_addresses: Vec<SocketAddr>,
+    ProbeChannels { updates, runtime_containers, flows_to_mark, sums, viewers }: ProbeChannels,
+    stop: &CancellationToken,
+    tasks: &mut JoinSet<io::Result<()>>,
+) -> io::Result<Vec<thread::JoinHandle<()>>> {
+    let (unmeasured, unreadable) = watch::channel(Arc::default());
+    let (table, processes) = watch::channel(Arc::default());
+    let (remotes, wanted) = watch::channel(Arc::default());
+    let [process_trigger, connection_trigger] = [EarlyRoundTrigger::default(), EarlyRoundTrigger::default()];
+    let root = &config.proc_root;
+
+    let host =
+        host::Config { proc_root: root.clone(), name: config.hostname.clone(), services: config.services.clone() };
+    let names = names::Config { received: sums.names.clone(), ..names::Config::new(root.clone()) };
+    let channels = connections::ConnectionProbeChannels {
+        updates: updates.clone(),
+        processes: processes.clone(),
+        nudge: connection_trigger.clone(),
+        nudge_processes: process_trigger.clone(),
+        remotes,
+        flows_to_mark,
+        sums,
+        viewers: viewers.clone(),
+    };
+    let joins = [
+        host::spawn(host, updates.clone(), stop.clone()),
+        process::spawn(
+            root.clone(),
+            process::ProcessProbeChannels {
+                updates: updates.clone(),
+                table,
+                unmeasured,
+                runtime_containers: runtime_containers.clone(),
+                viewers,
+            },
+            process_trigger.clone(),
+            stop.clone(),
+        ),
+        connections::spawn(root, config.sources, mesh_addresses, channels, stop.clone()),
+    ];
+    for join in joins {
+        tasks.spawn(join.map(|_| Ok(())));
+    }
+    tasks.spawn(nudge_on_new_processes(processes, connection_trigger, stop.clone()).map(Ok));
+    if config.names {
+        tasks.spawn(names::spawn(names, updates.clone(), wanted, stop.clone()).map(|_| Ok(())));
+    } else {
+        let reason = "switched off by --no-names: addresses outside the cluster have no names, and services are \
+                      recognised only by their networks";
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Names, reason.to_owned()).map(Ok));
+    }
+    for runtime in &config.cri {
+        let probe = cri::spawn(runtime.clone(), updates.clone(), runtime_containers.clone(), stop.clone());
+        tasks.spawn(probe.map(|_| Ok(())));
+    }
+    if config.cri.is_empty() {
+        let reason = "switched off by --no-cri: containers of containerd are found only through their cgroups, without \
+                      names and pods";
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Containerd, reason.to_owned()).map(Ok));
+    }
+    let Some(docker) = config.docker.clone() else {
+        let reason = "switched off by --no-docker: containers are found only through their cgroups, without names, \
+                     images and published ports";
+        tasks.spawn(report_disabled_source(updates, SourceId::Docker, reason.to_owned()).map(Ok));
+        return Ok(Vec::new());
+    };
+    let channels = docker::DockerProbeChannels {
+        updates,
+        runtime_containers,
+        nudge: Arc::new(move || process_trigger.trigger_early_round()),
+        unreadable,
+    };
+    tasks.spawn(docker::follow_users(docker.clone(), channels.clone(), stop.clone()).map(Ok));
+    let start = |daemon| docker::spawn(docker.clone(), daemon, channels.clone(), stop.clone());
+    docker::DAEMONS.into_iter().map(start).collect()
+}
+
+/// Reports that a source is disabled by the configuration.
+async fn report_disabled_source(updates: probe::UpdateSender, name: SourceId, reason: String) {
+    let off = SourceStatus { state: SourceState::Off, mode: "disabled".to_owned(), reason };
+    // Sending fails only if the hub has ended. Then nobody needs the status.
+    let _ = updates.send(ProbeUpdate::Status(name, off)).await;
+}
+
+/// Triggers an early scan of the connections when the process table changes, because new processes may have opened sockets.
+async fn nudge_on_new_processes(
+    mut processes: watch::Receiver<Arc<probe::ProcessTable>>,
+    connections: EarlyRoundTrigger,
+    stop: CancellationToken,
+) {
+    while let Some(Ok(())) = stop.run_until_cancelled(processes.changed()).await {
+        connections.trigger_early_round();
+    }
+}
