@@ -335,6 +335,7 @@ impl Hub {
         let host_ids: Vec<HostId> = peers.iter().map(|peer| self.host_id(peer.origin.peer)).collect();
         let cluster = self.cluster.borrow().clone();
         self.mesh_status.rejected_peer = self.links.problem();
+        self.mesh_status.packet_loss = self.links.packet_loss();
         self.mesh_status.backlog = self.publisher.backlog(now);
         self.mesh_status.reached_limits = self.mesh.reached_limits().collect();
         let report = self.mesh_status.report(wall_clock(), (&peers, &host_ids), &cluster, &self.links.discovery());

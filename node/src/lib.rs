@@ -162,6 +162,7 @@ pub async fn run(
         listen,
         problems: Vec::new(),
         rejected_peer: None,
+        packet_loss: None,
         reached_limits: Vec::new(),
         backlog: gossip::Backlog::default(),
     };

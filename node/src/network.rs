@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use gossip::mesh::{DisconnectReason, Input, Output, PeerLiveness, PeerStatus};
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
 use gossip_net::swarm::{
-    self, DialError, IncomingRequestStream, NetworkCommand, NetworkEvent, RequestOpener, SwarmHandle, SwarmStartError,
+    self, DialError, IncomingRequestStream, NetworkCommand, NetworkEvent, Paths, RequestOpener, SwarmHandle,
+    SwarmStartError,
 };
 use tokio::runtime::{self, Handle};
 use tokio::sync::{mpsc, watch};
@@ -41,6 +42,7 @@ pub(crate) struct NetworkChannels {
     view: watch::Sender<MeshAddresses>,
     status: watch::Receiver<DiscoveryStatus>,
     rejected: Option<RejectedPeer>,
+    paths: Paths,
     /// Addresses of local bridges. Updated by [`NetworkChannels::addresses`].
     bridges: BTreeSet<IpAddr>,
 }
@@ -98,7 +100,7 @@ pub(crate) async fn start(
     discovery: discovery::Config,
     stop: CancellationToken,
 ) -> Result<StartedNetwork, SwarmStartError> {
-    let SwarmHandle { listens, addresses, commands, events, requests, incoming_requests, task, .. } =
+    let SwarmHandle { listens, addresses, commands, events, requests, incoming_requests, paths, task, .. } =
         swarm::start(swarm, stop.clone()).await?;
     let (found_out, found) = mpsc::channel(FOUND_MAX);
     let (view, seen) = watch::channel(MeshAddresses::default());
@@ -113,6 +115,7 @@ pub(crate) async fn start(
         view,
         status,
         rejected: None,
+        paths,
         bridges: BTreeSet::new(),
     };
     Ok(StartedNetwork {
@@ -137,6 +140,7 @@ impl NetworkChannels {
             view: watch::channel(MeshAddresses::default()).0,
             status: watch::channel(DiscoveryStatus::default()).1,
             rejected: None,
+            paths: Paths::default(),
             bridges: BTreeSet::new(),
         }
     }
@@ -169,6 +173,11 @@ impl NetworkChannels {
     pub(crate) fn problem(&self) -> Option<String> {
         let rejected = self.rejected.as_ref()?;
         (rejected.at.elapsed() < REJECTED_PEER_SHOWN_FOR).then(|| rejected.problem.clone())
+    }
+
+    /// The message about network paths that lose large packets.
+    pub(crate) fn packet_loss(&self) -> Option<String> {
+        self.paths.packet_loss().map(|loss| loss.to_string())
     }
 
     fn reject_secret(&mut self, address: SocketAddr) {

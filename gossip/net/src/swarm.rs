@@ -23,6 +23,8 @@
 //! unused connection is closed.
 //!
 //! **Requests** use [streams](RequestStream) on separate connections, see [`RequestOpener`].
+//!
+//! **Paths that lose large packets** get connections with smaller segments, see [`Paths`].
 
 mod address;
 mod admission;
@@ -34,6 +36,7 @@ mod link;
 mod listen;
 mod mux;
 mod neighbour;
+mod path;
 mod requests;
 mod secret_check;
 mod substreams;
@@ -53,6 +56,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use dial::DialError;
 pub use link::LinkDownReason;
+pub use path::{PacketLoss, Paths, check_path};
 pub use requests::{
     DialBackCall, DialBackCalls, IncomingRequestStream, RequestOpener, RequestStream, RequestStreamError,
 };
@@ -244,6 +248,8 @@ pub struct SwarmHandle {
     pub requests: RequestOpener,
     /// The streams that other peers open. If this receiver is dropped, they are refused.
     pub incoming_requests: mpsc::Receiver<IncomingRequestStream>,
+    /// The network paths that lose large packets.
+    pub paths: Paths,
     /// The driver's task. It ends after all connections are closed.
     pub task: JoinHandle<()>,
 }
@@ -279,20 +285,22 @@ pub async fn start(config: Config, shutdown: CancellationToken) -> Result<SwarmH
     let peer = PeerId::try_from(config.keypair.public())?;
     let stop_requests = shutdown.child_token();
     let (addresses_out, addresses) = watch::channel(Vec::new());
+    let paths = Paths::default();
     let RequestParts { service, acceptor, opener: requests, incoming: incoming_requests } =
-        RequestService::create(&config, peer, addresses.clone(), stop_requests.clone())?;
-    let mut swarm = behaviour::swarm(&config, acceptor)?;
+        RequestService::create(&config, peer, addresses.clone(), paths.clone(), stop_requests.clone())?;
+    let mut swarm = behaviour::swarm(&config, acceptor, paths.clone())?;
     let listeners = listen::listen(&mut swarm, &config.listen)?;
     let (commands, commands_in) = mpsc::channel(COMMANDS_MAX);
     let (events_out, events) = mpsc::channel(EVENTS_MAX);
     let mut driver = driver::Driver::new(swarm, listeners, addresses_out, &config, peer);
     let listens = driver.until_listening().await;
+    let checks = stop_requests.clone().run_until_cancelled_owned(paths.clone().run_checks());
     let task = tokio::spawn(async move {
         let driver = async move {
             driver.run(commands_in, events_out, shutdown).await;
             stop_requests.cancel(); // the driver also ends if all command senders are dropped
         };
-        tokio::join!(driver, service.run());
+        tokio::join!(driver, service.run(), checks);
     });
-    Ok(SwarmHandle { peer, listens, addresses, commands, events, requests, incoming_requests, task })
+    Ok(SwarmHandle { peer, listens, addresses, commands, events, requests, incoming_requests, paths, task })
 }

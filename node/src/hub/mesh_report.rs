@@ -19,6 +19,8 @@ pub(crate) struct LocalMeshStatus {
     pub(crate) problems: Vec<String>,
     /// Message about a peer that was rejected because it has a different secret or none.
     pub(crate) rejected_peer: Option<String>,
+    /// Message about network paths that lose large packets.
+    pub(crate) packet_loss: Option<String>,
     /// Limits of the mesh that were reached in the last minutes.
     pub(crate) reached_limits: Vec<ReachedLimit>,
     /// Changes of this host that are not published yet.
@@ -37,6 +39,7 @@ impl LocalMeshStatus {
         let me = peers.first();
         let mut problems = self.problems.clone();
         problems.extend(self.rejected_peer.clone());
+        problems.extend(self.packet_loss.clone());
         problems.extend(self.reached_limits.iter().map(|limit| self.limit_problem(limit)));
         problems.extend(failed("cannot register in DNS", &discovery.dns));
         // Most hosts do not run weaveDNS, so its absence is no problem.

@@ -36,6 +36,7 @@ fn hub(limits: ReplicaLimits) -> (Hub, watch::Receiver<Cluster>) {
         listen: Vec::new(),
         problems: Vec::new(),
         rejected_peer: None,
+        packet_loss: None,
         reached_limits: Vec::new(),
         backlog: gossip::Backlog::default(),
     };

@@ -7,6 +7,7 @@ use libp2p::connection_limits::{self, ConnectionLimits};
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::{identify, memory_connection_limits, ping};
 
+use super::path::Paths;
 use super::requests::ConnectionAcceptor;
 use super::transport::transport;
 use super::{Config, SwarmStartError, admission, substreams};
@@ -71,8 +72,9 @@ impl Behaviour {
 pub(super) fn swarm(
     config: &Config,
     requests: ConnectionAcceptor,
+    paths: Paths,
 ) -> Result<libp2p::Swarm<Behaviour>, SwarmStartError> {
-    let transport = transport(&config.keypair, config.secret.as_ref(), requests)
+    let transport = transport(&config.keypair, config.secret.as_ref(), requests, paths)
         .map_err(|it| SwarmStartError::Noise(it.to_string()))?;
     let settings =
         libp2p::swarm::Config::with_tokio_executor().with_idle_connection_timeout(IDLE_MAX).with_smart_dial();

@@ -112,6 +112,7 @@ impl DialError {
             ErrorKind::ConnectionRefused => DialError::Refused,
             ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable => DialError::Unreachable,
             ErrorKind::TimedOut => DialError::Timeout,
+            ErrorKind::InvalidData => DialError::NotScope, // a wrong answer to the size test
             kind if is_closed(kind) => DialError::Dropped,
             _ => DialError::Other(error.to_string()),
         }

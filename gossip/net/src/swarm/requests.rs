@@ -29,7 +29,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use libp2p::noise;
-use libp2p::tcp::tokio::TcpStream;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -44,6 +43,7 @@ use limits::{ConnectionLimits, NetworkLimit, STREAMS_MAX, SharedLimits};
 pub use opener::{RequestOpener, RequestStreamError};
 pub use stream::RequestStream;
 
+use super::path::{MeshSocket, Paths};
 use super::{Config, SwarmStartError, transport};
 use gossip::PeerId;
 
@@ -68,7 +68,7 @@ pub struct IncomingRequestStream {
 pub(super) struct RequestService {
     noise: noise::Config,
     /// Connections that other peers have dialled, before their handshake.
-    sockets: mpsc::Receiver<(TcpStream, SocketAddr)>,
+    sockets: mpsc::Receiver<(MeshSocket, SocketAddr)>,
     /// Connections on which other peers will open streams, whichever side has dialled.
     connections: mpsc::Receiver<AuthenticatedConnection>,
     opener: RequestOpener,
@@ -93,6 +93,7 @@ impl RequestService {
         config: &Config,
         us: PeerId,
         own_addresses: watch::Receiver<Vec<SocketAddr>>,
+        paths: Paths,
         stop: CancellationToken,
     ) -> Result<RequestParts, SwarmStartError> {
         let noise = transport::noise(&config.keypair, config.secret.as_ref())
@@ -102,7 +103,7 @@ impl RequestService {
         // There is room for all streams that can be open at the same time, so a burst of requests is not refused.
         let (incoming_out, incoming) = mpsc::channel(STREAMS_MAX);
         let (tasks, idle_max) = (TaskTracker::new(), config.request_idle_max);
-        let dialer = RequestDialer { noise: noise.clone(), own_addresses };
+        let dialer = RequestDialer { noise: noise.clone(), own_addresses, paths };
         let opener = RequestOpener::new(us, dialer, to_serve, idle_max, tasks.clone(), stop.clone());
         let service = RequestService {
             noise,
@@ -133,7 +134,7 @@ impl RequestService {
     }
 
     /// Starts the handshake of a connection that another peer has dialled.
-    fn authenticate(&self, socket: TcpStream, address: SocketAddr, handshakes: &Arc<NetworkLimit>) {
+    fn authenticate(&self, socket: MeshSocket, address: SocketAddr, handshakes: &Arc<NetworkLimit>) {
         let Some(place) = handshakes.take(address.ip()) else {
             return debug!(%address, "connection for requests refused: too many handshakes are pending");
         };

@@ -55,7 +55,11 @@ impl Rogue {
         let config = config();
         let peer = PeerId::try_from(config.keypair.public()).unwrap();
         let (requests, _) = ConnectionAcceptor::new();
-        Rogue { swarm: behaviour::swarm(&config, requests).unwrap(), peer, connection: ConnectionId::new_unchecked(0) }
+        Rogue {
+            swarm: behaviour::swarm(&config, requests, Paths::default()).unwrap(),
+            peer,
+            connection: ConnectionId::new_unchecked(0),
+        }
     }
 
     async fn connect(&mut self, to: SocketAddr) {
@@ -132,7 +136,7 @@ async fn a_peer_that_speaks_another_protocol_is_reported_with_its_version() {
     let mut honest = honest().await;
     let Config { keypair, .. } = config();
     let (requests, _incoming) = ConnectionAcceptor::new();
-    let transport = transport(&keypair, None, requests).unwrap();
+    let transport = transport(&keypair, None, requests, Paths::default()).unwrap();
     let identify = identify::Config::new("scope/2".to_owned(), keypair.public());
     let identify = identify::Behaviour::new(identify.with_agent_version("scope/9.0.0".to_owned()));
     let settings = libp2p::swarm::Config::with_tokio_executor();

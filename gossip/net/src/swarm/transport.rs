@@ -1,4 +1,4 @@
-//! Sets up connections: TCP, then Noise, then Yamux. If a step fails, the error names the step. Incoming connections for
+//! Sets up connections: TCP with its [size test](super::path), then Noise, then Yamux. If a step fails, the error names the step. Incoming connections for
 //! [requests](super::requests) leave the transport after the first step.
 
 use std::error::Error;
@@ -11,10 +11,12 @@ use libp2p::core::transport::Boxed;
 use libp2p::core::transport::timeout::TransportTimeoutError;
 use libp2p::core::upgrade::{NegotiationError, Version};
 use libp2p::swarm::derive_prelude::Either;
-use libp2p::{TransportError, noise, tcp};
+use libp2p::{TransportError, noise};
 use libp2p_identity::Keypair;
 
+use super::address::socket_address;
 use super::mux::Yamux;
+use super::path::{PathTransport, Paths};
 use super::requests::{ConnectionAcceptor, HandedOver};
 use super::secret_check::SecretCheck;
 use gossip::secret::{ClusterSecret, OPEN_PROLOGUE};
@@ -30,14 +32,20 @@ pub(super) fn transport(
     keypair: &Keypair,
     secret: Option<&ClusterSecret>,
     requests: ConnectionAcceptor,
+    paths: Paths,
 ) -> Result<Boxed<(libp2p::PeerId, StreamMuxerBox)>, noise::Error> {
-    Ok(tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
+    Ok(PathTransport::new(paths.clone())
         .and_then(move |socket, endpoint| requests.filter(socket, endpoint))
         .upgrade(Version::V1Lazy)
         .authenticate(SecretCheck(noise(keypair, secret)?))
         .multiplex(Yamux)
         .timeout(HANDSHAKE_MAX)
-        .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)))
+        .map(move |(peer, muxer), endpoint| {
+            if let Some(remote) = socket_address(endpoint.get_remote_address()).filter(|_| endpoint.is_listener()) {
+                paths.on_authenticated(remote);
+            }
+            (peer, StreamMuxerBox::new(muxer))
+        })
         .map_err(TransportFailure::from)
         .boxed())
 }

@@ -4,15 +4,15 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use futures::{StreamExt, TryFutureExt as _};
 use libp2p::noise;
-use libp2p::tcp::tokio::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::handshake::{self, AuthenticatedConnection, Purpose, broken, in_time};
 use crate::swarm::dial::DialError;
+use crate::swarm::path::{MeshSocket, Paths};
 use gossip::PeerId;
 
 /// Time after which the next address is dialled, although the previous one has not answered yet. The value is from Happy
@@ -28,6 +28,7 @@ pub(super) struct RequestDialer {
     pub(super) noise: noise::Config,
     /// The addresses that this peer listens on.
     pub(super) own_addresses: watch::Receiver<Vec<SocketAddr>>,
+    pub(super) paths: Paths,
 }
 
 impl RequestDialer {
@@ -50,7 +51,7 @@ impl RequestDialer {
         let mut furthest = None;
         loop {
             if let Some(address) = addresses.next() {
-                connects.push(connect(address));
+                connects.push(self.connect(address));
             }
             if connects.is_empty() && handshakes.is_empty() {
                 return Err(furthest.map_or(DialError::Itself, |(_, reason)| reason));
@@ -78,13 +79,18 @@ impl RequestDialer {
         }
     }
 
+    async fn connect(&self, address: SocketAddr) -> Result<(MeshSocket, SocketAddr), DialError> {
+        Ok((in_time(self.paths.connect(address).map_err(broken)).await?, address))
+    }
+
     async fn initiate(
         &self,
         peer: PeerId,
-        socket: TcpStream,
+        socket: MeshSocket,
         address: SocketAddr,
         purpose: Purpose,
     ) -> Result<AuthenticatedConnection, DialError> {
+        let socket = in_time(self.paths.test(socket, address).map_err(broken)).await?;
         let connection = handshake::initiate(self.noise.clone(), socket, address, purpose).await?;
         if connection.peer == peer { Ok(connection) } else { Err(DialError::WrongPeer { found: connection.peer }) }
     }
@@ -93,10 +99,4 @@ impl RequestDialer {
 /// Ranks an error. An answer from the wrong peer ranks lowest, because it says little about the wanted peer.
 fn ranked(reason: DialError) -> (bool, DialError) {
     (!matches!(reason, DialError::WrongPeer { .. }), reason)
-}
-
-async fn connect(address: SocketAddr) -> Result<(TcpStream, SocketAddr), DialError> {
-    let socket = in_time(async { tokio::net::TcpStream::connect(address).await.map_err(broken) }).await?;
-    socket.set_nodelay(true).map_err(broken)?;
-    Ok((TcpStream(socket), address))
 }

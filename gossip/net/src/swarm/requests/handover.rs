@@ -4,16 +4,16 @@
 use std::net::SocketAddr;
 
 use libp2p::core::ConnectedPoint;
-use libp2p::tcp::tokio::TcpStream;
 use tokio::sync::mpsc;
 
 use super::HANDSHAKES_MAX;
 use super::handshake::PREFACE;
 use crate::swarm::address::socket_address;
+use crate::swarm::path::MeshSocket;
 
 /// Gives incoming connections to the request service.
 #[derive(Clone)]
-pub(in crate::swarm) struct ConnectionAcceptor(mpsc::Sender<(TcpStream, SocketAddr)>);
+pub(in crate::swarm) struct ConnectionAcceptor(mpsc::Sender<(MeshSocket, SocketAddr)>);
 
 /// The connection is for requests, so the request service has it now. libp2p sees this as a failed connection.
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +22,7 @@ pub(in crate::swarm) struct HandedOver;
 
 impl ConnectionAcceptor {
     /// The acceptor, and the queue for the request service.
-    pub(in crate::swarm) fn new() -> (ConnectionAcceptor, mpsc::Receiver<(TcpStream, SocketAddr)>) {
+    pub(in crate::swarm) fn new() -> (ConnectionAcceptor, mpsc::Receiver<(MeshSocket, SocketAddr)>) {
         let (accepted, sockets) = mpsc::channel(HANDSHAKES_MAX);
         (ConnectionAcceptor(accepted), sockets)
     }
@@ -31,12 +31,11 @@ impl ConnectionAcceptor {
     /// many already wait.
     pub(in crate::swarm) async fn filter(
         self,
-        socket: TcpStream,
+        socket: MeshSocket,
         endpoint: ConnectedPoint,
-    ) -> Result<TcpStream, HandedOver> {
+    ) -> Result<MeshSocket, HandedOver> {
         let ConnectedPoint::Listener { send_back_addr, .. } = endpoint else { return Ok(socket) };
-        let mut first = [0];
-        if socket.0.peek(&mut first).await.is_err() || !PREFACE.starts_with(&first) {
+        if socket.peek().await != Some(PREFACE[0]) {
             return Ok(socket);
         }
         if let Some(address) = socket_address(&send_back_addr) {

@@ -8,9 +8,9 @@ use futures::io::{AsyncRead, AsyncWrite};
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use libp2p::core::upgrade::{InboundConnectionUpgrade as _, OutboundConnectionUpgrade as _};
 use libp2p::noise;
-use libp2p::tcp::tokio::TcpStream;
 
 use crate::swarm::dial::{DenialReason, DialError};
+use crate::swarm::path::MeshSocket;
 use crate::swarm::transport::{HANDSHAKE_MAX, TransportFailure};
 use gossip::PeerId;
 
@@ -41,7 +41,7 @@ pub(super) struct AuthenticatedConnection {
 /// Does the handshake of the side that has dialled.
 pub(super) async fn initiate(
     noise: noise::Config,
-    mut socket: TcpStream,
+    mut socket: MeshSocket,
     address: SocketAddr,
     purpose: Purpose,
 ) -> Result<AuthenticatedConnection, DialError> {
@@ -56,7 +56,7 @@ pub(super) async fn initiate(
 /// Does the handshake of the side that listens.
 pub(super) async fn respond(
     noise: noise::Config,
-    mut socket: TcpStream,
+    mut socket: MeshSocket,
     address: SocketAddr,
 ) -> Result<(AuthenticatedConnection, Purpose), DialError> {
     in_time(async {
@@ -80,14 +80,14 @@ pub(super) fn broken(error: io::Error) -> DialError {
     DialError::from_failure(&TransportFailure::Tcp(error))
 }
 
-async fn read_preface(socket: &mut TcpStream) -> Result<(), DialError> {
+async fn read_preface(socket: &mut MeshSocket) -> Result<(), DialError> {
     let mut preface = [0; PREFACE.len()];
     socket.read_exact(&mut preface).await.map_err(broken)?;
     if preface == *PREFACE { Ok(()) } else { Err(DialError::NotScope) }
 }
 
 fn authenticated(
-    handshake: Result<(libp2p::PeerId, noise::Output<TcpStream>), noise::Error>,
+    handshake: Result<(libp2p::PeerId, noise::Output<MeshSocket>), noise::Error>,
     address: SocketAddr,
 ) -> Result<AuthenticatedConnection, DialError> {
     let (peer, socket) = handshake.map_err(|error| DialError::from_failure(&TransportFailure::of_noise(&error)))?;

@@ -44,6 +44,7 @@ async fn rogue(honest: &SwarmHandle) -> Box<dyn Socket> {
     let dialer = RequestDialer {
         noise: transport::noise(&Keypair::generate_ed25519(), None).unwrap(),
         own_addresses: watch::channel(Vec::new()).1,
+        paths: Paths::default(),
     };
     within(dialer.dial(honest.peer, &honest.listens, Purpose::Request, || {})).await.unwrap().socket
 }
@@ -117,7 +118,7 @@ async fn rogue_listener(answer: Vec<u8>) -> (PeerId, SocketAddr) {
     tokio::spawn(async move {
         let mut open = Vec::new();
         while let Ok((socket, from)) = listener.accept().await {
-            let (mut connection, _) = handshake::respond(noise.clone(), TcpStream(socket), from).await.unwrap();
+            let (mut connection, _) = handshake::respond(noise.clone(), socket.into(), from).await.unwrap();
             connection.socket.write_all(&answer).await.unwrap();
             connection.socket.flush().await.unwrap();
             open.push(connection);

@@ -1,0 +1,53 @@
+//! The TCP transport for libp2p. It dials with its own sockets, because libp2p has no option for the segment size.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use libp2p::core::transport::{DialOpts, ListenerId, TransportEvent};
+use libp2p::{Multiaddr, Transport, TransportError, tcp};
+
+use super::{MeshSocket, Paths};
+use crate::swarm::address::socket_address;
+
+/// Dials and accepts TCP connections, and does their size test.
+pub(in crate::swarm) struct PathTransport {
+    listeners: tcp::tokio::Transport,
+    paths: Paths,
+}
+
+impl PathTransport {
+    pub(in crate::swarm) fn new(paths: Paths) -> PathTransport {
+        PathTransport { listeners: tcp::tokio::Transport::new(tcp::Config::default().nodelay(true)), paths }
+    }
+}
+
+impl Transport for PathTransport {
+    type Output = MeshSocket;
+    type Error = io::Error;
+    type ListenerUpgrade = BoxFuture<'static, io::Result<MeshSocket>>;
+    type Dial = BoxFuture<'static, io::Result<MeshSocket>>;
+
+    fn listen_on(&mut self, id: ListenerId, address: Multiaddr) -> Result<(), TransportError<io::Error>> {
+        self.listeners.listen_on(id, address)
+    }
+
+    fn remove_listener(&mut self, id: ListenerId) -> bool {
+        self.listeners.remove_listener(id)
+    }
+
+    fn dial(&mut self, address: Multiaddr, _: DialOpts) -> Result<Self::Dial, TransportError<io::Error>> {
+        let valid = socket_address(&address).filter(|it| it.port() != 0 && !it.ip().is_unspecified());
+        let (address, paths) = (valid.ok_or(TransportError::MultiaddrNotSupported(address))?, self.paths.clone());
+        Ok(async move { paths.test(paths.connect(address).await?, address).await }.boxed())
+    }
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<TransportEvent<Self::ListenerUpgrade, io::Error>> {
+        Pin::new(&mut self.listeners).poll(cx).map(|event| {
+            let paths = self.paths.clone();
+            event.map_upgrade(|accepted| async move { paths.answer(accepted.await?.0.into()).await }.boxed())
+        })
+    }
+}
