@@ -17,6 +17,7 @@ mod discovery;
 mod dist;
 mod edges;
 mod gauges;
+mod large_packets;
 mod launch;
 mod matrix;
 mod mesh;
