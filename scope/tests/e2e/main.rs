@@ -36,3 +36,4 @@ mod runtimes;
 mod scale;
 mod secret;
 mod shop;
+mod slow_dns;

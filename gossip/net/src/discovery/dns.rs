@@ -27,7 +27,7 @@ pub struct Config {
     /// The key that signs updates. Without a key, this peer sends no updates, so only weaveDNS can register it.
     pub update_key: Option<TsigKey>,
     /// Access to weaveDNS. This peer is registered in weaveDNS. The mesh's name is looked up in weaveDNS if the lookup
-    /// with `server` fails. `None`: weaveDNS is not used.
+    /// with `server` fails or is slow. `None`: weaveDNS is not used.
     pub weave: Option<WeaveConfig>,
     /// Port of peers whose IP address is known without a port. It is [`MESH_PORT`] by default. Change it only if all
     /// peers of the mesh listen on another port.

@@ -15,7 +15,7 @@ use super::resolve::{self, LookupError, NameServer, ResolvedAddresses};
 use super::status::{DiscoveryStatus, LookupOutcome, LookupStatus};
 use super::{Config, lookup_schedule};
 
-/// Maximum number of parallel lookups. Each lookup needs some sockets, and takes up to ten seconds if no server answers.
+/// Maximum number of parallel lookups. Each lookup needs some sockets, and takes five seconds if no server answers.
 const LOOKUPS_AT_ONCE: usize = 16;
 
 /// Interval at which an address that needs no lookup is reported again, because the receiver may have stopped dialling
@@ -37,7 +37,7 @@ pub(super) struct PeerNameLookup {
     name: Name,
     /// Port for addresses that are found without a port.
     port: u16,
-    /// The servers to ask, in this order.
+    /// The servers to ask. Each has a short head start on the next one.
     servers: Vec<NameServer>,
 }
 
@@ -50,7 +50,7 @@ enum Name {
 /// All names and addresses to look up: the peers of the command line in their order, then the mesh's name.
 ///
 /// The name of a peer is looked up with the system's resolver, because people expect the hosts file to work. If this lookup
-/// fails, the configured DNS server is asked. For the mesh's name, the configured DNS server is asked first, because it
+/// fails or is slow, the configured DNS server is asked too. For the mesh's name, the configured DNS server is asked first, because it
 /// stores the name. If no server is configured, the system's resolver is asked instead. weaveDNS is asked last, because its
 /// address is only a guess.
 pub(super) fn targets(config: &Config) -> Vec<LookupTarget> {
@@ -93,6 +93,19 @@ pub(super) fn pending(targets: &[LookupTarget]) -> Vec<LookupStatus> {
     targets.iter().map(pending).collect()
 }
 
+/// Looks up each target once.
+pub(super) async fn once(targets: &[LookupTarget]) -> Vec<LookupStatus> {
+    let turns = &Semaphore::new(LOOKUPS_AT_ONCE);
+    let each = targets.iter().zip(pending(targets)).map(|(target, mut status)| async move {
+        if let LookupTarget::Name(question) = target {
+            let _turn = turns.acquire().await;
+            status.outcome = outcome(question.ask(drop).await, 1);
+        }
+        status
+    });
+    join_all(each).await
+}
+
 /// Looks up all targets for ever, and sends the addresses that it finds. After the receiver was dropped, the lookups of
 /// a target end when they next find addresses, because sending them fails. The future can be dropped at any time.
 pub(super) async fn follow_all(
@@ -130,7 +143,8 @@ impl RepeatedLookup<'_> {
         loop {
             let looked_up = {
                 let _turn = self.turns.acquire().await;
-                self.question.ask().await
+                // If the channel is full, the addresses arrive later, with the complete result.
+                self.question.ask(|addresses| _ = self.found.try_send(addresses)).await
             };
             failures = if looked_up.is_ok() { 0 } else { failures.saturating_add(1) };
             let wait = match &looked_up {
@@ -167,10 +181,11 @@ fn outcome(looked_up: Result<ResolvedAddresses, LookupError>, failures: u32) -> 
 }
 
 impl PeerNameLookup {
-    async fn ask(&self) -> Result<ResolvedAddresses, LookupError> {
+    /// Looks up the name. `on_partial` gets the addresses that are known while slow queries still wait.
+    async fn ask(&self, on_partial: impl Fn(Vec<SocketAddr>)) -> Result<ResolvedAddresses, LookupError> {
         match &self.name {
-            Name::Host(name) => resolve::host(name, self.port, &self.servers).await,
-            Name::Mesh(name) => resolve::mesh(name, self.port, &self.servers).await,
+            Name::Host(name) => resolve::host(name, self.port, &self.servers, on_partial).await,
+            Name::Mesh(name) => resolve::mesh(name, self.port, &self.servers, on_partial).await,
         }
     }
 
@@ -193,8 +208,9 @@ impl PeerNameLookup {
             LookupOutcome::Failed { error, .. } => {
                 warn!(%name, %error, "peer not found: check its name, or use its address; will retry");
             }
-            LookupOutcome::Found { addresses, server } if before != now => {
-                info!(%name, %server, ?addresses, "addresses of peers found");
+            LookupOutcome::Found { addresses, .. } if !matches!(before, LookupOutcome::Found { addresses: known, .. } if known == addresses) =>
+            {
+                info!(%name, addresses = %now, "addresses of peers found");
             }
             LookupOutcome::Found { .. } | LookupOutcome::Literal | LookupOutcome::Pending => {}
         }

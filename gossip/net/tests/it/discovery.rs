@@ -27,7 +27,7 @@ async fn peers_are_found_while_they_run_and_remove_their_own_records_at_exit() {
         registering(&bind, bind::KEY),
         local(&["10.0.0.5:4030", "[2001:db8::5]:4030", "127.0.0.1:4030"]),
     );
-    let mut second = DiscoveryPeer::start(registering(&bind, bind::KEY), local(&["10.0.0.6:4031"]));
+    let second = DiscoveryPeer::start(registering(&bind, bind::KEY), local(&["10.0.0.6:4031"]));
     first.registered(&["10.0.0.5:4030", "[2001:db8::5]:4030"]).await;
     second.registered(&["10.0.0.6:4031"]).await;
 
@@ -41,17 +41,17 @@ async fn peers_are_found_while_they_run_and_remove_their_own_records_at_exit() {
             "0 0 4031 10-0-0-6.scope.weave.local.",
         ]
     );
-    let mut seeker = DiscoveryPeer::start(seeking(&bind, MESH), MeshAddresses::default());
-    assert_eq!(seeker.found().await, set(&["10.0.0.5:4030", "[2001:db8::5]:4030", "10.0.0.6:4031"]));
+    let seeker = DiscoveryPeer::start(seeking(&bind, MESH), MeshAddresses::default());
+    assert_eq!(seeker.resolved().await, set(&["10.0.0.5:4030", "[2001:db8::5]:4030", "10.0.0.6:4031"]));
 
     assert_eq!(first.stop().await.dns, RegistrationStatus::Withdrawn);
     assert_eq!(bind.dig(MESH, "A"), ["10.0.0.6"]);
     assert_eq!(bind.dig(MESH, "AAAA"), [""; 0]);
     assert_eq!(bind.dig(SERVICE, "SRV"), ["0 0 4031 10-0-0-6.scope.weave.local."]);
     assert_eq!(bind.dig("10-0-0-5.scope.weave.local", "A"), [""; 0]);
-    let mut late = DiscoveryPeer::start(seeking(&bind, MESH), MeshAddresses::default());
-    assert_eq!(late.found().await, set(&["10.0.0.6:4031"]));
-    assert!(second.found().await.contains(&at("10.0.0.6:4031")), "a peer also finds its own records");
+    let late = DiscoveryPeer::start(seeking(&bind, MESH), MeshAddresses::default());
+    assert_eq!(late.resolved().await, set(&["10.0.0.6:4031"]));
+    assert!(second.resolved().await.contains(&at("10.0.0.6:4031")), "a peer also finds its own records");
 
     assert_eq!(second.stop().await.dns, RegistrationStatus::Withdrawn);
     assert_eq!(bind.dig(MESH, "ANY"), [""; 0]);
@@ -103,8 +103,8 @@ async fn surviving_peers_remove_only_the_records_of_dead_peers() {
             && bind.dig("10-0-0-7.scope.weave.local", "A").is_empty()
     })
     .await;
-    let mut seeker = DiscoveryPeer::start(seeking(&bind, MESH), MeshAddresses::default());
-    assert_eq!(seeker.found().await, set(&all[..2]));
+    let seeker = DiscoveryPeer::start(seeking(&bind, MESH), MeshAddresses::default());
+    assert_eq!(seeker.resolved().await, set(&all[..2]));
 }
 
 #[tokio::test]
@@ -202,8 +202,8 @@ async fn every_address_of_a_peers_name_is_found() {
 #[tokio::test]
 async fn an_answer_that_is_too_large_for_udp_is_complete() {
     let bind = BindServer::start("");
-    let mut peer = DiscoveryPeer::start(seeking(&bind, "many.local"), MeshAddresses::default());
-    let found = peer.found().await;
+    let peer = DiscoveryPeer::start(seeking(&bind, "many.local"), MeshAddresses::default());
+    let found = peer.resolved().await;
     assert_eq!(found.len(), bind::MANY);
 }
 
@@ -214,8 +214,8 @@ async fn srv_records_define_ports_and_other_addresses_get_the_default_port() {
         let bind = BindServer::start(options);
         let mut config = seeking(&bind, "other.weave.local");
         config.dns.as_mut().unwrap().port = 4040;
-        let mut peer = DiscoveryPeer::start(config, MeshAddresses::default());
-        assert_eq!(peer.found().await, want, "{options:?}");
+        let peer = DiscoveryPeer::start(config, MeshAddresses::default());
+        assert_eq!(peer.resolved().await, want, "{options:?}");
     }
 }
 
@@ -224,8 +224,8 @@ async fn weave_dns_is_asked_if_no_other_server_knows_the_name() {
     let bind = BindServer::start("");
     let mut dns = asking(unused_address(), "other.weave.local");
     dns.weave = Some(WeaveConfig { dns: bind.address(), ..WeaveConfig::new(String::new()) });
-    let mut peer = DiscoveryPeer::start(Config { peers: Vec::new(), dns: Some(dns) }, MeshAddresses::default());
-    assert!(peer.found().await.contains(&at("10.0.0.20:4030")));
+    let peer = DiscoveryPeer::start(Config { peers: Vec::new(), dns: Some(dns) }, MeshAddresses::default());
+    assert!(peer.resolved().await.contains(&at("10.0.0.20:4030")));
 }
 
 #[tokio::test]

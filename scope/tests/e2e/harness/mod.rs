@@ -28,6 +28,7 @@ pub(crate) mod podman;
 pub(crate) mod prerequisites;
 pub(crate) mod process;
 pub(crate) mod recorded_socket;
+pub(crate) mod scripted_dns;
 pub(crate) mod sockets;
 pub(crate) mod systemd;
 pub(crate) mod topology_websocket;

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip_net::discovery::{self, Config, DiscoveryStatus, MeshAddresses, RegistrationStatus};
+use gossip_net::discovery::{self, Config, DiscoveryStatus, LookupOutcome, MeshAddresses, RegistrationStatus};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
@@ -40,9 +40,18 @@ impl DiscoveryPeer {
         self.view.send_modify(change);
     }
 
-    /// The addresses from the next lookup.
+    /// The next addresses that discovery sends. A slow lookup sends a part of its addresses first.
     pub(super) async fn found(&mut self) -> BTreeSet<SocketAddr> {
         bounded("no addresses were found", self.found.recv()).await.expect("discovery is running").into_iter().collect()
+    }
+
+    /// All addresses of the last name. Unlike [`DiscoveryPeer::found`], this waits until the lookup is complete.
+    pub(super) async fn resolved(&self) -> BTreeSet<SocketAddr> {
+        let addresses = |status: &DiscoveryStatus| match &status.names.last()?.outcome {
+            LookupOutcome::Found { addresses, .. } => Some(addresses.iter().copied().collect()),
+            _ => None,
+        };
+        addresses(&self.status(|status| addresses(status).is_some()).await).expect("the status has addresses")
     }
 
     /// Waits for the first status that `wanted` accepts.

@@ -1,0 +1,61 @@
+//! Collects the answers to all queries of one lookup.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+use super::{NameServer, ResolvedAddresses};
+
+/// Maximum number of addresses that a lookup returns. About this many fit into a DNS message of 64 KiB. More addresses
+/// are not needed, because each address leads into the same mesh.
+const ADDRESSES_MAX: usize = 4096;
+
+/// The answers so far. The queries of one lookup share this value.
+pub(super) struct Answers {
+    /// Port for addresses that are found without a port.
+    port: u16,
+    /// One entry for each answer with addresses, in the order of arrival. A lookup sends a limited number of queries.
+    received: Mutex<Vec<Answer>>,
+}
+
+struct Answer {
+    server: NameServer,
+    hosts: Vec<IpAddr>,
+    /// The port of the SRV record that names these hosts.
+    port: Option<u16>,
+    valid_until: Instant,
+}
+
+impl Answers {
+    pub(super) fn new(port: u16) -> Answers {
+        Answers { port, received: Mutex::default() }
+    }
+
+    /// Adds addresses without a port.
+    pub(super) fn add_hosts(&self, server: NameServer, hosts: impl IntoIterator<Item = IpAddr>, until: Instant) {
+        self.add(server, hosts.into_iter().collect(), None, until);
+    }
+
+    /// Adds addresses. `port` is from the SRV record that names them.
+    pub(super) fn add(&self, server: NameServer, hosts: Vec<IpAddr>, port: Option<u16>, valid_until: Instant) {
+        if !hosts.is_empty() {
+            let mut received = self.received.lock().unwrap_or_else(PoisonError::into_inner);
+            received.push(Answer { server, hosts, port, valid_until });
+        }
+    }
+
+    /// All addresses so far. `None` if there are none. A host that an SRV record names has only the ports of these records.
+    pub(super) fn resolved(&self) -> Option<ResolvedAddresses> {
+        let received = self.received.lock().unwrap_or_else(PoisonError::into_inner);
+        let server = received.first()?.server;
+        let ttl = received.iter().map(|it| it.valid_until).min()?.saturating_duration_since(Instant::now());
+        let all = || received.iter().flat_map(|answer| answer.hosts.iter().map(|host| (*host, answer.port)));
+        let with_port: BTreeSet<IpAddr> = all().filter_map(|(host, port)| port.map(|_| host)).collect();
+        let addresses: BTreeSet<SocketAddr> = all()
+            .filter(|(host, port)| port.is_some() || !with_port.contains(host))
+            .map(|(host, port)| SocketAddr::new(host, port.unwrap_or(self.port)))
+            .collect();
+        Some(ResolvedAddresses { addresses: addresses.into_iter().take(ADDRESSES_MAX).collect(), ttl, server })
+    }
+}

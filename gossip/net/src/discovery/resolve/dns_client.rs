@@ -1,0 +1,223 @@
+//! Sends queries to a DNS server. Each answer counts as soon as it arrives, because some servers and firewalls never answer
+//! queries for AAAA or SRV records.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::pin::pin;
+
+use futures::{StreamExt, stream};
+use hickory_client::proto::rr::{Name, RData, Record, RecordType};
+use hickory_resolver::TokioResolver;
+use hickory_resolver::config::{NameServerConfig, ResolveHosts, ResolverConfig};
+use hickory_resolver::lookup::Lookup;
+use hickory_resolver::net::NetError;
+use hickory_resolver::net::runtime::TokioRuntimeProvider;
+use tokio::time::timeout;
+
+use super::answers::Answers;
+use super::system_files::SERVERS_MAX;
+use super::{LookupError, NameServer};
+use crate::discovery::dns::MeshName;
+use crate::discovery::dns_records;
+
+/// `TARGETS_MAX` is the maximum number of SRV targets that are looked up separately. `TARGETS_AT_ONCE` of these lookups run
+/// in parallel. Few separate lookups are needed, because servers usually send the addresses of the targets with their
+/// answer.
+const TARGETS_MAX: usize = 64;
+const TARGETS_AT_ONCE: usize = 8;
+
+/// Port of DNS servers.
+const DNS_PORT: u16 = 53;
+
+/// A query may take this many timeouts in all: a large answer needs a second query over TCP, and an alias needs a further one.
+const TIMEOUTS_PER_QUERY: u32 = 3;
+
+/// A client of one [`NameServer`].
+pub(super) struct DnsClient {
+    server: NameServer,
+    resolver: TokioResolver,
+}
+
+impl DnsClient {
+    pub(super) fn new(server: NameServer, addresses: Vec<NameServerConfig>) -> Result<DnsClient, LookupError> {
+        let config = ResolverConfig::from_parts(None, Vec::new(), addresses);
+        let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
+        let options = builder.options_mut();
+        options.timeout = server.timeout();
+        // Within the timeout, the library sends a query over UDP up to three times. After that, the caller backs off.
+        options.attempts = 0;
+        options.num_concurrent_reqs = SERVERS_MAX;
+        options.cache_size = 0;
+        if server != NameServer::System {
+            options.use_hosts_file = ResolveHosts::Never;
+        }
+        Ok(DnsClient { server, resolver: builder.build().map_err(|error| server.failed(&error))? })
+    }
+
+    /// Adds the addresses of the first of `names` that has any. Gives up if the server is silent.
+    pub(super) async fn search(&self, names: &[Name], answers: &Answers) -> Result<(), LookupError> {
+        let mut result = Err(LookupError::UnknownName { server: self.server });
+        for name in names {
+            result = self.addresses(name, None, answers).await;
+            if matches!(result, Ok(()) | Err(LookupError::NoAnswer { .. })) {
+                break;
+            }
+        }
+        result
+    }
+
+    /// Adds the addresses of the mesh's name, and those of its SRV records.
+    pub(super) async fn mesh(&self, mesh: &MeshName, answers: &Answers) -> Result<(), LookupError> {
+        tokio::join!(self.addresses(mesh.as_name(), None, answers), self.services(mesh, answers)).0
+    }
+
+    /// See [`primary`](super::primary).
+    pub(super) async fn primary(&self, mesh: &MeshName) -> Result<SocketAddr, LookupError> {
+        let soa = match self.query(mesh.as_name(), RecordType::SOA).await {
+            Ok(lookup) => lookup.answers().iter().find_map(primary_in),
+            // The answer "no such name" contains the SOA record of the zone that would contain the name.
+            Err(error) if error.is_no_records_found() => {
+                error.into_soa().and_then(|soa| primary_in(&soa.into_record_of_rdata()))
+            }
+            Err(error) => return Err(self.error(&error)),
+        };
+        let unknown = || LookupError::UnknownName { server: self.server };
+        let answers = Answers::new(DNS_PORT);
+        self.addresses(&soa.ok_or_else(unknown)?, None, &answers).await?;
+        answers.resolved().and_then(|resolved| resolved.addresses.first().copied()).ok_or_else(unknown)
+    }
+
+    /// Adds the IPv4 and IPv6 addresses of a name. If there are none, returns the error of the query for IPv4.
+    async fn addresses(&self, name: &Name, port: Option<u16>, answers: &Answers) -> Result<(), LookupError> {
+        let add = |kind| async move {
+            let lookup = self.query(name, kind).await?;
+            let hosts = hosts(&lookup);
+            let has_hosts = !hosts.is_empty();
+            answers.add(self.server, hosts, port, lookup.valid_until());
+            Ok::<bool, NetError>(has_hosts)
+        };
+        let (mut v4, mut v6) = (pin!(add(RecordType::A)), pin!(add(RecordType::AAAA)));
+        let both = tokio::select! {
+            biased;
+            v4 = &mut v4 => match v4 {
+                // The name has no records of any type. The same answer to the other query is not reliable (RFC 4074 §4.2).
+                Err(error) if error.is_nx_domain() => (Err(error), Ok(false)),
+                v4 => (v4, v6.await),
+            },
+            v6 = &mut v6 => (v4.await, v6),
+        };
+        match both {
+            (Ok(true), _) | (_, Ok(true)) => Ok(()),
+            (Ok(false), _) => Err(LookupError::UnknownName { server: self.server }),
+            (Err(error), _) => Err(self.error(&error)),
+        }
+    }
+
+    /// Adds the addresses of a mesh's SRV records. Errors do not matter, because most meshes have no such records.
+    async fn services(&self, mesh: &MeshName, answers: &Answers) {
+        let Ok(lookup) = self.query(&dns_records::service_name(mesh), RecordType::SRV).await else { return };
+        let targets: BTreeSet<(Name, u16)> = lookup.answers().iter().filter_map(target).collect();
+        let glue = glue(&lookup);
+        let mut missing = Vec::new();
+        for (name, port) in targets {
+            match glue.get(&name) {
+                Some(hosts) => answers.add(self.server, hosts.clone(), Some(port), lookup.valid_until()),
+                None => missing.push((name, port)),
+            }
+        }
+        missing.truncate(TARGETS_MAX);
+        let add = |(name, port)| async move { _ = self.addresses(&name, Some(port), answers).await };
+        stream::iter(missing).for_each_concurrent(TARGETS_AT_ONCE, add).await;
+    }
+
+    async fn query(&self, name: &Name, kind: RecordType) -> Result<Lookup, NetError> {
+        let limit = match self.server {
+            NameServer::Weave(_) => self.server.timeout(),
+            NameServer::System | NameServer::At(_) => self.server.timeout() * TIMEOUTS_PER_QUERY,
+        };
+        timeout(limit, self.resolver.lookup(name.clone(), kind)).await.unwrap_or(Err(NetError::Timeout))
+    }
+
+    fn error(&self, error: &NetError) -> LookupError {
+        let server = self.server;
+        match error {
+            error if error.is_no_records_found() => LookupError::UnknownName { server },
+            NetError::Timeout => LookupError::NoAnswer { server },
+            NetError::NoConnections if server == NameServer::System => {
+                server.failed(&"no DNS server in /etc/resolv.conf")
+            }
+            error => server.failed(error),
+        }
+    }
+}
+
+/// The addresses in an answer.
+pub(super) fn hosts(lookup: &Lookup) -> Vec<IpAddr> {
+    lookup.answers().iter().filter_map(|record| record.data.ip_addr()).collect()
+}
+
+/// The primary server in a SOA record. `None` for the root zone, which only its operators can change.
+fn primary_in(record: &Record) -> Option<Name> {
+    match &record.data {
+        RData::SOA(soa) if !record.name.is_root() => Some(soa.mname.clone()),
+        _ => None,
+    }
+}
+
+/// The target of an SRV record. `None` if the target is the root, which means that there is no service (RFC 2782), or
+/// if the port is 0.
+fn target(record: &Record) -> Option<(Name, u16)> {
+    match &record.data {
+        RData::SRV(srv) if !srv.target.is_root() && srv.port > 0 => Some((srv.target.to_lowercase(), srv.port)),
+        _ => None,
+    }
+}
+
+/// Additional addresses that the server sent with an answer, by name.
+fn glue(lookup: &Lookup) -> BTreeMap<Name, Vec<IpAddr>> {
+    let mut glue: BTreeMap<Name, Vec<IpAddr>> = BTreeMap::new();
+    for record in lookup.additionals() {
+        if let Some(ip) = record.data.ip_addr() {
+            glue.entry(record.name.to_lowercase()).or_default().push(ip);
+        }
+    }
+    glue
+}
+
+#[cfg(test)]
+mod tests {
+    use hickory_client::proto::rr::rdata::{A, SOA, SRV};
+
+    use super::*;
+
+    #[test]
+    fn the_primary_server_is_taken_from_the_soa_record_of_any_zone_but_the_root() {
+        let soa = |zone: &str| {
+            let soa = SOA::new(name("ns1.example.com."), name("admin.example.com."), 1, 60, 60, 600, 1);
+            Record::from_rdata(name(zone), 30, RData::SOA(soa))
+        };
+        let address = Record::from_rdata(name("example.com."), 30, RData::A(A::new(10, 0, 0, 1)));
+        let cases = [(soa("example.com."), Some("ns1.example.com.")), (soa("."), None), (address, None)];
+        for (record, want) in cases {
+            assert_eq!(primary_in(&record).map(|name| name.to_ascii()).as_deref(), want, "{record}");
+        }
+    }
+
+    #[test]
+    fn an_srv_record_can_mean_that_there_is_no_service() {
+        let cases = [
+            ("Db1.example.com.", 4030, Some(("db1.example.com.", 4030))),
+            (".", 4030, None),
+            ("db1.example.com.", 0, None),
+        ];
+        for (host, port, want) in cases {
+            let srv = RData::SRV(SRV::new(0, 0, port, name(host)));
+            let got = target(&Record::from_rdata(name("_scope._tcp.example.com."), 30, srv));
+            assert_eq!(got, want.map(|(host, port)| (name(host), port)), "{host}:{port}");
+        }
+    }
+
+    fn name(text: &str) -> Name {
+        Name::from_ascii(text).unwrap()
+    }
+}
