@@ -347,6 +347,7 @@ impl Mesh {
                 }
             }
             Input::Found(addresses) => self.neighbours.on_found(&mut self.cx, addresses, |ix| self.liveness.life(ix)),
+            Input::WorkedEarlier(addresses) => self.neighbours.on_worked_earlier(addresses),
             Input::DialFailed { peer, addresses, itself } => {
                 self.neighbours.on_addresses_failed(&mut self.cx, &addresses, itself);
                 if let Some(ix) = peer.and_then(|peer| self.cx.peers.find(peer)) {

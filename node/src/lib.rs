@@ -152,7 +152,12 @@ pub async fn run(
     let setup = ControlSetup::open(&config, &identity, &peer)?;
     let revoked_logins = hub::RevokedLoginSync::new(setup.revoked.clone(), setup.verifier.clone());
     let network_thread = network::NetworkThread::spawn().map_err(RunError::Thread)?;
-    let starting = network_thread.run(network::start(network, config.mesh.discovery.clone(), stop.clone()));
+    let starting = network_thread.run(network::start(
+        network,
+        config.mesh.discovery.clone(),
+        config.state_dir.clone(),
+        stop.clone(),
+    ));
     let network::StartedNetwork { mut links, listen, request_opener, incoming_requests, tasks: network } =
         starting.await.map_err(RunError::Failed)??;
     let (mesh, started) = mesh(&config, &identity, agent, links.addresses());

@@ -1,5 +1,7 @@
 //! Connects the [hub](crate::hub) to the network: the libp2p driver of the mesh, and discovery.
 
+mod join_history;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -7,6 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use gossip::mesh::{DisconnectReason, Input, Output, PeerLiveness, PeerStatus};
+use gossip::state_dir::StateDir;
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
 use gossip_net::swarm::{
     self, DialError, IncomingRequestStream, NetworkCommand, NetworkEvent, Paths, RequestOpener, SwarmHandle,
@@ -17,6 +20,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
+
+use join_history::JoinHistory;
 
 /// Maximum number of discovery results that wait for the hub. Each result is the list of addresses from one lookup.
 const FOUND_MAX: usize = 16;
@@ -38,6 +43,8 @@ pub(crate) struct NetworkChannels {
     found: mpsc::Receiver<Vec<SocketAddr>>,
     /// An input that [`NetworkChannels::readable`] has already taken from its queue.
     next: Option<Input>,
+    /// `None` after the first successful dial.
+    history: Option<JoinHistory>,
     listens: watch::Receiver<Vec<SocketAddr>>,
     view: watch::Sender<MeshAddresses>,
     status: watch::Receiver<DiscoveryStatus>,
@@ -98,6 +105,7 @@ impl NetworkThread {
 pub(crate) async fn start(
     swarm: swarm::Config,
     discovery: discovery::Config,
+    state_dir: StateDir,
     stop: CancellationToken,
 ) -> Result<StartedNetwork, SwarmStartError> {
     let SwarmHandle { listens, addresses, commands, events, requests, incoming_requests, paths, task, .. } =
@@ -106,11 +114,13 @@ pub(crate) async fn start(
     let (view, seen) = watch::channel(MeshAddresses::default());
     let (status_out, status) = watch::channel(DiscoveryStatus::default());
     let looking = tokio::spawn(discovery::run(discovery, found_out, seen, status_out, stop));
+    let history = JoinHistory::read(state_dir);
     let links = NetworkChannels {
         events,
         commands: Some(commands),
         found,
-        next: None,
+        next: Some(Input::WorkedEarlier(history.addresses.clone())),
+        history: Some(history),
         listens: addresses,
         view,
         status,
@@ -136,6 +146,7 @@ impl NetworkChannels {
             commands: None,
             found: mpsc::channel(1).1,
             next: None,
+            history: None,
             listens: watch::channel(Vec::new()).1,
             view: watch::channel(MeshAddresses::default()).0,
             status: watch::channel(DiscoveryStatus::default()).1,
@@ -271,6 +282,9 @@ impl NetworkChannels {
             NetworkEvent::Up { peer, address, dialed } => {
                 info!(%peer, %address, "connected");
                 self.rejected.take_if(|rejected| rejected.address == address.ip());
+                if let Some(history) = self.history.take_if(|_| dialed) {
+                    tokio::task::spawn_blocking(move || history.add(address));
+                }
                 Some(Input::Up { peer, address, dialed })
             }
             NetworkEvent::Down { peer, reason } => {

@@ -137,7 +137,7 @@ pub enum NetworkCommand {
     /// is `None`, the addresses may belong to different peers, so each address is a separate dial with its own result.
     ///
     /// The result of a dial is a [`NetworkEvent::Up`] in which `dialed` is true, or a [`NetworkEvent::DialFailed`]. At most
-    /// 256 dials run at the same time. Further dials are dropped without an event, so the sender of this command needs its
+    /// 768 dials run at the same time. Further dials are dropped without an event, so the sender of this command needs its
     /// own timeout.
     Dial {
         /// The expected peer, if known.

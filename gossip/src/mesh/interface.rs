@@ -59,6 +59,8 @@ pub enum Input {
     },
     /// Discovery found addresses at which peers may listen.
     Found(Vec<SocketAddr>),
+    /// An earlier run has joined through these addresses. They are dialled first, but only if discovery finds them.
+    WorkedEarlier(Vec<SocketAddr>),
     /// An [`Output::Dial`] failed.
     DialFailed {
         /// As in [`Output::Dial`].

@@ -2,6 +2,7 @@
 //! [`rings`] chooses.
 
 mod dialler;
+mod hints;
 mod rings;
 
 use std::collections::BTreeSet;
@@ -18,7 +19,8 @@ use super::{Output, PeerLiveness, Time};
 use crate::PeerId;
 use crate::message::Message;
 
-use dialler::{Dialler, HintFailure};
+use dialler::Dialler;
+use hints::{HintFailure, Hints};
 use rings::{NeighbourRings, RingPositions, ring_positions};
 
 /// Time limit for the hello message of a new neighbour.
@@ -62,6 +64,7 @@ pub(super) struct Neighbours {
     places: Rows<RingPositions>,
     rings: NeighbourRings,
     dialler: Dialler,
+    hints: Hints,
     /// Time of the earliest scheduled [`Timer::Neighbours`].
     next_check: Option<Time>,
 }
@@ -70,7 +73,14 @@ impl Neighbours {
     pub(super) fn new(local: PeerId) -> Neighbours {
         let mut places = Rows::default();
         places[LOCAL_PEER] = ring_positions(local);
-        Neighbours { local, places, rings: NeighbourRings::new(local), dialler: Dialler::default(), next_check: None }
+        Neighbours {
+            local,
+            places,
+            rings: NeighbourRings::new(local),
+            dialler: Dialler::default(),
+            hints: Hints::default(),
+            next_check: None,
+        }
     }
 
     /// Number of live peers, including the local one.
@@ -92,7 +102,9 @@ impl Neighbours {
     pub(super) fn assign(&mut self, ix: PeerIndex, peer: PeerId) {
         self.places.assign(ix);
         self.places[ix] = ring_positions(peer);
-        self.dialler.reset(ix);
+        if self.dialler.reset(ix) {
+            self.hints.forget(ix);
+        }
     }
 
     pub(super) fn forget(&mut self, cx: &mut Context, ix: PeerIndex) {
@@ -122,12 +134,17 @@ impl Neighbours {
 
     pub(super) fn on_link_up(&mut self, cx: &mut Context, ix: PeerIndex, address: SocketAddr, dialed: bool) {
         self.dialler.on_link_up(cx.now, ix, address, dialed);
+        self.hints.on_link_up(cx.now, ix, address);
         self.choose_again(cx);
     }
 
     pub(super) fn on_hello(&mut self, cx: &mut Context, via: PeerIndex, keep: bool) {
         cx.link(via).keep_theirs = keep;
         self.dialler.on_hello(via);
+    }
+
+    pub(super) fn on_worked_earlier(&mut self, addresses: Vec<SocketAddr>) {
+        self.hints.worked_earlier = addresses.into_iter().collect();
     }
 
     /// Adds addresses from discovery and dials them.
@@ -137,7 +154,7 @@ impl Neighbours {
         addresses: Vec<SocketAddr>,
         life: impl Fn(PeerIndex) -> PeerLiveness,
     ) {
-        self.dialler.add_hints(cx.now, addresses);
+        self.hints.add(cx.now, addresses);
         self.dial_hints(cx, life);
     }
 
@@ -149,7 +166,7 @@ impl Neighbours {
             (false, false) => HintFailure::WithLinks,
         };
         for &address in addresses {
-            if let Some(next) = self.dialler.on_hint_failed(cx.now, &mut cx.rng, address, failure) {
+            if let Some(next) = self.hints.on_dial_failed(cx.now, &mut cx.rng, address, failure) {
                 self.check_by(cx, next);
             }
         }
@@ -288,8 +305,13 @@ impl Neighbours {
             let has_it = |ix: PeerIndex| peers[ix].roster.as_ref().is_some_and(|it| it.addresses.contains(&address));
             found_there.is_some_and(is_live) || peers.all().any(|ix| is_live(ix) && has_it(ix))
         };
-        for address in self.dialler.start_hint_dials(cx.now, is_known) {
+        let dials =
+            self.hints.start_dials(cx.now, &mut cx.rng, self.dialler.room(cx.now), cx.links.is_empty(), is_known);
+        for address in dials.addresses {
             cx.outputs.push_back(Output::Dial { peer: None, addresses: vec![address] });
+        }
+        if let Some(at) = dials.again_at {
+            self.check_by(cx, at);
         }
     }
 }

@@ -13,6 +13,7 @@ mod containers;
 mod controls;
 mod cross_host;
 mod daemon;
+mod dead_addresses;
 mod discovery;
 mod dist;
 mod edges;

@@ -16,8 +16,9 @@ use super::{Config, SwarmStartError, admission, substreams};
 /// limit. Therefore the limit is high, and [`admission`] allows each host only a few pending handshakes.
 const PENDING_IN_MAX: u32 = 256;
 
-/// Maximum number of pending outgoing handshakes. Further dials fail.
-const PENDING_OUT_MAX: u32 = 32;
+/// Maximum number of pending outgoing handshakes. Further dials fail. The mesh dials up to 512 addresses from discovery
+/// and 16 known peers at the same time.
+const PENDING_OUT_MAX: u32 = 544;
 
 /// Maximum number of connections to one peer. Only one connection is used, see [`neighbour`](super::neighbour). But if both
 /// sides dial at the same time, each over IPv4 and IPv6, there are four connections for a short time. With a lower limit,

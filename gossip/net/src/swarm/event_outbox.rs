@@ -7,7 +7,7 @@ use gossip::PeerId;
 
 /// Maximum number of dials whose result is not reported yet: running dials, and failed dials in the queue. Further dials are
 /// dropped.
-pub(super) const DIALS_MAX: usize = 256;
+pub(super) const DIALS_MAX: usize = 768;
 
 /// Maximum number of failed incoming handshakes and incompatible peers in the queue. Further ones are not reported.
 const STRANGERS_MAX: usize = 16;

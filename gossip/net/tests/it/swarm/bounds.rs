@@ -87,7 +87,7 @@ async fn a_consumer_that_does_not_read_does_not_stop_the_driver() {
             event => panic!("{event:?}"),
         }
     }
-    assert!(failed <= 256 + 32, "{failed} failed dials were kept");
+    assert!(failed <= 768 + 32, "{failed} failed dials were kept");
     deaf.tell(NetworkCommand::Disconnect { peer: last.id(), ban: None }).await;
     deaf.find("down", |event| matches!(event, NetworkEvent::Down { peer, .. } if peer == last.id()).then_some(()))
         .await;

@@ -1,0 +1,53 @@
+//! Tests that a peer finds the only live address among hundreds of dead ones.
+
+use std::net::Ipv4Addr;
+use std::time::Instant;
+
+use crate::harness::host::Host;
+use crate::harness::lab::lab;
+use crate::harness::logs::measured;
+use crate::harness::mesh::MEET_BOUND;
+use crate::harness::peer::{Peer, STATE_DIR};
+use crate::harness::scripted_dns::{Reply, serve};
+use crate::harness::wait::{ensure, wait_for};
+
+#[test]
+fn a_peer_joins_through_the_only_live_address_of_its_names() {
+    let lab = lab!();
+    let [seed, joiner] = ["seed", "joiner"].map(|name| lab.host(name));
+    let _seed_peer = Peer::launch(&seed, &["--no-probe", "--no-dns"]);
+    let [silent, refusing, absent] = dead_networks(&joiner);
+    let (live, own) = (seed.address(), joiner.address());
+    serve(53, move |name| {
+        let addresses = match name {
+            "many.test" => first(198, silent).chain([own, live]).chain(first(100, refusing)).collect(),
+            "dead.test" => first(200, absent).collect(),
+            _ => Vec::new(),
+        };
+        Some(Reply { addresses, ..Reply::default() })
+    });
+
+    let start = Instant::now();
+    let peer = Peer::launch(&joiner, &["--no-probe", "dead.test", "many.test"]);
+    wait_for("a link", MEET_BOUND, || ensure(peer.output().contains(" connected "), || peer.output()));
+    measured("joined through one of 500 addresses", start.elapsed());
+    wait_for("the address for the next run", MEET_BOUND, || {
+        let file = std::fs::read_to_string(joiner.namespaces().path(&format!("{STATE_DIR}/joined-through")));
+        ensure(file.as_ref().is_ok_and(|text| *text == format!("{live}:4030\n")), || format!("{file:?}"))
+    });
+}
+
+/// Returns three networks: the first drops the packets of `host`, the second refuses them, and the third does not answer ARP.
+#[track_caller]
+fn dead_networks(host: &Host) -> [[u8; 3]; 3] {
+    host.run("ip", &["neighbour", "add", "10.77.255.1", "lladdr", "02:00:00:00:00:01", "dev", "eth0"]);
+    host.run("ip", &["route", "add", "10.1.0.0/24", "via", "10.77.255.1"]);
+    host.run("nft", &["add table ip firewall"]);
+    host.run("nft", &["add chain ip firewall output { type filter hook output priority 0; }"]);
+    host.run("nft", &["add rule ip firewall output ip daddr 10.2.0.0/24 tcp dport 4030 reject with tcp reset"]);
+    [[10, 1, 0], [10, 2, 0], [10, 77, 1]]
+}
+
+fn first(count: u8, [a, b, c]: [u8; 3]) -> impl Iterator<Item = Ipv4Addr> {
+    (1..=count).map(move |last| Ipv4Addr::new(a, b, c, last))
+}
