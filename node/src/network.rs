@@ -1,6 +1,7 @@
 //! Connects the [hub](crate::hub) to the network: the libp2p driver of the mesh, and discovery.
 
 mod join_history;
+mod zones;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -22,6 +23,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
 
 use join_history::JoinHistory;
+pub(crate) use zones::Zones;
 
 /// Maximum number of discovery results that wait for the hub. Each result is the list of addresses from one lookup.
 const FOUND_MAX: usize = 16;
@@ -45,6 +47,7 @@ pub(crate) struct NetworkChannels {
     next: Option<Input>,
     /// `None` after the first successful dial.
     history: Option<JoinHistory>,
+    zones: Zones,
     listens: watch::Receiver<Vec<SocketAddr>>,
     view: watch::Sender<MeshAddresses>,
     status: watch::Receiver<DiscoveryStatus>,
@@ -121,6 +124,7 @@ pub(crate) async fn start(
         found,
         next: Some(Input::WorkedEarlier(history.addresses.clone())),
         history: Some(history),
+        zones: Zones::default(),
         listens: addresses,
         view,
         status,
@@ -147,6 +151,7 @@ impl NetworkChannels {
             found: mpsc::channel(1).1,
             next: None,
             history: None,
+            zones: Zones::default(),
             listens: watch::channel(Vec::new()).1,
             view: watch::channel(MeshAddresses::default()).0,
             status: watch::channel(DiscoveryStatus::default()).1,
@@ -201,7 +206,10 @@ impl NetworkChannels {
     }
 
     /// Sends a command to the network driver. Does nothing once the driver has ended.
-    pub(crate) async fn send(&mut self, command: NetworkCommand) {
+    pub(crate) async fn send(&mut self, mut command: NetworkCommand) {
+        if let NetworkCommand::Dial { peer: Some(_), addresses } = &mut command {
+            *addresses = self.zones.complete(std::mem::take(addresses));
+        }
         if let Some(commands) = &self.commands
             && commands.send(command).await.is_err()
         {
@@ -282,6 +290,7 @@ impl NetworkChannels {
             NetworkEvent::Up { peer, address, dialed } => {
                 info!(%peer, %address, "connected");
                 self.rejected.take_if(|rejected| rejected.address == address.ip());
+                self.zones.learn(address);
                 if let Some(history) = self.history.take_if(|_| dialed) {
                     tokio::task::spawn_blocking(move || history.add(address));
                 }

@@ -16,6 +16,7 @@ use ui::MeshReport;
 use ui::peers::{LinkDirection, PeerReport};
 use ui::remote::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 
+use crate::network::Zones;
 pub(crate) use callers::DIAL_BACKS_MAX;
 
 /// Time to wait for the addresses of a peer. The report about the mesh is updated every second.
@@ -53,7 +54,11 @@ impl MeshStreams {
         let mut mesh = self.mesh.clone();
         let has_address = |mesh: &Arc<MeshReport>| find(mesh).is_some_and(|target| !target.addresses.is_empty());
         let _ = timeout(ADDRESS_PATIENCE, mesh.wait_for(has_address)).await;
-        find(&self.mesh.borrow())
+        let (mesh, mut zones) = (self.mesh.borrow(), Zones::default());
+        for link in mesh.peers.iter().filter_map(|peer| peer.link.as_ref()) {
+            zones.learn(link.address);
+        }
+        find(&mesh).map(|target| Target { addresses: zones.complete(target.addresses), ..target })
     }
 
     async fn stream(&self, host: HostId, may_call: bool) -> Result<Box<dyn ByteStream>, PeerUnreachable> {

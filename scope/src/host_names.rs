@@ -14,7 +14,7 @@ pub(crate) fn likely(hostname: &str, peers: &[PeerAddress], mesh: &str, resolv_c
     names.extend([hostname, short, mesh].map(str::to_owned));
     names.extend(peers.iter().filter_map(|peer| match peer.host() {
         PeerHost::Name(name) => Some(name.clone()),
-        PeerHost::Address(_) => None,
+        PeerHost::Address(_) | PeerHost::LinkLocal { .. } => None,
     }));
     names
 }

@@ -92,7 +92,8 @@ fn command(program: &Path, args: &InstallArgs) -> Result<String> {
         let file = fs::canonicalize(file).with_context(|| format!("--secret-file {}", file.display()))?;
         words.extend(["--secret-file".to_owned(), quoted(&file)?]);
     }
-    words.extend(args.peers.iter().map(ToString::to_string));
+    // systemd would replace the `%e` in `fe80::1%eth0`.
+    words.extend(args.peers.iter().map(|peer| peer.to_string().replace('%', "%%")));
     Ok(words.join(" "))
 }
 
@@ -169,6 +170,7 @@ mod tests {
             |peers: &[&str]| command(Path::new("/usr/local/bin/scope"), &args(peers, None)).expect("a command");
         assert_eq!(command(&[]), "/usr/local/bin/scope launch");
         assert_eq!(command(&["db1", "2001:db8::1"]), "/usr/local/bin/scope launch db1:4030 [2001:db8::1]:4030");
+        assert_eq!(command(&["fe80::1%eth0"]), "/usr/local/bin/scope launch [fe80::1%%eth0]:4030");
     }
 
     #[test]

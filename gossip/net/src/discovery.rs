@@ -30,6 +30,7 @@ mod key_file;
 mod peer_address;
 
 // Lookup of names.
+mod interface;
 mod lookup;
 mod lookup_schedule;
 mod resolve;

@@ -32,6 +32,7 @@ mod behaviour;
 mod dial;
 mod driver;
 mod event_outbox;
+mod identify;
 mod link;
 mod listen;
 mod mux;

@@ -28,7 +28,7 @@ pub(crate) struct LaunchArgs {
     ///
     /// One host is enough: peers tell each other about all others. If a name has several addresses, all of them are
     /// used. Names are looked up again and again, so a host may also start later. Examples: `db1`, `10.0.0.7`,
-    /// `[2001:db8::1]:4031`.
+    /// `[2001:db8::1]:4031`, `fe80::1%eth0`.
     #[arg(value_name = "PEER", env = "SCOPE_PEERS", value_delimiter = ',')]
     pub(crate) peers: Vec<PeerAddress>,
 

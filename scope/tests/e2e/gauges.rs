@@ -77,7 +77,7 @@ fn has_link(api: &Api, host: &str) -> Option<bool> {
 
 /// Looks at the map of a peer until a process of `host` has metrics.
 #[track_caller]
-fn wait_metrics(viewer: &Api, host: &str) {
+pub(crate) fn wait_metrics(viewer: &Api, host: &str) {
     viewer.wait_view("processes?unconnected=show", |view| {
         let mut of_host = view.nodes.values().filter(|node| parent(node, "hosts") == Some(host));
         ensure(of_host.any(has_memory), || format!("no process of {host} has metrics"))

@@ -20,6 +20,7 @@ mod edges;
 mod gauges;
 mod large_packets;
 mod launch;
+mod link_local;
 mod matrix;
 mod mesh;
 mod metrics;

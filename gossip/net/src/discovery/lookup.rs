@@ -1,7 +1,7 @@
 //! Looks up the names of peers again and again, and reports the addresses that it finds.
 
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr, SocketAddrV6};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
@@ -13,7 +13,7 @@ use super::dns::MeshName;
 use super::peer_address::PeerHost;
 use super::resolve::{self, LookupError, NameServer, ResolvedAddresses};
 use super::status::{DiscoveryStatus, LookupOutcome, LookupStatus};
-use super::{Config, lookup_schedule};
+use super::{Config, interface, lookup_schedule};
 
 /// Maximum number of parallel lookups. Each lookup needs some sockets, and takes five seconds if no server answers.
 const LOOKUPS_AT_ONCE: usize = 16;
@@ -21,6 +21,9 @@ const LOOKUPS_AT_ONCE: usize = 16;
 /// Interval at which an address that needs no lookup is reported again, because the receiver may have stopped dialling
 /// it.
 const LITERAL_EVERY: Duration = Duration::from_secs(30);
+
+/// Maximum pause between searches for a missing interface. They send no packets, so they need no long backoff.
+const INTERFACE_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// A name or an address of peers.
 #[derive(Debug)]
@@ -45,6 +48,8 @@ pub(super) struct PeerNameLookup {
 enum Name {
     Host(String),
     Mesh(MeshName),
+    /// An address, and the interface whose number is looked up.
+    LinkLocal(Ipv6Addr, String),
 }
 
 /// All names and addresses to look up: the peers of the command line in their order, then the mesh's name.
@@ -57,6 +62,11 @@ pub(super) fn targets(config: &Config) -> Vec<LookupTarget> {
     let given = config.dns.as_ref().and_then(|dns| dns.server).map(NameServer::At);
     let peers = config.peers.iter().map(|peer| match peer.host() {
         PeerHost::Address(ip) => LookupTarget::Literal(SocketAddr::new(*ip, peer.port())),
+        PeerHost::LinkLocal { address, interface } => LookupTarget::Name(PeerNameLookup {
+            name: Name::LinkLocal(*address, interface.clone()),
+            port: peer.port(),
+            servers: Vec::new(),
+        }),
         PeerHost::Name(name) => LookupTarget::Name(PeerNameLookup {
             name: Name::Host(name.clone()),
             port: peer.port(),
@@ -149,6 +159,9 @@ impl RepeatedLookup<'_> {
             failures = if looked_up.is_ok() { 0 } else { failures.saturating_add(1) };
             let wait = match &looked_up {
                 Ok(answer) => lookup_schedule::after_answer(answer.ttl),
+                Err(LookupError::NoInterface { .. }) => {
+                    lookup_schedule::after_failure(failures, 0.0).min(INTERFACE_PAUSE_MAX)
+                }
                 Err(_) => lookup_schedule::after_failure(failures, rand::random()),
             };
             let outcome = outcome(looked_up, failures);
@@ -186,6 +199,11 @@ impl PeerNameLookup {
         match &self.name {
             Name::Host(name) => resolve::host(name, self.port, &self.servers, on_partial).await,
             Name::Mesh(name) => resolve::mesh(name, self.port, &self.servers, on_partial).await,
+            Name::LinkLocal(address, interface) => Ok(ResolvedAddresses {
+                addresses: vec![SocketAddrV6::new(*address, self.port, 0, interface::number(interface)?).into()],
+                ttl: LITERAL_EVERY,
+                server: NameServer::System,
+            }),
         }
     }
 
@@ -229,6 +247,7 @@ impl fmt::Display for PeerNameLookup {
         match &self.name {
             Name::Host(name) => write!(f, "{name}:{}", self.port),
             Name::Mesh(name) => name.fmt(f),
+            Name::LinkLocal(address, interface) => write!(f, "[{address}%{interface}]:{}", self.port),
         }
     }
 }

@@ -81,6 +81,12 @@ pub enum LookupError {
         /// The error.
         reason: String,
     },
+    /// The interface of a link-local address does not exist.
+    #[error("this host has no network interface {interface}: `ip link` lists the interfaces")]
+    NoInterface {
+        /// Its name or number.
+        interface: String,
+    },
 }
 
 impl LookupError {

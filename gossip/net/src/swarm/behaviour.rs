@@ -7,6 +7,7 @@ use libp2p::connection_limits::{self, ConnectionLimits};
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::{identify, memory_connection_limits, ping};
 
+use super::identify::Identify;
 use super::path::Paths;
 use super::requests::ConnectionAcceptor;
 use super::transport::transport;
@@ -42,7 +43,7 @@ pub(super) struct Behaviour {
     memory: memory_connection_limits::Behaviour,
     admission: admission::AdmissionBehaviour,
     pub(super) sync: substreams::SubstreamBehaviour,
-    identify: identify::Behaviour,
+    identify: Identify,
     ping: ping::Behaviour,
 }
 
@@ -63,7 +64,7 @@ impl Behaviour {
             memory: memory_connection_limits::Behaviour::with_max_bytes(config.memory_bytes_max),
             admission: admission::AdmissionBehaviour::new(config.links_max),
             sync: substreams::SubstreamBehaviour::default(),
-            identify: identify::Behaviour::new(identify),
+            identify: Identify(identify::Behaviour::new(identify)),
             ping: ping::Behaviour::new(ping),
         }
     }

@@ -98,7 +98,8 @@ pub(crate) fn v6(number: u16) -> Ipv6Addr {
     Ipv6Addr::new(0xfd77, 0, 0, 0, 0, 0, 0, number)
 }
 
-fn ip(arguments: &str) {
+/// Runs `ip` in the lab's namespace.
+pub(crate) fn ip(arguments: &str) {
     let output = output(Command::new("ip").args(arguments.split(' ')));
     assert!(output.status.success(), "ip {arguments}: {}", String::from_utf8_lossy(&output.stderr));
 }
