@@ -5,12 +5,12 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures::FutureExt as _;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Ready, ready};
 use libp2p::core::transport::{DialOpts, ListenerId, TransportEvent};
 use libp2p::{Multiaddr, Transport, TransportError, tcp};
 
 use super::{MeshSocket, Paths};
-use crate::swarm::address::socket_address;
+use crate::swarm::address::{multiaddr, socket_address};
 
 /// Dials and accepts TCP connections, and does their size test.
 pub(in crate::swarm) struct PathTransport {
@@ -47,7 +47,19 @@ impl Transport for PathTransport {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<TransportEvent<Self::ListenerUpgrade, io::Error>> {
         Pin::new(&mut self.listeners).poll(cx).map(|event| {
             let paths = self.paths.clone();
-            event.map_upgrade(|accepted| async move { paths.answer(accepted.await?.0.into()).await }.boxed())
+            with_remote_zone(event)
+                .map_upgrade(|accepted| async move { paths.answer(accepted.await?.0.into()).await }.boxed())
         })
     }
+}
+
+type ListenerEvent = TransportEvent<Ready<io::Result<tcp::tokio::TcpStream>>, io::Error>;
+
+/// Restores the zone of an incoming connection from a link-local address. libp2p's listener drops it.
+fn with_remote_zone(event: ListenerEvent) -> ListenerEvent {
+    let TransportEvent::Incoming { listener_id, upgrade, local_addr, send_back_addr } = event else { return event };
+    let accepted = upgrade.into_inner();
+    let remote = accepted.as_ref().ok().and_then(|socket| socket.0.peer_addr().ok());
+    let send_back_addr = remote.map_or(send_back_addr, multiaddr);
+    TransportEvent::Incoming { listener_id, upgrade: ready(accepted), local_addr, send_back_addr }
 }
