@@ -20,7 +20,7 @@ mod edges;
 mod gauges;
 mod large_packets;
 mod launch;
-mod link_local;
+mod link_local_peers;
 mod matrix;
 mod mesh;
 mod metrics;

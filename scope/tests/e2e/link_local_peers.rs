@@ -49,6 +49,8 @@ fn peers_join_and_answer_requests_at_link_local_addresses() {
 /// The test still reaches the web server at the host's usual address.
 #[track_caller]
 fn allow_only_link_local_peers(host: &Host) {
+    // Otherwise `link0` would answer ARP for the address of `eth0`.
+    host.run("sh", &["-c", "echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore"]);
     host.run("nft", &["add table inet firewall"]);
     host.run("nft", &["add chain inet firewall input { type filter hook input priority 0; }"]);
     host.run("nft", &["add rule inet firewall input iifname eth0 tcp dport 4030 reject with tcp reset"]);
