@@ -74,6 +74,7 @@ fn report(mesh: &MeshReport, cluster: &Cluster, now: Timestamp) -> MeshReport {
             life,
             last_heard: Duration::from_secs(since.seconds_until(now)),
             lag: 0,
+            clock_ahead_ms: None,
             link: None,
             epoch: 1,
             version: host.version,

@@ -12,6 +12,8 @@
 //!
 //! The hub decodes frames and merges facts itself, so that the network task only has to transfer bytes.
 
+mod clock_steps;
+mod clocks;
 mod dial_back;
 mod gauges;
 mod local_facts;
@@ -28,6 +30,7 @@ use gossip::mesh::{Input, Mesh, Output, PeerLiveness, Time};
 use gossip::{Epoch, IdentityError, Interval, PublishQueue, Version};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
+use topology::clock_offset::ClockMeasurement;
 use topology::cluster::ClusterWriter;
 use topology::fact::Fact;
 use topology::graph::FactChange;
@@ -36,6 +39,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::metrics::PeerMetrics;
 use crate::network::{self, NetworkChannels};
+use clocks::MeshClocks;
 pub(crate) use dial_back::DialBackSync;
 use gauges::SummarySchedule;
 use local_facts::LocalFacts;
@@ -81,6 +85,7 @@ pub(crate) struct Hub {
     local_facts: LocalFacts,
     publisher: Publisher,
     summaries: SummarySchedule,
+    clocks: MeshClocks,
     revoked_logins: RevokedLoginSync,
     dial_back: DialBackSync,
     metrics: PeerMetrics,
@@ -105,6 +110,8 @@ pub(crate) struct HubChannels {
     pub(crate) updates: mpsc::Sender<ProbeUpdate>,
     /// Takes the gauges of other hosts.
     pub(crate) gauges: mpsc::Sender<ui::FetchedGauges>,
+    /// The hosts whose clocks the web server must measure.
+    pub(crate) clock_requests: ui::ClockRequests,
     /// The current cluster.
     pub(crate) cluster: watch::Receiver<Cluster>,
     /// The current report of the mesh.
@@ -114,6 +121,7 @@ pub(crate) struct HubChannels {
 enum WakeReason {
     Updates(usize),
     Gauges(ui::FetchedGauges),
+    Clock(HostId, Option<ClockMeasurement>),
     Network,
     RevokedLogins,
     DialBackCalls,
@@ -135,6 +143,7 @@ impl Hub {
         let (gauges, fetched_gauges) = mpsc::channel(UPDATES_MAX);
         let (cluster, published) = watch::channel(Cluster::default());
         let (peers, reports) = watch::channel(Arc::default());
+        let (clocks, clock_requests) = MeshClocks::new();
         let hub = Self {
             started,
             publisher: Publisher::new(PublishQueue::new(mesh.limits(), MESH_TIME_AT_START)),
@@ -145,6 +154,7 @@ impl Hub {
             host_ids: BTreeMap::new(),
             local_facts: LocalFacts::default(),
             summaries: SummarySchedule::default(),
+            clocks,
             revoked_logins,
             dial_back,
             metrics,
@@ -159,7 +169,7 @@ impl Hub {
             updates: received,
             fetched_gauges,
         };
-        (hub, HubChannels { updates, gauges, cluster: published, peers: reports })
+        (hub, HubChannels { updates, gauges, clock_requests, cluster: published, peers: reports })
     }
 
     /// Runs until `stop` is cancelled.
@@ -169,6 +179,7 @@ impl Hub {
         let mut updates = Vec::with_capacity(BATCH_MAX);
         let mut has_probes = true;
         while let Some(woken) = stop.run_until_cancelled(self.wait(&mut updates, has_probes)).await {
+            self.follow_own_clock();
             match woken {
                 WakeReason::Updates(0) => has_probes = false, // All probes have ended. Their last facts stay.
                 WakeReason::Updates(_) => {
@@ -180,6 +191,7 @@ impl Hub {
                     self.publish(self.now());
                 }
                 WakeReason::Gauges(fetched) => self.store_fetched_gauges(fetched),
+                WakeReason::Clock(host, measured) => self.store_clock(&host, measured),
                 WakeReason::Network => self.take_events(),
                 WakeReason::RevokedLogins => self.publish_revoked_logins(),
                 WakeReason::DialBackCalls => self.publish_dial_back_calls(),
@@ -212,6 +224,7 @@ impl Hub {
         tokio::select! {
             count = self.updates.recv_many(updates, BATCH_MAX), if has_probes => WakeReason::Updates(count),
             Some(fetched) = self.fetched_gauges.recv() => WakeReason::Gauges(fetched),
+            Some((host, measured)) = self.clocks.results.recv() => WakeReason::Clock(host, measured),
             () = self.links.readable() => WakeReason::Network,
             () = self.revoked_logins.changed() => WakeReason::RevokedLogins,
             () = self.dial_back.changed() => WakeReason::DialBackCalls,
@@ -266,7 +279,12 @@ impl Hub {
         let changes = differences.unwrap_or_else(|| interval.changes_after(held));
         self.revoked_logins.learn(changes);
         self.dial_back.learn(interval.origin().peer, changes);
-        self.apply(&host, changes.iter().filter_map(decode).collect());
+        let changes: Vec<FactChange> = changes.iter().filter_map(decode).collect();
+        let summary_time = changes.iter().find_map(summary_time);
+        self.apply(&host, changes);
+        if let Some(read) = summary_time {
+            self.observe_clock(&host, read);
+        }
     }
 
     fn apply(&mut self, host: &HostId, changes: Vec<FactChange>) {
@@ -274,12 +292,7 @@ impl Hub {
         if changes.is_empty() {
             return;
         }
-        let has_summary =
-            changes.iter().any(|change| matches!(change, FactChange::Put(fact) if matches!(**fact, Fact::Summary(_))));
         self.writer.apply(host, changes);
-        if has_summary {
-            self.writer.observe_clock(host, wall_clock());
-        }
         self.cluster_changed = true;
     }
 
@@ -338,7 +351,8 @@ impl Hub {
         self.mesh_status.packet_loss = self.links.packet_loss();
         self.mesh_status.backlog = self.publisher.backlog(now);
         self.mesh_status.reached_limits = self.mesh.reached_limits().collect();
-        let report = self.mesh_status.report(wall_clock(), (&peers, &host_ids), &cluster, &self.links.discovery());
+        let mut report = self.mesh_status.report(wall_clock(), (&peers, &host_ids), &cluster, &self.links.discovery());
+        self.clocks.complete_report(now, &cluster, &mut report);
         self.peers.send_replace(Arc::new(report));
         if let Some(addresses) = self.links.changed_addresses() {
             self.mesh.set_addresses(now, addresses);
@@ -349,6 +363,11 @@ impl Hub {
 /// The current time by this host's clock.
 fn wall_clock() -> Timestamp {
     read_clocks().at
+}
+
+fn summary_time(change: &FactChange) -> Option<Timestamp> {
+    let FactChange::Put(fact) = change else { return None };
+    if let Fact::Summary(summary) = **fact { Some(summary.at) } else { None }
 }
 
 /// Decodes a change. `None` if this release cannot decode the change, for example because a newer release has published

@@ -173,7 +173,7 @@ pub async fn run(
     };
     let (callers_out, callers) = mpsc::channel(requests::DIAL_BACKS_MAX);
     let dial_back = hub::DialBackSync::new(identity.peer(), request_opener.dial_back_calls(), callers_out);
-    let (hub, HubChannels { updates, gauges, cluster, peers }) =
+    let (hub, HubChannels { updates, gauges, clock_requests, cluster, peers }) =
         Hub::new(mesh, started, links, mesh_status, metrics, epoch_raiser(identity), (revoked_logins, dial_back));
     let flows_to_mark = hub.flows_to_mark.clone();
     let mut tasks = JoinSet::new();
@@ -216,7 +216,7 @@ pub async fn run(
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);
     // The hosts of a demo have no peers that could send gauges.
     let app = if config.demo.is_some() { app } else { app.fetching_gauges(gauges) };
-    let app = app.reporting_viewers(viewed_at);
+    let app = app.reporting_viewers(viewed_at).measuring_clocks(clock_requests);
     ready(&peer);
     tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
     let result = until_stopped(&mut tasks, &stop).await;

@@ -157,6 +157,7 @@ mod tests {
             life: ReportedLiveness::Live,
             last_heard: Duration::ZERO,
             lag: 0,
+            clock_ahead_ms: None,
             link: None,
             epoch: 1,
             version: 1,

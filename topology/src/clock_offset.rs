@@ -1,66 +1,113 @@
 //! The offset between the clock of another host and the clock of this peer ("our clock"). Times in facts and gauges
 //! come from the other host's clock, and either clock can be wrong. So these times are converted to our clock before
-//! people see them. The offset is estimated from gauges, or from their summaries if nobody looks at the host. Both
-//! contain the time when they were read, and arrive a moment later.
+//! people see them.
+//!
+//! A round trip measures the offset, as in NTP (RFC 5905 §8). Round trips between all hosts would be too expensive. So
+//! [`HostClock`] watches the time in the summaries of a host, and asks for a round trip only if that time is unexpected.
+
+mod host_clock;
+mod problems;
+
+use std::fmt;
+use std::time::Duration;
 
 use crate::id::Timestamp;
 
-/// Maximum offset, in milliseconds, that counts as a delay in the transport of gauges and not as a wrong clock.
-/// Transport usually takes less time, because gauges are read every two seconds and sent within one second.
-const TOLERANCE_MS: i64 = 5000;
+pub use host_clock::HostClock;
+pub use problems::{WrongClock, wrong_clocks};
 
-/// Number of consecutive late gauges after which the estimated offset is decreased. If fewer gauges are late, the reason
-/// can be a delay in transport. An old summary can arrive as part of a snapshot too. The next summary is then in time, or
-/// the host is dead and none follows.
-const LATE_MAX: u8 = 3;
+/// A larger offset, in milliseconds, is reported as a problem.
+pub const OFFSET_MAX_MS: u64 = 2000;
+
+/// The end of each message about a wrong clock.
+pub const ADVICE: &str = "synchronise the clocks, for example with NTP";
+
+/// Maximum number of characters of a host's name in a message.
+const NAME_CHARS_MAX: usize = 64;
 
 /// Offset of a host's clock from ours.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClockOffset {
-    ahead_ms: i64,
-    /// Read time of the last observed gauges.
-    seen: Timestamp,
-    /// Number of consecutive gauges that arrived later than expected.
-    late: u8,
+    /// Milliseconds by which the host's clock is ahead of ours. Negative if the host's clock is behind.
+    pub ahead_ms: i64,
 }
 
 impl ClockOffset {
+    /// The offset of two clocks that show these times at the same moment.
+    #[must_use]
+    pub fn between(theirs: Timestamp, ours: Timestamp) -> Self {
+        let ms = i128::from(theirs.0) - i128::from(ours.0);
+        Self { ahead_ms: i64::try_from(ms).unwrap_or(if ms < 0 { i64::MIN } else { i64::MAX }) }
+    }
+
     /// Converts a time of the host's clock to our clock.
     #[must_use]
     pub fn ours(self, theirs: Timestamp) -> Timestamp {
         Timestamp(theirs.0.saturating_add_signed(self.ahead_ms.saturating_neg()))
     }
+}
 
-    /// Milliseconds by which the host's clock is ahead of ours. Negative if the host's clock is behind. The value
-    /// starts at 0. It changes only if the measured offset differs from it by more than five seconds.
+/// A measured offset. Its text is, for example, `3.0 s behind`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockMeasurement {
+    /// Milliseconds by which the host's clock is ahead of ours. Negative if the host's clock is behind.
+    pub ahead_ms: i64,
+    /// The real offset can be this much closer to zero.
+    pub error_ms: u64,
+}
+
+impl ClockMeasurement {
+    /// The result of a request that was `sent` by our clock, and whose answer had the time `theirs`. The host has read its
+    /// clock at some moment of the round trip. So the error is at most half of the round trip.
     #[must_use]
-    pub fn ahead_ms(self) -> i64 {
-        self.ahead_ms
+    pub fn of_round_trip(sent: Timestamp, theirs: Timestamp, round_trip: Duration) -> Self {
+        let half_ms = u64::try_from(round_trip.as_millis() / 2).unwrap_or(u64::MAX);
+        let ClockOffset { ahead_ms } = ClockOffset::between(theirs, Timestamp(sent.0.saturating_add(half_ms)));
+        // The two times and the half are rounded down.
+        Self { ahead_ms, error_ms: half_ms.saturating_add(2) }
     }
 
-    /// Updates the estimate when gauges arrive. `read` is the time when the host read them, by its clock. `now` is the
-    /// time of their arrival, by our clock.
-    ///
-    /// A delay in transport can make a clock look behind, but never ahead. So the estimated offset is increased
-    /// immediately, but decreased only after [`LATE_MAX`] late gauges in a row.
-    pub(crate) fn observe(&mut self, read: Timestamp, now: Timestamp) {
-        if read == self.seen {
-            return;
-        }
-        self.seen = read;
-        let ahead_ms = difference_ms(read, now);
-        let further = ahead_ms.saturating_sub(self.ahead_ms);
-        self.late = if further < -TOLERANCE_MS { self.late + 1 } else { 0 };
-        if further > TOLERANCE_MS || self.late >= LATE_MAX {
-            self.late = 0;
-            self.ahead_ms = if ahead_ms.abs() > TOLERANCE_MS { ahead_ms } else { 0 };
-        }
+    /// Whether the offset is certainly larger than [`OFFSET_MAX_MS`].
+    #[must_use]
+    pub fn is_wrong(self) -> bool {
+        self.ahead_ms.unsigned_abs().saturating_sub(self.error_ms) > OFFSET_MAX_MS
+    }
+
+    /// The offset by which times are converted. Zero if the error can explain the whole offset.
+    #[must_use]
+    pub fn offset(self) -> ClockOffset {
+        ClockOffset { ahead_ms: if self.ahead_ms.unsigned_abs() > self.error_ms { self.ahead_ms } else { 0 } }
+    }
+
+    /// The message about the wrong clock of another host.
+    #[must_use]
+    pub fn problem(self, host: &str) -> String {
+        format!("the clock of {} is {} this host's clock: {ADVICE}", short_name(host), self.relative_to())
+    }
+
+    /// The text before the name of the other clock, for example `3.0 s ahead of`.
+    fn relative_to(self) -> String {
+        format!("{self}{}", if self.ahead_ms < 0 { "" } else { " of" })
     }
 }
 
-fn difference_ms(a: Timestamp, b: Timestamp) -> i64 {
-    let ms = i128::from(a.0) - i128::from(b.0);
-    i64::try_from(ms).unwrap_or(if ms < 0 { i64::MIN } else { i64::MAX })
+impl fmt::Display for ClockMeasurement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let rounded = |unit_ms: u64| (self.ahead_ms.unsigned_abs() + unit_ms / 2) / unit_ms;
+        match rounded(1000) {
+            0..10 => write!(f, "{}.{} s", rounded(100) / 10, rounded(100) % 10),
+            seconds @ 10..120 => write!(f, "{seconds} s"),
+            120..7200 => write!(f, "{} min", rounded(60_000)),
+            7200..172_800 => write!(f, "{} h", rounded(3_600_000)),
+            _ => write!(f, "{} days", rounded(86_400_000)),
+        }?;
+        f.write_str(if self.ahead_ms < 0 { " behind" } else { " ahead" })
+    }
+}
+
+/// Each host chooses its name, and the log shows it.
+fn short_name(host: &str) -> String {
+    host.chars().filter(|char| !char.is_control()).take(NAME_CHARS_MAX).collect()
 }
 
 #[cfg(test)]
@@ -68,45 +115,38 @@ mod tests {
     use super::*;
 
     const NOW: u64 = 1_800_000_000_000;
-    const HOUR: i64 = 3_600_000;
-
-    /// The estimated offset after several gauges that arrive two seconds apart. For each of them, `ahead` has the
-    /// offset of the read time from our clock, in milliseconds.
-    fn after(ahead: &[i64]) -> i64 {
-        let mut clock = ClockOffset::default();
-        for (now, ahead) in (NOW..).step_by(2000).zip(ahead) {
-            clock.observe(Timestamp(now.saturating_add_signed(*ahead)), Timestamp(now));
-        }
-        clock.ahead_ms()
-    }
+    const DAY: i64 = 86_400_000;
 
     #[test]
-    fn a_wrong_clock_is_distinguished_from_late_gauges() {
-        let cases: [(&str, &[i64], i64); 9] = [
-            // case, offset of each read time, estimated offset
-            ("no gauges", &[], 0),
-            ("short delays", &[-3, -200, -1900], 0),
-            ("an hour ahead", &[HOUR], HOUR),
-            ("an hour ahead, with delays", &[HOUR - 900, HOUR - 10, HOUR - 4000], HOUR - 900),
-            ("an hour behind", &[-HOUR, -HOUR, -HOUR], -HOUR),
-            ("the last summary of a dead host", &[-540_000], 0),
-            ("occasional delays", &[-20_000, -20_000, -10, -20_000, -20_000], 0),
-            ("was ahead, then corrected", &[HOUR, 0, 0, 0], 0),
-            ("was correct, then set back", &[0, 0, -HOUR, -HOUR, -HOUR + 7], -HOUR + 7),
+    fn a_round_trip_finds_a_wrong_clock_and_a_slow_link_does_not_look_like_one() {
+        let cases = [
+            // real offset, delay of the request, delay of the answer, text, is wrong, offset for conversions
+            (DAY, 1, 1, "24 h ahead", true, DAY),
+            (-DAY, 40, 40, "24 h behind", true, -DAY),
+            (-3000, 300, 100, "2.9 s behind", true, -2900),
+            (1500, 1, 1, "1.5 s ahead", false, 1500),
+            (45_000, 0, 0, "45 s ahead", true, 45_000),
+            (-3_600_000, 0, 0, "60 min behind", true, -3_600_000),
+            (400 * DAY, 0, 0, "400 days ahead", true, 400 * DAY),
+            (0, 9000, 0, "4.5 s ahead", false, 0),
+            (0, 0, 9000, "4.5 s behind", false, 0),
         ];
-        for (what, ahead, want) in cases {
-            assert_eq!(after(ahead), want, "{what}");
+        for (ahead, there, back, text, is_wrong, offset) in cases {
+            let theirs = Timestamp((NOW + there).saturating_add_signed(ahead));
+            let got = ClockMeasurement::of_round_trip(Timestamp(NOW), theirs, Duration::from_millis(there + back));
+            assert_eq!((got.to_string().as_str(), got.is_wrong(), got.offset().ahead_ms), (text, is_wrong, offset));
         }
     }
 
     #[test]
-    fn repeated_gauges_are_ignored_and_any_time_can_be_converted() {
-        let mut clock = ClockOffset::default();
-        for now in [NOW, NOW + 60_000, NOW + 120_000, NOW + 180_000] {
-            clock.observe(Timestamp(NOW), Timestamp(now));
+    fn absurd_times_and_names_give_a_short_message() {
+        let ends = [Timestamp(0), Timestamp(u64::MAX)];
+        for [sent, theirs] in [ends, [ends[1], ends[0]]] {
+            let measured = ClockMeasurement::of_round_trip(sent, theirs, Duration::ZERO);
+            assert!(measured.is_wrong());
+            assert_eq!(ends.map(|at| measured.offset().ours(at) == at), [sent < theirs, sent > theirs]);
+            let problem = measured.problem(&"a\n".repeat(1000));
+            assert!(problem.len() < 200 && !problem.contains('\n'), "{problem}");
         }
-        assert_eq!(clock.ahead_ms(), 0, "the same gauges again");
-        clock.observe(Timestamp(u64::MAX), Timestamp(0));
-        assert_eq!([Timestamp(0), Timestamp(u64::MAX)].map(|at| clock.ours(at).0 <= u64::MAX / 2 + 1), [true, true]);
     }
 }

@@ -34,8 +34,8 @@ pub struct HostEntry {
     pub life: HostLiveness,
     /// Offset of its clock from the clock of this peer.
     pub clock: ClockOffset,
-    /// Grows with each change of facts, edges or liveness that can change a view. Gauges and the probe's status
-    /// cannot change a view.
+    /// Grows with each change of facts, edges, liveness or clock that can change a view. Gauges and the probe's
+    /// status cannot change a view.
     pub version: u64,
     pub(crate) claims: Arc<AddressClaims>,
     /// See [`Resolution::confirming_edges`].
@@ -252,17 +252,15 @@ impl ClusterWriter {
         entry.version = self.last_version;
     }
 
-    /// Measures the offset of a host's clock. Call this each time after gauges or a summary of the host have arrived. `now`
-    /// is the time of their arrival, by the clock of this peer. Without such calls, the clocks are assumed to agree.
-    pub fn observe_clock(&mut self, peer: &HostId, now: Timestamp) {
-        let Some(entry) = self.cluster.hosts.get_mut(peer) else { return };
-        let Some(read) = entry.host_samples().next_back().map(|sample| sample.at) else { return };
-        let mut clock = entry.clock;
-        clock.observe(read, now);
-        if clock != entry.clock {
-            self.cluster.version += u64::from(clock.ahead_ms() != entry.clock.ahead_ms());
-            Arc::make_mut(entry).clock = clock;
-        }
+    /// Sets the offset of a host's clock. Without this call, the clocks are assumed to agree. A change of less than half a
+    /// second is ignored, because ages are shown in seconds, and all nodes of the host would be sent again.
+    pub fn set_clock(&mut self, peer: &HostId, clock: ClockOffset) {
+        let differs = |entry: &&mut Arc<HostEntry>| entry.clock.ahead_ms.abs_diff(clock.ahead_ms) >= 500;
+        let Some(entry) = self.cluster.hosts.get_mut(peer).filter(differs).map(Arc::make_mut) else { return };
+        entry.clock = clock;
+        self.cluster.version += 1;
+        self.last_version += 1;
+        entry.version = self.last_version;
     }
 
     /// Removes a host and everything known about it.

@@ -40,7 +40,7 @@
 
 mod address;
 mod claims;
-mod clock_offset;
+pub mod clock_offset;
 pub mod cluster;
 pub mod codec;
 pub mod condition;

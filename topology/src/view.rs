@@ -19,6 +19,7 @@ mod kind;
 pub mod options;
 pub(crate) mod part;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use foldhash::HashMap;
@@ -27,6 +28,7 @@ pub use join::ViewDiff;
 pub use kind::ViewKind;
 pub use options::ViewOptions;
 
+use crate::clock_offset::ClockOffset;
 use crate::cluster::Cluster;
 use crate::id::HostId;
 use crate::node::{Node, NodeId};
@@ -65,6 +67,7 @@ impl ViewStats {
 struct RenderedHost {
     /// Version of the host's entry that was rendered.
     version: u64,
+    clock: ClockOffset,
     /// Vertices to which the host contributes a share, sorted.
     places: Vec<VertexIndex>,
     /// Number of the host's containers that the options exclude.
@@ -144,19 +147,34 @@ impl View {
         let gone: Vec<HostId> =
             self.rendered_hosts.keys().filter(|peer| cluster.host(peer).is_none()).cloned().collect();
         for peer in gone {
-            self.replace_host_part(&peer, 0, HostPart::default());
+            self.replace_host_part(&peer, 0, ClockOffset::default(), HostPart::default());
             self.rendered_hosts.remove(&peer);
         }
+        let mut with_new_clock = BTreeSet::new();
         for (peer, entry) in cluster.hosts() {
-            if self.rendered_hosts.get(peer).is_none_or(|followed| followed.version != entry.version) {
-                self.replace_host_part(peer, entry.version, HostPart::of(self.kind, self.options, entry));
+            let rendered = self.rendered_hosts.get(peer);
+            if rendered.is_none_or(|rendered| rendered.version != entry.version) {
+                with_new_clock.extend(rendered.filter(|rendered| rendered.clock != entry.clock).map(|_| peer));
+                self.replace_host_part(peer, entry.version, entry.clock, HostPart::of(self.kind, self.options, entry));
             }
         }
-        self.join.redraw_touched()
+        let mut diff = self.join.redraw_touched();
+        self.add_nodes_of(&with_new_clock, &mut diff);
+        diff
+    }
+
+    /// Marks all nodes of some hosts as updated. After a change of a clock, the nodes are the same, but their ages differ.
+    fn add_nodes_of(&self, hosts: &BTreeSet<&HostId>, diff: &mut ViewDiff) {
+        if hosts.is_empty() {
+            return;
+        }
+        let listed: BTreeSet<NodeId> = diff.added.iter().chain(&diff.updated).map(|node| node.id.clone()).collect();
+        let of_hosts = self.nodes().filter(|node| node.subject.peer().is_some_and(|peer| hosts.contains(peer)));
+        diff.updated.extend(of_hosts.filter(|node| !listed.contains(&node.id)).cloned());
     }
 
     /// Replaces what a host contributes to the view.
-    fn replace_host_part(&mut self, peer: &HostId, version: u64, part: HostPart) {
+    fn replace_host_part(&mut self, peer: &HostId, version: u64, clock: ClockOffset, part: HostPart) {
         let mut places: Vec<VertexIndex> =
             part.shares.into_iter().map(|(id, share)| self.join.put(peer, id, share)).collect();
         places.sort_unstable();
@@ -164,6 +182,6 @@ impl View {
         for place in old.places.into_iter().filter(|place| places.binary_search(place).is_err()) {
             self.join.take(peer, place);
         }
-        self.rendered_hosts.insert(peer.clone(), RenderedHost { version, places, filtered: part.filtered });
+        self.rendered_hosts.insert(peer.clone(), RenderedHost { version, clock, places, filtered: part.filtered });
     }
 }

@@ -1,5 +1,7 @@
 //! The wall clock.
 
+pub(crate) mod round_trips;
+
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use topology::Timestamp;

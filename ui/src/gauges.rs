@@ -25,7 +25,7 @@ use topology::gauges::GaugeHistory;
 
 pub(crate) use demand::{GaugeDemand, fetch_for_answer, fetch_for_live_view, fetch_for_search, follow_demand};
 pub(crate) use screen::screen;
-pub(crate) use serve::serve;
+pub(crate) use serve::{own_host, serve};
 pub(crate) use top::serve_top;
 
 /// The current gauges of another host. They replace its earlier gauges.

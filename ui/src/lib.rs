@@ -86,6 +86,7 @@ use topology::sums::SummedAddresses;
 pub use assets::has_page;
 pub use audit::AuditLog;
 pub use certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
+pub use clock::round_trips::ClockRequests;
 pub use config::{Controls, ProxyLogin};
 pub use gauges::FetchedGauges;
 pub use logins::revoked::{RevokedLogin, RevokedLogins};
@@ -128,6 +129,7 @@ pub struct App {
     summed_addresses: watch::Receiver<Arc<SummedAddresses>>,
     fetched_gauges: Option<mpsc::Sender<FetchedGauges>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
+    clock_requests: Option<ClockRequests>,
 }
 
 impl App {
@@ -153,6 +155,7 @@ impl App {
             summed_addresses,
             fetched_gauges: None,
             viewed_at: watch::Sender::default(),
+            clock_requests: None,
         }
     }
 
@@ -172,6 +175,12 @@ impl App {
     #[must_use]
     pub fn fetching_gauges(self, fetched: mpsc::Sender<FetchedGauges>) -> Self {
         Self { fetched_gauges: Some(fetched), ..self }
+    }
+
+    /// Measures the clocks of other hosts on request.
+    #[must_use]
+    pub fn measuring_clocks(self, requests: ClockRequests) -> Self {
+        Self { clock_requests: Some(requests), ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

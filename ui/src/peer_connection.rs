@@ -24,6 +24,10 @@ const OPEN_DEADLINE: Duration = Duration::from_secs(10);
 /// Maximum size of an answer with a nonce.
 const NONCE_BYTES_MAX: usize = 1024;
 
+/// In a cluster of at most this many hosts, the connections to all of them stay open. In a larger one, each request would need a new
+/// call to dial back, and each call reaches all hosts. So a host that cannot be dialled is not called for a poll there.
+const CALLED_HOSTS_MAX: usize = 128;
+
 /// An HTTP connection to another peer.
 pub(crate) struct PeerConnection<'a> {
     host: &'a HostId,
@@ -40,12 +44,15 @@ impl<'a> PeerConnection<'a> {
         Self::over(server.peer_streams.open(host), server, host).await
     }
 
+    /// A connection for a request that this peer may send to all hosts, or that all peers may send to this host.
+    pub(crate) async fn open_for_poll(server: &ServerState, host: &'a HostId) -> Result<Self, ApiError> {
+        let (streams, hosts) = (&server.peer_streams, server.cluster.borrow().hosts().len());
+        let stream = if hosts <= CALLED_HOSTS_MAX { streams.open(host) } else { streams.open_without_call(host) };
+        Self::over(stream, server, host).await
+    }
+
     /// A connection over a stream that is being opened.
-    pub(crate) async fn over(
-        stream: PeerStreamFuture<'_>,
-        server: &ServerState,
-        host: &'a HostId,
-    ) -> Result<Self, ApiError> {
+    async fn over(stream: PeerStreamFuture<'_>, server: &ServerState, host: &'a HostId) -> Result<Self, ApiError> {
         let stream = timeout(OPEN_DEADLINE, stream).await.unwrap_or_else(|_| {
             Err(PeerUnreachable(format!("{host} cannot be reached within {} s", OPEN_DEADLINE.as_secs())))
         })?;

@@ -78,6 +78,9 @@ pub struct PeerReport {
     pub last_heard: Duration,
     /// Number of versions of the peer's facts that exist but have not arrived here.
     pub lag: u64,
+    /// Milliseconds by which the clock of the peer is ahead of the local clock. `None` if it was not measured, because the
+    /// two clocks seem to agree.
+    pub clock_ahead_ms: Option<i64>,
     /// The direct connection to this peer, if there is one. In a large mesh, most peers are connected only through other
     /// peers.
     pub link: Option<PeerLinkReport>,

@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout};
 use tower_http::compression::CompressionLayer;
 
 use crate::answer_limit::limit_answers;
+use crate::clock::round_trips;
 use crate::error::{ApiError, quoted};
 use crate::forward::forward_to_host;
 use crate::host_check::check_host;
@@ -54,7 +55,8 @@ pub(crate) fn router(server: Arc<ServerState>) -> Router {
         .route("/api/login", get(login_api::status).post(login_api::exchange))
         .route("/api/logins", post(login_api::create))
         .route("/api/logins/revoked", post(login_api::revoke))
-        // These two handlers answer only other peers.
+        // These three handlers answer only other peers.
+        .route("/api/clock", get(round_trips::serve))
         .route("/api/gauges", get(gauges::serve))
         .route("/api/gauges/top", get(gauges::serve_top))
         .route("/healthz", get(api::health))

@@ -14,6 +14,7 @@ use tracing::{debug, warn};
 
 use crate::certificate::{CertificateError, Tls};
 use crate::client::Client;
+use crate::clock::round_trips;
 use crate::connection::Connections;
 use crate::remote::IncomingStream;
 use crate::server_state::ServerState;
@@ -69,12 +70,13 @@ pub(crate) struct Https {
 ///
 /// # Errors
 /// If the certificate cannot be used, or the listener has no local address. Failed connections are not errors.
-pub async fn serve(listeners: impl Into<Listeners>, app: App, stop: CancellationToken) -> io::Result<()> {
+pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: CancellationToken) -> io::Result<()> {
     let Listeners { http, tls, local, peers } = listeners.into();
     let address = http.local_addr()?;
     let unusable = |error: CertificateError| io::Error::new(io::ErrorKind::InvalidInput, error);
     let https = tls.as_ref().map(|tls| Ok(Https { port: address.port(), fingerprint: tls.fingerprint()? })).transpose();
     let tls = tls.as_ref().map(acceptor).transpose().map_err(unusable)?;
+    let clock_requests = app.clock_requests.take();
     let server = Arc::new(ServerState::new(app, https.map_err(unusable)?, stop.clone()));
     let connections = Connections::new(server.clone(), router::router(server.clone()));
     debug!(%address, https = tls.is_some(), "serving HTTP");
@@ -85,6 +87,7 @@ pub async fn serve(listeners: impl Into<Listeners>, app: App, stop: Cancellation
         () = accept_peers(peers, &connections) => {}
         () = sweep(&server) => {}
         () = gauges::follow_demand(&server) => {}
+        () = round_trips::measure_requested(&server, clock_requests) => {}
     }
     drop((http, local));
     server.tasks.close();

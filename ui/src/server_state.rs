@@ -113,8 +113,9 @@ impl ServerState {
     }
 
     pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
-        let App { about, cluster, peers, registry, access, controls, summed_addresses, fetched_gauges, viewed_at } =
-            app;
+        let App {
+            about, cluster, peers, registry, access, controls, summed_addresses, fetched_gauges, viewed_at, ..
+        } = app;
         let Controls { host, peers: peer_streams, operator, audit, .. } = controls;
         let logins = Logins {
             verifier: controls.verifier,

@@ -171,7 +171,7 @@ impl HostProbe {
 
     fn refresh_release(&mut self) {
         let proc_root = &self.config.proc_root;
-        self.kernel.refresh_capacity(proc_root);
+        self.kernel.refresh(proc_root);
         self.host = Host {
             name: self.config.name.clone().unwrap_or_else(|| os_release::host_name(proc_root)),
             os: os_release::operating_system(proc_root),

@@ -7,7 +7,7 @@ use gossip::mesh::Time;
 use topology::gauges::{GaugeSummary, Gauges, HostGauges};
 use ui::FetchedGauges;
 
-use super::{Hub, wall_clock};
+use super::Hub;
 
 /// Interval of the summaries. Each summary goes to all peers, so this interval determines the traffic of a mesh at rest.
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(30);
@@ -34,12 +34,7 @@ impl Hub {
 
     /// Stores the gauges of another host.
     pub(super) fn store_fetched_gauges(&mut self, FetchedGauges { host, history }: FetchedGauges) {
-        // Without new gauges, the newest time is that of the summary, which has not just arrived.
-        let has_time = history.host().next().is_some();
         self.writer.set_gauges(&host, history);
-        if has_time {
-            self.writer.observe_clock(&host, wall_clock());
-        }
         self.cluster_changed = true;
     }
 }

@@ -12,8 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use topology::fact::{Fact, ProbeStatus, SourceState, SourceStatus};
 use topology::gauges::{ContainerGauges, GaugeSummary, Gauges};
 use topology::graph::FactChange;
-use topology::{ContainerId, FactKey};
+use topology::{ContainerId, FactKey, Timestamp};
 
+use super::clock_steps::{ClockSteps, has_times};
 use probe::{ABSENT, ProbeUpdate, SourceId};
 
 /// A container that no runtime describes is published after this number of measurements by the process probe. The probe measures
@@ -48,6 +49,7 @@ pub(super) struct LocalFacts {
     changed_keys: BTreeSet<FactKey>,
     gauges: Vec<Gauges>,
     summary: Option<GaugeSummary>,
+    clock_steps: ClockSteps,
 }
 
 impl LocalFacts {
@@ -85,6 +87,14 @@ impl LocalFacts {
     pub(super) fn set_summary(&mut self, summary: GaugeSummary) {
         self.summary = Some(summary);
         self.changed_keys.insert(FactKey::Summary);
+    }
+
+    /// Takes a reading of this host's clock. If the clock was set, returns the step in milliseconds.
+    pub(super) fn observe_clock(&mut self, now: Timestamp, uptime_ms: u64) -> Option<i64> {
+        let with_times = || self.facts_by_probe.values().flat_map(BTreeMap::values).filter(|fact| has_times(fact));
+        let step_ms = self.clock_steps.observe(now, uptime_ms, with_times())?;
+        self.changed_keys.extend(with_times().map(Fact::key));
+        Some(step_ms)
     }
 
     fn take_facts(&mut self, name: SourceId, facts: BTreeMap<FactKey, Fact>) {
@@ -263,7 +273,7 @@ impl LocalFacts {
         match (&key, self.preferred_fact(&key)) {
             (FactKey::Status, _) => FactChange::put(Fact::Status(self.published_status())),
             (FactKey::Summary, _) => FactChange::put(Fact::Summary(self.summary.unwrap_or_default())),
-            (_, Some(fact)) => FactChange::put(fact.clone()),
+            (_, Some(fact)) => FactChange::put(self.clock_steps.corrected(fact.clone())),
             (_, None) => FactChange::Remove(key),
         }
     }

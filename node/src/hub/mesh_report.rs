@@ -117,6 +117,7 @@ fn row(is_self: bool, peer: &PeerStatus, host_id: &HostId, cluster: &Cluster) ->
         },
         last_heard: peer.silent,
         lag: peer.lag,
+        clock_ahead_ms: None, // see `MeshClocks::complete_report`
         link: peer.link.map(link),
         epoch: peer.origin.epoch.0,
         version: peer.version.0,

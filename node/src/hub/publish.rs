@@ -165,7 +165,7 @@ fn entry_key(key: &FactKey) -> Option<EntryKey> {
 }
 
 /// Time since this host has booted.
-fn uptime() -> Duration {
+pub(super) fn uptime() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
 

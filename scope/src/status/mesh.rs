@@ -105,6 +105,7 @@ mod tests {
             life,
             last_heard: Duration::from_millis(silent_ms),
             lag: 0,
+            clock_ahead_ms: None,
             link: None,
             epoch: 1,
             version: 7,

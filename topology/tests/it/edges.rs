@@ -513,8 +513,7 @@ fn the_time_when_a_connection_was_last_seen_is_converted_to_our_clock() {
         (ago(traffic.first_seen), ago(traffic.last_seen), traffic.fading)
     };
     assert_eq!(seen(&mut writer), (Some(90), Some(30), true));
-    writer.add_gauges(&peer("a"), [Gauges::Host(HostGauges { at: NOW, ..HostGauges::default() })]);
-    writer.observe_clock(&peer("a"), Timestamp(NOW.0 - 3_600_000)); // the host's clock is an hour ahead of ours
+    writer.set_clock(&peer("a"), topology::ClockOffset { ahead_ms: 3_600_000 });
     assert_eq!(seen(&mut writer), (Some(3690), Some(3630), true));
 }
 

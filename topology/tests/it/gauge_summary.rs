@@ -49,15 +49,3 @@ fn a_summary_changes_no_view_and_late_gauges_add_no_host() {
     assert_eq!(versions[0], versions[1]);
     assert!(after.version() > before.version());
 }
-
-#[test]
-fn summaries_show_a_wrong_clock_but_one_old_summary_does_not() {
-    for (ages_ms, want) in [([25_000, 10, 10], 0), ([60_000; 3], -60_000)] {
-        let mut writer = writer();
-        for (now, age) in (NOW.0..).step_by(30_000).zip(ages_ms) {
-            writer.apply(&peer("a"), summary(now - age));
-            writer.observe_clock(&peer("a"), Timestamp(now));
-        }
-        assert_eq!(writer.cluster().host(&peer("a")).expect("a host").clock.ahead_ms(), want);
-    }
-}

@@ -8,7 +8,7 @@ use topology::gauges::{ContainerGauges, Gauges, HostGauges};
 use topology::graph::FactChange;
 use topology::report::report;
 use topology::summary::Summary;
-use topology::{Cluster, FactKey, HostLiveness, NodeId, Timestamp, View, ViewKind, ViewOptions};
+use topology::{ClockOffset, Cluster, FactKey, HostLiveness, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, container_id, peer, write};
 
@@ -172,8 +172,8 @@ fn off(ahead_ms: i64) -> ClusterWriter {
             ..ContainerGauges::default()
         };
         writer.add_gauges(&peer("a"), [gauges, Gauges::Containers(row)]);
-        writer.observe_clock(&peer("a"), Timestamp(ours));
     }
+    writer.set_clock(&peer("a"), ClockOffset { ahead_ms });
     writer
 }
 
@@ -203,6 +203,18 @@ fn times_are_correct_if_the_clock_of_a_host_is_wrong() {
         let cluster = off(ahead_ms).cluster();
         let want = ("3600".into(), "3600".into(), ago(HOUR_MS).to_string(), [0, 0]);
         assert_eq!(times(&cluster, NOW), want, "{ahead_ms} ms ahead");
+    }
+}
+
+#[test]
+fn a_new_clock_offset_updates_the_nodes_of_its_host() {
+    let mut writer = ClusterWriter::default();
+    write(&mut writer, PAIR);
+    let mut view = View::of(&writer.cluster(), ViewKind::Hosts, ViewOptions::default());
+    for (ahead_ms, want) in [(3000, vec![NodeId::Host(peer("b"))]), (3100, Vec::new())] {
+        writer.set_clock(&peer("b"), ClockOffset { ahead_ms });
+        let updated = view.update(&writer.cluster()).updated;
+        assert_eq!(updated.iter().map(|node| node.id.clone()).collect::<Vec<_>>(), want, "{ahead_ms} ms ahead");
     }
 }
 

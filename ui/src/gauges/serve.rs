@@ -53,7 +53,7 @@ pub(crate) async fn serve(
 
 /// The id of this host, if the request comes from another peer. All members of the mesh may see the map, so they need no login. For
 /// other clients, the route does not exist.
-pub(super) fn own_host(server: &ServerState, request: &Request) -> Result<HostId, ApiError> {
+pub(crate) fn own_host(server: &ServerState, request: &Request) -> Result<HostId, ApiError> {
     match (&RequestConnection::of(request.extensions()).source, HostId::new(&server.about.id)) {
         (Source::Peer { .. }, Ok(own)) => Ok(own),
         _ => Err(ApiError::NoRoute(quoted(request.uri().path()))),

@@ -39,10 +39,6 @@ const PAUSE_PER_HOST: Duration = Duration::from_millis(30);
 /// The pause after a failure is this many times as long. Otherwise hosts that do not answer would take most of the turns.
 const PAUSES_AFTER_FAILURE: u32 = 3;
 
-/// In a cluster of at most this many hosts, the connections to all of them stay open. In a larger one, each request would need a new
-/// call to dial back, and each call reaches all hosts. So a host that cannot be dialled is not called for its top entries there.
-const CALLED_HOSTS_MAX: usize = 128;
-
 /// Maximum size of an answer. The largest top entries have about 5 KB.
 const ANSWER_BYTES_MAX: usize = 16 * 1024;
 
@@ -79,13 +75,7 @@ impl Fetcher {
     }
 
     async fn ask_top(&self) -> Result<GaugeHistory, FetchError> {
-        let streams = &self.server.peer_streams;
-        let stream = if self.hosts() <= CALLED_HOSTS_MAX {
-            streams.open(&self.host)
-        } else {
-            streams.open_without_call(&self.host)
-        };
-        let answer = PeerConnection::over(stream, &self.server, &self.host).await?.get("/api/gauges/top").await?;
+        let answer = PeerConnection::open_for_poll(&self.server, &self.host).await?.get("/api/gauges/top").await?;
         if answer.status() != StatusCode::OK {
             return Err(FetchError::Refused(answer.status()));
         }

@@ -65,7 +65,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 65] = [
+const ROWS: [Row; 66] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -83,6 +83,7 @@ const ROWS: [Row; 65] = [
     get("/api/report"),
     get("/api/probes"),
     get("/api/peers"),
+    get("/api/clock"),
     get("/api/gauges"),
     get("/api/gauges/top"),
     get("/api/login"),

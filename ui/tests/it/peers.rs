@@ -24,6 +24,7 @@ fn other(host: &str, life: ReportedLiveness, ago_s: u64) -> PeerReport {
         life,
         last_heard: Duration::from_secs(ago_s),
         lag: 0,
+        clock_ahead_ms: None,
         link: None,
         epoch: 3,
         version: 41,
@@ -91,7 +92,7 @@ async fn peers_are_sorted_with_the_local_one_first_then_by_liveness() {
         answer["peers"][1],
         json!({
             "id": "peer-b", "host": "b", "addresses": ["192.0.2.7:4030"], "agent": "scope/0.1.0", "life": "live",
-            "lastHeardMs": 0, "lag": 2, "epoch": 3, "version": 41, "isSelf": false,
+            "lastHeardMs": 0, "lag": 2, "clockAheadMs": null, "epoch": 3, "version": 41, "isSelf": false,
             "link": { "address": "[2001:db8::7]:4030", "direction": "outgoing", "rttMs": 1.235, "bytesIn": 10, "bytesOut": 20 },
         })
     );

@@ -9,8 +9,7 @@ use topology::Timestamp;
 /// Boot time, CPUs and memory of the machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HostResources {
-    /// Boot time. It is read only once, because the kernel derives it from the wall clock and changes it when the wall clock
-    /// is set.
+    /// Boot time. The kernel derives it from the wall clock, so it changes when the wall clock is set.
     pub booted_at: Timestamp,
     /// Number of online CPUs, at least one.
     pub cpus: u32,
@@ -28,9 +27,11 @@ impl HostResources {
         kernel
     }
 
-    /// Reads the number of CPUs and the memory size again, because both can change in a virtual machine.
-    pub fn refresh_capacity(&mut self, proc_root: &Path) {
+    /// Reads all values again. The number of CPUs and the memory size can change in a virtual machine. The boot time has whole
+    /// seconds, so the smallest step of the clock can change it by one. Such a change is ignored.
+    pub fn refresh(&mut self, proc_root: &Path) {
         let stat = fs::read_to_string(proc_root.join("stat")).unwrap_or_default();
+        self.booted_at = booted_at(&stat).filter(|at| at.0.abs_diff(self.booted_at.0) > 1000).unwrap_or(self.booted_at);
         self.take_capacity(&stat, proc_root);
     }
 

@@ -180,12 +180,12 @@ impl ProcessScanner {
     }
 
     /// Starts a regular scan. Reads the host's user names again if their file changed and, once a minute, the cgroup mounts,
-    /// the number of CPUs and the memory size. Returns whether the user names changed.
+    /// the boot time, the number of CPUs and the memory size. Returns whether the user names changed.
     fn begin_regular_scan(&mut self) -> bool {
         self.regular_scans = self.regular_scans.wrapping_add(1);
         if self.regular_scans.is_multiple_of(DETAIL_SCANS) {
             self.containers.find_mounts(&self.config.proc_root);
-            self.kernel.refresh_capacity(&self.config.proc_root);
+            self.kernel.refresh(&self.config.proc_root);
         }
         self.users.refresh()
     }
