@@ -6,11 +6,12 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
+use crate::gauges::drop_incoming_mesh_connections;
 use crate::harness::api::Api;
 use crate::harness::host::Host;
 use crate::harness::lab::{Lab, lab};
 use crate::harness::mesh::{MEET_BOUND, Mesh, lives, stale};
-use crate::harness::peer::{BINARY, Peer, STATE_DIR};
+use crate::harness::peer::{Peer, STATE_DIR, program};
 use crate::harness::wait::{ensure, wait_for};
 
 /// An hour in seconds.
@@ -19,6 +20,9 @@ const HOUR: i64 = 3600;
 /// Maximum difference between an age that a peer shows and the real age. A small difference is normal, because the test
 /// reads the real age a moment later.
 const AGE_TOLERANCE: Duration = Duration::from_secs(60);
+
+/// Time limit for a report. If a round trip fails, the next one follows after a summary, which comes every 30 s.
+const REPORT_BOUND: Duration = Duration::from_secs(100);
 
 /// The library that changes the clock. The dynamic linker replaces `$LIB` by the machine's library directory.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
@@ -31,6 +35,55 @@ fn a_host_whose_clock_is_an_hour_ahead_is_live_with_correct_metrics_and_ages() {
 #[test]
 fn a_host_whose_clock_is_an_hour_behind_is_live_with_correct_metrics_and_ages() {
     check_clock(&lab!(), -HOUR);
+}
+
+/// The clock of beta changes while its peer runs. Its boot time in `/proc/stat` stays, like a time that was read before a step.
+/// Nobody can dial beta, as behind NAT.
+#[test]
+fn a_wrong_clock_is_reported_once_until_it_is_corrected_and_uptimes_stay_right() {
+    let lab = lab!();
+    let hosts = ["alpha", "beta", "gamma"].map(|name| lab.host(name));
+    let seed = hosts[0].address().to_string();
+    let [new_file, file] = ["/run/faketime.new", "/run/faketime"].map(|path| hosts[1].namespaces().path(path));
+    let set_clock = |ahead: i64| {
+        fs::write(&new_file, format!("{ahead:+}\n"))
+            .and_then(|()| fs::rename(&new_file, &file))
+            .expect("/run is writable");
+    };
+    set_clock(24 * HOUR);
+    drop_incoming_mesh_connections(&hosts[1]);
+    let right = Peer::launch(&hosts[0], &["--no-docker"]);
+    let other = Peer::launch(&hosts[2], &["--no-docker", &seed]);
+    right.api().wait_member("gamma");
+    let wrong = launch_faked(&hosts[1], &["FAKETIME_TIMESTAMP_FILE=/run/faketime", "FAKETIME_NO_CACHE=1"], &seed);
+    let mesh = Mesh { peers: vec![right, wrong, other], hosts: hosts.into() };
+    mesh.wait_met(MEET_BOUND);
+    for (ahead, text) in [(24 * HOUR, "24 h ahead"), (-24 * HOUR, "24 h behind"), (-4, " s behind"), (0, "")] {
+        set_clock(ahead);
+        for (api, (clock, subject)) in mesh.apis().iter().zip([(0, "beta"), (ahead, "this host"), (0, "beta")]) {
+            wait_for(&format!("an offset of {ahead} s at {}", api.address()), REPORT_BOUND, || {
+                ["alpha", "beta"].iter().try_for_each(|host| check_host(api, clock, host))?;
+                check_report(api, (ahead != 0).then_some((subject, text)), ahead - clock)
+            });
+        }
+    }
+    for peer in [&mesh.peers[0], &mesh.peers[2]] {
+        assert_eq!(peer.output().matches("the clock of beta is").count(), 1, "{}", peer.output());
+    }
+}
+
+/// Checks the only problem of a peer by its subject and a part of its text, and the seconds by which beta's clock is ahead.
+fn check_report(api: &Api, problem: Option<(&str, &str)>, ahead: i64) -> Result<(), String> {
+    let report = api.json("/api/peers")?;
+    let problems: Vec<&str> =
+        report["mesh"]["problems"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    let is_reported = match (&problems[..], problem) {
+        ([got], Some((subject, text))) => got.starts_with(&format!("the clock of {subject} is")) && got.contains(text),
+        (got, want) => got.is_empty() && want.is_none(),
+    };
+    let beta = report["peers"].as_array().into_iter().flatten().find(|peer| peer["host"] == "beta").ok_or("no beta")?;
+    let error_ms = beta["clockAheadMs"].as_i64().unwrap_or(0) - ahead * 1000;
+    ensure(is_reported && error_ms.abs() < 2000, || report.to_string())
 }
 
 /// Starts three hosts and checks what each of them shows. The clock of the second host is `ahead` seconds fast.
@@ -96,11 +149,17 @@ fn launch_skewed(host: &Host, ahead: i64, seed: &str) -> Peer {
     let stat: String = stat.lines().map(skewed).collect();
     fs::write(host.namespaces().path("/run/stat"), stat).expect("a host's own /run is writable");
     host.run("mount", &["--bind", "/run/stat", "/proc/stat"]);
+    launch_faked(host, &[&format!("FAKETIME={ahead:+}")], seed)
+}
+
+/// Starts a peer with these variables for [`FAKETIME`].
+#[track_caller]
+fn launch_faked(host: &Host, variables: &[&str], seed: &str) -> Peer {
     let mut command = host.namespaces().command("env");
-    command.arg(format!("LD_PRELOAD={FAKETIME}")).arg(format!("FAKETIME={ahead:+}"));
+    command.arg(format!("LD_PRELOAD={FAKETIME}")).args(variables);
     // File times and the monotonic clock stay correct.
     command.args(["NO_FAKE_STAT=1", "FAKETIME_DONT_FAKE_MONOTONIC=1"]);
-    command.args([BINARY, "launch", "--state-dir", STATE_DIR, "--no-docker", seed]);
+    command.args([&program(), "launch", "--state-dir", STATE_DIR, "--no-docker", seed]);
     let mut peer = Peer::start(host, command);
     peer.wait_serving();
     peer

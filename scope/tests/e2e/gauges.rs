@@ -62,7 +62,7 @@ fn a_host_behind_a_one_way_firewall_shows_its_metrics_on_neighbours_and_on_other
 
 /// Drops the packets silently. The host can still dial other peers.
 #[track_caller]
-fn drop_incoming_mesh_connections(host: &Host) {
+pub(crate) fn drop_incoming_mesh_connections(host: &Host) {
     host.run("nft", &["add table inet firewall"]);
     host.run("nft", &["add chain inet firewall input { type filter hook input priority 0; }"]);
     host.run("nft", &["add rule inet firewall input tcp dport 4030 drop"]);
