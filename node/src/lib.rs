@@ -8,6 +8,7 @@ pub mod control;
 mod control_config;
 mod control_setup;
 mod demo;
+pub mod doctor;
 mod hub;
 mod metrics;
 mod network;
@@ -203,7 +204,10 @@ pub async fn run(
         Vec::new()
     };
     let this_peer = ui::PeerAbout { id: peer.to_string(), hostname: hostname(&config), version: config.version };
-    let host_controls = config.probes.as_ref().map(|probes| host_controls(probes, &config.state_dir, known_containers, &stop, &mut tasks));
+    let host_controls = config
+        .probes
+        .as_ref()
+        .map(|probes| host_controls(probes, &config.state_dir, known_containers, &stop, &mut tasks));
     let (to_web_server, from_peers) = mpsc::channel(REQUEST_STREAMS_MAX);
     tasks.spawn(requests::forward_incoming(incoming_requests, to_web_server).map(Ok));
     let streams = MeshStreams::new(request_opener, peers.clone());

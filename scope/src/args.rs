@@ -43,6 +43,7 @@ Examples:
   sudo scope launch db1           show this host, the host db1 and all hosts that db1 knows
   sudo scope login                print a link with which you can control this host
   sudo scope status               show what works, what does not, and why
+  sudo scope doctor db1           check this host and the network between it and db1
   sudo scope logs -f web          follow the logs of the container web
   sudo scope stop                 stop the peer on this host
 
@@ -78,6 +79,14 @@ pub(crate) enum CliCommand {
     /// Prints the addresses of the map, the other peers, the size of each view, and for each source of data whether it
     /// works, or why not. Example: `sudo scope status`.
     Status(StatusArgs),
+    /// Check this host and the network to other hosts, and explain each problem
+    ///
+    /// Checks permissions, kernel features, container runtimes, ports and DNS names. For each PEER it checks the mesh port in
+    /// both directions, the secret, the MTU and the clock. The other hosts must run scope, but this one need not. Without a
+    /// PEER, it checks the hosts that the DNS name and the running peer know. The exit code is 1 if a check fails.
+    ///
+    /// This takes the flags of `scope launch`, and changes nothing. Example: `sudo scope doctor --secret-file join.secret db1`.
+    Doctor(Box<LaunchArgs>),
     /// Create a link with which people can log in to the web page
     ///
     /// Without --key, the link works once, within 24 hours, and the login is valid on this host. With --key, the link

@@ -5,6 +5,7 @@ mod announcement;
 mod args;
 mod container;
 mod detach;
+mod doctor;
 mod edges;
 mod exec;
 mod host_names;
@@ -70,6 +71,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Command(launch) => peer_container::print_commands(&launch)?,
         CliCommand::Stop(running) => stop::stop(&running)?,
         CliCommand::Status(wanted) => status::status(&wanted)?,
+        CliCommand::Doctor(launch) => return doctor::doctor(&launch),
         CliCommand::Login(login) => login::login(&login)?,
         CliCommand::Open(open) => open::open(open)?,
         CliCommand::Ps(wanted) => ps::ps(&wanted)?,

@@ -7,6 +7,8 @@ use anyhow::Result;
 use node::peers::MeshReport;
 use serde_json::{Value, json};
 
+pub(crate) use mesh::mesh_address;
+
 use crate::args::StatusArgs;
 use crate::local_peer::{LocalPeer, block_on};
 use crate::map_address::urls;
@@ -15,7 +17,7 @@ use crate::stdout::print_line;
 
 /// Maximum width of a text from another host. The longest texts are the reasons why a source does not work. They need a
 /// few hundred columns.
-const TEXT_COLUMNS_MAX: usize = 1000;
+pub(crate) const TEXT_COLUMNS_MAX: usize = 1000;
 
 /// Maximum width of a host name and of other names in a table.
 const NAME_COLUMNS_MAX: usize = 32;
@@ -51,7 +53,7 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
     sources::lines(&probes, &about["id"]).iter().try_for_each(print_line)
 }
 
-fn count(number: u64, thing: &str) -> String {
+pub(crate) fn count(number: u64, thing: &str) -> String {
     if number == 1 { format!("1 {thing}") } else { format!("{number} {thing}s") }
 }
 

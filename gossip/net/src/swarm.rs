@@ -59,7 +59,8 @@ pub use dial::DialError;
 pub use link::LinkDownReason;
 pub use path::{PacketLoss, Paths, check_path};
 pub use requests::{
-    DialBackCall, DialBackCalls, IncomingRequestStream, RequestOpener, RequestStream, RequestStreamError,
+    DialBackCall, DialBackCalls, IncomingRequestStream, PeerCheck, RemoteTime, RequestOpener, RequestStream,
+    RequestStreamError,
 };
 
 use requests::{RequestParts, RequestService};
@@ -126,6 +127,12 @@ impl Config {
             memory_bytes_max: usize::try_from(4_u64 << 30).unwrap_or(usize::MAX),
             request_idle_max: Duration::from_secs(60),
         }
+    }
+
+    /// Like [`Config::new`], with a random key.
+    #[must_use]
+    pub fn with_new_key() -> Config {
+        Config::new(Keypair::generate_ed25519())
     }
 }
 

@@ -252,7 +252,7 @@ impl ConnectionProbe {
             let status = SourceStatus {
                 state: SourceState::Off,
                 mode: String::new(),
-                reason: "waits for the first list of processes".to_owned(),
+                reason: format!("{}: waits for the first list of processes", crate::NOT_STARTED),
             };
             return RoundReport { updates, status, other_threads_cpu_time: Duration::ZERO };
         }

@@ -73,7 +73,7 @@ fn row(peer: &PeerReport) -> PeerTableRow {
 
 /// The address on which a peer accepts connections. If the peer opened the connection, the remote port is temporary.
 /// The IP address of the connection still shows which of the peer's addresses can be reached from here.
-fn mesh_address(peer: &PeerReport) -> Option<SocketAddr> {
+pub(crate) fn mesh_address(peer: &PeerReport) -> Option<SocketAddr> {
     match peer.link {
         Some(link) if link.direction == LinkDirection::Outgoing => Some(link.address),
         link => {

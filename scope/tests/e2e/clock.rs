@@ -140,7 +140,7 @@ fn row<'n>(node: &'n Value, id: &str) -> Result<&'n str, String> {
 
 /// Starts a peer for which both the clock and the boot time in `/proc/stat` are `ahead` seconds fast.
 #[track_caller]
-fn launch_skewed(host: &Host, ahead: i64, seed: &str) -> Peer {
+pub(crate) fn launch_skewed(host: &Host, ahead: i64, seed: &str) -> Peer {
     let stat = fs::read_to_string(host.namespaces().path("/proc/stat")).expect("Linux always has this file");
     let skewed = |line: &str| match line.strip_prefix("btime ").and_then(|time| time.parse::<i64>().ok()) {
         Some(time) => format!("btime {}\n", time + ahead),

@@ -16,6 +16,7 @@ mod daemon;
 mod dead_addresses;
 mod discovery;
 mod dist;
+mod doctor;
 mod edges;
 mod gauges;
 mod large_packets;

@@ -12,6 +12,7 @@
 //!                          opens streams                          accepts streams
 //! ```
 
+mod check;
 mod connection;
 mod dial_back;
 mod dialer;
@@ -34,6 +35,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
+pub use check::{PeerCheck, RemoteTime};
 use connection::{ConnectionRole, ConnectionTask};
 pub use dial_back::{DialBackCall, DialBackCalls};
 use dialer::RequestDialer;
@@ -140,9 +142,10 @@ impl RequestService {
         };
         let (noise, opener) = (self.noise.clone(), self.opener.clone());
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(async move {
-            match handshake::respond(noise, socket, address).await {
+            match handshake::respond(noise.clone(), socket, address).await {
                 Ok((connection, Purpose::Request)) => opener.serve(connection),
                 Ok((connection, Purpose::DialBack)) => opener.take_dialled_back(connection),
+                Ok((connection, Purpose::Check)) => check::answer(noise, connection).await,
                 Err(reason) => debug!(%address, %reason, "incoming connection for requests failed"),
             }
             drop(place);

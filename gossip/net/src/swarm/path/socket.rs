@@ -59,7 +59,7 @@ impl MeshSocket {
         matches!(self.stream.peek(&mut first).await, Ok(1)).then_some(first[0])
     }
 
-    pub(super) fn stream(&self) -> &TcpStream {
+    pub(in crate::swarm) fn stream(&self) -> &TcpStream {
         &self.stream
     }
 

@@ -24,6 +24,8 @@ pub(super) enum Purpose {
     Request = 1,
     /// The other side wants to open streams, and has asked for this connection.
     DialBack = 2,
+    /// It is `scope doctor`, see [`check`](super::check).
+    Check = 3,
 }
 
 /// The bytes of an authenticated and encrypted connection.
@@ -63,7 +65,7 @@ pub(super) async fn respond(
         read_preface(&mut socket).await?;
         let mut byte = [0];
         socket.read_exact(&mut byte).await.map_err(broken)?;
-        let purpose = [Purpose::Request, Purpose::DialBack].into_iter().find(|it| [*it as u8] == byte);
+        let purpose = [Purpose::Request, Purpose::DialBack, Purpose::Check].into_iter().find(|it| [*it as u8] == byte);
         let purpose = purpose.ok_or(DialError::NotScope)?;
         socket.write_all(PREFACE).await.map_err(broken)?;
         Ok((authenticated(noise.upgrade_inbound(socket, "").await, address)?, purpose))

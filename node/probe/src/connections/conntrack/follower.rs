@@ -47,7 +47,7 @@ pub struct ConntrackHealth {
 impl ConntrackHealth {
     /// State before the first attempt.
     fn at_start() -> Self {
-        let (state, mode, reason) = (SourceState::Off, "", "not started yet".to_owned());
+        let (state, mode, reason) = (SourceState::Off, "", crate::NOT_STARTED.to_owned());
         Self { state, mode, reason, losses: 0, resyncs: 0, cpu: Duration::ZERO }
     }
 }

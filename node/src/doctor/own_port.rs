@@ -1,0 +1,74 @@
+//! Checks the mesh port of this host. If no peer listens there, the doctor does, so that other peers can try to reach the port.
+
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use gossip::PeerId;
+use gossip::secret::ClusterSecret;
+use gossip_net::swarm::{self, DialError, PeerCheck, SwarmHandle, SwarmStartError};
+use tokio_util::sync::CancellationToken;
+
+use super::{Check, Verdict};
+
+const SUBJECT: &str = "mesh port";
+
+/// The mesh port of this host, and the peer that answers there.
+#[derive(Debug)]
+pub struct OwnPort {
+    pub(super) port: u16,
+    pub(super) peer: PeerId,
+    /// The doctor's own listener. It ends when it is dropped.
+    _listener: Option<SwarmHandle>,
+}
+
+impl OwnPort {
+    /// Finds the peer that listens on the addresses, or listens on them until the result is dropped. `None` if neither is possible.
+    pub async fn open(listen: &[SocketAddr], secret: Option<&ClusterSecret>) -> (Option<OwnPort>, Check) {
+        let config = swarm::Config {
+            listen: listen.to_vec(),
+            secret: secret.cloned(),
+            // Peers that try to join must not take the doctor for a host.
+            links_max: 0,
+            ..swarm::Config::with_new_key()
+        };
+        match swarm::start(config, CancellationToken::new()).await {
+            Ok(swarm) => match swarm.listens.first().map(SocketAddr::port) {
+                Some(port) => (
+                    Some(OwnPort { port, peer: swarm.peer, _listener: Some(swarm) }),
+                    Verdict::Ok.of(SUBJECT, format!("port {port} is free")),
+                ),
+                None => (None, Verdict::Unused.of(SUBJECT, "the peer has no address to listen on")),
+            },
+            Err(SwarmStartError::Listen { address, reason }) if reason.kind() == ErrorKind::AddrInUse => {
+                Self::in_use(address, secret).await
+            }
+            Err(error) => (None, Verdict::Failed.of(SUBJECT, error.to_string())),
+        }
+    }
+
+    async fn in_use(address: SocketAddr, secret: Option<&ClusterSecret>) -> (Option<OwnPort>, Check) {
+        let port = address.port();
+        let problem = match PeerCheck::connect(dialable(address), secret).await {
+            Ok(check) => {
+                let own = OwnPort { port, peer: check.peer(), _listener: None };
+                return (Some(own), Verdict::Ok.of(SUBJECT, format!("the peer of this host listens on port {port}")));
+            }
+            Err(DialError::Secret) => format!(
+                "the peer on port {port} of this host has another secret than this check, or only one of them has a secret: \
+                 give `scope doctor` the same --secret-file as the peer"
+            ),
+            Err(_) => format!("another program uses port {port}: stop it, or choose another port with --mesh-addr"),
+        };
+        (None, Verdict::Failed.of(SUBJECT, problem))
+    }
+}
+
+/// An address at which this host reaches its own listener.
+fn dialable(mut listener: SocketAddr) -> SocketAddr {
+    match listener.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => listener.set_ip(Ipv4Addr::LOCALHOST.into()),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => listener.set_ip(Ipv6Addr::LOCALHOST.into()),
+        _ => {}
+    }
+    listener
+}

@@ -1,0 +1,181 @@
+//! Checks the names of other peers, and the way to each of them and back.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use gossip::secret::ClusterSecret;
+use gossip_net::discovery::{self, LookupOutcome, LookupStatus, dns::MeshName};
+use gossip_net::swarm::{DialError, PeerCheck, RemoteTime, check_path};
+use topology::Timestamp;
+use topology::clock_offset::ClockMeasurement;
+
+use super::{Check, OwnPort, Verdict};
+
+/// Maximum number of addresses that are dialled at the same time.
+const DIALS_MAX: usize = 256;
+
+/// Maximum number of addresses that one line lists.
+const LISTED_MAX: usize = 3;
+
+/// Number of readings of a clock. The one with the shortest round trip is the most exact.
+const CLOCK_READINGS: usize = 3;
+
+/// Looks up the PEER arguments and the mesh's name. Returns the checks, and the addresses of each name that has some.
+pub async fn check_names(config: &discovery::Config) -> (Vec<Check>, Vec<Vec<SocketAddr>>) {
+    // Most networks do not have the usual name. But a person who has configured DNS expects it to work.
+    let needs_name = config.dns.as_ref().is_some_and(|dns| dns.server.is_some() || dns.name != MeshName::default());
+    let registers = config.dns.as_ref().is_some_and(|dns| dns.update_key.is_some());
+    let (mut checks, mut found) = (Vec::new(), Vec::new());
+    for LookupStatus { name, is_mesh, outcome, .. } in discovery::look_up_once(config).await {
+        let text = format!("{name}: {outcome}");
+        match outcome {
+            LookupOutcome::Literal => found.extend(name.parse().map(|address| vec![address])),
+            LookupOutcome::Found { addresses, .. } => {
+                checks.push(Verdict::Ok.of("name", text));
+                found.push(addresses);
+            }
+            LookupOutcome::Failed { error, .. } if is_mesh && registers && error.is_unknown_name() => {
+                checks.push(Verdict::Ok.of("name", format!("{text}: the first peer will register it")));
+            }
+            _ if is_mesh && !needs_name => checks.push(Verdict::Unused.of("name", text)),
+            _ if is_mesh => {
+                let advice = "check --dns-server, and add a record for each host or give --dns-update-key-file";
+                checks.push(Verdict::Failed.of("name", format!("{text}: {advice}")));
+            }
+            _ => checks.push(Verdict::Failed.of("name", format!("{text}: check the spelling, or give an address"))),
+        }
+    }
+    (checks, found)
+}
+
+/// Checks the peers at the addresses of one name. An address that does not answer is only a warning if another one does.
+pub async fn check_addresses(
+    addresses: &[SocketAddr],
+    secret: Option<&ClusterSecret>,
+    own: Option<&OwnPort>,
+) -> Vec<Check> {
+    let dial = |address: SocketAddr| async move {
+        let checks = match PeerCheck::connect(address, secret).await {
+            Ok(peer) => Ok((peer.is_on_this_host(), check_peer(peer, address, secret, own).await)),
+            Err(error) => Err(error),
+        };
+        (address, checks)
+    };
+    let results: Vec<_> = stream::iter(addresses.iter().copied()).map(dial).buffered(DIALS_MAX).collect().await;
+    let (mut checks, mut has_peer) = (Vec::new(), false);
+    let mut failed = BTreeMap::<DialError, Vec<SocketAddr>>::new();
+    for (address, result) in results {
+        match result {
+            Ok((is_local, of_peer)) => {
+                checks.extend(of_peer);
+                has_peer |= !is_local;
+            }
+            Err(error) => failed.entry(error).or_default().push(address),
+        }
+    }
+    checks.extend(failed.iter().map(|(error, addresses)| failed_dial(error, addresses, secret, has_peer)));
+    checks
+}
+
+fn failed_dial(error: &DialError, addresses: &[SocketAddr], secret: Option<&ClusterSecret>, has_peer: bool) -> Check {
+    let port = addresses.first().map_or(discovery::MESH_PORT, SocketAddr::port);
+    let advice = match error {
+        DialError::Secret if secret.is_none() => {
+            let text =
+                "has a secret, but this check has none: give the same --secret-file to all peers and to `scope doctor`";
+            return Verdict::Failed.of("secret", format!("{} {text}", listed(addresses)));
+        }
+        DialError::Secret => return Verdict::Failed.of("secret", format!("{}: {error}", listed(addresses))),
+        DialError::Refused => format!("start `scope launch` there, or let its firewall accept TCP port {port}"),
+        DialError::Timeout => format!("check that the host runs, and open TCP port {port} in the firewalls on the way"),
+        DialError::Unreachable => "check that the host runs, and the routes of this host".to_owned(),
+        _ => "check the port, and run the same version of scope on both hosts".to_owned(),
+    };
+    let verdict = if has_peer { Verdict::Warning } else { Verdict::Failed };
+    verdict.of("way there", format!("{}: {error}: {advice}", listed(addresses)))
+}
+
+fn listed(addresses: &[SocketAddr]) -> String {
+    let first: Vec<String> = addresses.iter().take(LISTED_MAX).map(ToString::to_string).collect();
+    match addresses.len() - first.len() {
+        0 => first.join(", "),
+        more => format!("{} and {more} more", first.join(", ")),
+    }
+}
+
+/// The checks of a peer that has answered.
+async fn check_peer(
+    mut peer: PeerCheck,
+    address: SocketAddr,
+    secret: Option<&ClusterSecret>,
+    own: Option<&OwnPort>,
+) -> Vec<Check> {
+    let has_our_key = own.is_some_and(|own| own.peer == peer.peer());
+    if has_our_key && peer.is_on_this_host() {
+        return vec![Verdict::Unused.of("way there", format!("{address} is this host"))];
+    }
+    let mut checks = vec![Verdict::Ok.of("way there", format!("{address} answers"))];
+    if has_our_key {
+        let advice =
+            "if it is another host, its state directory is a copy: delete identity.key there, and restart its peer";
+        checks.push(Verdict::Warning.of("key", format!("{address} has the key of this host's peer; {advice}")));
+    }
+    checks.push(match secret {
+        Some(_) => Verdict::Ok.of("secret", format!("{address} has the same secret")),
+        None => Verdict::Unused.of("secret", format!("{address} has no secret either: `scope secret new` creates one")),
+    });
+    checks.push(check_clock(&mut peer, address).await);
+    let (way_back, packets) = tokio::join!(check_way_back(peer, address, own), check_packets(address));
+    checks.extend(way_back.into_iter().chain([packets]));
+    checks
+}
+
+async fn check_clock(peer: &mut PeerCheck, address: SocketAddr) -> Check {
+    let timestamp = |since_1970: Duration| Timestamp(u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX));
+    let mut readings = Vec::new();
+    while readings.len() < CLOCK_READINGS
+        && let Ok(RemoteTime { asked_at, answer, round_trip }) = peer.time().await
+    {
+        readings.push(ClockMeasurement::of_round_trip(timestamp(asked_at), timestamp(answer), round_trip));
+    }
+    let host = address.ip();
+    match readings.into_iter().min_by_key(|reading| reading.error_ms) {
+        Some(clock) if clock.is_wrong() => Verdict::Failed.of("clock", clock.problem(&host.to_string())),
+        Some(clock) => {
+            let difference_ms = clock.ahead_ms.unsigned_abs();
+            Verdict::Ok.of("clock", format!("the clock of {host} differs by {difference_ms} ms"))
+        }
+        None => interrupted("clock", address),
+    }
+}
+
+/// `None` if this host has no mesh port. The check of the port has then given the reason.
+async fn check_way_back(peer: PeerCheck, address: SocketAddr, own: Option<&OwnPort>) -> Option<Check> {
+    const SUBJECT: &str = "way back";
+    let (OwnPort { port, peer: us, .. }, host) = (own?, address.ip());
+    Some(match peer.dial_back(*port).await {
+        Ok(Some(reached)) if reached == *us => Verdict::Ok.of(SUBJECT, format!("{host} reaches port {port} of this host")),
+        Ok(_) => Verdict::Failed.of(
+            SUBJECT,
+            format!(
+                "{host} cannot reach port {port} of this host: open TCP port {port} in the firewall, or forward it in the \
+                 router. Until then, this host can only work with hosts that it can dial"
+            ),
+        ),
+        Err(_) => interrupted(SUBJECT, address),
+    })
+}
+
+async fn check_packets(address: SocketAddr) -> Check {
+    match check_path(address).await {
+        Ok(None) => Verdict::Ok.of("MTU", format!("large packets pass to {} and back", address.ip())),
+        Ok(Some(loss)) => Verdict::Failed.of("MTU", loss.to_string()),
+        Err(_) => interrupted("MTU", address),
+    }
+}
+
+fn interrupted(subject: &str, address: SocketAddr) -> Check {
+    Verdict::Failed.of(subject, format!("{address} has stopped answering: the network may lose packets, so try again"))
+}

@@ -1,0 +1,85 @@
+//! Checks the kernel's features, the permissions and the sockets of container runtimes. The probes already report all of this.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use probe::{ABSENT, ProbeUpdate, SourceId, Viewers, connections, names};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use topology::Cluster;
+use topology::fact::{SourceState, SourceStatus};
+
+use super::{Check, Verdict};
+use crate::probes::{self, ProbeChannels, ProbeConfig};
+
+/// Maximum time until each source has reported its status. A container runtime that hangs needs most of it.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// Maximum number of messages of the probes that wait to be read.
+const UPDATES_MAX: usize = 16;
+
+/// Runs the probes until each source has reported its status.
+///
+/// # Errors
+/// If a thread cannot be started.
+pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
+    let (updates, mut reports) = mpsc::channel(UPDATES_MAX);
+    let (_cluster, cluster) = watch::channel(Cluster::default());
+    let addresses = watch::Sender::new(Arc::default());
+    let channels = ProbeChannels {
+        updates,
+        runtime_containers: watch::Sender::default(),
+        flows_to_mark: connections::FlowsToMark::default(),
+        sums: connections::SumChannels { cluster, names: names::ReceivedNames::default(), addresses },
+        viewers: Viewers::new(watch::channel(None).1),
+    };
+    let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
+    let threads = probes::start(config, Vec::new(), channels, &stop, &mut tasks)?;
+    let mut statuses: BTreeMap<SourceId, Option<SourceStatus>> = expected(config).map(|id| (id, None)).collect();
+    let all_reported = async {
+        while statuses.values().any(Option::is_none)
+            && let Some(update) = reports.recv().await
+        {
+            if let ProbeUpdate::Status(id, status) = update {
+                statuses.insert(id, Some(status).filter(|status| !status.reason.starts_with(probe::NOT_STARTED)));
+            }
+        }
+    };
+    let _ = timeout(PATIENCE, all_reported).await; // a source without a status fails below
+    stop.cancel();
+    drop(reports);
+    crate::end(tasks, threads).await;
+    let check = |(id, status): (SourceId, Option<SourceStatus>)| match status {
+        Some(status) => check_source(&id.to_string(), &status),
+        None => Verdict::Failed.of(id.to_string(), format!("no answer within {} s", PATIENCE.as_secs())),
+    };
+    Ok(statuses.into_iter().map(check).collect())
+}
+
+/// The sources that report a status on every host.
+fn expected(config: &ProbeConfig) -> impl Iterator<Item = SourceId> {
+    use SourceId::{Connections, Conntrack, Docker, Ebpf, Host, Names, Podman, Process};
+    let runtimes = config.cri.iter().map(|cri| cri.runtime).chain(config.docker.is_some().then_some(Podman));
+    [Host, Process, Connections, Ebpf, Conntrack, Names, Docker].into_iter().chain(runtimes)
+}
+
+/// Judges the status of a source.
+#[must_use]
+pub fn check_source(name: &str, SourceStatus { state, mode, reason }: &SourceStatus) -> Check {
+    let verdict = match state {
+        SourceState::Ok => Verdict::Ok,
+        _ if mode == ABSENT || mode == "disabled" => Verdict::Unused,
+        SourceState::Degraded | SourceState::Unknown => Verdict::Warning,
+        SourceState::Off if reason.starts_with(probe::NOT_STARTED) => Verdict::Warning,
+        SourceState::Off => Verdict::Failed,
+    };
+    match (reason.as_str(), mode.as_str()) {
+        ("", "") => verdict.of(name, "works"),
+        ("", mode) => verdict.of(name, format!("works, with {mode}")),
+        (reason, _) => verdict.of(name, reason),
+    }
+}

@@ -1,0 +1,176 @@
+//! `scope doctor`: runs the checks of [`node::doctor`], and prints a line for each.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::ExitCode;
+
+use anyhow::{Context, Result};
+use futures_util::{StreamExt as _, stream};
+use node::doctor::{self, Check, OwnPort, Verdict};
+use node::peers::MeshReport;
+use node::state_dir::StateDir;
+use rustix::fs::{Access, access};
+use serde_json::Value;
+use tracing::level_filters::LevelFilter;
+
+use crate::args::LaunchArgs;
+use crate::launch::{block_on_peer, listen};
+use crate::local_peer::LocalPeer;
+use crate::printable::fitted;
+use crate::status::{TEXT_COLUMNS_MAX, count};
+use crate::stdout::print_line;
+use crate::{log, run_file::RunFile};
+
+/// Maximum number of names and known peers that are checked at the same time.
+const PEERS_AT_ONCE: usize = 8;
+
+/// Runs all checks. The exit code is 1 if one has failed.
+pub(crate) fn doctor(launch: &LaunchArgs) -> Result<ExitCode> {
+    // The probes and the network would log what the checks print.
+    log::start(launch.log_format, LevelFilter::OFF);
+    let mut report = Report::default();
+    block_on_peer(run(launch, &mut report))?;
+    report.finish()
+}
+
+async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
+    let (probes, secret) = (launch.probes()?, launch.mesh.secret()?);
+    let discovery = launch.mesh.discovery(launch.peers.clone(), "scope-doctor".to_owned())?;
+    let state_dir = launch.running.state_dir()?;
+
+    print_line("This host")?;
+    // A running peer can have other flags and permissions than this command. Its own report is then the true one.
+    let running = RunningPeer::ask(&state_dir).await;
+    if let Some(running) = &running {
+        report.print(running.checks())?;
+    } else {
+        report.print(probes.is_some().then(check_user))?;
+        report.print([check_state_dir(&state_dir), check_http_port(launch.http_addr).await])?;
+        if let Some(probes) = &probes {
+            report.print(doctor::check_sources(probes).await.context("cannot start the probes")?)?;
+        }
+    }
+    let listen = running.as_ref().map_or(&launch.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
+    let (own, check) = OwnPort::open(listen, secret.as_ref()).await;
+    report.print([check])?;
+
+    print_line("Other hosts")?;
+    let (checks, mut targets) = doctor::check_names(&discovery).await;
+    report.print(checks)?;
+    if let Some(running) = running.filter(|_| launch.peers.is_empty()) {
+        targets.extend(running.other_peers());
+    }
+    // Several names can have the same address.
+    let mut seen = BTreeSet::new();
+    targets.iter_mut().for_each(|addresses| addresses.retain(|address| seen.insert(*address)));
+    if seen.is_empty() && launch.peers.is_empty() {
+        report.print([Verdict::Unused.of("peers", "no other host is known: `scope doctor HOST` checks one")])?;
+    }
+    let check = |addresses| doctor::check_addresses(addresses, secret.as_ref(), own.as_ref());
+    let mut results = stream::iter(targets.iter().map(Vec::as_slice)).map(check).buffered(PEERS_AT_ONCE);
+    while let Some(checks) = results.next().await {
+        report.print(checks)?;
+    }
+    Ok(())
+}
+
+fn check_user() -> Check {
+    if rustix::process::geteuid().is_root() {
+        Verdict::Ok.of("user", "root")
+    } else {
+        Verdict::Failed.of("user", "not root, so connections of other users' processes are missing: use `sudo scope`")
+    }
+}
+
+/// Checks that a peer could use the directory. Does not create it.
+fn check_state_dir(path: &Path) -> Check {
+    const SUBJECT: &str = "state";
+    if let Err(error) = StateDir::open(path) {
+        return Verdict::Failed.of(SUBJECT, format!("{:#}", anyhow::Error::from(error)));
+    }
+    let existing = path.ancestors().find(|part| part.exists()).unwrap_or(Path::new("."));
+    match access(existing, Access::WRITE_OK) {
+        Ok(()) => Verdict::Ok.of(SUBJECT, format!("{} can be written", path.display())),
+        Err(error) => Verdict::Failed
+            .of(SUBJECT, format!("cannot write to {}: {error}: choose another --state-dir", existing.display())),
+    }
+}
+
+async fn check_http_port(address: SocketAddr) -> Check {
+    match listen(address).await {
+        Ok(_) => Verdict::Ok.of("page port", format!("port {} is free", address.port())),
+        Err(error) => Verdict::Failed.of("page port", error.to_string()),
+    }
+}
+
+/// What the peer of this host reports.
+struct RunningPeer {
+    pid: i32,
+    mesh: MeshReport,
+    /// The answer of `/api/probes`.
+    probes: Value,
+}
+
+impl RunningPeer {
+    /// `None` if no peer answers.
+    async fn ask(state_dir: &Path) -> Option<RunningPeer> {
+        let (pid, peer) = (RunFile::find(state_dir).ok()??.pid, LocalPeer::in_state_dir(state_dir));
+        Some(RunningPeer { pid, mesh: peer.get("/api/peers").await.ok()?, probes: peer.get("/api/probes").await.ok()? })
+    }
+
+    fn checks(&self) -> Vec<Check> {
+        let us = self.mesh.peers.iter().find(|peer| peer.is_self).map(|peer| peer.id.as_str());
+        let own = self.probes.as_array().into_iter().flatten().filter(|probe| probe["id"].as_str() == us);
+        let sources = own.flat_map(|probe| probe["sources"].as_array()).flatten().filter_map(|source| {
+            Some(doctor::check_source(source["name"].as_str()?, &serde_json::from_value(source.clone()).ok()?))
+        });
+        let problems = self.mesh.mesh.problems.iter().map(|problem| Verdict::Failed.of("peer", problem));
+        [Verdict::Ok.of("peer", format!("runs as process {}", self.pid))]
+            .into_iter()
+            .chain(problems)
+            .chain(sources)
+            .collect()
+    }
+
+    /// For each other peer, the address at which it is probably reached.
+    fn other_peers(&self) -> Vec<Vec<SocketAddr>> {
+        let others = self.mesh.peers.iter().filter(|peer| !peer.is_self);
+        others.filter_map(crate::status::mesh_address).map(|address| vec![address]).collect()
+    }
+}
+
+/// Prints checks, and counts the problems.
+#[derive(Default)]
+struct Report {
+    failures: u64,
+    warnings: u64,
+}
+
+impl Report {
+    fn print(&mut self, checks: impl IntoIterator<Item = Check>) -> Result<()> {
+        checks.into_iter().try_for_each(|Check { verdict, subject, text }| {
+            self.failures += u64::from(verdict == Verdict::Failed);
+            self.warnings += u64::from(verdict == Verdict::Warning);
+            let verdict = match verdict {
+                Verdict::Ok => "ok",
+                Verdict::Unused => "-",
+                Verdict::Warning => "warn",
+                Verdict::Failed => "FAIL",
+            };
+            print_line(format_args!("  {verdict:<4}  {subject:<11}  {}", fitted(&text, TEXT_COLUMNS_MAX)))
+        })
+    }
+
+    fn finish(self) -> Result<ExitCode> {
+        match self {
+            Report { failures: 0, warnings: 0 } => print_line("No problem found.")?,
+            _ => print_line(format_args!(
+                "{} failed, {}.",
+                count(self.failures, "check"),
+                count(self.warnings, "warning")
+            ))?,
+        }
+        Ok(if self.failures == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+}
