@@ -98,6 +98,8 @@ pub struct Config {
 pub struct MeshConfig {
     /// Addresses on which the peer listens for other peers.
     pub listen: Vec<SocketAddr>,
+    /// Further addresses of this peer, which a router or a container runtime forwards to those in `listen`.
+    pub advertise: Vec<SocketAddr>,
     /// The secret that all peers share. Without a secret, anyone who can reach a peer can join the mesh.
     pub secret: Option<ClusterSecret>,
     /// Where the peer searches for other peers.
@@ -156,6 +158,7 @@ pub async fn run(
     let starting = network_thread.run(network::start(
         network,
         config.mesh.discovery.clone(),
+        config.mesh.advertise.clone(),
         config.state_dir.clone(),
         stop.clone(),
     ));

@@ -1,6 +1,7 @@
 //! Connects the [hub](crate::hub) to the network: the libp2p driver of the mesh, and discovery.
 
 mod join_history;
+mod own_addresses;
 mod zones;
 
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
 
 use join_history::JoinHistory;
+use own_addresses::OwnAddresses;
 pub(crate) use zones::Zones;
 
 /// Maximum number of discovery results that wait for the hub. Each result is the list of addresses from one lookup.
@@ -33,9 +35,6 @@ const BAN: Duration = Duration::from_secs(60);
 
 /// A rejected peer is shown as a problem for this time after its last attempt to connect.
 const REJECTED_PEER_SHOWN_FOR: Duration = Duration::from_secs(300);
-
-/// Maximum number of addresses that this peer publishes.
-const ADDRESSES_MAX: usize = gossip::peer_record::ADDRESSES_MAX;
 
 /// The hub's channels to the network driver and to discovery.
 #[derive(Debug)]
@@ -53,8 +52,8 @@ pub(crate) struct NetworkChannels {
     status: watch::Receiver<DiscoveryStatus>,
     rejected: Option<RejectedPeer>,
     paths: Paths,
-    /// Addresses of local bridges. Updated by [`NetworkChannels::addresses`].
-    bridges: BTreeSet<IpAddr>,
+    /// Updated by [`NetworkChannels::addresses`].
+    own: OwnAddresses,
 }
 
 /// The last peer that could not join.
@@ -108,6 +107,7 @@ impl NetworkThread {
 pub(crate) async fn start(
     swarm: swarm::Config,
     discovery: discovery::Config,
+    advertised: Vec<SocketAddr>,
     state_dir: StateDir,
     stop: CancellationToken,
 ) -> Result<StartedNetwork, SwarmStartError> {
@@ -130,7 +130,7 @@ pub(crate) async fn start(
         status,
         rejected: None,
         paths,
-        bridges: BTreeSet::new(),
+        own: OwnAddresses { advertised, interfaces: Vec::new() },
     };
     Ok(StartedNetwork {
         links,
@@ -157,7 +157,7 @@ impl NetworkChannels {
             status: watch::channel(DiscoveryStatus::default()).1,
             rejected: None,
             paths: Paths::default(),
-            bridges: BTreeSet::new(),
+            own: OwnAddresses::default(),
         }
     }
 
@@ -225,8 +225,8 @@ impl NetworkChannels {
 
     /// The addresses at which other peers reach this peer, in the order in which they should try them.
     pub(crate) fn addresses(&mut self) -> Vec<SocketAddr> {
-        self.bridges = bridges();
-        in_dial_order(self.listens.borrow_and_update().clone(), &self.bridges)
+        self.own.interfaces = probe::host::networks();
+        self.own.in_dial_order(&self.listens.borrow_and_update())
     }
 
     /// Gives discovery the addresses of all peers. Discovery registers the addresses of this peer in DNS, and removes
@@ -238,10 +238,8 @@ impl NetworkChannels {
             peers.flat_map(|peer| peer.addresses.iter().copied()).collect()
         };
         let live = of(false);
-        // Leaves out loopback addresses and addresses of local bridges. Many hosts have the same loopback and bridge
-        // addresses, so another host that dials one of them would reach itself.
         let local: BTreeSet<SocketAddr> =
-            me.addresses.iter().copied().filter(|address| rank(address.ip(), &self.bridges) == 0).collect();
+            me.addresses.iter().copied().filter(|address| self.own.is_for_other_hosts(*address)).collect();
         let gone = of(true).into_iter().filter(|address| !live.contains(address) && !local.contains(address)).collect();
         let view = MeshAddresses { local, live, gone };
         self.view.send_if_modified(|old| std::mem::replace(old, view.clone()) != view);
@@ -251,36 +249,6 @@ impl NetworkChannels {
     pub(crate) fn discovery(&self) -> DiscoveryStatus {
         self.status.borrow().clone()
     }
-}
-
-/// The addresses to publish, in the order in which other peers try them.
-///
-/// On another host, a loopback address leads to that host itself. Peers on this host can use the other addresses too. So loopback
-/// addresses are published only if there is no other one. A link-local IPv6 address does not count, because nobody can dial it
-/// without the number of its interface.
-fn in_dial_order(mut addresses: Vec<SocketAddr>, bridges: &BTreeSet<IpAddr>) -> Vec<SocketAddr> {
-    let is_link_local = |ip| matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
-    if addresses.iter().any(|address| !address.ip().is_loopback() && !is_link_local(address.ip())) {
-        addresses.retain(|address| !address.ip().is_loopback());
-    }
-    addresses.sort_by_key(|address| (rank(address.ip(), bridges), *address));
-    addresses.dedup();
-    addresses.truncate(ADDRESSES_MAX);
-    addresses
-}
-
-/// Rank of an address. The lowest rank is the best. Addresses of local bridges and loopback addresses are last.
-fn rank(address: IpAddr, bridges: &BTreeSet<IpAddr>) -> u8 {
-    match address {
-        _ if address.is_loopback() => 2,
-        _ if bridges.contains(&address) => 1,
-        _ => 0,
-    }
-}
-
-fn bridges() -> BTreeSet<IpAddr> {
-    let networks = probe::host::networks();
-    networks.into_iter().filter(|network| network.local_bridge().is_some()).map(|network| network.address).collect()
 }
 
 impl NetworkChannels {
@@ -356,29 +324,6 @@ mod tests {
             let peer = PeerId::from_bytes([1; 32]);
             links.input(NetworkEvent::Up { peer, address: address(other), dialed: false });
             assert_eq!(links.problem().is_some(), is_problem, "after {other} has connected");
-        }
-    }
-
-    #[test]
-    fn reachable_addresses_are_dialed_before_those_of_bridges() {
-        let parse = |text: &str| text.parse::<SocketAddr>().unwrap();
-        let bridges = BTreeSet::from([[172, 17, 0, 1].into()]);
-        let listens = ["127.0.0.1:4030", "[::1]:4030", "172.17.0.1:4030", "[2001:db8::7]:4030", "192.0.2.7:4030"];
-        let want = ["192.0.2.7:4030", "[2001:db8::7]:4030", "172.17.0.1:4030"];
-        let twice = listens.iter().chain(&listens).map(|text| parse(text)).collect();
-        assert_eq!(in_dial_order(twice, &bridges), want.map(parse));
-
-        let many = (1..=u8::MAX).map(|last| SocketAddr::from(([172, 17, 0, 1], last.into())));
-        let dialed = in_dial_order(many.chain([parse("192.0.2.7:4030")]).collect(), &bridges);
-        assert_eq!((dialed.len(), dialed[0]), (ADDRESSES_MAX, parse("192.0.2.7:4030")), "the best are first");
-    }
-
-    #[test]
-    fn loopback_addresses_are_published_only_if_no_other_address_can_be_dialled() {
-        let loopback: SocketAddr = "127.0.0.1:4030".parse().unwrap();
-        for (other, is_published) in [("192.0.2.7:4030", false), ("[::1]:4030", true), ("[fe80::1]:4030", true)] {
-            let published = in_dial_order(vec![loopback, other.parse().unwrap()], &BTreeSet::new());
-            assert_eq!(published.contains(&loopback), is_published, "beside {other}");
         }
     }
 }

@@ -53,6 +53,7 @@ async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
     }
     let listen = running.as_ref().map_or(&launch.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
     let (own, check) = OwnPort::open(listen, secret.as_ref()).await;
+    let own = own.map(|own| own.advertised_as(&launch.mesh.advertise_addr));
     report.print([check])?;
 
     print_line("Other hosts")?;

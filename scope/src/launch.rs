@@ -89,7 +89,12 @@ async fn run(launch: LaunchArgs) -> Result<()> {
         probes,
         access: node::Access { host_names: names, trusted_proxies: launch.access.trusted_proxy },
         control,
-        mesh: node::MeshConfig { listen: launch.mesh.mesh_addr, secret, discovery },
+        mesh: node::MeshConfig {
+            listen: launch.mesh.mesh_addr,
+            advertise: launch.mesh.advertise_addr,
+            secret,
+            discovery,
+        },
         demo: launch.demo,
         version: env!("CARGO_PKG_VERSION"),
     };

@@ -55,6 +55,7 @@ async fn run(args: OpenArgs) -> Result<()> {
         },
         mesh: node::MeshConfig {
             listen: Vec::new(),
+            advertise: Vec::new(),
             secret: operator.map(|key| key.join_secret().clone()),
             discovery: discovery::Config { peers: args.hosts, dns: None },
         },

@@ -245,7 +245,7 @@ pub struct SwarmHandle {
     pub peer: PeerId,
     /// The addresses of [`Config::listen`] that are open. Port 0 is replaced by the real port.
     pub listens: Vec<SocketAddr>,
-    /// The addresses that the driver listens on, at most 64. `0.0.0.0` and `::` are replaced by the addresses of all network
+    /// The addresses that the driver listens on, at most 4,096. `0.0.0.0` and `::` are replaced by the addresses of all network
     /// interfaces. The list is updated when the interfaces change.
     pub addresses: watch::Receiver<Vec<SocketAddr>>,
     /// Commands to the driver. The driver ends when all senders are dropped.

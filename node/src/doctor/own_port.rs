@@ -15,6 +15,7 @@ const SUBJECT: &str = "mesh port";
 /// The mesh port of this host, and the peer that answers there.
 #[derive(Debug)]
 pub struct OwnPort {
+    /// The port that other hosts dial.
     pub(super) port: u16,
     pub(super) peer: PeerId,
     /// The doctor's own listener. It ends when it is dropped.
@@ -44,6 +45,12 @@ impl OwnPort {
             }
             Err(error) => (None, Verdict::Failed.of(SUBJECT, error.to_string())),
         }
+    }
+
+    /// Lets other hosts dial the port of the first advertised address, if there is one.
+    #[must_use]
+    pub fn advertised_as(self, advertised: &[SocketAddr]) -> OwnPort {
+        OwnPort { port: advertised.first().map_or(self.port, SocketAddr::port), ..self }
     }
 
     async fn in_use(address: SocketAddr, secret: Option<&ClusterSecret>) -> (Option<OwnPort>, Check) {

@@ -160,8 +160,8 @@ async fn check_way_back(peer: PeerCheck, address: SocketAddr, own: Option<&OwnPo
         Ok(_) => Verdict::Failed.of(
             SUBJECT,
             format!(
-                "{host} cannot reach port {port} of this host: open TCP port {port} in the firewall, or forward it in the \
-                 router. Until then, this host can only work with hosts that it can dial"
+                "{host} cannot reach port {port} of this host: open TCP port {port} in the firewall, or forward a port in \
+                 the router and name it with --advertise-addr. Until then, this host can only work with hosts that it can dial"
             ),
         ),
         Err(_) => interrupted(SUBJECT, address),

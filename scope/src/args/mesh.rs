@@ -23,6 +23,12 @@ pub(crate) struct MeshArgs {
     ], value_parser = mesh_addr)]
     pub(crate) mesh_addr: Vec<SocketAddr>,
 
+    /// Address at which other peers reach this one through a forwarded port; can be given several times
+    ///
+    /// Peers try this address first. It is needed only if this host does not have the address itself, for example behind a router.
+    #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_ADVERTISE_ADDR", value_delimiter = ',', value_parser = advertised_addr)]
+    pub(crate) advertise_addr: Vec<SocketAddr>,
+
     /// Secret from `scope secret new`: only peers with the same secret can connect
     ///
     /// People then need a login to see the map, unless --view-without-login is given. Other users of this host can read
@@ -64,6 +70,7 @@ impl MeshArgs {
     /// Opens no port for other peers, and searches for none.
     pub(super) fn isolate(&mut self) {
         self.mesh_addr.clear();
+        self.advertise_addr.clear();
         (self.secret, self.secret_file, self.no_dns) = (None, None, true);
     }
 
@@ -116,6 +123,13 @@ impl MeshArgs {
 fn mesh_addr(text: &str) -> std::result::Result<SocketAddr, String> {
     address(text, MESH_PORT)
         .ok_or_else(|| "give an address, as in `10.0.0.2`, `10.0.0.2:4030` or `[::]:4030`".to_owned())
+}
+
+/// Parses an address that others can dial.
+fn advertised_addr(text: &str) -> std::result::Result<SocketAddr, String> {
+    let address = address(text, MESH_PORT).filter(|address| !address.ip().is_unspecified() && address.port() != 0);
+    address
+        .ok_or_else(|| "give the address that other hosts dial, as in `203.0.113.7` or `203.0.113.7:14030`".to_owned())
 }
 
 /// Parses an address. The default port is 53.

@@ -77,7 +77,7 @@ fn lose_incoming_packets(host: &Host, bytes: usize) {
 
 /// Looks at the map until the gauges of `host` have arrived. They use a stream for requests.
 #[track_caller]
-fn wait_gauges(viewer: &Peer, host: &str) {
+pub(crate) fn wait_gauges(viewer: &Peer, host: &str) {
     let api = viewer.api();
     wait_for("the gauges of the other host", NOTICE_BOUND, || {
         api.view(PROCESSES)?;

@@ -25,6 +25,7 @@ mod link_local_peers;
 mod matrix;
 mod mesh;
 mod metrics;
+mod own_addresses;
 mod owner_changes;
 mod packages;
 mod page;

@@ -33,7 +33,8 @@ mod events;
 const DIAL_ADDRESSES_MAX: usize = 16;
 
 /// Maximum number of addresses in [`SwarmHandle::addresses`](super::SwarmHandle::addresses).
-const ADDRESSES_MAX: usize = 64;
+/// Each container adds a link-local address to its host, and the useful addresses must still find room.
+const ADDRESSES_MAX: usize = 4096;
 
 /// Maximum number of bans. A further ban replaces the ban that ends first.
 const BANS_MAX: usize = 1024;
