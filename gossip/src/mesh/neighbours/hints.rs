@@ -113,14 +113,18 @@ impl Hints {
         let (running, young) = (ages().count(), ages().filter(|age| *age < HEAD_START).count());
         let urgent_room = room.saturating_sub(young).min(URGENT_DIALS_MAX.saturating_sub(running));
         let mut due: Vec<_> = self.hints.iter_mut().filter(|(_, hint)| hint.attempts.is_free(now)).collect();
-        due.shuffle(rng);
-        due.sort_by_key(|(address, hint)| {
-            (hint.leads_to.is_none() && !self.worked_earlier.contains(address), hint.attempts.next)
-        });
+        let ordinary_room = room.saturating_sub(running);
+        // The order matters only if some dials have to wait.
+        if due.len() > ordinary_room {
+            due.shuffle(rng);
+            due.sort_by_key(|(address, hint)| {
+                (hint.leads_to.is_none() && !self.worked_earlier.contains(address), hint.attempts.next)
+            });
+        }
         let mut dials = HintDials::default();
         for (&address, hint) in due {
             let is_urgent = is_alone || hint.attempts.failures == 0;
-            if dials.addresses.len() >= if is_urgent { urgent_room } else { room.saturating_sub(running) } {
+            if dials.addresses.len() >= if is_urgent { urgent_room } else { ordinary_room } {
                 dials.again_at = dials.again_at.or(is_urgent.then_some(now + HEAD_START));
             } else if is_known(address, hint.leads_to) {
                 hint.attempts.next = now + PAUSE_MAX;
