@@ -195,6 +195,7 @@ impl DemoHost {
             kernel: "6.12.48+deb13-amd64 #1 SMP".into(),
             scope_version: env!("CARGO_PKG_VERSION").into(),
             booted_at: setup.booted,
+            boot_id: String::new(),
             cpus: 8,
             memory_bytes: 32 << 30,
             netns: Some(HOST_NETNS),

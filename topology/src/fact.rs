@@ -58,6 +58,9 @@ pub struct Host {
     pub scope_version: String,
     /// When the kernel started.
     pub booted_at: Timestamp,
+    /// A random id that the kernel chooses when it starts. Empty if it is unknown.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub boot_id: String,
     /// Number of online CPUs.
     pub cpus: u32,
     /// Memory the kernel can use, in bytes.

@@ -168,6 +168,7 @@ impl SyntheticHost {
             kernel: "6.1.0-28-amd64 #1 SMP Debian 6.1.119-1".into(),
             scope_version: "0.1.0".into(),
             booted_at: Timestamp(1_790_000_000_000),
+            boot_id: String::new(),
             cpus: 8,
             memory_bytes: 32 << 30,
             netns: Some(ROOT_NETNS),

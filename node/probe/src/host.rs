@@ -178,6 +178,7 @@ impl HostProbe {
             kernel: os_release::kernel(proc_root),
             scope_version: env!("CARGO_PKG_VERSION").to_owned(),
             booted_at: self.kernel.booted_at,
+            boot_id: boot_id(proc_root),
             cpus: self.kernel.cpus,
             memory_bytes: self.kernel.memory_bytes,
             netns: host_netns(proc_root),
@@ -208,6 +209,10 @@ impl HostProbe {
 /// namespace.
 pub(crate) fn host_netns(proc_root: &Path) -> Option<Netns> {
     netns_by(proc_root, &INIT.to_string()).or_else(|| netns_by(proc_root, "self"))
+}
+
+fn boot_id(proc_root: &Path) -> String {
+    kernel_file::read(&proc_root.join("sys/kernel/random/boot_id")).unwrap_or_default().trim().to_owned()
 }
 
 fn netns_by(proc_root: &Path, process: &str) -> Option<Netns> {
