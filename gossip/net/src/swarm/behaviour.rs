@@ -30,6 +30,9 @@ const CONNECTIONS_PER_PEER_MAX: u32 = 4;
 /// long.
 const IDENTIFY_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
+/// Start of the protocol version in libp2p's identify protocol. A random id of this run follows.
+const RUN_PREFIX: &str = "scope/1 run ";
+
 /// The idle timeout of libp2p. It is practically infinite, because [`driver`](super::driver) decides when a connection is
 /// closed.
 const IDLE_MAX: Duration = Duration::from_secs(u64::MAX);
@@ -53,10 +56,11 @@ impl Behaviour {
             .with_max_pending_incoming(Some(PENDING_IN_MAX))
             .with_max_pending_outgoing(Some(PENDING_OUT_MAX))
             .with_max_established_per_peer(Some(CONNECTIONS_PER_PEER_MAX));
-        let identify = identify::Config::new("scope/1".to_owned(), config.keypair.public())
-            .with_agent_version(config.agent.clone())
-            .with_interval(IDENTIFY_INTERVAL)
-            .with_cache_size(0);
+        let identify =
+            identify::Config::new(format!("{RUN_PREFIX}{:x}", rand::random::<u64>()), config.keypair.public())
+                .with_agent_version(config.agent.clone())
+                .with_interval(IDENTIFY_INTERVAL)
+                .with_cache_size(0);
         let ping = ping::Config::new().with_interval(config.ping_interval).with_timeout(config.silence_max);
         Behaviour {
             banned: allow_block_list::Behaviour::default(),
@@ -68,6 +72,11 @@ impl Behaviour {
             ping: ping::Behaviour::new(ping),
         }
     }
+}
+
+/// The id of a remote run, from the protocol version that it has sent.
+pub(super) fn run_id(protocol_version: &str) -> Option<u64> {
+    u64::from_str_radix(protocol_version.strip_prefix(RUN_PREFIX)?, 16).ok()
 }
 
 /// A swarm that neither listens nor dials yet. Connections that other peers open for requests go to `requests`.

@@ -44,6 +44,9 @@ pub enum LinkDownReason {
     /// probably failed.
     #[error("silent for too long")]
     Silent,
+    /// Another run of the peer has connected.
+    #[error("replaced by another run of this peer")]
+    Replaced,
     /// The neighbour announced a frame that is larger than allowed.
     #[error("frame of {bytes} bytes announced, at most {FRAME_BYTES_MAX} are allowed")]
     Oversized {

@@ -27,6 +27,8 @@ pub(super) struct NeighbourConnection {
     /// Why this side is closing the connection. `None` while it is open. If this side dialled the connection and it never
     /// carried a link, this reason is reported as the result of the dial.
     pub(super) closing: Option<DialError>,
+    /// Random id of the run at the other end. `None` until the peer has sent it.
+    pub(super) run: Option<u64>,
 }
 
 /// State of the link to a neighbour.
@@ -121,6 +123,14 @@ impl Neighbour {
         running && self.chosen().is_some_and(|it| now.duration_since(it.heard) > silence_max)
     }
 
+    /// The connections of other runs than the one that has connected last. After a power loss, they are dead. If two machines
+    /// use one key, each needs a link for a moment to learn of the other.
+    pub(super) fn of_replaced_runs(&self) -> Vec<ConnectionId> {
+        let runs = self.connections.iter().filter(|it| it.closing.is_none()).filter_map(|it| Some((it.id, it.run?)));
+        let last = runs.clone().next_back().map(|(_, run)| run);
+        runs.filter(|(_, run)| Some(*run) != last).map(|(id, _)| id).collect()
+    }
+
     /// Connections to close. A connection that does not carry the link is closed after `unused_max`.
     ///
     /// If `we_decide` is true, this side picks the connection. In this case, a second connection is closed earlier: as
@@ -154,6 +164,7 @@ mod tests {
             inbound: None,
             outbound: None,
             closing: None,
+            run: None,
         };
         Neighbour { connections: ages.iter().map(connection).collect(), ..Neighbour::default() }
     }
@@ -200,6 +211,22 @@ mod tests {
             neighbour.connections[0].heard = now - seconds(heard);
             let closed = neighbour.superfluous(now, seconds(10), we_decide);
             assert_eq!(closed, ids(if want { &[2] } else { &[] }), "{age} {heard} {we_decide}");
+        }
+    }
+
+    #[test]
+    fn a_connection_of_another_run_replaces_the_earlier_ones() {
+        // Columns: the runs of three connections; the connections to close.
+        let cases: [([Option<u64>; 3], &[usize]); 4] = [
+            ([Some(7), Some(7), None], &[]),
+            ([None, Some(7), Some(7)], &[]),
+            ([Some(7), Some(8), None], &[1]),
+            ([Some(7), Some(7), Some(8)], &[1, 2]),
+        ];
+        for (runs, want) in cases {
+            let mut neighbour = neighbour(&[(1, 60), (2, 1), (3, 0)], start());
+            neighbour.connections.iter_mut().zip(runs).for_each(|(connection, run)| connection.run = run);
+            assert_eq!(neighbour.of_replaced_runs(), ids(want), "{runs:?}");
         }
     }
 

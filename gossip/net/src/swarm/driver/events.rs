@@ -11,7 +11,7 @@ use tracing::{debug, warn};
 
 use super::{ADDRESSES_MAX, Driver};
 use crate::swarm::address::socket_address;
-use crate::swarm::behaviour::BehaviourEvent;
+use crate::swarm::behaviour::{BehaviourEvent, run_id};
 use crate::swarm::dial::{DenialReason, DialError, is_request_connection};
 use crate::swarm::link::LinkDownReason;
 use crate::swarm::neighbour::{LinkState, NeighbourConnection};
@@ -73,6 +73,7 @@ impl Driver {
             BehaviourEvent::Identify(identify::Event::Received { connection_id, peer_id, info }) => {
                 if let Ok(peer) = PeerId::try_from(peer_id) {
                     debug!(%peer, agent = ?info.agent_version, "identified");
+                    self.on_run(peer, connection_id, run_id(&info.protocol_version));
                     if !info.protocols.contains(&substreams::PROTOCOL) {
                         self.on_other_version(peer, connection_id, &info.agent_version);
                     }
@@ -104,6 +105,7 @@ impl Driver {
             inbound: None,
             outbound: None,
             closing: None,
+            run: None,
         });
         self.settle(peer);
     }
@@ -147,6 +149,21 @@ impl Driver {
             // The connection stays open, so that the peer can tell its version. Nothing uses the connection, so it is closed later.
             substreams::SubstreamEvent::Unsupported => debug!(%peer, "the peer has another version"),
             substreams::SubstreamEvent::Failed(reason) => self.close_connection(peer, id, DialError::Other(reason)),
+        }
+        self.settle(peer);
+    }
+
+    /// Notes which run of the peer is at the other end of a connection, and closes the connections of its earlier runs.
+    fn on_run(&mut self, peer: PeerId, id: ConnectionId, run: Option<u64>) {
+        let Some(neighbour) = self.neighbours.get_mut(&peer) else { return };
+        let Some(connection) = neighbour.connection(id) else { return };
+        connection.run = connection.run.or(run);
+        let chosen = neighbour.chosen;
+        for replaced in neighbour.of_replaced_runs() {
+            if chosen == Some(replaced) {
+                self.end_link(peer, LinkDownReason::Replaced);
+            }
+            self.close_connection(peer, replaced, DialError::Dropped);
         }
         self.settle(peer);
     }
