@@ -114,6 +114,16 @@ impl Identity {
         Ok(self.origin)
     }
 
+    /// Becomes a new peer, because another machine uses the key. Blocks while it waits for the disk.
+    ///
+    /// # Errors
+    /// [`IdentityError`] if the new key cannot be stored. This run has the new key nevertheless.
+    pub fn replace_key(&mut self) -> Result<(), IdentityError> {
+        self.keypair = Keypair::generate_ed25519();
+        self.origin.peer = PeerId::try_from(self.keypair.public()).expect("the key is an ed25519 key");
+        write_key(&self.state_dir, &self.keypair)
+    }
+
     /// The id of this peer.
     #[must_use]
     pub fn peer(&self) -> PeerId {
@@ -160,9 +170,13 @@ fn read_key(state_dir: &StateDir) -> Result<Option<Keypair>, IdentityError> {
 
 fn create_key(state_dir: &StateDir) -> Result<Keypair, IdentityError> {
     let keypair = Keypair::generate_ed25519();
-    let bytes = keypair.to_protobuf_encoding().expect("an ed25519 key has an encoding");
-    state_dir.write(KEY_FILE, 0o600, &bytes)?;
+    write_key(state_dir, &keypair)?;
     Ok(keypair)
+}
+
+fn write_key(state_dir: &StateDir, keypair: &Keypair) -> Result<(), IdentityError> {
+    let bytes = keypair.to_protobuf_encoding().expect("an ed25519 key has an encoding");
+    Ok(state_dir.write(KEY_FILE, 0o600, &bytes)?)
 }
 
 /// Increases the epoch on disk by one and returns it.
@@ -226,6 +240,21 @@ mod tests {
         assert!(matches!(identity.raise_epoch(Epoch(u64::MAX)), Err(IdentityError::NotAnEpoch(_))));
         drop(identity);
         assert_eq!(open(dir.path()).unwrap().origin().epoch, Epoch(11));
+    }
+
+    #[test]
+    fn a_new_key_is_used_even_if_it_cannot_be_stored() {
+        let dir = TempDir::new().unwrap();
+        let mut identity = open(dir.path()).unwrap();
+        let first = identity.peer();
+        identity.replace_key().unwrap();
+        let second = identity.peer();
+        // A directory in place of the temporary file makes the write fail, even for root.
+        fs::create_dir(dir.path().join(".scope-new-identity.key")).unwrap();
+        identity.replace_key().unwrap_err();
+        assert!(first != second && ![first, second].contains(&identity.peer()));
+        drop(identity);
+        assert_eq!(open(dir.path()).unwrap().peer(), second);
     }
 
     #[test]

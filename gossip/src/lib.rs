@@ -90,6 +90,7 @@ pub mod sim;
 
 // The local peer's files and identity, and the secret of a closed mesh.
 mod identity;
+pub mod key_conflict;
 pub mod secret;
 pub mod state_dir;
 

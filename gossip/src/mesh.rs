@@ -278,6 +278,7 @@ impl Mesh {
     pub fn restart(&mut self, now: Time, epoch: crate::Epoch) {
         self.cx.now = now;
         let entries = self.replication.restart(epoch);
+        self.trees.allow_own_request();
         self.liveness.restart(&mut self.cx, self.replication.origin());
         if let Err(refused) = self.write(Urgency::Urgent, entries) {
             tracing::error!(%refused, "cannot publish the entries again after a restart");

@@ -186,6 +186,11 @@ fn certificate(config: &Config) -> Result<Tls, ControlSetupError> {
     Ok(Tls { certificate: stored.certificate, key: stored.key })
 }
 
+/// Deletes the certificate that this peer has created. Another machine has its private key, if the state directory is a copy.
+pub(crate) fn remove_certificate(state_dir: &StateDir) -> Result<(), StateDirError> {
+    state_dir.remove(CERTIFICATE_FILE)
+}
+
 #[derive(Serialize, Deserialize)]
 struct StoredCertificate {
     expires: Timestamp,

@@ -14,6 +14,8 @@
 
 mod clock_steps;
 mod clocks;
+mod copied_key;
+mod departures;
 mod dial_back;
 mod gauges;
 mod local_facts;
@@ -27,7 +29,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gossip::mesh::{Input, Mesh, Output, PeerLiveness, Time};
-use gossip::{Epoch, IdentityError, Interval, PublishQueue, Version};
+use gossip::{Interval, PublishQueue, Version};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use topology::clock_offset::ClockMeasurement;
@@ -35,11 +37,13 @@ use topology::cluster::ClusterWriter;
 use topology::fact::Fact;
 use topology::graph::FactChange;
 use topology::{Cluster, FactKey, HostId, Timestamp, codec};
-use tracing::{debug, error, info, warn};
+use tracing::{debug, info};
 
 use crate::metrics::PeerMetrics;
 use crate::network::{self, NetworkChannels};
 use clocks::MeshClocks;
+pub(crate) use copied_key::CopiedKey;
+use departures::Departures;
 pub(crate) use dial_back::DialBackSync;
 use gauges::SummarySchedule;
 use local_facts::LocalFacts;
@@ -63,23 +67,16 @@ const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// such as the time of another peer's last message.
 pub(crate) const MESH_TIME_AT_START: Time = Duration::from_secs(24 * 3600);
 
-/// Maximum number of times that a peer raises its epoch because another run uses its key. Without this limit, two machines
-/// with copies of one state directory would raise their epochs for ever.
-const RAISES_MAX: u32 = 3;
-
 // Every value that can be published can also be decoded.
 const _: () = assert!(gossip::VALUE_BYTES_MAX == codec::VALUE_BYTES_MAX);
-
-/// Raises the epoch of this peer above the given one, and returns the new epoch. Blocks, because it writes to the disk.
-pub(crate) type EpochRaiser = Box<dyn FnMut(Epoch) -> Result<Epoch, IdentityError> + Send>;
 
 /// Owns the state of the mesh and the writer of the cluster.
 pub(crate) struct Hub {
     started: Instant,
     mesh: Mesh,
     links: NetworkChannels,
-    raise_epoch: EpochRaiser,
-    epoch_raises: u32,
+    copied_key: CopiedKey,
+    departures: Departures,
     /// For each peer of the mesh, its host id in the cluster.
     host_ids: BTreeMap<gossip::PeerId, HostId>,
     local_facts: LocalFacts,
@@ -136,7 +133,7 @@ impl Hub {
         links: NetworkChannels,
         mesh_status: LocalMeshStatus,
         metrics: PeerMetrics,
-        raise_epoch: EpochRaiser,
+        copied_key: CopiedKey,
         (revoked_logins, dial_back): (RevokedLoginSync, DialBackSync),
     ) -> (Self, HubChannels) {
         let (updates, received) = mpsc::channel(UPDATES_MAX);
@@ -149,8 +146,8 @@ impl Hub {
             publisher: Publisher::new(PublishQueue::new(mesh.limits(), MESH_TIME_AT_START)),
             mesh,
             links,
-            raise_epoch,
-            epoch_raises: 0,
+            copied_key,
+            departures: Departures::default(),
             host_ids: BTreeMap::new(),
             local_facts: LocalFacts::default(),
             summaries: SummarySchedule::default(),
@@ -172,8 +169,8 @@ impl Hub {
         (hub, HubChannels { updates, gauges, clock_requests, cluster: published, peers: reports })
     }
 
-    /// Runs until `stop` is cancelled.
-    pub(crate) async fn run(mut self, stop: CancellationToken) {
+    /// Runs until `stop` is cancelled. Cancels it if this peer needs a new key. Says goodbye if `stopped_by_user` is cancelled too.
+    pub(crate) async fn run(mut self, stop: CancellationToken, stopped_by_user: CancellationToken) {
         self.perform().await;
         self.report();
         let mut updates = Vec::with_capacity(BATCH_MAX);
@@ -201,14 +198,25 @@ impl Hub {
                 }
             }
             self.perform().await;
-            if std::mem::take(&mut self.cluster_changed) {
-                let (host, cluster) = (self.host_id(self.mesh.origin().peer), self.writer.cluster());
-                let before = self.cluster.send_replace(cluster.clone());
-                self.flows_to_mark.add(self.remote_watch.compare(&host, &before, &cluster));
+            if self.copied_key.needs_new_key {
+                return stop.cancel();
             }
+            self.send_cluster();
             if self.now() >= self.reported + REPORT_EVERY {
                 self.report();
             }
+        }
+        if stopped_by_user.is_cancelled() {
+            self.say_goodbye().await;
+        }
+    }
+
+    /// Sends the cluster to its readers, if it has changed.
+    fn send_cluster(&mut self) {
+        if std::mem::take(&mut self.cluster_changed) {
+            let (host, cluster) = (self.host_id(self.mesh.origin().peer), self.writer.cluster());
+            let before = self.cluster.send_replace(cluster.clone());
+            self.flows_to_mark.add(self.remote_watch.compare(&host, &before, &cluster));
         }
     }
 
@@ -240,6 +248,9 @@ impl Hub {
         for _ in 0..BATCH_MAX {
             let Some(input) = self.links.next() else { return };
             self.mesh.handle(self.now(), input);
+            if let Some((conflict, address)) = self.links.key_conflict.take() {
+                self.copied_key.on_conflict(self.now(), conflict, Some(address));
+            }
         }
     }
 
@@ -255,12 +266,15 @@ impl Hub {
                     let host = self.host_id(peer);
                     info!(peer = %host, "peer forgotten");
                     self.host_ids.remove(&peer);
+                    self.departures.forget(peer);
                     self.writer.forget(&host);
                     self.cluster_changed = true;
                 }
-                Output::Superseded { epoch } => self.superseded(epoch),
+                Output::Superseded { epoch, statement } => self.superseded(self.now(), epoch, statement.as_deref()),
                 Output::Dial { .. } | Output::Send { .. } | Output::Disconnect { .. } => {
-                    if let Some(command) = network::command(output) {
+                    if let Some(command) =
+                        network::command(output).and_then(|it| self.copied_key.filter(self.now(), it))
+                    {
                         self.links.send(command).await;
                     }
                 }
@@ -279,6 +293,9 @@ impl Hub {
         let changes = differences.unwrap_or_else(|| interval.changes_after(held));
         self.revoked_logins.learn(changes);
         self.dial_back.learn(interval.origin().peer, changes);
+        if self.departures.contains(interval.origin().peer) {
+            return;
+        }
         let changes: Vec<FactChange> = changes.iter().filter_map(decode).collect();
         let summary_time = changes.iter().find_map(summary_time);
         self.apply(&host, changes);
@@ -298,6 +315,7 @@ impl Hub {
 
     /// Stores the new liveness of a peer.
     fn note_peer_life(&mut self, peer: gossip::PeerId, life: PeerLiveness) {
+        self.note_arrival(peer, life);
         let silent = self.mesh.silence(self.now(), peer).as_millis();
         let since = Timestamp(wall_clock().0.saturating_sub(u64::try_from(silent).unwrap_or(u64::MAX)));
         let life = match life {
@@ -312,27 +330,6 @@ impl Hub {
         self.reported = Time::ZERO; // sends a report at once
     }
 
-    /// Handles another run that uses this peer's key. Continues with a higher epoch, because other peers accept only the run
-    /// with the highest epoch.
-    fn superseded(&mut self, epoch: Epoch) {
-        if epoch < self.mesh.origin().epoch || self.epoch_raises >= RAISES_MAX {
-            return;
-        }
-        self.epoch_raises += 1;
-        match (self.raise_epoch)(epoch) {
-            Ok(raised) => {
-                warn!(%epoch, %raised, "another run uses this peer's key: continuing with a higher epoch");
-                self.mesh.restart(self.now(), raised);
-            }
-            Err(error) => error!(%error, "cannot raise the epoch: other peers ignore this peer"),
-        }
-        if self.epoch_raises == RAISES_MAX {
-            let problem = "another machine uses this peer's key: start one of the two with another --state-dir";
-            error!("{problem}");
-            self.mesh_status.problems.push(problem.to_owned());
-        }
-    }
-
     fn host_id(&mut self, peer: gossip::PeerId) -> HostId {
         let host_id = || HostId::new(&peer.to_string()).expect("a peer id is base58");
         self.host_ids.entry(peer).or_insert_with(host_id).clone()
@@ -343,10 +340,13 @@ impl Hub {
         let now = self.now();
         self.reported = now;
         let peers = self.mesh.peers(now);
+        self.remove_departed(now, &peers);
+        self.send_cluster();
         self.links.update_discovery(&peers);
         self.metrics.observe_mesh(&peers, self.mesh.counters());
         let host_ids: Vec<HostId> = peers.iter().map(|peer| self.host_id(peer.origin.peer)).collect();
         let cluster = self.cluster.borrow().clone();
+        self.mesh_status.problems = Vec::from_iter(self.copied_key.problem(now));
         self.mesh_status.rejected_peer = self.links.problem();
         self.mesh_status.packet_loss = self.links.packet_loss();
         self.mesh_status.backlog = self.publisher.backlog(now);

@@ -25,13 +25,15 @@ pub use probes::ProbeConfig;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use ui::{Access, RevokedLogins, has_page, peers};
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
+use gossip::key_conflict::RunStatements;
 use gossip::secret::ClusterSecret;
 use gossip::signing::{ClusterId, Ed25519};
 use gossip::state_dir::StateDir;
@@ -55,6 +57,9 @@ use requests::MeshStreams;
 
 /// Maximum time for the whole shutdown. A probe may have to finish its round, and browsers may close connections slowly.
 const STOP_TIMEOUT: Duration = Duration::from_millis(1500);
+
+/// Like [`STOP_TIMEOUT`], before the peer starts again with a new key. It is longer, because the mesh port must be free by then.
+const NEW_KEY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum number of tombstones that are kept per origin. A peer that needs older tombstones gets a snapshot.
 const TOMBSTONES_MAX: usize = 4096;
@@ -141,8 +146,49 @@ pub async fn run(
     stop: CancellationToken,
     ready: impl FnOnce(&HostId),
 ) -> Result<(), RunError> {
-    let identity = Identity::open(config.state_dir.clone())?;
-    let peer = HostId::new(&identity.peer().to_string()).expect("a peer id is base58");
+    let identity = Arc::new(Mutex::new(Identity::open(config.state_dir.clone())?));
+    // The port stays open while the peer changes its key.
+    let listener = listener.into_std().map_err(RunError::Http)?;
+    let mut ready = Some(ready);
+    loop {
+        let listener = listener.try_clone().and_then(TcpListener::from_std).map_err(RunError::Http)?;
+        let ready = |peer: &HostId| ready.take().map_or((), |ready| ready(peer));
+        run_with_key(&config, &identity, listener, &stop, ready).await?;
+        if stop.is_cancelled() {
+            return Ok(());
+        }
+        replace_key(&config, &mut lock(&identity));
+    }
+}
+
+/// Takes a new key, because another machine uses the same one.
+fn replace_key(config: &Config, identity: &mut Identity) {
+    let (old, stored) = (identity.peer(), identity.replace_key());
+    tracing::warn!(
+        %old,
+        new = %identity.peer(),
+        "another machine uses this peer's key, because a state directory was copied: this peer takes a new key; its \
+         earlier logins are invalid, and `scope login` creates a new one"
+    );
+    if let Err(error) = stored.and(control_setup::remove_certificate(&config.state_dir).map_err(IdentityError::from)) {
+        tracing::warn!(%error, "cannot store the new key: this peer takes another one at each start");
+    }
+}
+
+fn lock(identity: &Mutex<Identity>) -> MutexGuard<'_, Identity> {
+    identity.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Runs a peer until `stopped_by_user` is cancelled, or until it needs a new key.
+async fn run_with_key(
+    config: &Config,
+    identity: &Arc<Mutex<Identity>>,
+    listener: TcpListener,
+    stopped_by_user: &CancellationToken,
+    ready: impl FnOnce(&HostId),
+) -> Result<(), RunError> {
+    let stop = stopped_by_user.child_token();
+    let peer = HostId::new(&lock(identity).peer().to_string()).expect("a peer id is base58");
     let mut registry = Registry::default();
     let metrics = PeerMetrics::new(&mut registry);
     let agent = format!("scope/{}", config.version);
@@ -150,9 +196,9 @@ pub async fn run(
         listen: config.mesh.listen.clone(),
         secret: config.mesh.secret.clone(),
         agent: agent.clone(),
-        ..swarm::Config::new(identity.keypair().clone())
+        ..swarm::Config::new(lock(identity).keypair().clone())
     };
-    let setup = ControlSetup::open(&config, &identity, &peer)?;
+    let setup = ControlSetup::open(config, &lock(identity), &peer)?;
     let revoked_logins = hub::RevokedLoginSync::new(setup.revoked.clone(), setup.verifier.clone());
     let network_thread = network::NetworkThread::spawn().map_err(RunError::Thread)?;
     let starting = network_thread.run(network::start(
@@ -164,7 +210,7 @@ pub async fn run(
     ));
     let network::StartedNetwork { mut links, listen, request_opener, incoming_requests, tasks: network } =
         starting.await.map_err(RunError::Failed)??;
-    let (mesh, started) = mesh(&config, &identity, agent, links.addresses());
+    let (mesh, started) = mesh(config, &lock(identity), agent, links.addresses());
     let mesh_addresses = listen.clone();
     let mesh_status = hub::LocalMeshStatus {
         open: config.mesh.secret.is_none(),
@@ -176,16 +222,16 @@ pub async fn run(
         backlog: gossip::Backlog::default(),
     };
     let (callers_out, callers) = mpsc::channel(requests::DIAL_BACKS_MAX);
-    let dial_back = hub::DialBackSync::new(identity.peer(), request_opener.dial_back_calls(), callers_out);
+    let dial_back = hub::DialBackSync::new(lock(identity).peer(), request_opener.dial_back_calls(), callers_out);
     let (hub, HubChannels { updates, gauges, clock_requests, cluster, peers }) =
-        Hub::new(mesh, started, links, mesh_status, metrics, epoch_raiser(identity), (revoked_logins, dial_back));
+        Hub::new(mesh, started, links, mesh_status, metrics, copied_key(identity), (revoked_logins, dial_back));
     let flows_to_mark = hub.flows_to_mark.clone();
     let mut tasks = JoinSet::new();
     // The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers. Otherwise
     // each timer would wake two threads.
-    let stopped = stop.clone();
+    let stopped = (stop.clone(), stopped_by_user.clone());
     tasks.spawn_blocking(move || {
-        tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(hub.run(stopped));
+        tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(hub.run(stopped.0, stopped.1));
         Ok(())
     });
     for task in network {
@@ -206,7 +252,7 @@ pub async fn run(
     } else {
         Vec::new()
     };
-    let this_peer = ui::PeerAbout { id: peer.to_string(), hostname: hostname(&config), version: config.version };
+    let this_peer = ui::PeerAbout { id: peer.to_string(), hostname: hostname(config), version: config.version };
     let host_controls = config
         .probes
         .as_ref()
@@ -215,7 +261,7 @@ pub async fn run(
     tasks.spawn(requests::forward_incoming(incoming_requests, to_web_server).map(Ok));
     let streams = MeshStreams::new(request_opener, peers.clone());
     tasks.spawn(stop.clone().run_until_cancelled_owned(streams.clone().answer_calls(callers)).map(|_| Ok(())));
-    let (listeners, controls) = setup.finish(&config, host_controls, streams, listener, from_peers);
+    let (listeners, controls) = setup.finish(config, host_controls, streams, listener, from_peers);
     let (cluster, peers) = match config.demo {
         Some(containers) => start_demo(containers, peers, &stop, &mut tasks),
         None => (cluster, peers),
@@ -228,7 +274,8 @@ pub async fn run(
     tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
     let result = until_stopped(&mut tasks, &stop).await;
     stop.cancel();
-    end(tasks, threads).await;
+    let needs_new_key = result.is_ok() && !stopped_by_user.is_cancelled();
+    end(tasks, threads, if needs_new_key { NEW_KEY_TIMEOUT } else { STOP_TIMEOUT }).await;
     result
 }
 
@@ -258,8 +305,12 @@ fn mesh(
     (mesh, Instant::now())
 }
 
-fn epoch_raiser(mut identity: Identity) -> hub::EpochRaiser {
-    Box::new(move |epoch| identity.raise_epoch(epoch).map(|origin| origin.epoch))
+fn copied_key(identity: &Arc<Mutex<Identity>>) -> hub::CopiedKey {
+    let signatures = Ed25519::try_from(lock(identity).keypair()).expect("an identity is an ed25519 key");
+    let random_id = RandomState::new().hash_one(Instant::now());
+    let statements = RunStatements::new(lock(identity).peer(), Arc::new(signatures), random_id);
+    let identity = identity.clone();
+    hub::CopiedKey::new(statements, Box::new(move |epoch| Ok(lock(&identity).raise_epoch(epoch)?.epoch)))
 }
 
 /// Waits until `stop` is cancelled or a task fails.
@@ -273,15 +324,15 @@ async fn until_stopped(tasks: &mut JoinSet<io::Result<()>>, stop: &CancellationT
     }
 }
 
-/// Waits until all tasks and threads have ended, but not longer than [`STOP_TIMEOUT`].
-async fn end(mut tasks: JoinSet<io::Result<()>>, threads: Vec<thread::JoinHandle<()>>) {
+/// Waits until all tasks and threads have ended, but not longer than `timeout`.
+async fn end(mut tasks: JoinSet<io::Result<()>>, threads: Vec<thread::JoinHandle<()>>, timeout: Duration) {
     let all_ended = async {
         while tasks.join_next().await.is_some() {}
         // The panic of a thread is already in the log.
         let joined = tokio::task::spawn_blocking(|| threads.into_iter().for_each(|thread| drop(thread.join())));
         let _ = joined.await;
     };
-    if tokio::time::timeout(STOP_TIMEOUT, all_ended).await.is_err() {
+    if tokio::time::timeout(timeout, all_ended).await.is_err() {
         tracing::warn!("some tasks or threads did not end in time");
     }
 }
@@ -351,7 +402,7 @@ mod tests {
             let _ = blocked.recv(); // until the test drops the sender
         });
         for (tasks, threads) in [(stuck_task, Vec::new()), (JoinSet::new(), vec![stuck_thread])] {
-            let ending = tokio::spawn(end(tasks, threads));
+            let ending = tokio::spawn(end(tasks, threads, STOP_TIMEOUT));
             tokio::task::yield_now().await; // starts the timeout
             tokio::time::advance(STOP_TIMEOUT - Duration::from_millis(1)).await;
             tokio::task::yield_now().await;

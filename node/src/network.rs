@@ -10,6 +10,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use gossip::key_conflict::KeyConflict;
 use gossip::mesh::{DisconnectReason, Input, Output, PeerLiveness, PeerStatus};
 use gossip::state_dir::StateDir;
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
@@ -51,6 +52,8 @@ pub(crate) struct NetworkChannels {
     view: watch::Sender<MeshAddresses>,
     status: watch::Receiver<DiscoveryStatus>,
     rejected: Option<RejectedPeer>,
+    /// Another run with the key of this peer, and its address. The hub takes it.
+    pub(crate) key_conflict: Option<(KeyConflict, IpAddr)>,
     paths: Paths,
     /// Updated by [`NetworkChannels::addresses`].
     own: OwnAddresses,
@@ -100,7 +103,8 @@ impl NetworkThread {
     }
 }
 
-/// Starts to listen and to search for peers.
+/// Starts to listen and to search for peers. `stop` ends the search. The links stay open until the [`NetworkChannels`] are dropped,
+/// so that the hub can say goodbye.
 ///
 /// # Errors
 /// [`SwarmStartError`] if it cannot listen.
@@ -112,7 +116,7 @@ pub(crate) async fn start(
     stop: CancellationToken,
 ) -> Result<StartedNetwork, SwarmStartError> {
     let SwarmHandle { listens, addresses, commands, events, requests, incoming_requests, paths, task, .. } =
-        swarm::start(swarm, stop.clone()).await?;
+        swarm::start(swarm, CancellationToken::new()).await?;
     let (found_out, found) = mpsc::channel(FOUND_MAX);
     let (view, seen) = watch::channel(MeshAddresses::default());
     let (status_out, status) = watch::channel(DiscoveryStatus::default());
@@ -129,6 +133,7 @@ pub(crate) async fn start(
         view,
         status,
         rejected: None,
+        key_conflict: None,
         paths,
         own: OwnAddresses { advertised, interfaces: Vec::new() },
     };
@@ -156,6 +161,7 @@ impl NetworkChannels {
             view: watch::channel(MeshAddresses::default()).0,
             status: watch::channel(DiscoveryStatus::default()).1,
             rejected: None,
+            key_conflict: None,
             paths: Paths::default(),
             own: OwnAddresses::default(),
         }
@@ -281,6 +287,10 @@ impl NetworkChannels {
             NetworkEvent::HandshakeFailed { address, .. } => {
                 self.reject_secret(address); // the driver has logged it
                 None
+            }
+            NetworkEvent::SameKey { address, conflict } => {
+                self.key_conflict = Some((conflict, address.ip()));
+                Some(Input::Tick) // wakes the hub
             }
             NetworkEvent::OtherVersion { address, agent } => {
                 let own = concat!("scope/", env!("CARGO_PKG_VERSION"));

@@ -121,7 +121,7 @@ fn handle(mesh: &mut Mesh, now: Time, event: Input) -> bool {
                     assert_eq!(peer, NEIGHBOUR.peer);
                     is_up = false;
                 }
-                Output::Superseded { epoch } => {
+                Output::Superseded { epoch, .. } => {
                     if let Some(next) = epoch.0.checked_add(1) {
                         mesh.restart(now, Epoch(next));
                     }

@@ -20,7 +20,7 @@
 //!
 //! **Duplicate connections**: if two peers dial each other at the same time, there are two connections. The peer with the
 //! smaller id picks one connection and opens its substream there. The other peer then uses the same connection, and the
-//! unused connection is closed.
+//! unused connection is closed. But a connection from another run of the peer replaces the link at once.
 //!
 //! **Requests** use [streams](RequestStream) on separate connections, see [`RequestOpener`].
 //!
@@ -39,6 +39,7 @@ mod mux;
 mod neighbour;
 mod path;
 mod requests;
+mod same_key;
 mod secret_check;
 mod substreams;
 #[cfg(test)]
@@ -227,6 +228,13 @@ pub enum NetworkEvent {
         address: SocketAddr,
         /// Description of the failure.
         reason: String,
+    },
+    /// Another run with the key of this peer has answered a dial, or has dialled this peer.
+    SameKey {
+        /// Address of the other run.
+        address: SocketAddr,
+        /// The ages of both runs.
+        conflict: gossip::key_conflict::KeyConflict,
     },
     /// A remote host has the right secret, but runs a version of `scope` that cannot exchange data with this version.
     /// Reported at most once a minute for each address.

@@ -132,6 +132,8 @@ pub enum Output {
     Superseded {
         /// Epoch of the other run.
         epoch: crate::Epoch,
+        /// Its [run statement](crate::key_conflict), if it has published one. It is not verified.
+        statement: Option<Bytes>,
     },
 }
 

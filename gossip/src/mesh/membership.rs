@@ -35,6 +35,7 @@ impl Mesh {
         self.cx.peers[ix].learned_from = source.host();
         self.neighbours.on_link_up(&mut self.cx, ix, address, dialed);
         self.on_link_down(ix);
+        self.trees.allow_own_request();
         if self.cx.links.is_empty() {
             // Other peers may have forgotten this peer. They accept it again only with a proof that it is alive, and a new
             // version is such a proof. Publish a new version even if the time without links seems short, because the clock

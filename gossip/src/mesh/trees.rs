@@ -89,6 +89,11 @@ impl Trees {
         self.origins[ix].position.waits_until = None;
     }
 
+    /// Ends the pause between two requests for another run of the local peer.
+    pub(super) fn allow_own_request(&mut self) {
+        self.origins[LOCAL_PEER].position.waits_until = None;
+    }
+
     /// Tells the parent for an origin to send no more changes.
     pub(super) fn prune_parent(&mut self, ix: PeerIndex) {
         if let Some(parent) = self.origins[ix].position.take_parent() {

@@ -296,7 +296,7 @@ impl Simulation {
                 self.ledger.forgotten(host, of);
                 self.witness.forgotten(host, of, self.hosts[of as usize].is_live(), self.now);
             }
-            Output::Superseded { epoch } => {
+            Output::Superseded { epoch, .. } => {
                 self.ledger.broken(|| format!("host {host} received its own run {epoch}, which never existed"));
             }
         }

@@ -311,7 +311,7 @@ fn a_peer_whose_later_run_is_known_restarts_with_a_higher_epoch() {
     world.connect(0, 1);
     world.deliver();
     let superseded = world.wanted.remove(&1).unwrap_or_default().into_iter().find_map(|output| match output {
-        Output::Superseded { epoch } => Some(epoch),
+        Output::Superseded { epoch, .. } => Some(epoch),
         _ => None,
     });
     assert_eq!(superseded, Some(Epoch(1)));

@@ -52,7 +52,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
     let _ = timeout(PATIENCE, all_reported).await; // a source without a status fails below
     stop.cancel();
     drop(reports);
-    crate::end(tasks, threads).await;
+    crate::end(tasks, threads, crate::STOP_TIMEOUT).await;
     let check = |(id, status): (SourceId, Option<SourceStatus>)| match status {
         Some(status) => check_source(&id.to_string(), &status),
         None => Verdict::Failed.of(id.to_string(), format!("no answer within {} s", PATIENCE.as_secs())),

@@ -1,9 +1,9 @@
 //! Tests of the hub without a network.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use access::{Issuer, LoginId, LoginKey, LoginVerifier};
+use gossip::key_conflict::RunStatements;
 use gossip::mesh::PeerStatus;
 use gossip::message::{Message, OriginHandle};
 use gossip::signing::Ed25519;
@@ -19,7 +19,12 @@ use probe::SourceId;
 use ui::RevokedLogins;
 
 fn hub(limits: ReplicaLimits) -> (Hub, watch::Receiver<Cluster>) {
-    let origin = OriginId { peer: Origin::from_bytes([7; 32]), epoch: Epoch(1) };
+    hub_with_key(limits, &Keypair::generate_ed25519(), 7)
+}
+
+/// `run` stands for the random values of a run.
+pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hub, watch::Receiver<Cluster>) {
+    let origin = OriginId { peer: Origin::try_from(key.public()).expect("an ed25519 key"), epoch: Epoch(1) };
     let addresses = vec!["192.0.2.7:4030".parse().expect("an address")];
     let config = gossip::mesh::Config {
         cluster: gossip::signing::ClusterId::OPEN,
@@ -28,9 +33,10 @@ fn hub(limits: ReplicaLimits) -> (Hub, watch::Receiver<Cluster>) {
         limits,
         forget_after: Duration::from_secs(600),
     };
-    let key = Keypair::generate_ed25519();
-    let signatures = Arc::new(Ed25519::try_from(&key).expect("an ed25519 key"));
-    let mesh = Mesh::new(config, origin, signatures, [7; 32], MESH_TIME_AT_START);
+    let signatures = Arc::new(Ed25519::try_from(key).expect("an ed25519 key"));
+    let statements = RunStatements::new(origin.peer, signatures.clone(), run.into());
+    let copied_key = CopiedKey::new(statements, Box::new(|epoch| Ok(Epoch(epoch.0 + 1))));
+    let mesh = Mesh::new(config, origin, signatures, [run; 32], MESH_TIME_AT_START);
     let mesh_status = LocalMeshStatus {
         open: true,
         listen: Vec::new(),
@@ -47,7 +53,7 @@ fn hub(limits: ReplicaLimits) -> (Hub, watch::Receiver<Cluster>) {
     let dial_back = DialBackSync::new(origin.peer, watch::channel(BTreeMap::new()).1, mpsc::channel(1).0);
     let metrics = PeerMetrics::default();
     let (hub, ends) =
-        Hub::new(mesh, Instant::now(), links, mesh_status, metrics, Box::new(Ok), (revoked_logins, dial_back));
+        Hub::new(mesh, Instant::now(), links, mesh_status, metrics, copied_key, (revoked_logins, dial_back));
     (hub, ends.cluster)
 }
 
@@ -145,46 +151,6 @@ fn tombstones_of_ended_processes_are_removed() {
     let origin = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("our own");
     assert_eq!(process_counts(&hub), (10, 10));
     assert!(origin.tombstones() <= 64, "{} tombstones", origin.tombstones());
-}
-
-/// The problems in a new report about the mesh.
-fn problems(hub: &mut Hub) -> Vec<String> {
-    hub.report();
-    hub.peers.borrow().mesh.problems.clone()
-}
-
-#[test]
-fn the_epoch_is_raised_above_that_of_another_run_but_only_a_few_times() {
-    let (mut hub, _cluster) = hub(ReplicaLimits::default());
-    hub.raise_epoch = Box::new(|epoch| Ok(Epoch(epoch.0 + 1)));
-    hub.superseded(Epoch(0));
-    assert_eq!(hub.mesh.origin().epoch, Epoch(1), "the other run is older");
-    for raise in 1..=RAISES_MAX {
-        assert_eq!(problems(&mut hub), [""; 0], "before raise {raise}");
-        let other = Epoch(hub.mesh.origin().epoch.0 + 10);
-        hub.superseded(other);
-        assert_eq!(hub.mesh.origin().epoch, Epoch(other.0 + 1), "raise {raise}");
-    }
-    let last = hub.mesh.origin().epoch;
-    hub.superseded(Epoch(last.0 + 10));
-    assert_eq!(hub.mesh.origin().epoch, last);
-    let problems = problems(&mut hub);
-    assert!(problems.len() == 1 && problems[0].contains("--state-dir"), "{problems:?}");
-}
-
-#[test]
-fn a_peer_that_cannot_raise_its_epoch_tries_only_a_few_times() {
-    let (mut hub, _cluster) = hub(ReplicaLimits::default());
-    let attempts = Arc::new(AtomicU32::new(0));
-    let counter = Arc::clone(&attempts);
-    hub.raise_epoch = Box::new(move |_| {
-        counter.fetch_add(1, Ordering::Relaxed);
-        Err(IdentityError::NotAnEpoch("epoch".into()))
-    });
-    for _ in 0..RAISES_MAX + 5 {
-        hub.superseded(Epoch(9));
-    }
-    assert_eq!((hub.mesh.origin().epoch, attempts.load(Ordering::Relaxed)), (Epoch(1), RAISES_MAX));
 }
 
 #[test]

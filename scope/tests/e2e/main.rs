@@ -19,6 +19,7 @@ mod dist;
 mod doctor;
 mod edges;
 mod gauges;
+mod identity;
 mod large_packets;
 mod launch;
 mod link_local_peers;

@@ -9,6 +9,7 @@ use libp2p::{TransportError, memory_connection_limits, swarm};
 
 use super::transport::{TransportFailure, is_closed};
 use gossip::PeerId;
+use gossip::key_conflict::KeyConflict;
 
 /// Why a dial failed. The variants are ordered by how far the connection got, so the greatest of several errors is the most
 /// useful one.
@@ -57,6 +58,9 @@ pub enum DialError {
     /// The address belongs to this peer itself.
     #[error("the address belongs to this peer itself")]
     Itself,
+    /// Another run with the key of this peer answered.
+    #[error(transparent)]
+    SameKey(KeyConflict),
 }
 
 /// Why this peer denied a connection, outgoing or incoming.
@@ -102,6 +106,7 @@ impl DialError {
             TransportFailure::Negotiation(_) => DialError::NotScope,
             TransportFailure::NoiseClosed => DialError::Dropped,
             TransportFailure::Noise(_) => DialError::Secret,
+            TransportFailure::SameKey(conflict) => DialError::SameKey(*conflict),
             TransportFailure::Tcp(error) => DialError::from_tcp(error),
             TransportFailure::HandedOver(_) => DialError::Other(failure.to_string()),
         }

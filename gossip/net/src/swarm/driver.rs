@@ -202,6 +202,9 @@ impl Driver {
         } else {
             debug!(?peer, ?addresses, %reason, "dial failed");
         }
+        if let (&DialError::SameKey(conflict), Some(&address)) = (&reason, addresses.first()) {
+            self.outbox.push(NetworkEvent::SameKey { address, conflict });
+        }
         if let DialError::Denied(denied) = &reason {
             self.warn_about_memory(denied);
         }

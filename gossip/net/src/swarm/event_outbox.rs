@@ -37,7 +37,7 @@ impl EventOutbox {
 
     pub(super) fn push(&mut self, event: NetworkEvent) {
         match event {
-            NetworkEvent::HandshakeFailed { .. } | NetworkEvent::OtherVersion { .. } => {
+            NetworkEvent::HandshakeFailed { .. } | NetworkEvent::OtherVersion { .. } | NetworkEvent::SameKey { .. } => {
                 if self.strangers >= STRANGERS_MAX {
                     return;
                 }
@@ -52,7 +52,9 @@ impl EventOutbox {
     pub(super) fn pop(&mut self) -> Option<NetworkEvent> {
         let event = self.events.pop_front()?;
         match event {
-            NetworkEvent::HandshakeFailed { .. } | NetworkEvent::OtherVersion { .. } => self.strangers -= 1,
+            NetworkEvent::HandshakeFailed { .. } | NetworkEvent::OtherVersion { .. } | NetworkEvent::SameKey { .. } => {
+                self.strangers -= 1;
+            }
             NetworkEvent::DialFailed { .. } => self.dials -= 1,
             _ => {}
         }

@@ -3,17 +3,14 @@
 //! answers to Yamux's pings. If we then read slowly, the neighbour can fill the window and use up our memory.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::iter;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use futures::future::{self, Ready};
 use futures::io::{AsyncRead, AsyncWrite};
 use libp2p::core::UpgradeInfo;
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
-use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade};
 use tokio::time::Sleep;
 use yamux::{ConnectionError, Mode};
 
@@ -40,7 +37,7 @@ const CLOSE_MAX: Duration = Duration::from_millis(250);
 pub(super) struct Yamux;
 
 impl Yamux {
-    fn over<C: AsyncRead + AsyncWrite + Unpin>(socket: C, mode: Mode) -> Muxer<C> {
+    pub(super) fn over<C: AsyncRead + AsyncWrite + Unpin>(socket: C, mode: Mode) -> Muxer<C> {
         let mut config = yamux::Config::default();
         config.set_max_num_streams(STREAMS_MAX);
         config.set_max_connection_receive_window(Some(STREAMS_MAX * WINDOW_BYTES_MIN + WINDOW_BYTES_GROWTH));
@@ -55,26 +52,6 @@ impl UpgradeInfo for Yamux {
 
     fn protocol_info(&self) -> Self::InfoIter {
         iter::once(PROTOCOL)
-    }
-}
-
-impl<C: AsyncRead + AsyncWrite + Unpin> InboundConnectionUpgrade<C> for Yamux {
-    type Output = Muxer<C>;
-    type Error = Infallible;
-    type Future = Ready<Result<Muxer<C>, Infallible>>;
-
-    fn upgrade_inbound(self, socket: C, _: Self::Info) -> Self::Future {
-        future::ok(Yamux::over(socket, Mode::Server))
-    }
-}
-
-impl<C: AsyncRead + AsyncWrite + Unpin> OutboundConnectionUpgrade<C> for Yamux {
-    type Output = Muxer<C>;
-    type Error = Infallible;
-    type Future = Ready<Result<Muxer<C>, Infallible>>;
-
-    fn upgrade_outbound(self, socket: C, _: Self::Info) -> Self::Future {
-        future::ok(Yamux::over(socket, Mode::Client))
     }
 }
 

@@ -15,10 +15,11 @@ use libp2p::{TransportError, noise};
 use libp2p_identity::Keypair;
 
 use super::address::socket_address;
-use super::mux::Yamux;
 use super::path::{PathTransport, Paths};
 use super::requests::{ConnectionAcceptor, HandedOver};
+use super::same_key::LocalRun;
 use super::secret_check::SecretCheck;
+use gossip::key_conflict::KeyConflict;
 use gossip::secret::{ClusterSecret, OPEN_PROLOGUE};
 
 /// Timeout for setting up a connection, from the first packet to the end of the handshakes. While a host is unreachable, TCP
@@ -34,11 +35,12 @@ pub(super) fn transport(
     requests: ConnectionAcceptor,
     paths: Paths,
 ) -> Result<Boxed<(libp2p::PeerId, StreamMuxerBox)>, noise::Error> {
+    let run = LocalRun::start(keypair);
     Ok(PathTransport::new(paths.clone())
         .and_then(move |socket, endpoint| requests.filter(socket, endpoint))
         .upgrade(Version::V1Lazy)
         .authenticate(SecretCheck(noise(keypair, secret)?))
-        .multiplex(Yamux)
+        .multiplex_ext(move |peer, _| run.multiplexer(peer))
         .timeout(HANDSHAKE_MAX)
         .map(move |(peer, muxer), endpoint| {
             if let Some(remote) = socket_address(endpoint.get_remote_address()).filter(|_| endpoint.is_listener()) {
@@ -72,6 +74,9 @@ pub(super) enum TransportFailure {
     Noise(String),
     #[error("no answer within {HANDSHAKE_MAX:?}")]
     Timeout,
+    /// The other side is another run with our key.
+    #[error(transparent)]
+    SameKey(KeyConflict),
     /// No failure: the connection is for requests, and the request service has it now.
     #[error(transparent)]
     HandedOver(HandedOver),
@@ -89,6 +94,9 @@ impl TransportFailure {
     /// Converts libp2p's error of an upgrade, which is the Noise or the Yamux step. The type of the error is private,
     /// but its source says what went wrong.
     fn of_upgrade(error: &dyn Error) -> TransportFailure {
+        if let Some(conflict) = error.source().and_then(|cause| cause.downcast_ref()) {
+            return TransportFailure::SameKey(*conflict);
+        }
         match error.source().and_then(|cause| cause.downcast_ref()) {
             Some(error) => TransportFailure::of_noise(error),
             None => TransportFailure::Negotiation(error.to_string()),

@@ -5,3 +5,4 @@ mod harness;
 mod links;
 mod refusals;
 mod requests;
+mod runs;

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::transfer::{EncodedInterval, ReceivedParts};
 use super::{FORWARD_BYTES_MAX, Replication};
+use crate::key_conflict::RUN_STATEMENT_KEY;
 use crate::limits::change_bytes;
 use crate::mesh::context::Context;
 use crate::mesh::eviction::host_bytes_max;
@@ -91,8 +92,10 @@ impl Replication {
             return Err(ProtocolViolation::Forged);
         }
         if ix == LOCAL_PEER {
-            if reached > peer.held_version {
-                cx.outputs.push_back(Output::Superseded { epoch });
+            if (OriginVersion { epoch, version: head.version }) > peer.held_version {
+                let mut changes = decode(cx, via, payload)?.into_iter().flatten();
+                let statement = changes.find(|change| change.key.as_bytes() == RUN_STATEMENT_KEY);
+                cx.outputs.push_back(Output::Superseded { epoch, statement: statement.and_then(|it| it.value) });
             }
             return Ok(Reception::Dropped(Delivery::Own));
         }

@@ -188,6 +188,9 @@ impl Driver {
             ListenError::Denied { cause } => return self.warn_about_memory(&DenialReason::from_cause(cause)),
             _ => return,
         };
+        if let DialError::SameKey(conflict) = DialError::from_transport(error) {
+            return self.outbox.push(NetworkEvent::SameKey { address, conflict });
+        }
         if DialError::from_transport(error) == DialError::Secret && self.complaints.is_due(address.ip(), Instant::now())
         {
             let reason = DialError::Secret.to_string();

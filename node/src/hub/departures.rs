@@ -1,0 +1,227 @@
+//! Removes hosts from the map that will not return: their peer has said goodbye, or a new peer runs on the same machine.
+//!
+//! Each peer decides this for its own map, and only for silent peers. The mesh keeps their entries and still dials them. So a
+//! wrong decision or a lie ends as soon as the peer answers again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use gossip::mesh::{Input, PeerLiveness, PeerStatus, Time};
+use gossip::{EntryChange, EntryKey, PeerId};
+use topology::fact::{Host, InterfaceAddress};
+use topology::{Cluster, Netns};
+use tracing::{debug, info};
+
+use super::{Hub, decode};
+
+/// Key of the entry that a peer publishes when it is stopped. The next run does not have it.
+const GOODBYE_KEY: &[u8] = b"goodbye";
+
+/// Time in which a peer can restart after its goodbye without leaving the map.
+const RETURN_WITHIN: Duration = Duration::from_secs(10);
+
+/// Time for which a stopped peer stays connected, so that its neighbours get the goodbye.
+const GOODBYE_FOR: Duration = Duration::from_millis(300);
+
+/// The last sign of life of a peer can arrive this much later than the first one of its successor.
+const OVERLAP_MAX: Duration = Duration::from_secs(3);
+
+/// Maximum number of compared addresses of a host, and of compared hosts with one [`MachineMark`].
+const COMPARED_MAX: usize = 16;
+
+/// The peers whose hosts are not on the map.
+#[derive(Debug, Default)]
+pub(super) struct Departures {
+    /// For each peer of the mesh, when this peer has first heard of it.
+    known_since: BTreeMap<PeerId, Time>,
+    departed: BTreeSet<PeerId>,
+}
+
+impl Departures {
+    pub(super) fn contains(&self, peer: PeerId) -> bool {
+        self.departed.contains(&peer)
+    }
+
+    pub(super) fn forget(&mut self, peer: PeerId) {
+        self.known_since.remove(&peer);
+        self.departed.remove(&peer);
+    }
+}
+
+impl Hub {
+    /// Tells the other peers that this peer stops.
+    pub(super) async fn say_goodbye(&mut self) {
+        if self.mesh.live_peers() < 2 {
+            return;
+        }
+        let entry = (EntryKey::new(GOODBYE_KEY).expect("the key is short"), Some(Bytes::new()));
+        if let Err(error) = self.mesh.publish(self.now(), [entry]) {
+            return debug!(%error, "cannot say goodbye");
+        }
+        // A neighbour that is not a child first has to request the entry.
+        let _ = tokio::time::timeout(GOODBYE_FOR, async {
+            loop {
+                self.perform().await;
+                let _ = tokio::time::timeout(GOODBYE_FOR / 10, self.links.readable()).await;
+                self.take_events();
+                self.mesh.handle(self.now(), Input::Tick);
+            }
+        })
+        .await;
+    }
+
+    /// Notes a new peer. Puts a departed host back on the map if its peer is live again.
+    pub(super) fn note_arrival(&mut self, peer: PeerId, life: PeerLiveness) {
+        let now = self.now();
+        self.departures.known_since.entry(peer).or_insert(now);
+        if life == PeerLiveness::Live && self.departures.departed.remove(&peer) {
+            let entries = self.mesh.replica().origin(peer).into_iter().flat_map(gossip::OriginState::iter);
+            let changes = entries.map(|(key, version, value)| EntryChange {
+                version,
+                key: key.clone(),
+                value: Some(value.clone()),
+            });
+            let facts = changes.filter_map(|change| decode(&change)).collect();
+            let host = self.host_id(peer);
+            self.apply(&host, facts);
+        }
+    }
+
+    /// Removes the hosts of silent peers that have said goodbye or were replaced.
+    pub(super) fn remove_departed(&mut self, now: Time, peers: &[PeerStatus]) {
+        let is_silent = |peer: &&PeerStatus| peer.life != PeerLiveness::Live;
+        let silent: Vec<_> =
+            peers.iter().filter(is_silent).filter(|peer| !self.departures.contains(peer.origin.peer)).collect();
+        if silent.is_empty() {
+            return;
+        }
+        let cluster = self.cluster.borrow().clone();
+        let live = LiveMachines::new(peers.iter().filter(|peer| !is_silent(peer)).filter_map(|peer| {
+            let known_since = self.departures.known_since.get(&peer.origin.peer);
+            Some((self.host_fact(&cluster, peer.origin.peer)?, *known_since.unwrap_or(&super::MESH_TIME_AT_START)))
+        }));
+        for status in silent {
+            let (peer, heard_at) = (status.origin.peer, now.saturating_sub(status.silent));
+            let has_said_goodbye = self.mesh.replica().origin(peer).is_some_and(|it| it.get(GOODBYE_KEY).is_some());
+            let reason = if has_said_goodbye && self.mesh.silence(now, peer) >= RETURN_WITHIN {
+                "its peer was stopped"
+            } else if self.host_fact(&cluster, peer).is_some_and(|host| live.replaces(host, heard_at)) {
+                "a new peer runs on the same machine"
+            } else {
+                continue;
+            };
+            let host = self.host_id(peer);
+            info!(peer = %host, "host removed from the map: {reason}");
+            self.departures.departed.insert(peer);
+            self.writer.forget(&host);
+            self.cluster_changed = true;
+        }
+    }
+
+    fn host_fact<'a>(&self, cluster: &'a Cluster, peer: PeerId) -> Option<&'a Host> {
+        Some(&cluster.host(self.host_ids.get(&peer)?)?.graph.host)
+    }
+}
+
+/// Something that the old and the new peer of a machine have in common.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum MachineMark<'a> {
+    /// The boot id and the network namespace.
+    Kernel(&'a str, Netns),
+    /// The host name and an address.
+    Address(&'a str, IpAddr),
+}
+
+/// The hosts of live peers, each with the time since which its peer is known.
+struct LiveMachines<'a>(BTreeMap<MachineMark<'a>, Vec<(&'a Host, Time)>>);
+
+impl<'a> LiveMachines<'a> {
+    fn new(hosts: impl Iterator<Item = (&'a Host, Time)>) -> Self {
+        let mut by_mark: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (host, known_since) in hosts {
+            marks(host).for_each(|mark| by_mark.entry(mark).or_default().push((host, known_since)));
+        }
+        Self(by_mark)
+    }
+
+    /// Whether a live peer is the successor of a silent peer, whose last sign of life was at `heard_at`. Two peers that were alive
+    /// at the same time are on different machines, even if all marks are equal.
+    fn replaces(&self, old: &'a Host, heard_at: Time) -> bool {
+        marks(old).any(|mark| {
+            let hosts = self.0.get(&mark).into_iter().flatten();
+            let mut later = hosts.filter(|(_, known_since)| heard_at <= *known_since + OVERLAP_MAX).take(COMPARED_MAX);
+            later.any(|(new, _)| matches!(mark, MachineMark::Kernel(..)) || have_same_addresses(old, new))
+        })
+    }
+}
+
+fn marks(host: &Host) -> impl Iterator<Item = MachineMark<'_>> {
+    let kernel = host.netns.filter(|_| !host.boot_id.is_empty()).map(|netns| MachineMark::Kernel(&host.boot_id, netns));
+    kernel.into_iter().chain(own_addresses(host).into_iter().map(|address| MachineMark::Address(&host.name, address)))
+}
+
+/// Whether one host has all addresses of the other. One common address is not enough: for example, each machine of
+/// VirtualBox has 10.0.2.15 beside its own address.
+fn have_same_addresses(old: &Host, new: &Host) -> bool {
+    let (old, new) = (own_addresses(old), own_addresses(new));
+    old.is_subset(&new) || new.is_subset(&old)
+}
+
+/// The addresses that distinguish a host from others. IPv6 addresses count only without IPv4, because many of them are random.
+fn own_addresses(host: &Host) -> BTreeSet<IpAddr> {
+    let is_shared = |network: &InterfaceAddress| {
+        network.local_bridge().is_some()
+            || network.is_on_loopback()
+            || network.interface.starts_with("dummy")
+            || matches!(network.address, IpAddr::V4(address) if address.is_link_local())
+    };
+    let own = host.networks.iter().filter(|network| !is_shared(network)).map(|network| network.address);
+    let has_ipv4 = own.clone().any(|address| address.is_ipv4());
+    own.filter(|address| address.is_ipv4() == has_ipv4).take(COMPARED_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses `NAME BOOT_ID NETNS INTERFACE=ADDRESS…`.
+    fn host(text: &str) -> Host {
+        let words: Vec<&str> = text.split(' ').collect();
+        let network = |word: &&str| {
+            let (interface, address) = word.split_once('=').unwrap();
+            InterfaceAddress { interface: interface.into(), address: address.parse().unwrap(), prefix: 24 }
+        };
+        Host {
+            name: words[0].into(),
+            boot_id: words[1].into(),
+            netns: Some(Netns(words[2].parse().unwrap())),
+            networks: words[3..].iter().map(network).collect(),
+            ..Host::default()
+        }
+    }
+
+    #[test]
+    fn only_a_later_peer_on_the_same_machine_replaces_a_silent_one() {
+        // Columns: the silent host; the live host; whether it is the same machine.
+        let cases = [
+            ("a x 1 eth0=10.0.0.1", "b x 1 eth0=10.0.0.2", true),
+            ("a x 1 eth0=10.0.0.1", "a x 2 eth0=10.0.0.2", false),
+            ("a  1 eth0=10.0.0.1", "a  1 eth0=10.0.0.2", false), // without boot ids
+            ("a x 1 eth0=10.0.0.1 eth0=fd00::1 wg0=10.9.0.1", "a y 1 ens3=10.0.0.1 ens3=fd00::2", true),
+            ("a x 1 eth0=fd00::1 docker0=172.17.0.1", "a y 1 eth0=fd00::1", true),
+            ("a x 1 eth0=10.0.0.1", "b y 1 eth0=10.0.0.1", false),
+            ("a x 1 eth0=fd00::1 docker0=172.17.0.1", "a y 1 eth0=fd00::2 docker0=172.17.0.1", false),
+            ("a x 1 lo=10.0.0.9 eth0=169.254.0.1", "a y 1 lo=10.0.0.9 eth0=169.254.0.1", false),
+            ("a x 1 eth0=10.0.2.15 eth1=10.0.0.1", "a y 1 eth0=10.0.2.15 eth1=10.0.0.2", false),
+        ];
+        let seconds = Time::from_secs;
+        for (old, new, want) in cases {
+            let (silent, live) = (host(old), host(new));
+            let machines = LiveMachines::new([(&live, seconds(100))].into_iter());
+            assert_eq!(machines.replaces(&silent, seconds(101)), want, "{old}, {new}");
+            assert!(!machines.replaces(&silent, seconds(110)), "both were alive at the same time: {old}, {new}");
+        }
+    }
+}
