@@ -1,8 +1,12 @@
 //! Tests network paths that silently lose large packets, as a tunnel with a small MTU does.
 
+use std::io::{self, Write};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use crate::harness::api::{View, label};
+use crate::harness::closed_mesh::{self, control};
+use crate::harness::command::output;
 use crate::harness::host::Host;
 use crate::harness::lab::{lab, v6};
 use crate::harness::mesh::{MEET_BOUND, Mesh};
@@ -13,6 +17,9 @@ use crate::harness::wait::{ensure, wait_for};
 /// Longest wait for a link to fall silent, or for the next check of a path, on a busy machine.
 const NOTICE_BOUND: Duration = Duration::from_secs(90);
 
+/// The facts of this number of processes need large packets.
+const MANY: usize = 150;
+
 const MESSAGE: &str = "answers, but large packets are lost on the way: check the MTU";
 
 const PROCESSES: &str = "processes?unconnected=show";
@@ -22,9 +29,10 @@ fn peers_work_on_a_path_that_loses_large_packets_and_report_it_until_it_is_repai
     let lab = lab!();
     let hosts = ["alpha", "beta"].map(|name| lab.host(name));
     hosts.iter().for_each(|host| lose_incoming_packets(host, 1300));
+    let _processes = many_processes(&hosts[1]);
     let mesh = Mesh::on(hosts.into(), &["--no-docker"]);
     mesh.wait_met(MEET_BOUND);
-    wait_gauges(&mesh.peers[0], "beta");
+    mesh.peers[0].api().wait_view(PROCESSES, has_many);
     for (here, other) in [(0, 1), (1, 0)] {
         wait_report(&mesh.peers[here], mesh.hosts[other].address().into());
     }
@@ -46,22 +54,40 @@ fn a_link_over_ipv6_recovers_if_one_direction_begins_to_lose_large_packets() {
     let lab = lab!();
     let hosts = ["alpha", "beta"].map(|name| lab.host(name));
     let addresses = [v6(2), v6(3)].map(|ip| format!("[{ip}]:4030"));
-    let peers = vec![
+    let peers = [
         Peer::launch(&hosts[0], &["--no-docker", "--mesh-addr", &addresses[0]]),
         Peer::launch(&hosts[1], &["--no-docker", "--mesh-addr", &addresses[1], &addresses[0]]),
     ];
-    let mesh = Mesh { peers, hosts: hosts.into() };
-    mesh.wait_met(MEET_BOUND);
+    peers[1].api().wait_member("alpha");
 
-    lose_incoming_packets(&mesh.hosts[1], 700);
-    // The facts of these processes need a large packet.
-    let _processes: Vec<_> =
-        (0..30).map(|n| Process::applet(&mesh.hosts[0], &["sleep", &format!("9{n}999")])).collect();
-    wait_gauges(&mesh.peers[1], "alpha");
-    wait_for("the new processes on the other map", NOTICE_BOUND, || {
-        mesh.peers[1].api().view(PROCESSES)?.has(&["sleep"])
-    });
-    wait_report(&mesh.peers[1], v6(2).into());
+    lose_incoming_packets(&hosts[1], 700);
+    let _processes = many_processes(&hosts[0]);
+    wait_for("the new processes on the other map", NOTICE_BOUND, || has_many(&peers[1].api().view(PROCESSES)?));
+    wait_report(&peers[1], v6(2).into());
+}
+
+#[test]
+fn the_first_request_on_a_path_that_loses_large_packets_gets_a_long_answer() {
+    let lab = lab!();
+    let hosts = ["alpha", "beta"].map(|name| lab.host(name));
+    let alpha = hosts[0].namespaces().clone();
+    let mesh = closed_mesh::launch_with(&alpha, hosts.into(), &["--controls", "host"]);
+    // This does not look at the map, so the peers have no connection for requests yet.
+    mesh.peers[0].api().wait_member("beta");
+
+    mesh.hosts.iter().for_each(|host| lose_incoming_packets(host, 1400));
+    let (input, mut keyboard) = io::pipe().expect("a pipe");
+    keyboard.write_all(b"seq 20000; exit\n").expect("the pipe has room");
+    let shell = output(control(&alpha, &["exec"], &["--interactive", "--tty", "beta/"]).stdin(input));
+    let [printed, errors] = [&shell.stdout, &shell.stderr].map(|text| String::from_utf8_lossy(text));
+    assert!(shell.status.success() && printed.contains("19999"), "{}: {errors}", shell.status);
+}
+
+/// Runs `tail` [`MANY`] times.
+fn many_processes(host: &Host) -> Process {
+    let mut shell = host.namespaces().command("sh");
+    shell.args(["-c", &format!("for _ in $(seq {MANY}); do tail -f /dev/null & done; wait")]);
+    Process::spawn(shell)
 }
 
 /// Drops the packets of the mesh that have at least this length. Segmentation offload is on, so the rule also drops segments
@@ -75,14 +101,9 @@ fn lose_incoming_packets(host: &Host, bytes: usize) {
     }
 }
 
-/// Looks at the map until the gauges of `host` have arrived. They use a stream for requests.
-#[track_caller]
-pub(crate) fn wait_gauges(viewer: &Peer, host: &str) {
-    let api = viewer.api();
-    wait_for("the gauges of the other host", NOTICE_BOUND, || {
-        api.view(PROCESSES)?;
-        ensure(api.source_of(host, "process")?["cpuPercent"].is_number(), || "no gauges".to_owned())
-    });
+fn has_many(processes: &View) -> Result<(), String> {
+    let count = processes.nodes.values().filter(|node| label(node) == "tail").count();
+    ensure(count == MANY, || format!("only {count}"))
 }
 
 #[track_caller]

@@ -4,7 +4,7 @@ use crate::harness::host::Host;
 use crate::harness::lab::lab;
 use crate::harness::mesh::{MEET_BOUND, Mesh};
 use crate::harness::peer::Peer;
-use crate::large_packets::wait_gauges;
+use crate::harness::wait::{ensure, wait_for};
 
 #[test]
 fn peers_behind_forwarded_ports_reach_each_other_at_their_advertised_addresses() {
@@ -36,5 +36,9 @@ fn peers_reach_each_other_although_all_hosts_have_the_same_service_addresses() {
 #[track_caller]
 fn check_direct_connection(mesh: &Mesh) {
     mesh.wait_met(MEET_BOUND);
-    wait_gauges(&mesh.peers[1], "gamma");
+    let api = mesh.peers[1].api();
+    wait_for("the gauges of the third host", MEET_BOUND, || {
+        api.view("processes?unconnected=show")?;
+        ensure(api.source_of("gamma", "process")?["cpuPercent"].is_number(), || "no gauges".to_owned())
+    });
 }

@@ -19,12 +19,18 @@ const JOIN_SECRET: &str = "/run/join.secret";
 /// Creates a secret on the machine of the `operator`, which can be one of the hosts, and starts peers with it.
 #[track_caller]
 pub(crate) fn launch(operator: &Namespaces, hosts: Vec<Host>) -> Mesh {
+    launch_with(operator, hosts, &[])
+}
+
+/// Like [`launch`], with further arguments for each peer.
+#[track_caller]
+pub(crate) fn launch_with(operator: &Namespaces, hosts: Vec<Host>, arguments: &[&str]) -> Mesh {
     operator.run(BINARY, &["secret", "new", KEYS]);
     for host in &hosts {
         fs::copy(operator.path(&format!("{KEYS}/join.secret")), host.namespaces().path(JOIN_SECRET))
             .expect("a host's own /run is writable");
     }
-    let mut mesh = Mesh::on(hosts, &["--secret-file", JOIN_SECRET]);
+    let mut mesh = Mesh::on(hosts, &[&["--secret-file", JOIN_SECRET], arguments].concat());
     let token = operator.run(BINARY, &["login", "--key", OPERATOR_KEY, "--level", "view", "--token"]);
     mesh.peers.iter_mut().for_each(|peer| peer.log_in(&token));
     mesh
