@@ -106,9 +106,12 @@ fn a_killed_host_is_stale_on_the_others_and_returns_as_the_same_host() {
         ensure(shown.values().all(Option::is_none), || format!("{shown:?}"))
     });
     let changes = watch.take_changes();
-    // The test itself is the node "Unknown hosts", because it connects to the peers.
-    let is_known = |label: &str| NAMES.contains(&label) || label == "Unknown hosts";
-    let stays = |change: &NodeChange| matches!(change, NodeChange::Update(label) if is_known(label));
+    // The test itself is the node "Unknown hosts", because it connects to the peers. This node can appear at any time.
+    let stays = |change: &NodeChange| match change {
+        NodeChange::Update(label) => NAMES.contains(&label.as_str()) || label == "Unknown hosts",
+        NodeChange::Add(label) => label == "Unknown hosts",
+        _ => false,
+    };
     assert!(changes.iter().all(stays), "nodes are only updated: {changes:?}");
     wait_for("the second run of the same peer", MEET_BOUND, || {
         mesh.apis().iter().try_for_each(|api| {
