@@ -349,9 +349,12 @@ impl Mesh {
             }
             Input::Found(addresses) => self.neighbours.on_found(&mut self.cx, addresses, |ix| self.liveness.life(ix)),
             Input::WorkedEarlier(addresses) => self.neighbours.on_worked_earlier(addresses),
-            Input::DialFailed { peer, addresses, itself } => {
+            Input::DialFailed { peer: None, addresses, itself } => {
                 self.neighbours.on_addresses_failed(&mut self.cx, &addresses, itself);
-                if let Some(ix) = peer.and_then(|peer| self.cx.peers.find(peer)) {
+            }
+            Input::DialFailed { peer: Some(peer), addresses, .. } => {
+                self.neighbours.on_peer_not_at(self.cx.now, &addresses);
+                if let Some(ix) = self.cx.peers.find(peer) {
                     let (life, silence) = (self.liveness.life(ix), self.liveness.silence(now, ix));
                     self.neighbours.on_dial_failed(&mut self.cx, ix, life, silence);
                 }

@@ -172,6 +172,12 @@ impl Neighbours {
         }
     }
 
+    /// A known peer has not answered at these addresses. This is no failure of the addresses, because another peer may
+    /// listen there now.
+    pub(super) fn on_peer_not_at(&mut self, now: Time, addresses: &[SocketAddr]) {
+        addresses.iter().for_each(|address| self.hints.check_again(now, *address));
+    }
+
     /// The dial of a known peer has failed. `silence` is the time since its last sign of life.
     pub(super) fn on_dial_failed(&mut self, cx: &mut Context, ix: PeerIndex, life: PeerLiveness, silence: Duration) {
         self.dialler.on_dial_failed(cx.now, &mut cx.rng, ix, life, silence);

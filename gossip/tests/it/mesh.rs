@@ -430,6 +430,31 @@ fn only_some_of_many_found_addresses_are_dialled_at_once() {
     }
 }
 
+#[test]
+fn failed_dials_of_a_dead_peer_do_not_delay_the_dials_of_its_address() {
+    let mut world = World::new(2);
+    world.peers[1].mesh.handle(Time::ZERO, Input::Found(vec![address(0)]));
+    world.disconnect(0, 1);
+    let seconds = fail_all_dials(&mut world.peers[1].mesh, 200, false);
+    assert!(seconds[0] < 15, "the first dial follows soon after the loss: {seconds:?}");
+    assert!(seconds.last() >= Some(&165), "the dials continue: {seconds:?}");
+}
+
+/// Lets each dial fail for `seconds`. Returns the seconds in which an address was dialled without a peer id.
+fn fail_all_dials(mesh: &mut Mesh, seconds: u64, itself: bool) -> Vec<u64> {
+    let mut dialled = Vec::new();
+    for now in (0..seconds * 10).map(|step| Time::from_millis(step * 100)) {
+        mesh.handle(now, Input::Tick);
+        while let Some(output) = mesh.poll_output() {
+            if let Output::Dial { peer, addresses } = output {
+                dialled.extend(peer.is_none().then_some(now.as_secs()));
+                mesh.handle(now, Input::DialFailed { peer, addresses, itself });
+            }
+        }
+    }
+    dialled
+}
+
 fn hung_up(mesh: &mut Mesh) -> Option<DisconnectReason> {
     let mut hung_up = None;
     while let Some(output) = mesh.poll_output() {

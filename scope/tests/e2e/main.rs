@@ -20,6 +20,7 @@ mod doctor;
 mod edges;
 mod gauges;
 mod identity;
+mod joining;
 mod large_packets;
 mod launch;
 mod link_local_peers;

@@ -95,6 +95,13 @@ impl Hints {
         }
     }
 
+    /// Ends the pause of an address that was skipped because it belonged to a live peer. A pause after a failure stays.
+    pub(super) fn check_again(&mut self, now: Time, address: SocketAddr) {
+        if let Some(hint) = self.hints.get_mut(&address).filter(|hint| hint.attempts.failures == 0) {
+            hint.attempts.next = hint.attempts.next.min(now);
+        }
+    }
+
     /// Starts the dials that are due. Addresses that worked earlier are first. Then follow those that have waited longest, and
     /// new ones in random order, so that not all peers dial the same address.
     ///

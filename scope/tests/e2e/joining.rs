@@ -1,0 +1,39 @@
+//! Tests of peers whose PEER does not answer, or is no longer the same peer.
+
+use crate::harness::lab::lab;
+use crate::harness::mesh::MEET_BOUND;
+use crate::harness::peer::{Peer, STATE_DIR, command};
+use crate::harness::wait::{ensure, wait_for};
+
+const FLAGS: [&str; 2] = ["--no-probe", "--no-dns"];
+
+#[test]
+fn a_seed_that_is_reinstalled_without_state_and_peers_is_found_again() {
+    let lab = lab!();
+    let hosts = ["seed", "first", "second"].map(|name| lab.host(name));
+    let seed = Peer::launch(&hosts[0], &FLAGS);
+    let members = [&hosts[1], &hosts[2]].map(|host| {
+        let mut launch = command(host, "launch");
+        launch.args(FLAGS).arg(hosts[0].address().to_string()).env("SCOPE_LOG", "info,node::network=debug");
+        Peer::start(host, launch)
+    });
+    members.iter().for_each(|member| wait_for_live_peers(member, 3));
+
+    drop(seed);
+    for member in &members {
+        // The pauses between dials grow only after some failures.
+        wait_for("many failed dials", MEET_BOUND * 2, || {
+            ensure(member.output().matches("dial failed").count() >= 20, || member.output())
+        });
+    }
+    hosts[0].run("rm", &["-r", STATE_DIR]);
+    wait_for_live_peers(&Peer::launch(&hosts[0], &FLAGS), 3);
+}
+
+#[track_caller]
+fn wait_for_live_peers(peer: &Peer, count: usize) {
+    wait_for("live peers", MEET_BOUND * 2, || {
+        let members = peer.api().members()?;
+        ensure(members.iter().filter(|member| member.life == "live").count() == count, || format!("{members:?}"))
+    });
+}
