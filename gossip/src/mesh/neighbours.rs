@@ -161,8 +161,9 @@ impl Neighbours {
     /// The dial of these addresses has failed. `itself` says whether they belong to the local peer.
     pub(super) fn on_addresses_failed(&mut self, cx: &mut Context, addresses: &[SocketAddr], itself: bool) {
         let failure = match (itself, cx.links.is_empty()) {
-            (true, _) => HintFailure::Itself,
-            (false, true) => HintFailure::WithoutLinks,
+            // A load balancer may lead to this peer once, and to another peer the next time.
+            (_, true) => HintFailure::WithoutLinks,
+            (true, false) => HintFailure::Itself,
             (false, false) => HintFailure::WithLinks,
         };
         for &address in addresses {

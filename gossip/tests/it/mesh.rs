@@ -422,12 +422,15 @@ fn only_some_of_many_found_addresses_are_dialled_at_once() {
         }
     }
     assert_eq!(dialled.len(), 16);
-    // One address belongs to the peer itself. It is not dialled again soon.
-    peer.mesh.handle(Time::ZERO, Input::DialFailed { peer: None, addresses: dialled[..1].to_vec(), itself: true });
-    peer.mesh.handle(Duration::from_secs(60), Input::Tick);
-    while let Some(output) = peer.mesh.poll_output() {
-        assert!(!matches!(output, Output::Dial { addresses, .. } if addresses == dialled[..1]));
-    }
+}
+
+#[test]
+fn an_address_that_leads_to_the_peer_itself_is_dialled_again_with_a_backoff() {
+    let mut peer = start(Keypair::generate_ed25519(), 0, 1, Time::ZERO);
+    peer.mesh.handle(Time::ZERO, Input::Found(vec![address(9)]));
+    let seconds = fail_all_dials(&mut peer.mesh, 200, true);
+    assert!(seconds.len() > 1 && seconds[1] == 0, "{seconds:?}");
+    assert!((3..=7).contains(&seconds.iter().filter(|second| **second >= 100).count()), "{seconds:?}");
 }
 
 #[test]

@@ -36,13 +36,13 @@ const TRIES: u32 = 8;
 /// about ten seconds.
 const TRIES_ALONE: u32 = 32;
 
-/// Pause before the next dial of an address that belongs to this peer itself.
-const PAUSE_ITSELF: Duration = Duration::from_secs(300);
+/// Like [`PAUSE_MAX`], but for [`HintFailure::Itself`].
+const PAUSE_ITSELF_MAX: Duration = Duration::from_secs(300);
 
 /// The circumstances in which the dial of a hint failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum HintFailure {
-    /// The address belongs to this peer.
+    /// The dial has reached this peer itself, and this peer has links.
     Itself,
     WithoutLinks,
     WithLinks,
@@ -157,7 +157,7 @@ impl Hints {
         let after =
             |failures: u32, tries| backoff::pause(failures.saturating_sub(tries / shares), PAUSE_MIN, PAUSE_MAX);
         attempts.fail(now, rng, |failures| match failure {
-            HintFailure::Itself => PAUSE_ITSELF,
+            HintFailure::Itself => backoff::pause(failures, PAUSE_MIN, PAUSE_ITSELF_MAX),
             HintFailure::WithoutLinks => after(failures, TRIES_ALONE),
             HintFailure::WithLinks => after(failures, TRIES),
         });
