@@ -1,6 +1,7 @@
 //! Connects the [hub](crate::hub) to the network: the libp2p driver of the mesh, and discovery.
 
 mod join_history;
+mod join_problem;
 mod own_addresses;
 mod zones;
 
@@ -25,6 +26,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
 
 use join_history::JoinHistory;
+use join_problem::JoinProblem;
 use own_addresses::OwnAddresses;
 pub(crate) use zones::Zones;
 
@@ -47,6 +49,7 @@ pub(crate) struct NetworkChannels {
     next: Option<Input>,
     /// `None` after the first successful dial.
     history: Option<JoinHistory>,
+    join_problem: JoinProblem,
     zones: Zones,
     listens: watch::Receiver<Vec<SocketAddr>>,
     view: watch::Sender<MeshAddresses>,
@@ -128,6 +131,7 @@ pub(crate) async fn start(
         found,
         next: Some(Input::WorkedEarlier(history.addresses.clone())),
         history: Some(history),
+        join_problem: JoinProblem::new(Instant::now()),
         zones: Zones::default(),
         listens: addresses,
         view,
@@ -156,6 +160,7 @@ impl NetworkChannels {
             found: mpsc::channel(1).1,
             next: None,
             history: None,
+            join_problem: JoinProblem::new(Instant::now()),
             zones: Zones::default(),
             listens: watch::channel(Vec::new()).1,
             view: watch::channel(MeshAddresses::default()).0,
@@ -191,10 +196,10 @@ impl NetworkChannels {
         None
     }
 
-    /// A problem that a person must solve.
+    /// Why peers cannot connect. A rejected peer comes first, because its message names the exact cause.
     pub(crate) fn problem(&self) -> Option<String> {
-        let rejected = self.rejected.as_ref()?;
-        (rejected.at.elapsed() < REJECTED_PEER_SHOWN_FOR).then(|| rejected.problem.clone())
+        let rejected = self.rejected.as_ref().filter(|rejected| rejected.at.elapsed() < REJECTED_PEER_SHOWN_FOR);
+        rejected.map(|rejected| rejected.problem.clone()).or_else(|| self.join_problem.message(Instant::now()))
     }
 
     /// The message about network paths that lose large packets.
@@ -260,6 +265,7 @@ impl NetworkChannels {
 impl NetworkChannels {
     /// Converts an event to an input for the mesh. `None` if the mesh does not need it.
     fn input(&mut self, event: NetworkEvent) -> Option<Input> {
+        self.join_problem.observe(Instant::now(), &event);
         match event {
             NetworkEvent::Up { peer, address, dialed } => {
                 info!(%peer, %address, "connected");

@@ -17,7 +17,7 @@ pub(crate) struct LocalMeshStatus {
     pub(crate) listen: Vec<SocketAddr>,
     /// Problems that a person must solve.
     pub(crate) problems: Vec<String>,
-    /// Message about a peer that was rejected because it has a different secret or none.
+    /// Message about a peer that was rejected because of its secret or its version, or about peers that do not answer.
     pub(crate) rejected_peer: Option<String>,
     /// Message about network paths that lose large packets.
     pub(crate) packet_loss: Option<String>,

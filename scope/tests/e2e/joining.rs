@@ -30,6 +30,21 @@ fn a_seed_that_is_reinstalled_without_state_and_peers_is_found_again() {
     wait_for_live_peers(&Peer::launch(&hosts[0], &FLAGS), 3);
 }
 
+#[test]
+fn a_peer_says_why_it_cannot_join_until_it_has_a_link() {
+    let lab = lab!();
+    let [seed, joiner] = ["seed", "joiner"].map(|name| lab.host(name));
+    let address = format!("{}:4030", seed.address());
+    let peer = Peer::launch(&joiner, &[FLAGS[0], FLAGS[1], &address]);
+    let problems = || peer.api().json("/api/peers").map(|answer| answer["mesh"]["problems"].to_string());
+    let message = format!("cannot reach any other peer: {address} (connection refused)");
+    wait_for("the problem", MEET_BOUND * 2, || problems().and_then(|shown| ensure(shown.contains(&message), || shown)));
+
+    let _seed_peer = Peer::launch(&seed, &FLAGS);
+    wait_for("no problem", MEET_BOUND * 2, || problems().and_then(|shown| ensure(shown == "[]", || shown)));
+    assert_eq!(peer.output().matches(&message).count(), 1, "{}", peer.output());
+}
+
 #[track_caller]
 fn wait_for_live_peers(peer: &Peer, count: usize) {
     wait_for("live peers", MEET_BOUND * 2, || {
