@@ -95,7 +95,7 @@ pub async fn run(
 ) {
     let targets = lookup::targets(&config);
     status.send_replace(DiscoveryStatus { names: lookup::pending(&targets), ..DiscoveryStatus::default() });
-    let look_up = stop.run_until_cancelled(lookup::follow_all(&targets, &found, &status));
+    let look_up = stop.run_until_cancelled(lookup::follow_all(&targets, &found, &status, &view));
     let register = async {
         if let Some(dns) = &config.dns
             && let Some(key) = &dns.update_key

@@ -13,7 +13,7 @@ use super::dns::MeshName;
 use super::peer_address::PeerHost;
 use super::resolve::{self, LookupError, NameServer, ResolvedAddresses};
 use super::status::{DiscoveryStatus, LookupOutcome, LookupStatus};
-use super::{Config, interface, lookup_schedule};
+use super::{Config, MeshAddresses, interface, lookup_schedule};
 
 /// Maximum number of parallel lookups. Each lookup needs some sockets, and takes five seconds if no server answers.
 const LOOKUPS_AT_ONCE: usize = 16;
@@ -122,11 +122,14 @@ pub(super) async fn follow_all(
     targets: &[LookupTarget],
     found: &mpsc::Sender<Vec<SocketAddr>>,
     status: &watch::Sender<DiscoveryStatus>,
+    view: &watch::Receiver<MeshAddresses>,
 ) {
     let turns = Semaphore::new(LOOKUPS_AT_ONCE);
     let each = targets.iter().enumerate().map(async |(index, target)| match target {
         LookupTarget::Literal(address) => repeat(*address, found).await,
-        LookupTarget::Name(question) => RepeatedLookup { index, question, found, status, turns: &turns }.run().await,
+        LookupTarget::Name(question) => {
+            RepeatedLookup { index, question, found, status, view, turns: &turns }.run().await;
+        }
     });
     join_all(each).await;
 }
@@ -143,6 +146,7 @@ struct RepeatedLookup<'a> {
     question: &'a PeerNameLookup,
     found: &'a mpsc::Sender<Vec<SocketAddr>>,
     status: &'a watch::Sender<DiscoveryStatus>,
+    view: &'a watch::Receiver<MeshAddresses>,
     turns: &'a Semaphore,
 }
 
@@ -162,7 +166,7 @@ impl RepeatedLookup<'_> {
                 Err(LookupError::NoInterface { .. }) => {
                     lookup_schedule::after_failure(failures, 0.0).min(INTERFACE_PAUSE_MAX)
                 }
-                Err(_) => lookup_schedule::after_failure(failures, rand::random()),
+                Err(_) => self.question.pause_after(failures, &self.view.borrow(), rand::random()),
             };
             let outcome = outcome(looked_up, failures);
             self.question.log(&before, &outcome);
@@ -209,6 +213,15 @@ impl PeerNameLookup {
 
     fn is_mesh(&self) -> bool {
         matches!(self.name, Name::Mesh(_))
+    }
+
+    /// The pause after failed lookups. It stays short for a PEER while no other peer is live. The mesh's name gets no such
+    /// preference, because every single host looks it up, and most DNS servers never know it.
+    fn pause_after(&self, failures: u32, mesh: &MeshAddresses, dice: f64) -> Duration {
+        match mesh.live.is_empty() && !self.is_mesh() {
+            true => lookup_schedule::after_urgent_failure(failures, dice),
+            false => lookup_schedule::after_failure(failures, dice),
+        }
     }
 
     /// Logs the outcome of a lookup. A repeated or expected failure is only a debug message.
@@ -317,7 +330,20 @@ mod tests {
             }
             drop(received);
         };
-        tokio::join!(follow_all(&targets, &found, &status), receive);
+        let view = watch::channel(MeshAddresses::default()).1;
+        tokio::join!(follow_all(&targets, &found, &status, &view), receive);
+    }
+
+    #[test]
+    fn the_backoff_of_a_peer_name_ends_at_thirty_seconds_while_no_other_peer_is_live() {
+        let config = Config { peers: vec!["db1".parse().unwrap()], dns: Some(dns::Config::new("id".to_owned())) };
+        let [LookupTarget::Name(peer), LookupTarget::Name(mesh)] = &targets(&config)[..] else { panic!("two names") };
+        let alone = MeshAddresses::default();
+        let joined = MeshAddresses { live: ["192.0.2.1:4030".parse().unwrap()].into(), ..MeshAddresses::default() };
+        let cases = [(peer, &alone, 3, 4), (peer, &alone, 20, 30), (peer, &joined, 20, 300), (mesh, &alone, 20, 300)];
+        for (name, view, failures, want) in cases {
+            assert_eq!(name.pause_after(failures, view, 0.0).as_secs(), want, "{name}, {view:?}");
+        }
     }
 
     fn asked(target: &LookupTarget) -> (String, Vec<NameServer>) {

@@ -13,6 +13,9 @@ const TTL_MAX: Duration = Duration::from_secs(5 * 60);
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 const BACKOFF_MAX: Duration = Duration::from_secs(5 * 60);
 
+/// Like [`BACKOFF_MAX`], but for a name that this peer needs to join.
+const URGENT_BACKOFF_MAX: Duration = Duration::from_secs(30);
+
 /// A wait after a failure is shortened at random, by at most this fraction. So peers that fail at the same time retry
 /// at different times.
 const JITTER: f64 = 0.25;
@@ -24,7 +27,16 @@ pub(super) fn after_answer(ttl: Duration) -> Duration {
 
 /// Time until the next lookup after this number of failures in a row. `dice` is a random number in `[0, 1)`.
 pub(super) fn after_failure(failures: u32, dice: f64) -> Duration {
-    let longest = backoff::pause(failures, BACKOFF_MIN, BACKOFF_MAX);
+    backoff_up_to(BACKOFF_MAX, failures, dice)
+}
+
+/// Like [`after_failure`], but for a name that this peer needs to join.
+pub(super) fn after_urgent_failure(failures: u32, dice: f64) -> Duration {
+    backoff_up_to(URGENT_BACKOFF_MAX, failures, dice)
+}
+
+fn backoff_up_to(max: Duration, failures: u32, dice: f64) -> Duration {
+    let longest = backoff::pause(failures, BACKOFF_MIN, max);
     longest.mul_f64(1.0 - JITTER * dice).max(BACKOFF_MIN)
 }
 
