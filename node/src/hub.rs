@@ -343,6 +343,7 @@ impl Hub {
         self.remove_departed(now, &peers);
         self.send_cluster();
         self.links.update_discovery(&peers);
+        self.links.update_former_neighbours(&peers);
         self.metrics.observe_mesh(&peers, self.mesh.counters());
         let host_ids: Vec<HostId> = peers.iter().map(|peer| self.host_id(peer.origin.peer)).collect();
         let cluster = self.cluster.borrow().clone();

@@ -1,5 +1,6 @@
 //! Connects the [hub](crate::hub) to the network: the libp2p driver of the mesh, and discovery.
 
+mod former_neighbours;
 mod join_history;
 mod join_problem;
 mod own_addresses;
@@ -25,6 +26,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
 
+use former_neighbours::FormerNeighbours;
 use join_history::JoinHistory;
 use join_problem::JoinProblem;
 use own_addresses::OwnAddresses;
@@ -50,6 +52,8 @@ pub(crate) struct NetworkChannels {
     /// `None` after the first successful dial.
     history: Option<JoinHistory>,
     join_problem: JoinProblem,
+    /// `None` only in tests.
+    former_neighbours: Option<FormerNeighbours>,
     zones: Zones,
     listens: watch::Receiver<Vec<SocketAddr>>,
     view: watch::Sender<MeshAddresses>,
@@ -123,6 +127,7 @@ pub(crate) async fn start(
     let (found_out, found) = mpsc::channel(FOUND_MAX);
     let (view, seen) = watch::channel(MeshAddresses::default());
     let (status_out, status) = watch::channel(DiscoveryStatus::default());
+    let former_neighbours = Some(FormerNeighbours::read(Instant::now(), state_dir.clone(), &discovery));
     let looking = tokio::spawn(discovery::run(discovery, found_out, seen, status_out, stop));
     let history = JoinHistory::read(state_dir);
     let links = NetworkChannels {
@@ -131,6 +136,7 @@ pub(crate) async fn start(
         found,
         next: Some(Input::WorkedEarlier(history.addresses.clone())),
         history: Some(history),
+        former_neighbours,
         join_problem: JoinProblem::new(Instant::now()),
         zones: Zones::default(),
         listens: addresses,
@@ -160,6 +166,7 @@ impl NetworkChannels {
             found: mpsc::channel(1).1,
             next: None,
             history: None,
+            former_neighbours: None,
             join_problem: JoinProblem::new(Instant::now()),
             zones: Zones::default(),
             listens: watch::channel(Vec::new()).1,
@@ -254,6 +261,15 @@ impl NetworkChannels {
         let gone = of(true).into_iter().filter(|address| !live.contains(address) && !local.contains(address)).collect();
         let view = MeshAddresses { local, live, gone };
         self.view.send_if_modified(|old| std::mem::replace(old, view.clone()) != view);
+    }
+
+    /// Stores the neighbours for the next run, and dials those of the last run if discovery leads to no peer.
+    pub(crate) fn update_former_neighbours(&mut self, peers: &[PeerStatus]) {
+        let (Some(former), Some(commands)) = (&mut self.former_neighbours, &self.commands) else { return };
+        for (peer, addresses) in former.update(Instant::now(), peers) {
+            // If the queue is full, the next round repeats the dial.
+            _ = commands.try_send(NetworkCommand::Dial { peer: Some(peer), addresses });
+        }
     }
 
     /// The state of discovery.
