@@ -114,6 +114,12 @@ impl Identity {
         Ok(self.origin)
     }
 
+    /// The id of the peer that uses a state directory. `None` if it has no readable key. Changes nothing, and needs no lock.
+    #[must_use]
+    pub fn stored_peer(state_dir: &StateDir) -> Option<PeerId> {
+        PeerId::try_from(read_key(state_dir).ok()??.public()).ok()
+    }
+
     /// Becomes a new peer, because another machine uses the key. Blocks while it waits for the disk.
     ///
     /// # Errors

@@ -16,9 +16,9 @@ pub use sources::{check_source, check_sources};
 pub struct Check {
     /// Whether a person must act.
     pub verdict: Verdict,
-    /// What was checked, in one or two words.
+    /// The checked thing, in one or two words.
     pub subject: String,
-    /// What was found, and the way out of a problem. It can contain text of other hosts.
+    /// The finding, and the way out of a problem. It can contain text of other hosts.
     pub text: String,
 }
 

@@ -82,10 +82,13 @@ pub(crate) enum CliCommand {
     /// Check this host and the network to other hosts, and explain each problem
     ///
     /// Checks permissions, kernel features, container runtimes, ports and DNS names. For each PEER it checks the mesh port in
-    /// both directions, the secret, the MTU and the clock. The other hosts must run scope, but this one need not. Without a
-    /// PEER, it checks the hosts that the DNS name and the running peer know. The exit code is 1 if a check fails.
+    /// both directions, the secret, the MTU and the clock. The other hosts must run scope, but this one need not. The exit code is 1
+    /// if a check fails.
     ///
-    /// This takes the flags of `scope launch`, and changes nothing. Example: `sudo scope doctor --secret-file join.secret db1`.
+    /// This takes the flags of `scope launch`, and changes nothing. If a peer runs on this host, its flags apply. Only a PEER and a
+    /// secret replace those of the peer.
+    ///
+    /// Examples: `sudo scope doctor`; `sudo scope doctor --secret-file join.secret db1`.
     Doctor(Box<LaunchArgs>),
     /// Create a link with which people can log in to the web page
     ///

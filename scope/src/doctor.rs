@@ -35,37 +35,41 @@ pub(crate) fn doctor(launch: &LaunchArgs) -> Result<ExitCode> {
 }
 
 async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
-    let (probes, secret) = (launch.probes()?, launch.mesh.secret()?);
-    let discovery = launch.mesh.discovery(launch.peers.clone(), "scope-doctor".to_owned())?;
     let state_dir = launch.running.state_dir()?;
+    let running = RunningPeer::ask(&state_dir).await;
+    // A running peer can have other flags and permissions than this command. The checks must be about that peer.
+    let flags = running.as_ref().and_then(|running| running.flags.as_ref()).unwrap_or(launch);
+    let secret = if launch.mesh.has_secret() { launch.mesh.secret()? } else { flags.mesh.secret()? };
+    let peers = if launch.peers.is_empty() { &flags.peers } else { &launch.peers };
+    let discovery = flags.mesh.discovery(peers.clone(), "scope-doctor".to_owned())?;
 
     print_line("This host")?;
-    // A running peer can have other flags and permissions than this command. Its own report is then the true one.
-    let running = RunningPeer::ask(&state_dir).await;
     if let Some(running) = &running {
         report.print(running.checks())?;
     } else {
+        let probes = launch.probes()?;
+        report.print([Verdict::Unused.of("peer", "does not run: `scope launch` starts it")])?;
         report.print(probes.is_some().then(check_user))?;
         report.print([check_state_dir(&state_dir), check_http_port(launch.http_addr).await])?;
         if let Some(probes) = &probes {
             report.print(doctor::check_sources(probes).await.context("cannot start the probes")?)?;
         }
     }
-    let listen = running.as_ref().map_or(&launch.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
+    let listen = running.as_ref().map_or(&flags.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
     let (own, check) = OwnPort::open(listen, secret.as_ref()).await;
-    let own = own.map(|own| own.advertised_as(&launch.mesh.advertise_addr));
+    let own = own.map(|own| own.with_settings(&flags.mesh.advertise_addr, &state_dir));
     report.print([check])?;
 
     print_line("Other hosts")?;
     let (checks, mut targets) = doctor::check_names(&discovery).await;
     report.print(checks)?;
-    if let Some(running) = running.filter(|_| launch.peers.is_empty()) {
+    if let Some(running) = running.as_ref().filter(|_| launch.peers.is_empty()) {
         targets.extend(running.other_peers());
     }
     // Several names can have the same address.
     let mut seen = BTreeSet::new();
     targets.iter_mut().for_each(|addresses| addresses.retain(|address| seen.insert(*address)));
-    if seen.is_empty() && launch.peers.is_empty() {
+    if seen.is_empty() && peers.is_empty() {
         report.print([Verdict::Unused.of("peers", "no other host is known: `scope doctor HOST` checks one")])?;
     }
     let check = |addresses| doctor::check_addresses(addresses, secret.as_ref(), own.as_ref());
@@ -105,9 +109,10 @@ async fn check_http_port(address: SocketAddr) -> Check {
     }
 }
 
-/// What the peer of this host reports.
+/// The reports of the peer that runs on this host.
 struct RunningPeer {
     pid: i32,
+    flags: Option<LaunchArgs>,
     mesh: MeshReport,
     /// The answer of `/api/probes`.
     probes: Value,
@@ -116,8 +121,13 @@ struct RunningPeer {
 impl RunningPeer {
     /// `None` if no peer answers.
     async fn ask(state_dir: &Path) -> Option<RunningPeer> {
-        let (pid, peer) = (RunFile::find(state_dir).ok()??.pid, LocalPeer::in_state_dir(state_dir));
-        Some(RunningPeer { pid, mesh: peer.get("/api/peers").await.ok()?, probes: peer.get("/api/probes").await.ok()? })
+        let (run, peer) = (RunFile::find(state_dir).ok()??, LocalPeer::in_state_dir(state_dir));
+        Some(RunningPeer {
+            pid: run.pid,
+            flags: LaunchArgs::from_arguments(&run.arguments),
+            mesh: peer.get("/api/peers").await.ok()?,
+            probes: peer.get("/api/probes").await.ok()?,
+        })
     }
 
     fn checks(&self) -> Vec<Check> {

@@ -14,7 +14,7 @@ use tracing::level_filters::LevelFilter;
 use tracing::{info, warn};
 
 use crate::announcement::Announcement;
-use crate::args::{LaunchArgs, is_read_only};
+use crate::args::{GivenFlags, LaunchArgs, is_read_only};
 use crate::host_names;
 use crate::local_peer::LocalPeer;
 use crate::log;
@@ -98,7 +98,9 @@ async fn run(launch: LaunchArgs) -> Result<()> {
         demo: launch.demo,
         version: env!("CARGO_PKG_VERSION"),
     };
-    serve(config, listener, |peer| async move {
+    // Only `scope doctor` reads the arguments, and it works without them too.
+    let arguments = GivenFlags::read(std::env::args_os(), &["secret"]).unwrap_or_default().arguments;
+    serve(config, listener, arguments, |peer| async move {
         if let Err(error) = announcement.print_urls(address) {
             warn!(error = format!("{error:#}"), "cannot print the address of the map");
         }
@@ -109,10 +111,11 @@ async fn run(launch: LaunchArgs) -> Result<()> {
     .await
 }
 
-/// Runs a peer until SIGINT or SIGTERM. Calls `greet` when the peer serves the map.
+/// Runs a peer until SIGINT or SIGTERM. Calls `greet` when the peer serves the map. `arguments` go into the [`RunFile`].
 pub(crate) async fn serve<Greeting>(
     config: node::Config,
     listener: TcpListener,
+    arguments: Vec<String>,
     greet: impl FnOnce(LocalPeer) -> Greeting,
 ) -> Result<()>
 where
@@ -127,7 +130,7 @@ where
     node::run(config, listener, stop, |peer| {
         info!(%peer, %address, "serving");
         let local_peer = LocalPeer::in_state_dir(state_dir.path());
-        match RunFile::write(state_dir, address) {
+        match RunFile::write(state_dir, address, arguments) {
             Ok(written) => guard = Some(written),
             Err(error) => warn!(
                 error = format!("{error:#}"),

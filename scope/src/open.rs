@@ -63,7 +63,7 @@ async fn run(args: OpenArgs) -> Result<()> {
         version: env!("CARGO_PKG_VERSION"),
     };
     let opens_browser = !args.no_browser;
-    serve(config, listener, move |peer| async move {
+    serve(config, listener, Vec::new(), move |peer| async move {
         if let Err(error) = greet(&peer, address, opens_browser, &running.command("login")).await {
             warn!(error = format!("{error:#}"), "cannot open the map");
         }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 const FILE: &str = "run.json";
 
 /// Maximum number of bytes that are read from a run file.
-const BYTES_MAX: u64 = 4096;
+const BYTES_MAX: u64 = 1 << 20;
 
 /// The content of the run file: a running peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +24,9 @@ pub(crate) struct RunFile {
     pub(crate) start: u64,
     /// Address of the map.
     pub(crate) http_addr: SocketAddr,
+    /// The arguments of `scope launch`, including those from the environment. The text of a secret is left out.
+    #[serde(default)]
+    pub(crate) arguments: Vec<String>,
 }
 
 /// Start time of a process, field 22 of `/proc/PID/stat` (proc_pid_stat(5)).
@@ -35,10 +38,14 @@ fn start_time(pid: i32) -> Option<u64> {
 
 impl RunFile {
     /// Writes the run file of this process, which serves the map on `http_addr`. Dropping the guard removes the file.
-    pub(crate) fn write(state_dir: StateDir, http_addr: SocketAddr) -> Result<RunFileGuard, StateDirError> {
+    pub(crate) fn write(
+        state_dir: StateDir,
+        http_addr: SocketAddr,
+        arguments: Vec<String>,
+    ) -> Result<RunFileGuard, StateDirError> {
         let pid = rustix::process::getpid().as_raw_nonzero().get();
-        let run = Self { pid, start: start_time(pid).unwrap_or(0), http_addr };
-        state_dir.write(FILE, 0o644, &serde_json::to_vec(&run).expect("plain data"))?;
+        let run = Self { pid, start: start_time(pid).unwrap_or(0), http_addr, arguments };
+        state_dir.write(FILE, 0o600, &serde_json::to_vec(&run).expect("plain data"))?;
         Ok(RunFileGuard(state_dir))
     }
 
@@ -89,7 +96,7 @@ mod tests {
         assert_eq!(RunFile::find(dir.path()).expect("no file is no error"), None);
         let address = SocketAddr::from(([127, 0, 0, 1], 4040));
         let state_dir = StateDir::create(dir.path()).expect("a directory of this user");
-        let guard = RunFile::write(state_dir, address).expect("writes");
+        let guard = RunFile::write(state_dir, address, Vec::new()).expect("writes");
         let run = RunFile::find(dir.path()).expect("reads").expect("this process runs");
         assert_eq!((run.http_addr, run.process().is_some()), (address, true));
 
@@ -109,7 +116,7 @@ mod tests {
     fn a_run_file_that_another_user_may_have_written_is_an_error() {
         let dir = tempfile::tempdir().expect("a directory");
         let state_dir = StateDir::create(dir.path()).expect("a directory of this user");
-        let _guard = RunFile::write(state_dir, SocketAddr::from(([127, 0, 0, 1], 4040))).expect("writes");
+        let _guard = RunFile::write(state_dir, SocketAddr::from(([127, 0, 0, 1], 4040)), Vec::new()).expect("writes");
         fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).expect("the owner may change the mode");
         let error = RunFile::find(dir.path()).expect_err("others can write to the directory");
         assert!(error.to_string().contains("chmod go-w"), "{error}");

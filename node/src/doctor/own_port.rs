@@ -2,9 +2,11 @@
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::Path;
 
-use gossip::PeerId;
 use gossip::secret::ClusterSecret;
+use gossip::state_dir::StateDir;
+use gossip::{Identity, PeerId};
 use gossip_net::swarm::{self, DialError, PeerCheck, SwarmHandle, SwarmStartError};
 use tokio_util::sync::CancellationToken;
 
@@ -17,7 +19,12 @@ const SUBJECT: &str = "mesh port";
 pub struct OwnPort {
     /// The port that other hosts dial.
     pub(super) port: u16,
+    /// The peer that answers there.
     pub(super) peer: PeerId,
+    /// The peer that would run with the state directory of this host.
+    pub(super) stored_peer: Option<PeerId>,
+    /// The addresses of `--advertise-addr`.
+    pub(super) advertised: Vec<SocketAddr>,
     /// The doctor's own listener. It ends when it is dropped.
     _listener: Option<SwarmHandle>,
 }
@@ -35,7 +42,7 @@ impl OwnPort {
         match swarm::start(config, CancellationToken::new()).await {
             Ok(swarm) => match swarm.listens.first().map(SocketAddr::port) {
                 Some(port) => (
-                    Some(OwnPort { port, peer: swarm.peer, _listener: Some(swarm) }),
+                    Some(OwnPort::new(port, swarm.peer, Some(swarm))),
                     Verdict::Ok.of(SUBJECT, format!("port {port} is free")),
                 ),
                 None => (None, Verdict::Unused.of(SUBJECT, "the peer has no address to listen on")),
@@ -47,22 +54,32 @@ impl OwnPort {
         }
     }
 
-    /// Lets other hosts dial the port of the first advertised address, if there is one.
+    fn new(port: u16, peer: PeerId, listener: Option<SwarmHandle>) -> OwnPort {
+        OwnPort { port, peer, stored_peer: None, advertised: Vec::new(), _listener: listener }
+    }
+
+    /// Takes the advertised addresses and the key of this host. Other hosts then dial the port of the first advertised address.
     #[must_use]
-    pub fn advertised_as(self, advertised: &[SocketAddr]) -> OwnPort {
-        OwnPort { port: advertised.first().map_or(self.port, SocketAddr::port), ..self }
+    pub fn with_settings(self, advertised: &[SocketAddr], state_dir: &Path) -> OwnPort {
+        let stored_peer = StateDir::open(state_dir).ok().flatten().and_then(|dir| Identity::stored_peer(&dir));
+        let port = advertised.first().map_or(self.port, SocketAddr::port);
+        OwnPort { port, stored_peer, advertised: advertised.to_vec(), ..self }
     }
 
     async fn in_use(address: SocketAddr, secret: Option<&ClusterSecret>) -> (Option<OwnPort>, Check) {
         let port = address.port();
         let problem = match PeerCheck::connect(dialable(address), secret).await {
             Ok(check) => {
-                let own = OwnPort { port, peer: check.peer(), _listener: None };
+                let own = OwnPort::new(port, check.peer(), None);
                 return (Some(own), Verdict::Ok.of(SUBJECT, format!("the peer of this host listens on port {port}")));
             }
             Err(DialError::Secret) => format!(
                 "the peer on port {port} of this host has another secret than this check, or only one of them has a secret: \
-                 give `scope doctor` the same --secret-file as the peer"
+                 give the peer and `scope doctor` the same --secret-file"
+            ),
+            Err(DialError::Timeout | DialError::Refused) => format!(
+                "port {port} is in use, but does not answer even this host: open TCP port {port} in the firewall, or stop the \
+                 program that uses the port"
             ),
             Err(_) => format!("another program uses port {port}: stop it, or choose another port with --mesh-addr"),
         };

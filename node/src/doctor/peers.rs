@@ -91,7 +91,10 @@ fn failed_dial(error: &DialError, addresses: &[SocketAddr], secret: Option<&Clus
         DialError::Refused => format!("start `scope launch` there, or let its firewall accept TCP port {port}"),
         DialError::Timeout => format!("check that the host runs, and open TCP port {port} in the firewalls on the way"),
         DialError::Unreachable => "check that the host runs, and the routes of this host".to_owned(),
-        _ => "check the port, and run the same version of scope on both hosts".to_owned(),
+        DialError::Other(_) => "check the address, and the firewall of this host".to_owned(),
+        _ => {
+            format!("check the port, usually {}, and run the same version of scope on both hosts", discovery::MESH_PORT)
+        }
     };
     let verdict = if has_peer { Verdict::Warning } else { Verdict::Failed };
     verdict.of("way there", format!("{}: {error}: {advice}", listed(addresses)))
@@ -112,15 +115,15 @@ async fn check_peer(
     secret: Option<&ClusterSecret>,
     own: Option<&OwnPort>,
 ) -> Vec<Check> {
-    let has_our_key = own.is_some_and(|own| own.peer == peer.peer());
+    let has_our_key = own.is_some_and(|own| own.peer == peer.peer() || own.stored_peer == Some(peer.peer()));
     if has_our_key && peer.is_on_this_host() {
         return vec![Verdict::Unused.of("way there", format!("{address} is this host"))];
     }
     let mut checks = vec![Verdict::Ok.of("way there", format!("{address} answers"))];
     if has_our_key {
-        let advice =
-            "if it is another host, its state directory is a copy: delete identity.key there, and restart its peer";
-        checks.push(Verdict::Warning.of("key", format!("{address} has the key of this host's peer; {advice}")));
+        let text = "has the key of this host. If it is another host, a state directory was copied: the peer that starts last \
+                    takes a new key, so start or restart the peer on the copy";
+        checks.push(Verdict::Warning.of("key", format!("{address} {text}")));
     }
     checks.push(match secret {
         Some(_) => Verdict::Ok.of("secret", format!("{address} has the same secret")),
@@ -154,14 +157,22 @@ async fn check_clock(peer: &mut PeerCheck, address: SocketAddr) -> Check {
 /// `None` if this host has no mesh port. The check of the port has then given the reason.
 async fn check_way_back(peer: PeerCheck, address: SocketAddr, own: Option<&OwnPort>) -> Option<Check> {
     const SUBJECT: &str = "way back";
-    let (OwnPort { port, peer: us, .. }, host) = (own?, address.ip());
+    let (OwnPort { port, peer: us, advertised, .. }, host) = (own?, address.ip());
     Some(match peer.dial_back(*port).await {
-        Ok(Some(reached)) if reached == *us => Verdict::Ok.of(SUBJECT, format!("{host} reaches port {port} of this host")),
-        Ok(_) => Verdict::Failed.of(
+        // A peer dials only the address from which the question came.
+        Ok((seen, _)) if !advertised.is_empty() && advertised.iter().all(|address| address.ip() != seen) => Verdict::Warning.of(
+            SUBJECT,
+            format!("{host} sees this host as {seen}, so it cannot test {}: check --advertise-addr", listed(advertised)),
+        ),
+        Ok((seen, reached)) if reached == Some(*us) => {
+            Verdict::Ok.of(SUBJECT, format!("{host} reaches this host at {}", SocketAddr::new(seen, *port)))
+        }
+        Ok((seen, _)) => Verdict::Failed.of(
             SUBJECT,
             format!(
-                "{host} cannot reach port {port} of this host: open TCP port {port} in the firewall, or forward a port in \
-                 the router and name it with --advertise-addr. Until then, this host can only work with hosts that it can dial"
+                "{host} cannot reach this host at {}: open TCP port {port} in the firewall, or forward a port in the router and \
+                 name it with --advertise-addr. Until then, this host can only work with hosts that it can dial",
+                SocketAddr::new(seen, *port)
             ),
         ),
         Err(_) => interrupted(SUBJECT, address),

@@ -40,6 +40,9 @@ impl LocalMeshStatus {
         let mut problems = self.problems.clone();
         problems.extend(self.rejected_peer.clone());
         problems.extend(self.packet_loss.clone());
+        if peers.iter().skip(1).all(|peer| peer.life != PeerLiveness::Live) {
+            problems.extend(unknown_peer(discovery));
+        }
         problems.extend(self.reached_limits.iter().map(|limit| self.limit_problem(limit)));
         problems.extend(failed("cannot register in DNS", &discovery.dns));
         // Most hosts do not run weaveDNS, so its absence is no problem.
@@ -80,6 +83,16 @@ impl LocalMeshStatus {
             _ => format!("{limit}. To keep strangers out, start all peers with the same --secret-file"),
         }
     }
+}
+
+/// The problem of the first PEER argument that has no address.
+fn unknown_peer(discovery: &DiscoveryStatus) -> Option<String> {
+    discovery.names.iter().find_map(|name| match &name.outcome {
+        LookupOutcome::Failed { error, .. } if !name.is_mesh => {
+            Some(format!("the peer {} is not found, so this host is alone: {error}", name.name))
+        }
+        _ => None,
+    })
 }
 
 fn failed<E: std::fmt::Display>(what: &str, registration: &RegistrationStatus<E>) -> Option<String> {

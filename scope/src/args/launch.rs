@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use access::Level;
 use anyhow::{Context, Result, ensure};
 use clap::builder::FalseyValueParser;
-use clap::{Args, ValueEnum};
+use clap::{Args, Parser as _, ValueEnum};
 use node::discovery::PeerAddress;
 use node::probe::connections::ConnectionSources;
 use node::probe::cri;
@@ -17,6 +17,7 @@ use super::control::ControlArgs;
 use super::mesh::MeshArgs;
 use super::running_peer::RunningPeerArgs;
 use super::web_page::AccessArgs;
+use super::{Cli, CliCommand};
 
 /// Default port of the web page and its API. Weave Scope uses the same port.
 pub(crate) const HTTP_PORT: u16 = 4040;
@@ -134,6 +135,15 @@ pub(crate) struct LaunchArgs {
 }
 
 impl LaunchArgs {
+    /// Parses the arguments of an earlier `scope launch`. `None` if this version does not accept them.
+    pub(crate) fn from_arguments(arguments: &[String]) -> Option<Self> {
+        let command_line = ["scope", "launch"].into_iter().chain(arguments.iter().map(String::as_str));
+        match Cli::try_parse_from(command_line).ok()?.command {
+            CliCommand::Launch(launch) => Some(launch.adapted_to_demo()),
+            _ => None,
+        }
+    }
+
     /// For a demo, switches off everything that concerns real hosts.
     pub(crate) fn adapted_to_demo(mut self) -> Self {
         if self.demo.is_some() {

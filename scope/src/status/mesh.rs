@@ -74,13 +74,15 @@ fn row(peer: &PeerReport) -> PeerTableRow {
 /// The address on which a peer accepts connections. If the peer opened the connection, the remote port is temporary.
 /// The IP address of the connection still shows which of the peer's addresses can be reached from here.
 pub(crate) fn mesh_address(peer: &PeerReport) -> Option<SocketAddr> {
-    match peer.link {
-        Some(link) if link.direction == LinkDirection::Outgoing => Some(link.address),
-        link => {
-            let is_linked = |address: &&SocketAddr| link.is_some_and(|link| link.address.ip() == address.ip());
-            peer.addresses.iter().find(is_linked).or(peer.addresses.first()).copied()
-        }
+    let first = peer.addresses.first().copied();
+    let Some(link) = peer.link else { return first };
+    // Only the address of the connection has the zone that a link-local address needs.
+    let mut address = link.address;
+    if link.direction == LinkDirection::Incoming {
+        let Some(published) = peer.addresses.iter().find(|it| it.ip() == address.ip()) else { return first };
+        address.set_port(published.port());
     }
+    Some(address)
 }
 
 #[cfg(test)]
@@ -173,6 +175,7 @@ mod tests {
         // Columns: the connection; the addresses that the peer reports; the address in the table.
         let cases = [
             (Some(link("192.0.2.7:51234", incoming)), &own[..], Some("192.0.2.7:4031")),
+            (Some(link("[fe80::7%2]:51234", incoming)), &["[fe80::7]:4031"][..], Some("[fe80::7%2]:4031")),
             (Some(link("[2001:db8::7]:51234", incoming)), &own, Some("[2001:db8::7]:4031")),
             (Some(link("198.51.100.1:51234", incoming)), &own, Some("172.17.0.1:4031")), // behind address translation
             (Some(link("192.0.2.7:51234", incoming)), &[], None),

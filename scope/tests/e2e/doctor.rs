@@ -11,6 +11,7 @@ use crate::harness::host::Host;
 use crate::harness::lab::lab;
 use crate::harness::mesh::{MEET_BOUND, Mesh};
 use crate::harness::peer::{self, BINARY, Peer};
+use crate::harness::wait::wait_for;
 
 /// The result of `scope doctor`.
 struct Diagnosis {
@@ -90,6 +91,38 @@ fn without_a_peer_argument_the_peers_of_the_running_peer_are_checked() {
         .says("ok", "mesh port", "the peer of this host listens")
         .says("-", "ebpf", "--no-ebpf")
         .says("ok", "way back", &mesh.hosts[0].address().to_string());
+}
+
+#[test]
+fn the_flags_of_the_running_peer_apply() {
+    let lab = lab!();
+    let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
+    let (secret, address) = (here.run(BINARY, &["secret", "new"]), there.address().to_string());
+    fs::write(here.namespaces().path("/run/join.secret"), &secret).expect("/run has room");
+    let _other = peer_without_probes(&there, &["--secret", &secret]);
+    let flags = ["--secret-file", "/run/join.secret", "--advertise-addr", "192.0.2.1", &address, "fe80::1%typo"];
+    let _own = peer_without_probes(&here, &flags);
+    for host in [&here, &there] {
+        let path = host.namespaces().path(&format!("{}/run.json", peer::STATE_DIR));
+        let run = wait_for("the run file", MEET_BOUND, || fs::read_to_string(&path).map_err(|error| error.to_string()));
+        assert!(!run.contains(&secret), "{run}");
+    }
+    Diagnosis::of(&here, &[]).says("FAIL", "name", "typo").says("ok", "secret", &address).says(
+        "warn",
+        "way back",
+        "cannot test 192.0.2.1:4030",
+    );
+}
+
+#[test]
+fn a_copied_key_is_found_before_the_peer_starts() {
+    let lab = lab!();
+    let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
+    let _other = peer_without_probes(&there, &[]);
+    let key = |host: &Host| host.namespaces().path(&format!("{}/identity.key", peer::STATE_DIR));
+    here.run("mkdir", &["--mode=700", peer::STATE_DIR]);
+    fs::copy(key(&there), key(&here)).expect("/run has room");
+    Diagnosis::of_network(&here, &["--no-dns", &there.address().to_string()]).says("warn", "key", "was copied");
 }
 
 #[test]

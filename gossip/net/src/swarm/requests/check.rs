@@ -5,13 +5,14 @@
 //! | question | answer |
 //! | --- | --- |
 //! | 1 | the time, in milliseconds since 1970 (8 bytes) |
-//! | 2, a port (2 bytes) | the id of the peer that answers at this port of the asking host (32 bytes), or zeros |
+//! | 2, a port (2 bytes) | the IP address of the asking host (16 bytes), and the id of the peer at this port there, or zeros (32 bytes) |
 //!
 //! The second question is that of libp2p's AutoNAT, with the same protection: a peer dials only the IP address from which the
-//! question came. It also does not say why a dial failed. So the question cannot be used to scan ports.
+//! question came. So the asking side cannot scan other hosts. The answer does not say why a dial failed, but its delay shows
+//! whether a firewall drops the packets.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant, SystemTime};
 
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -97,15 +98,19 @@ impl PeerCheck {
         })
     }
 
-    /// Asks the peer to dial a port of this host. Returns the peer that it has reached there. Behind an address translation, this
-    /// can be the peer of another host.
+    /// Asks the peer to dial a port of this host. Returns the address that this host has for the peer, and the peer that it has reached
+    /// there. Behind an address translation, this can be the peer of another host.
     ///
     /// # Errors
     /// If the connection breaks, or no answer arrives in time.
-    pub async fn dial_back(mut self, port: u16) -> Result<Option<PeerId>, DialError> {
+    pub async fn dial_back(mut self, port: u16) -> Result<(IpAddr, Option<PeerId>), DialError> {
         let [high, low] = port.to_be_bytes();
-        let answer = timeout(CHECK_MAX, self.ask(&[ASK_DIAL, high, low])).await.map_err(|_| DialError::Timeout)?;
-        Ok(Some(answer.map_err(broken)?).filter(|id| *id != NOBODY).map(PeerId::from_bytes))
+        let answer = async {
+            let host = Ipv6Addr::from(self.ask::<16>(&[ASK_DIAL, high, low]).await?).to_canonical();
+            let reached = receive(&mut self.connection).await?;
+            Ok((host, (reached != NOBODY).then(|| PeerId::from_bytes(reached))))
+        };
+        timeout(CHECK_MAX, answer).await.map_err(|_| DialError::Timeout)?.map_err(broken)
     }
 
     async fn ask<const BYTES: usize>(&mut self, question: &[u8]) -> io::Result<[u8; BYTES]> {
@@ -126,6 +131,11 @@ pub(super) async fn answer(noise: noise::Config, mut connection: AuthenticatedCo
                 [ASK_DIAL] => {
                     let mut address = connection.address;
                     address.set_port(u16::from_be_bytes(receive(&mut connection).await?));
+                    let host = match address.ip() {
+                        IpAddr::V4(host) => host.to_ipv6_mapped(),
+                        IpAddr::V6(host) => host,
+                    };
+                    send(&mut connection, &host.octets()).await?;
                     let reached = PeerCheck::connect_with(noise, address).await;
                     return send(&mut connection, &reached.map_or(NOBODY, |check| *check.peer().as_bytes())).await;
                 }
