@@ -75,7 +75,8 @@ impl Replication {
         cx.counters.payload_received += payload.len() as u64;
         let peer = &cx.peers[ix];
         let origin = OriginId { peer: peer.id, epoch };
-        let reached = OriginVersion { epoch, version: span.until };
+        // The first parts of a requested snapshot can end below the held version. They are needed nevertheless.
+        let reached = OriginVersion { epoch, version: if push.is_answer { head.version } else { span.until } };
         if head.version != span.complete_at {
             return Err(ProtocolViolation::Malformed);
         }
@@ -126,6 +127,13 @@ impl Replication {
         // Only the answer to the open request can complete the collected parts. Otherwise, any neighbour could spoil them.
         if span.is_whole() && !(is_answer && parts.as_deref().is_some_and(goes_on)) {
             return complete(interval, Some(via));
+        }
+        // A request can be sent twice, for example if the origin announces a version during the transfer. The second answer
+        // must not replace the collected parts, and must not cause a further request.
+        let is_elsewhere =
+            |collected: &ReceivedParts| collected.parts.position().origin == origin && !goes_on(collected);
+        if !interval.is_snapshot() && parts.as_deref().is_some_and(is_elsewhere) {
+            return drop_push(cx, push, span.complete_at, Delivery::RepeatedPart);
         }
         let mut collected = parts.take().filter(|collected| goes_on(collected)).unwrap_or_else(|| {
             let parts = PartialInterval::new(origin, span.since, self.limits.bytes_per_origin_max);

@@ -85,6 +85,31 @@ fn only_requested_parts_are_collected() {
 }
 
 #[test]
+fn a_repeated_part_does_not_disturb_the_transfer() {
+    let mut writer = Peer::new();
+    let mut reader = Peer::reader_of(&writer);
+    (0..40).for_each(|number| writer.write(&[b'a', number], INTERVAL_BYTES / 15));
+    assert_eq!(reader.take(&writer.answer(&reader)), Ok(Delivery::Incomplete));
+    let second = writer.answer(&reader);
+    assert_eq!([(); 2].map(|()| reader.take(&second)), [Ok(Delivery::Incomplete), Ok(Delivery::RepeatedPart)]);
+    assert_eq!(reader.take(&writer.answer(&reader)), Ok(Delivery::Applied));
+}
+
+#[test]
+fn a_forgotten_origin_returns_with_a_snapshot_in_parts() {
+    let mut writer = Peer::new();
+    let mut reader = Peer::reader_of(&writer);
+    (0..20).for_each(|number| writer.write(&[b'a', number], INTERVAL_BYTES / 15));
+    for round in 0..2 {
+        let deliveries = [(); 2].map(|()| reader.take(&writer.answer(&reader)));
+        assert_eq!(deliveries, [Ok(Delivery::Incomplete), Ok(Delivery::Applied)]);
+        reader.replication.forget(&mut reader.cx, WRITER);
+        assert_eq!(reader.take(&writer.answer(&reader)), Ok(Delivery::Duplicate));
+        writer.write(&[b'b', round], 10);
+    }
+}
+
+#[test]
 fn only_requested_mismatches_lead_to_a_request_for_a_snapshot() {
     for (is_answer, want) in [(true, Version::ZERO), (false, Version(1))] {
         let mut writer = Peer::new();

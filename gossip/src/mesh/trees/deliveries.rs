@@ -29,6 +29,8 @@ pub(in crate::mesh) enum Delivery {
     Incomplete,
     /// A part of an interval was dropped, because it was not requested.
     UnrequestedPart,
+    /// A part of an interval was dropped, because it answers an earlier request. The last request is still open.
+    RepeatedPart,
     /// Earlier changes are missing.
     Gap,
     /// The changes did not lead to the signed state.
@@ -49,7 +51,7 @@ impl Trees {
             Delivery::Duplicate if self.is_source(via, ix) => {}
             Delivery::Duplicate | Delivery::Unwanted => self.send(via, ix, Request::Prune),
             Delivery::Known => self.finish_pull(cx, ix),
-            Delivery::Own => {}
+            Delivery::Own | Delivery::RepeatedPart => {}
             Delivery::Incomplete => self.want(cx, via, ix),
             Delivery::UnrequestedPart => self.catch_up(cx, ix),
             Delivery::Gap => {

@@ -8,11 +8,13 @@ use libp2p_identity::Keypair;
 use super::*;
 use crate::hub::tests::hub_with_key;
 
-/// A hub whose run has this age in seconds. It has published `name`. After an hour, its facts do not fit into one message.
+/// A hub whose run has this age in seconds. It has published `name`. Its snapshot has at least three parts.
 fn run(key: &Keypair, name: u8, age: u64) -> (Hub, Time) {
     let (mut hub, _) = hub_with_key(ReplicaLimits::default(), key, name);
     let now = MESH_TIME_AT_START + Duration::from_secs(age);
-    let large = (0..2).map(|number| (vec![b'a', number], vec![number; if age > 3600 { 100_000 } else { 1 }]));
+    // Values that compress very well would use up the budget of their sender.
+    let value: Vec<u8> = (0..25_000_u32).flat_map(u32::to_be_bytes).collect();
+    let large = (0..3).map(|number| (vec![b'a', number], value.clone()));
     let entries = large.chain([(b"name".to_vec(), vec![name])]);
     hub.mesh
         .publish(now, entries.map(|(key, value)| (EntryKey::new(&key).unwrap(), Some(Bytes::from(value)))))
@@ -80,7 +82,9 @@ fn the_run_that_started_first_keeps_the_key_and_its_facts() {
     // Each run has an age in seconds and an epoch.
     assert_eq!(outcome(&[(9000, 2), (0, 3)]), (vec!["stays", "new key"], 0));
     assert_eq!(outcome(&[(0, 2), (9000, 7)]), (vec!["new key", "stays"], 1));
+    // Copies of one image have the same epoch. The second run has the higher version.
     assert_eq!(outcome(&[(20, 2), (0, 2)]), (vec!["stays", "new key"], 0));
+    assert_eq!(outcome(&[(0, 2), (20, 2)]), (vec!["new key", "stays"], 1));
     assert_eq!(outcome(&[(0, 3), (9000, 2), (5, 3), (0, 3)]), (vec!["new key", "stays", "new key", "new key"], 1));
 }
 
