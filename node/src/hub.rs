@@ -293,14 +293,17 @@ impl Hub {
         let changes = differences.unwrap_or_else(|| interval.changes_after(held));
         self.revoked_logins.learn(changes);
         self.dial_back.learn(interval.origin().peer, changes);
-        if self.departures.contains(interval.origin().peer) {
-            return;
+        if !self.departures.contains(interval.origin().peer) {
+            self.apply_remote_facts(&host, changes.iter().filter_map(decode).collect());
         }
-        let changes: Vec<FactChange> = changes.iter().filter_map(decode).collect();
+    }
+
+    /// Applies facts of another host, and compares its clock with ours if they contain a summary.
+    fn apply_remote_facts(&mut self, host: &HostId, changes: Vec<FactChange>) {
         let summary_time = changes.iter().find_map(summary_time);
-        self.apply(&host, changes);
+        self.apply(host, changes);
         if let Some(read) = summary_time {
-            self.observe_clock(&host, read);
+            self.observe_clock(host, read);
         }
     }
 

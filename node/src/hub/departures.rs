@@ -85,7 +85,7 @@ impl Hub {
             });
             let facts = changes.filter_map(|change| decode(&change)).collect();
             let host = self.host_id(peer);
-            self.apply(&host, facts);
+            self.apply_remote_facts(&host, facts);
         }
     }
 
