@@ -15,6 +15,7 @@ mod network;
 mod probes;
 mod requests;
 pub mod services_file;
+mod shared_identity;
 
 pub use control_config::{ControlConfig, PemCertificate, ProxyLogin};
 pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
@@ -25,15 +26,13 @@ pub use probes::ProbeConfig;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use ui::{Access, RevokedLogins, has_page, peers};
 
-use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
-use gossip::key_conflict::RunStatements;
 use gossip::secret::ClusterSecret;
 use gossip::signing::{ClusterId, Ed25519};
 use gossip::state_dir::StateDir;
@@ -54,6 +53,7 @@ use metrics::PeerMetrics;
 use probe::{connections, names};
 use probes::ProbeChannels;
 use requests::MeshStreams;
+use shared_identity::SharedIdentity;
 
 /// Maximum time for the whole shutdown. A probe may have to finish its round, and browsers may close connections slowly.
 const STOP_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -146,7 +146,7 @@ pub async fn run(
     stop: CancellationToken,
     ready: impl FnOnce(&HostId),
 ) -> Result<(), RunError> {
-    let identity = Arc::new(Mutex::new(Identity::open(config.state_dir.clone())?));
+    let identity = SharedIdentity::new(Identity::open(config.state_dir.clone())?);
     // The port stays open while the peer changes its key.
     let listener = listener.into_std().map_err(RunError::Http)?;
     let mut ready = Some(ready);
@@ -157,38 +157,20 @@ pub async fn run(
         if stop.is_cancelled() {
             return Ok(());
         }
-        replace_key(&config, &mut lock(&identity));
+        identity.replace_key(&config.state_dir);
     }
-}
-
-/// Takes a new key, because another machine uses the same one.
-fn replace_key(config: &Config, identity: &mut Identity) {
-    let (old, stored) = (identity.peer(), identity.replace_key());
-    tracing::warn!(
-        %old,
-        new = %identity.peer(),
-        "another machine uses this peer's key, because a state directory was copied: this peer takes a new key; its \
-         earlier logins are invalid, and `scope login` creates a new one"
-    );
-    if let Err(error) = stored.and(control_setup::remove_certificate(&config.state_dir).map_err(IdentityError::from)) {
-        tracing::warn!(%error, "cannot store the new key: this peer takes another one at each start");
-    }
-}
-
-fn lock(identity: &Mutex<Identity>) -> MutexGuard<'_, Identity> {
-    identity.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Runs a peer until `stopped_by_user` is cancelled, or until it needs a new key.
 async fn run_with_key(
     config: &Config,
-    identity: &Arc<Mutex<Identity>>,
+    identity: &SharedIdentity,
     listener: TcpListener,
     stopped_by_user: &CancellationToken,
     ready: impl FnOnce(&HostId),
 ) -> Result<(), RunError> {
     let stop = stopped_by_user.child_token();
-    let peer = HostId::new(&lock(identity).peer().to_string()).expect("a peer id is base58");
+    let peer = HostId::new(&identity.lock().peer().to_string()).expect("a peer id is base58");
     let mut registry = Registry::default();
     let metrics = PeerMetrics::new(&mut registry);
     let agent = format!("scope/{}", config.version);
@@ -196,9 +178,9 @@ async fn run_with_key(
         listen: config.mesh.listen.clone(),
         secret: config.mesh.secret.clone(),
         agent: agent.clone(),
-        ..swarm::Config::new(lock(identity).keypair().clone())
+        ..swarm::Config::new(identity.lock().keypair().clone())
     };
-    let setup = ControlSetup::open(config, &lock(identity), &peer)?;
+    let setup = ControlSetup::open(config, &identity.lock(), &peer)?;
     let revoked_logins = hub::RevokedLoginSync::new(setup.revoked.clone(), setup.verifier.clone());
     let network_thread = network::NetworkThread::spawn().map_err(RunError::Thread)?;
     let starting = network_thread.run(network::start(
@@ -210,21 +192,12 @@ async fn run_with_key(
     ));
     let network::StartedNetwork { mut links, listen, request_opener, incoming_requests, tasks: network } =
         starting.await.map_err(RunError::Failed)??;
-    let (mesh, started) = mesh(config, &lock(identity), agent, links.addresses());
-    let mesh_addresses = listen.clone();
-    let mesh_status = hub::LocalMeshStatus {
-        open: config.mesh.secret.is_none(),
-        listen,
-        problems: Vec::new(),
-        rejected_peer: None,
-        packet_loss: None,
-        reached_limits: Vec::new(),
-        backlog: gossip::Backlog::default(),
-    };
+    let (mesh, started) = mesh(config, &identity.lock(), agent, links.addresses());
+    let mesh_status = hub::LocalMeshStatus::new(config.mesh.secret.is_none(), listen.clone());
     let (callers_out, callers) = mpsc::channel(requests::DIAL_BACKS_MAX);
-    let dial_back = hub::DialBackSync::new(lock(identity).peer(), request_opener.dial_back_calls(), callers_out);
+    let dial_back = hub::DialBackSync::new(identity.lock().peer(), request_opener.dial_back_calls(), callers_out);
     let (hub, HubChannels { updates, gauges, clock_requests, cluster, peers }) =
-        Hub::new(mesh, started, links, mesh_status, metrics, copied_key(identity), (revoked_logins, dial_back));
+        Hub::new(mesh, started, links, mesh_status, metrics, identity.copied_key(), (revoked_logins, dial_back));
     let flows_to_mark = hub.flows_to_mark.clone();
     let mut tasks = JoinSet::new();
     // The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers. Otherwise
@@ -248,7 +221,7 @@ async fn run_with_key(
     let threads = if let Some(config) = &config.probes {
         let viewers = probe::Viewers::new(viewers);
         let channels = ProbeChannels { updates, runtime_containers, flows_to_mark, sums, viewers };
-        probes::start(config, mesh_addresses, channels, &stop, &mut tasks).map_err(RunError::Thread)?
+        probes::start(config, listen, channels, &stop, &mut tasks).map_err(RunError::Thread)?
     } else {
         Vec::new()
     };
@@ -303,14 +276,6 @@ fn mesh(
         hub::MESH_TIME_AT_START,
     );
     (mesh, Instant::now())
-}
-
-fn copied_key(identity: &Arc<Mutex<Identity>>) -> hub::CopiedKey {
-    let signatures = Ed25519::try_from(lock(identity).keypair()).expect("an identity is an ed25519 key");
-    let random_id = RandomState::new().hash_one(Instant::now());
-    let statements = RunStatements::new(lock(identity).peer(), Arc::new(signatures), random_id);
-    let identity = identity.clone();
-    hub::CopiedKey::new(statements, Box::new(move |epoch| Ok(lock(&identity).raise_epoch(epoch)?.epoch)))
 }
 
 /// Waits until `stop` is cancelled or a task fails.

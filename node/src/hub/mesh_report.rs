@@ -28,6 +28,19 @@ pub(crate) struct LocalMeshStatus {
 }
 
 impl LocalMeshStatus {
+    /// A status without problems.
+    pub(crate) fn new(open: bool, listen: Vec<SocketAddr>) -> Self {
+        Self {
+            open,
+            listen,
+            problems: Vec::new(),
+            rejected_peer: None,
+            packet_loss: None,
+            reached_limits: Vec::new(),
+            backlog: Backlog::default(),
+        }
+    }
+
     /// Builds the report. The local peer is the first of `peers`. `host_ids` has the same order as `peers`.
     pub(super) fn report(
         &self,

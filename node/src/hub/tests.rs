@@ -37,15 +37,7 @@ pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hu
     let statements = RunStatements::new(origin.peer, signatures.clone(), run.into());
     let copied_key = CopiedKey::new(statements, Box::new(|epoch| Ok(Epoch(epoch.0 + 1))));
     let mesh = Mesh::new(config, origin, signatures, [run; 32], MESH_TIME_AT_START);
-    let mesh_status = LocalMeshStatus {
-        open: true,
-        listen: Vec::new(),
-        problems: Vec::new(),
-        rejected_peer: None,
-        packet_loss: None,
-        reached_limits: Vec::new(),
-        backlog: gossip::Backlog::default(),
-    };
+    let mesh_status = LocalMeshStatus::new(true, Vec::new());
     let links = NetworkChannels::unconnected();
     let key = LoginKey::new(&[1; 32], Issuer::Host("a".to_owned()));
     let verifier = LoginVerifier::new(&key, Some(([7; 16], operator_key().public())), Vec::new()).expect("a key");

@@ -1,0 +1,52 @@
+//! The identity of a running peer. The hub raises its epoch, and [`run`](crate::run) replaces its key.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use gossip::key_conflict::RunStatements;
+use gossip::signing::Ed25519;
+use gossip::state_dir::StateDir;
+use gossip::{Identity, IdentityError};
+use tracing::warn;
+
+use crate::control_setup::remove_certificate;
+use crate::hub::CopiedKey;
+
+/// An [`Identity`] that several threads use. It keeps the state directory locked while the peer changes its key.
+#[derive(Clone)]
+pub(crate) struct SharedIdentity(Arc<Mutex<Identity>>);
+
+impl SharedIdentity {
+    pub(crate) fn new(identity: Identity) -> Self {
+        Self(Arc::new(Mutex::new(identity)))
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Identity> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Creates the part of the hub that finds other runs with the current key.
+    pub(crate) fn copied_key(&self) -> CopiedKey {
+        let (identity, shared) = (self.lock(), self.clone());
+        let signatures = Ed25519::try_from(identity.keypair()).expect("an identity is an ed25519 key");
+        let random_id = RandomState::new().hash_one(Instant::now());
+        let statements = RunStatements::new(identity.peer(), Arc::new(signatures), random_id);
+        CopiedKey::new(statements, Box::new(move |epoch| Ok(shared.lock().raise_epoch(epoch)?.epoch)))
+    }
+
+    /// Takes a new key, because another machine uses the same one.
+    pub(crate) fn replace_key(&self, state_dir: &StateDir) {
+        let mut identity = self.lock();
+        let (old, stored) = (identity.peer(), identity.replace_key());
+        warn!(
+            %old,
+            new = %identity.peer(),
+            "another machine uses this peer's key, because a state directory was copied: this peer takes a new key; its \
+             earlier logins are invalid, and `scope login` creates a new one"
+        );
+        if let Err(error) = stored.and(remove_certificate(state_dir).map_err(IdentityError::from)) {
+            warn!(%error, "cannot store the new key: this peer takes another one at each start");
+        }
+    }
+}
