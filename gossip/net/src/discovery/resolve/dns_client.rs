@@ -121,7 +121,7 @@ impl DnsClient {
         let mut missing = Vec::new();
         for (name, port) in targets {
             match glue.get(&name) {
-                Some(hosts) => answers.add(self.server, hosts.clone(), Some(port), lookup.valid_until()),
+                Some(hosts) => answers.add(self.server, hosts.iter().copied(), Some(port), lookup.valid_until()),
                 None => missing.push((name, port)),
             }
         }
