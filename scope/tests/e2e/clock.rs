@@ -6,7 +6,6 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use crate::gauges::drop_incoming_mesh_connections;
 use crate::harness::api::Api;
 use crate::harness::host::Host;
 use crate::harness::lab::{Lab, lab};
@@ -51,7 +50,7 @@ fn a_wrong_clock_is_reported_once_until_it_is_corrected_and_uptimes_stay_right()
             .expect("/run is writable");
     };
     set_clock(24 * HOUR);
-    drop_incoming_mesh_connections(&hosts[1]);
+    hosts[1].drop_incoming_mesh_connections();
     let right = Peer::launch(&hosts[0], &["--no-docker"]);
     let other = Peer::launch(&hosts[2], &["--no-docker", &seed]);
     right.api().wait_member("gamma");

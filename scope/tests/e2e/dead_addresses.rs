@@ -15,7 +15,7 @@ use crate::harness::wait::{ensure, wait_for};
 fn a_peer_joins_through_the_only_live_address_of_its_names() {
     let lab = lab!();
     let [seed, joiner] = ["seed", "joiner"].map(|name| lab.host(name));
-    let _seed_peer = Peer::launch(&seed, &["--no-probe", "--no-dns"]);
+    let _seed_peer = Peer::without_probes(&seed, &[]);
     let [silent, refusing, absent] = dead_networks(&joiner);
     let (live, own) = (seed.address(), joiner.address());
     serve(53, move |name| {
@@ -29,7 +29,7 @@ fn a_peer_joins_through_the_only_live_address_of_its_names() {
 
     let start = Instant::now();
     let peer = Peer::launch(&joiner, &["--no-probe", "dead.test", "many.test"]);
-    wait_for("a link", MEET_BOUND, || ensure(peer.output().contains(" connected "), || peer.output()));
+    peer.wait_link("a link");
     measured("joined through one of 500 addresses", start.elapsed());
     wait_for("the address for the next run", MEET_BOUND, || {
         let file = std::fs::read_to_string(joiner.namespaces().path(&format!("{STATE_DIR}/joined-through")));
@@ -42,9 +42,7 @@ fn a_peer_joins_through_the_only_live_address_of_its_names() {
 fn dead_networks(host: &Host) -> [[u8; 3]; 3] {
     host.run("ip", &["neighbour", "add", "10.77.255.1", "lladdr", "02:00:00:00:00:01", "dev", "eth0"]);
     host.run("ip", &["route", "add", "10.1.0.0/24", "via", "10.77.255.1"]);
-    host.run("nft", &["add table ip firewall"]);
-    host.run("nft", &["add chain ip firewall output { type filter hook output priority 0; }"]);
-    host.run("nft", &["add rule ip firewall output ip daddr 10.2.0.0/24 tcp dport 4030 reject with tcp reset"]);
+    host.filter_output("ip daddr 10.2.0.0/24 tcp dport 4030 reject with tcp reset");
     [[10, 1, 0], [10, 2, 0], [10, 77, 1]]
 }
 

@@ -11,7 +11,8 @@ use crate::harness::host::Host;
 use crate::harness::lab::lab;
 use crate::harness::mesh::{MEET_BOUND, Mesh};
 use crate::harness::peer::{self, BINARY, Peer};
-use crate::harness::wait::wait_for;
+use crate::harness::wait::{ensure, wait_for};
+use crate::identity::copy_identity;
 
 /// The result of `scope doctor`.
 struct Diagnosis {
@@ -53,22 +54,11 @@ impl From<Output> for Diagnosis {
     }
 }
 
-/// Replaces the rule of a host's firewall for incoming packets.
-fn firewall(host: &Host, rule: &str) {
-    let chain =
-        "add table inet test; add chain inet test in { type filter hook input priority 0; }; flush table inet test";
-    host.run("nft", &[&format!("{chain}; add rule inet test in {rule}")]);
-}
-
-fn peer_without_probes(host: &Host, arguments: &[&str]) -> Peer {
-    Peer::launch(host, &[&["--no-probe", "--no-dns"], arguments].concat())
-}
-
 #[test]
 fn a_working_host_passes_all_checks_and_does_not_join_the_mesh() {
     let lab = lab!();
     let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
-    let (_dockerd, other) = (Dockerd::start(&here), peer_without_probes(&there, &[]));
+    let (_dockerd, other) = (Dockerd::start(&here), Peer::without_probes(&there, &[]));
     let address = there.address().to_string();
     let diagnosis = Diagnosis::of(&here, &["--no-dns", &address]);
     for subject in ["user", "state", "page port", "process", "ebpf", "conntrack", "docker", "mesh port"] {
@@ -132,10 +122,10 @@ fn a_closed_port_is_found_in_each_direction() {
     let address = there.address().to_string();
     let check = || Diagnosis::of_network(&here, &["--no-dns", &address]);
     check().says("FAIL", "way there", "start `scope launch` there");
-    let _other = peer_without_probes(&there, &[]);
-    firewall(&here, "tcp dport 4030 drop");
+    let _other = Peer::without_probes(&there, &[]);
+    here.drop_incoming_mesh_connections();
     check().says("ok", "way there", "").says("FAIL", "way back", "open TCP port 4030");
-    firewall(&there, "tcp dport 4030 drop");
+    there.drop_incoming_mesh_connections();
     check().says("FAIL", "way there", "open TCP port 4030");
     Diagnosis::of_network(&here, &["--no-dns", &format!("{address}:4040")]).says("FAIL", "way there", "check the port");
 }
@@ -144,9 +134,9 @@ fn a_closed_port_is_found_in_each_direction() {
 fn a_path_that_drops_large_packets_is_found_in_each_direction() {
     let lab = lab!();
     let hosts = ["alpha", "beta", "gamma"].map(|name| lab.host(name));
-    let _peers = [&hosts[1], &hosts[2]].map(|host| peer_without_probes(host, &[]));
+    let _peers = [&hosts[1], &hosts[2]].map(|host| Peer::without_probes(host, &[]));
     for (dropping, other) in [(&hosts[1], &hosts[1]), (&hosts[0], &hosts[2])] {
-        firewall(dropping, "meta l4proto tcp meta length > 1300 drop");
+        dropping.filter_input("meta l4proto tcp meta length > 1300 drop");
         let address = other.address().to_string();
         Diagnosis::of_network(&hosts[0], &["--no-dns", &address])
             .says("FAIL", "MTU", &address)
@@ -159,12 +149,37 @@ fn another_secret_or_a_missing_one_is_found() {
     let lab = lab!();
     let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
     let [right, wrong] = [(); 2].map(|()| here.run(BINARY, &["secret", "new"]));
-    let _other = peer_without_probes(&there, &["--secret", &right]);
+    let _other = Peer::without_probes(&there, &["--secret", &right]);
     let address = there.address().to_string();
     Diagnosis::of_network(&here, &["--no-dns", &address]).says("FAIL", "secret", "this check has none");
     Diagnosis::of_network(&here, &["--no-dns", "--secret", &wrong, &address]).says("FAIL", "secret", "secrets differ");
     Diagnosis::of_network(&here, &["--no-dns", "--secret", &right, &address]).passes().says("ok", "secret", "same");
     Diagnosis::of(&there, &["--no-dns"]).says("FAIL", "mesh port", "same --secret-file");
+}
+
+#[test]
+fn the_way_back_leads_to_the_port_that_the_running_peer_advertises() {
+    let lab = lab!();
+    let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
+    let advertised = format!("{}:14030", here.address());
+    let own = Peer::without_probes(&here, &["--advertise-addr", &advertised]);
+    let _other = Peer::without_probes(&there, &[]);
+    wait_for("the advertised address", MEET_BOUND, || {
+        let report = own.api().json("/api/peers")?.to_string();
+        ensure(report.contains(&advertised), || report)
+    });
+    // Nothing forwards the port.
+    Diagnosis::of_network(&here, &["--no-dns", &there.address().to_string()]).says("FAIL", "way back", "port 14030");
+}
+
+#[test]
+fn a_copied_key_is_found() {
+    let lab = lab!();
+    let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
+    let _original = Peer::without_probes(&here, &[]);
+    copy_identity(&here, &there);
+    let _copy = Peer::without_probes(&there, &[]);
+    Diagnosis::of_network(&here, &["--no-dns", &there.address().to_string()]).says("warn", "key", "is a copy");
 }
 
 #[test]
@@ -225,7 +240,7 @@ fn ports_that_another_program_uses_are_found() {
     let lab = lab!();
     let here = lab.host("alpha");
     // The page of this peer is the other program.
-    let _other = peer_without_probes(&here, &[]);
+    let _other = Peer::without_probes(&here, &[]);
     let mut command = here.namespaces().command(BINARY);
     command.args(["doctor", "--no-probe", "--no-dns", "--state-dir", "/run/second", "--mesh-addr", "0.0.0.0:4040"]);
     Diagnosis::from(output(&mut command)).says("FAIL", "page port", "--http-addr").says(

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::harness::api::{Api, parent};
-use crate::harness::host::Host;
 use crate::harness::lab::lab;
 use crate::harness::logs::measured;
 use crate::harness::mesh::{MEET_BOUND, Mesh};
@@ -46,7 +45,7 @@ fn a_host_behind_a_one_way_firewall_shows_its_metrics_on_neighbours_and_on_other
     let lab = lab!();
     // On the rings of nine peers, each one has at most four neighbours.
     let hosts = ["a", "b", "c", "d", "e", "f", "g", "h", "hidden"].map(|name| lab.host(name));
-    drop_incoming_mesh_connections(&hosts[8]);
+    hosts[8].drop_incoming_mesh_connections();
     let mesh = Mesh::on(hosts.into(), &["--no-docker"]);
     let viewers: Vec<Api> = mesh.peers[..8].iter().map(Peer::api).collect();
     for is_neighbour in [true, false] {
@@ -60,14 +59,6 @@ fn a_host_behind_a_one_way_firewall_shows_its_metrics_on_neighbours_and_on_other
     }
 }
 
-/// Drops the packets silently. The host can still dial other peers.
-#[track_caller]
-pub(crate) fn drop_incoming_mesh_connections(host: &Host) {
-    host.run("nft", &["add table inet firewall"]);
-    host.run("nft", &["add chain inet firewall input { type filter hook input priority 0; }"]);
-    host.run("nft", &["add rule inet firewall input tcp dport 4030 drop"]);
-}
-
 /// Whether a peer has a link to the peer on `host`. `None` if it does not know that peer.
 fn has_link(api: &Api, host: &str) -> Option<bool> {
     let answer = api.json("/api/peers").ok()?;
@@ -77,7 +68,7 @@ fn has_link(api: &Api, host: &str) -> Option<bool> {
 
 /// Looks at the map of a peer until a process of `host` has metrics.
 #[track_caller]
-pub(crate) fn wait_metrics(viewer: &Api, host: &str) {
+fn wait_metrics(viewer: &Api, host: &str) {
     viewer.wait_view("processes?unconnected=show", |view| {
         let mut of_host = view.nodes.values().filter(|node| parent(node, "hosts") == Some(host));
         ensure(of_host.any(has_memory), || format!("no process of {host} has metrics"))

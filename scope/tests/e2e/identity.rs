@@ -64,7 +64,7 @@ fn a_host_is_replaced_after_its_state_is_lost_and_disappears_after_its_goodbye()
     wait_hosts(&alpha, &["alpha", "beta"]);
 }
 
-fn copy_identity(from: &Host, to: &Host) {
+pub(crate) fn copy_identity(from: &Host, to: &Host) {
     to.run("mkdir", &["--mode=700", STATE_DIR]);
     for file in ["identity.key", "epoch"].map(|name| format!("{STATE_DIR}/{name}")) {
         fs::copy(from.namespaces().path(&file), to.namespaces().path(&file)).expect("root may copy the file");

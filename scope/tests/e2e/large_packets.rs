@@ -39,7 +39,7 @@ fn peers_work_on_a_path_that_loses_large_packets_and_report_it_until_it_is_repai
     let status = run(&mesh.hosts[0], "status", &[]);
     assert!(String::from_utf8_lossy(&status.stdout).contains(MESSAGE), "{status:?}");
 
-    mesh.hosts.iter().for_each(|host| _ = host.run("nft", &["delete table inet tunnel"]));
+    mesh.hosts.iter().for_each(Host::remove_firewall);
     for peer in &mesh.peers {
         wait_for("the end of the report", NOTICE_BOUND, || {
             let problems = problems(peer)?;
@@ -94,10 +94,8 @@ fn many_processes(host: &Host) -> Process {
 /// that the sender has joined.
 #[track_caller]
 fn lose_incoming_packets(host: &Host, bytes: usize) {
-    host.run("nft", &["add table inet tunnel"]);
-    host.run("nft", &["add chain inet tunnel input { type filter hook input priority 0; }"]);
     for port in ["sport", "dport"] {
-        host.run("nft", &[&format!("add rule inet tunnel input tcp {port} 4030 meta length >= {bytes} drop")]);
+        host.filter_input(&format!("tcp {port} 4030 meta length >= {bytes} drop"));
     }
 }
 

@@ -1,6 +1,5 @@
 //! Tests a mesh whose hosts reach each other only at link-local IPv6 addresses.
 
-use crate::gauges::wait_metrics;
 use crate::harness::host::Host;
 use crate::harness::lab::{ip, lab};
 use crate::harness::mesh::{MEET_BOUND, Mesh};
@@ -42,7 +41,7 @@ fn peers_join_and_answer_requests_at_link_local_addresses() {
         });
     }
     for (viewer, host) in [(0, "beta"), (1, "gamma"), (2, "alpha")] {
-        wait_metrics(&mesh.peers[viewer].api(), host);
+        mesh.peers[viewer].api().wait_gauges(host);
     }
 }
 
@@ -51,9 +50,7 @@ fn peers_join_and_answer_requests_at_link_local_addresses() {
 fn allow_only_link_local_peers(host: &Host) {
     // Otherwise `link0` would answer ARP for the address of `eth0`.
     host.run("sh", &["-c", "echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore"]);
-    host.run("nft", &["add table inet firewall"]);
-    host.run("nft", &["add chain inet firewall input { type filter hook input priority 0; }"]);
-    host.run("nft", &["add rule inet firewall input iifname eth0 tcp dport 4030 reject with tcp reset"]);
+    host.filter_input("iifname eth0 tcp dport 4030 reject with tcp reset");
 }
 
 /// Adds the interface `link0` with this address and number, in the lab's network.

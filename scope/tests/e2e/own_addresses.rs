@@ -4,7 +4,6 @@ use crate::harness::host::Host;
 use crate::harness::lab::lab;
 use crate::harness::mesh::{MEET_BOUND, Mesh};
 use crate::harness::peer::Peer;
-use crate::harness::wait::{ensure, wait_for};
 
 #[test]
 fn peers_behind_forwarded_ports_reach_each_other_at_their_advertised_addresses() {
@@ -36,9 +35,5 @@ fn peers_reach_each_other_although_all_hosts_have_the_same_service_addresses() {
 #[track_caller]
 fn check_direct_connection(mesh: &Mesh) {
     mesh.wait_met(MEET_BOUND);
-    let api = mesh.peers[1].api();
-    wait_for("the gauges of the third host", MEET_BOUND, || {
-        api.view("processes?unconnected=show")?;
-        ensure(api.source_of("gamma", "process")?["cpuPercent"].is_number(), || "no gauges".to_owned())
-    });
+    mesh.peers[1].api().wait_gauges("gamma");
 }

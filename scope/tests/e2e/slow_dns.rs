@@ -4,16 +4,14 @@ use std::time::{Duration, Instant};
 
 use crate::harness::lab::lab;
 use crate::harness::logs::measured;
-use crate::harness::mesh::MEET_BOUND;
 use crate::harness::peer::Peer;
 use crate::harness::scripted_dns::{Reply, serve};
-use crate::harness::wait::{ensure, wait_for};
 
 #[test]
 fn one_slow_answer_is_enough_to_join() {
     let lab = lab!();
     let seed = lab.host("seed");
-    let _seed_peer = Peer::launch(&seed, &["--no-probe", "--no-dns"]);
+    let _seed_peer = Peer::without_probes(&seed, &[]);
     let address = seed.address();
     let after = move |ms| Reply { addresses: vec![address], delay: Duration::from_millis(ms), ignores_ipv6: false };
     serve(53, move |name| match name {
@@ -41,9 +39,7 @@ fn one_slow_answer_is_enough_to_join() {
         // Each case has a new host, so that no other peer knows its address and dials it.
         let (host, start) = (lab.host("joiner"), Instant::now());
         let peer = Peer::launch(&host, &[&["--no-probe"], arguments].concat());
-        wait_for(&format!("a link with {arguments:?}"), MEET_BOUND, || {
-            ensure(peer.output().contains(" connected "), || peer.output())
-        });
+        peer.wait_link(&format!("a link with {arguments:?}"));
         measured(&format!("joined with {arguments:?}"), start.elapsed());
     }
 }

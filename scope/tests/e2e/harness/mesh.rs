@@ -14,6 +14,9 @@ use super::wait::{ensure, wait_for};
 /// Longest wait for peers to find each other on a busy machine, in tests that do not measure this time.
 pub(crate) const MEET_BOUND: Duration = Duration::from_secs(30);
 
+/// Longest wait for the gauges of another host. A connection that hangs must time out first.
+const GAUGES_BOUND: Duration = Duration::from_secs(90);
+
 /// The peers of a mesh. `peers[i]` runs on `hosts[i]`.
 pub(crate) struct Mesh {
     pub(crate) peers: Vec<Peer>,
@@ -83,7 +86,24 @@ impl Mesh {
     }
 }
 
+impl Peer {
+    /// Waits until the log shows the first link. `what` describes it.
+    #[track_caller]
+    pub(crate) fn wait_link(&self, what: &str) {
+        wait_for(what, MEET_BOUND, || ensure(self.output().contains(" connected "), || self.output()));
+    }
+}
+
 impl Api {
+    /// Looks at the map until the gauges of `host` have arrived. They need a direct connection for requests.
+    #[track_caller]
+    pub(crate) fn wait_gauges(&self, host: &str) {
+        wait_for(&format!("the gauges of {host}"), GAUGES_BOUND, || {
+            self.view("processes?unconnected=show")?;
+            ensure(self.source_of(host, "process")?["cpuPercent"].is_number(), || "no gauges".to_owned())
+        });
+    }
+
     /// All peers that this peer knows, including itself.
     pub(crate) fn members(&self) -> Result<Vec<Member>, String> {
         let answer = self.json("/api/peers")?;

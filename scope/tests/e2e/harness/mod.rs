@@ -16,6 +16,7 @@ pub(crate) mod containerd;
 pub(crate) mod dns_server;
 pub(crate) mod dockerd;
 pub(crate) mod engine;
+mod firewall;
 pub(crate) mod host;
 pub(crate) mod image;
 pub(crate) mod lab;

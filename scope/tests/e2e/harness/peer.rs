@@ -42,6 +42,12 @@ impl Peer {
         peer
     }
 
+    /// Like [`Peer::launch`], but the peer does not observe its host and does not look up the mesh's name.
+    #[track_caller]
+    pub(crate) fn without_probes(host: &Host, arguments: &[&str]) -> Self {
+        Self::launch(host, &[&["--no-probe", "--no-dns"], arguments].concat())
+    }
+
     /// Starts a peer without waiting for it.
     pub(crate) fn spawn(host: &Host, arguments: &[&str]) -> Self {
         let mut command = command(host, "launch");

@@ -14,7 +14,7 @@ const UDP_BYTES_MAX: usize = 512;
 const TYPE_A: [u8; 2] = [0, 1];
 const TYPE_AAAA: [u8; 2] = [0, 28];
 
-/// What the server does with the queries for a name.
+/// The reaction of the server to the queries for a name.
 #[derive(Clone, Default)]
 pub(crate) struct Reply {
     /// Without addresses, the name does not exist.
