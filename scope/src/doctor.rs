@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result};
 use futures_util::{StreamExt as _, stream};
 use node::doctor::{self, Check, OwnPort, Verdict};
-use node::peers::{MeshReport, PeerReport};
+use node::peers::MeshReport;
 use node::state_dir::StateDir;
 use rustix::fs::{Access, access};
 use serde_json::Value;
@@ -130,12 +130,8 @@ impl RunningPeer {
         })
     }
 
-    fn own_row(&self) -> Option<&PeerReport> {
-        self.mesh.peers.iter().find(|peer| peer.is_self)
-    }
-
     fn checks(&self) -> Vec<Check> {
-        let us = self.own_row().map(|peer| peer.id.as_str());
+        let us = self.mesh.peers.iter().find(|peer| peer.is_self).map(|peer| peer.id.as_str());
         let own = self.probes.as_array().into_iter().flatten().filter(|probe| probe["id"].as_str() == us);
         let sources = own.flat_map(|probe| probe["sources"].as_array()).flatten().filter_map(|source| {
             Some(doctor::check_source(source["name"].as_str()?, &serde_json::from_value(source.clone()).ok()?))

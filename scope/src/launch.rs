@@ -25,7 +25,7 @@ use crate::service;
 /// Number of threads for HTTP. The probes, the hub and the network have their own threads.
 const WORKERS: usize = 2;
 
-/// Number of files that a peer may open. The limits of the web page and of the mesh allow about 1,500 connections. Most
+/// Number of files that a peer may open. The limits of the web page and of the mesh allow about 2,000 connections. Most
 /// systems start programs with a limit of 1,024, which clients could use up.
 const FILES_MAX: u64 = 4096;
 

@@ -89,9 +89,9 @@ fn the_flags_of_the_running_peer_apply() {
     let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
     let (secret, address) = (here.run(BINARY, &["secret", "new"]), there.address().to_string());
     fs::write(here.namespaces().path("/run/join.secret"), &secret).expect("/run has room");
-    let _other = peer_without_probes(&there, &["--secret", &secret]);
+    let _other = Peer::without_probes(&there, &["--secret", &secret]);
     let flags = ["--secret-file", "/run/join.secret", "--advertise-addr", "192.0.2.1", &address, "fe80::1%typo"];
-    let _own = peer_without_probes(&here, &flags);
+    let _own = Peer::without_probes(&here, &flags);
     for host in [&here, &there] {
         let path = host.namespaces().path(&format!("{}/run.json", peer::STATE_DIR));
         let run = wait_for("the run file", MEET_BOUND, || fs::read_to_string(&path).map_err(|error| error.to_string()));
@@ -102,17 +102,6 @@ fn the_flags_of_the_running_peer_apply() {
         "way back",
         "cannot test 192.0.2.1:4030",
     );
-}
-
-#[test]
-fn a_copied_key_is_found_before_the_peer_starts() {
-    let lab = lab!();
-    let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
-    let _other = peer_without_probes(&there, &[]);
-    let key = |host: &Host| host.namespaces().path(&format!("{}/identity.key", peer::STATE_DIR));
-    here.run("mkdir", &["--mode=700", peer::STATE_DIR]);
-    fs::copy(key(&there), key(&here)).expect("/run has room");
-    Diagnosis::of_network(&here, &["--no-dns", &there.address().to_string()]).says("warn", "key", "was copied");
 }
 
 #[test]
@@ -173,13 +162,12 @@ fn the_way_back_leads_to_the_port_that_the_running_peer_advertises() {
 }
 
 #[test]
-fn a_copied_key_is_found() {
+fn a_copied_key_is_found_before_the_peer_starts() {
     let lab = lab!();
     let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
-    let _original = Peer::without_probes(&here, &[]);
-    copy_identity(&here, &there);
-    let _copy = Peer::without_probes(&there, &[]);
-    Diagnosis::of_network(&here, &["--no-dns", &there.address().to_string()]).says("warn", "key", "is a copy");
+    let _original = Peer::without_probes(&there, &[]);
+    copy_identity(&there, &here);
+    Diagnosis::of_network(&here, &["--no-dns", &there.address().to_string()]).says("warn", "key", "was copied");
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub(super) use transport::PathTransport;
 /// Pause between the checks of reported paths. A check costs about 12 KB.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(15);
 
-/// What this peer knows about paths that lose large packets. Clones share it.
+/// The paths that lose large packets, or may do so. Clones share one table.
 #[derive(Clone, Debug, Default)]
 pub struct Paths(watch::Sender<PathTable>);
 

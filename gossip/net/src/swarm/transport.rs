@@ -1,5 +1,5 @@
-//! Sets up connections: TCP with its [size test](super::path), then Noise, then Yamux. If a step fails, the error names the step. Incoming connections for
-//! [requests](super::requests) leave the transport after the first step.
+//! Sets up connections: TCP with its [size test](super::path), then Noise, then Yamux. If a step fails, the error
+//! names the step. Incoming connections for [requests](super::requests) leave the transport after the first step.
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
