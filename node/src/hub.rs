@@ -40,7 +40,7 @@ use topology::{Cluster, FactKey, HostId, Timestamp, codec};
 use tracing::{debug, info};
 
 use crate::metrics::PeerMetrics;
-use crate::network::{self, NetworkChannels};
+use crate::network::NetworkChannels;
 use clocks::MeshClocks;
 pub(crate) use copied_key::CopiedKey;
 use departures::Departures;
@@ -247,9 +247,14 @@ impl Hub {
     fn take_events(&mut self) {
         for _ in 0..BATCH_MAX {
             let Some(input) = self.links.next() else { return };
+            let has_link_ended = matches!(input, Input::Down { .. });
             self.mesh.handle(self.now(), input);
             if let Some((conflict, address)) = self.links.key_conflict.take() {
                 self.copied_key.on_conflict(self.now(), conflict, Some(address));
+            }
+            // Frames for this link may still wait. They must leave before the next link begins, or they would count as its frames.
+            if has_link_ended {
+                return;
             }
         }
     }
@@ -273,7 +278,7 @@ impl Hub {
                 Output::Superseded { epoch, statement } => self.superseded(self.now(), epoch, statement.as_deref()),
                 Output::Dial { .. } | Output::Send { .. } | Output::Disconnect { .. } => {
                     if let Some(command) =
-                        network::command(output).and_then(|it| self.copied_key.filter(self.now(), it))
+                        self.links.command(output).and_then(|it| self.copied_key.filter(self.now(), it))
                     {
                         self.links.send(command).await;
                     }

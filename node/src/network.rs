@@ -55,6 +55,8 @@ pub(crate) struct NetworkChannels {
     /// `None` only in tests.
     former_neighbours: Option<FormerNeighbours>,
     zones: Zones,
+    /// Number of links of which the mesh has learned.
+    links_seen: u64,
     listens: watch::Receiver<Vec<SocketAddr>>,
     view: watch::Sender<MeshAddresses>,
     status: watch::Receiver<DiscoveryStatus>,
@@ -139,6 +141,7 @@ pub(crate) async fn start(
         former_neighbours,
         join_problem: JoinProblem::new(Instant::now()),
         zones: Zones::default(),
+        links_seen: 0,
         listens: addresses,
         view,
         status,
@@ -169,6 +172,7 @@ impl NetworkChannels {
             former_neighbours: None,
             join_problem: JoinProblem::new(Instant::now()),
             zones: Zones::default(),
+            links_seen: 0,
             listens: watch::channel(Vec::new()).1,
             view: watch::channel(MeshAddresses::default()).0,
             status: watch::channel(DiscoveryStatus::default()).1,
@@ -286,6 +290,7 @@ impl NetworkChannels {
             NetworkEvent::Up { peer, address, dialed } => {
                 info!(%peer, %address, "connected");
                 self.rejected.take_if(|rejected| rejected.address == address.ip());
+                self.links_seen += 1;
                 self.zones.learn(address);
                 if let Some(history) = self.history.take_if(|_| dialed) {
                     tokio::task::spawn_blocking(move || history.add(address));
@@ -323,21 +328,21 @@ impl NetworkChannels {
             }
         }
     }
-}
 
-/// Converts an output of the mesh to a command for the network driver. `None` if the output is for the hub.
-pub(crate) fn command(output: Output) -> Option<NetworkCommand> {
-    match output {
-        Output::Dial { peer, addresses } => Some(NetworkCommand::Dial { peer, addresses }),
-        Output::Send { to, frame } => Some(NetworkCommand::Send { to, frame }),
-        Output::Disconnect { peer, why } => {
-            let ban = match why {
-                DisconnectReason::Unwanted => None,
-                DisconnectReason::Misbehaved(_) => Some(BAN),
-            };
-            Some(NetworkCommand::Disconnect { peer, ban })
+    /// Converts an output of the mesh to a command for the network driver. `None` if the output is for the hub.
+    pub(crate) fn command(&self, output: Output) -> Option<NetworkCommand> {
+        match output {
+            Output::Dial { peer, addresses } => Some(NetworkCommand::Dial { peer, addresses }),
+            Output::Send { to, frame } => Some(NetworkCommand::Send { to, frame, links_seen: self.links_seen }),
+            Output::Disconnect { peer, why } => {
+                let ban = match why {
+                    DisconnectReason::Unwanted => None,
+                    DisconnectReason::Misbehaved(_) => Some(BAN),
+                };
+                Some(NetworkCommand::Disconnect { peer, ban })
+            }
+            Output::Changed { .. } | Output::Life { .. } | Output::Forgotten { .. } | Output::Superseded { .. } => None,
         }
-        Output::Changed { .. } | Output::Life { .. } | Output::Forgotten { .. } | Output::Superseded { .. } => None,
     }
 }
 

@@ -62,7 +62,7 @@ async fn exchange(peer: &mut SwarmHandle, to: PeerId, frame_bytes: usize) {
     let (mut given, mut written, mut came) = (0, 0, 0);
     while written < BULK_BYTES || came < BULK_BYTES {
         while given < BULK_BYTES && given - written < FRAME_BYTES_MAX.min(64 * frame_bytes) {
-            let _ = peer.commands.send(NetworkCommand::Send { to, frame: frame.clone() }).await;
+            let _ = peer.commands.send(NetworkCommand::Send { to, frame: frame.clone(), links_seen: u64::MAX }).await;
             given += frame_bytes;
         }
         match peer.events.recv().await {

@@ -162,6 +162,9 @@ pub enum NetworkCommand {
         to: PeerId,
         /// The frame, at most [`FRAME_BYTES_MAX`] long.
         frame: Bytes,
+        /// Number of [`NetworkEvent::Up`] events, of all peers, that the sender had read when it made the frame. A later link to
+        /// the same peer does not get the frame. `u64::MAX` accepts any link.
+        links_seen: u64,
     },
     /// Closes all connections to a peer.
     Disconnect {

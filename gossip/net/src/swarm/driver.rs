@@ -73,6 +73,8 @@ pub(super) struct Driver {
     /// The banned peers, with the end of each ban.
     bans: BTreeMap<PeerId, Instant>,
     outbox: EventOutbox,
+    /// Number of links that have started so far.
+    links_started: u64,
     complaints: AddressWarningLimiter,
     memory_complaint: WarningLimiter,
 }
@@ -98,6 +100,7 @@ impl Driver {
             attempts: HashMap::new(),
             bans: BTreeMap::new(),
             outbox: EventOutbox::default(),
+            links_started: 0,
             complaints: AddressWarningLimiter::default(),
             memory_complaint: WarningLimiter::default(),
         }
@@ -153,7 +156,7 @@ impl Driver {
             NetworkCommand::Dial { peer: None, addresses } => {
                 addresses.into_iter().take(DIAL_ADDRESSES_MAX).for_each(|address| self.dial_address(address));
             }
-            NetworkCommand::Send { to, frame } => self.send(to, frame),
+            NetworkCommand::Send { to, frame, links_seen } => self.send(to, frame, links_seen),
             NetworkCommand::Disconnect { peer, ban } => self.disconnect(peer, ban),
         }
     }
@@ -220,9 +223,11 @@ impl Driver {
         }
     }
 
-    fn send(&mut self, to: PeerId, frame: Bytes) {
+    fn send(&mut self, to: PeerId, frame: Bytes, links_seen: u64) {
         let Some(Neighbour { link: LinkState::Running(link), .. }) = self.neighbours.get(&to) else { return };
-        if let Err(reason) = link.frames.push(frame) {
+        if link.number <= links_seen
+            && let Err(reason) = link.frames.push(frame)
+        {
             self.end_link(to, reason);
         }
     }
@@ -274,7 +279,9 @@ impl Driver {
         self.attempts.remove(&id);
         let (sender, frames) = link::queue();
         let (received_bytes, end) = (Arc::<AtomicU64>::default(), CancellationToken::new());
+        self.links_started += 1;
         neighbour.link = LinkState::Running(RunningLink {
+            number: self.links_started,
             frames: sender,
             received_bytes: received_bytes.clone(),
             end: end.clone(),

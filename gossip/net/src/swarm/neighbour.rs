@@ -46,6 +46,8 @@ pub(super) enum LinkState {
 /// A link whose task is running.
 #[derive(Debug)]
 pub(super) struct RunningLink {
+    /// The first link of the driver has the number 1.
+    pub(super) number: u64,
     pub(super) frames: FrameSender,
     /// Number of bytes received, with length prefixes. The task updates it.
     pub(super) received_bytes: Arc<AtomicU64>,

@@ -72,7 +72,7 @@ impl SwarmPeer {
     }
 
     pub(super) async fn send(&self, to: PeerId, frame: impl Into<Bytes>) {
-        self.tell(NetworkCommand::Send { to, frame: frame.into() }).await;
+        self.tell(NetworkCommand::Send { to, frame: frame.into(), links_seen: u64::MAX }).await;
     }
 
     /// Dials another peer, and waits until both report the link.

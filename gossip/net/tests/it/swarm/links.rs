@@ -111,6 +111,16 @@ async fn peers_that_dial_each_other_at_once_get_one_link() {
 }
 
 #[tokio::test]
+async fn a_frame_that_was_made_before_a_link_began_is_not_sent_on_it() {
+    let (a, mut b) = SwarmPeer::pair().await;
+    for (frame, links_seen) in [("for an earlier link", 0), ("for this link", 1)] {
+        a.tell(gossip_net::swarm::NetworkCommand::Send { to: b.id(), frame: frame.into(), links_seen }).await;
+    }
+    let received = |event| if let NetworkEvent::Received { frame, .. } = event { Some(frame) } else { None };
+    assert_eq!(b.find("a frame", received).await, "for this link");
+}
+
+#[tokio::test]
 async fn an_idle_link_stays_up() {
     let config = || gossip_net::swarm::Config { silence_max: Duration::from_secs(1), ..config() };
     let (mut a, mut b) = (SwarmPeer::with(config()).await, SwarmPeer::with(config()).await);
