@@ -54,7 +54,7 @@ impl RunAge {
         RunAge { id, age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX) }
     }
 
-    /// How much older this run is than `other`.
+    /// The age of this run minus that of `other`.
     fn lead_ms(self, other: RunAge) -> i128 {
         i128::from(self.age_ms) - i128::from(other.age_ms)
     }

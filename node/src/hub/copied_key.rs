@@ -33,7 +33,7 @@ const RAISE_INTERVAL: Duration = Duration::from_secs(5);
 /// Stores an epoch above the given one, and returns it. Blocks, because it writes to the disk.
 pub(crate) type EpochRaiser = Box<dyn FnMut(Epoch) -> Result<Epoch, IdentityError> + Send>;
 
-/// What this peer knows about other runs with its key.
+/// The other runs that use the key of this peer.
 pub(crate) struct CopiedKey {
     statements: RunStatements,
     raise_epoch: EpochRaiser,

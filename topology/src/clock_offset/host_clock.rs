@@ -16,7 +16,7 @@ const DELAY_MAX_MS: u64 = 60_000;
 /// If the round trips fail, their pause doubles up to this number of summaries.
 const PAUSE_MAX: u32 = 64;
 
-/// What this peer knows about the clock of another host.
+/// The observations of the clock of another host.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct HostClock {
     round_trip: Option<ClockMeasurement>,

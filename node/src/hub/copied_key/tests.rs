@@ -50,7 +50,7 @@ fn visit(mut hubs: [&mut (Hub, Time); 2]) {
     }
 }
 
-/// What each run has done in the end, and the name that the third peer holds.
+/// The final decision of each run, and the name that the third peer holds.
 fn outcome(runs: &[(u64, u64)]) -> (Vec<&'static str>, u8) {
     let key = Keypair::generate_ed25519();
     let mut third = run(&Keypair::generate_ed25519(), 99, 0);
