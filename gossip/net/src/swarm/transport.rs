@@ -22,10 +22,13 @@ use super::secret_check::SecretCheck;
 use gossip::key_conflict::KeyConflict;
 use gossip::secret::{ClusterSecret, OPEN_PROLOGUE};
 
-/// Timeout for setting up a connection, from the first packet to the end of the handshakes. While a host is unreachable, TCP
+/// Timeout for one step of setting up a connection, such as the TCP connection with its size test. While a host is unreachable, TCP
 /// repeats the first packet after 1, 3 and 7 s. This timeout ends the dial before the long pause, and a new dial starts with
 /// short pauses again. So a host that is reachable again is usually noticed within three seconds.
 pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+
+/// Timeout for all steps of a link together. They take about four round trips, and a round trip over a satellite can take two seconds.
+const LINK_SETUP_MAX: Duration = HANDSHAKE_MAX.saturating_mul(2);
 
 /// A TCP transport. On each connection, the other side has proven that it has the private key of its peer id, and that it
 /// knows our secret. Incoming connections for requests go to `requests` and fail with [`TransportFailure::HandedOver`].
@@ -41,7 +44,7 @@ pub(super) fn transport(
         .upgrade(Version::V1Lazy)
         .authenticate(SecretCheck(noise(keypair, secret)?))
         .multiplex_ext(move |peer, _| run.multiplexer(peer))
-        .timeout(HANDSHAKE_MAX)
+        .timeout(LINK_SETUP_MAX)
         .map(move |(peer, muxer), endpoint| {
             if let Some(remote) = socket_address(endpoint.get_remote_address()).filter(|_| endpoint.is_listener()) {
                 paths.on_authenticated(remote);
@@ -72,7 +75,7 @@ pub(super) enum TransportFailure {
     /// The other side sent a wrong message in the Noise handshake.
     #[error("{0}")]
     Noise(String),
-    #[error("no answer within {HANDSHAKE_MAX:?}")]
+    #[error("no answer within {LINK_SETUP_MAX:?}")]
     Timeout,
     /// The other side is another run with our key.
     #[error(transparent)]

@@ -11,6 +11,7 @@ use libp2p::{Multiaddr, Transport, TransportError, tcp};
 
 use super::{MeshSocket, Paths};
 use crate::swarm::address::{multiaddr, socket_address};
+use crate::swarm::transport::HANDSHAKE_MAX;
 
 /// Dials and accepts TCP connections, and does their size test.
 pub(in crate::swarm) struct PathTransport {
@@ -41,16 +42,20 @@ impl Transport for PathTransport {
     fn dial(&mut self, address: Multiaddr, _: DialOpts) -> Result<Self::Dial, TransportError<io::Error>> {
         let valid = socket_address(&address).filter(|it| it.port() != 0 && !it.ip().is_unspecified());
         let (address, paths) = (valid.ok_or(TransportError::MultiaddrNotSupported(address))?, self.paths.clone());
-        Ok(async move { paths.test(paths.connect(address).await?, address).await }.boxed())
+        Ok(in_time(async move { paths.test(paths.connect(address).await?, address).await }).boxed())
     }
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<TransportEvent<Self::ListenerUpgrade, io::Error>> {
         Pin::new(&mut self.listeners).poll(cx).map(|event| {
             let paths = self.paths.clone();
             with_remote_zone(event)
-                .map_upgrade(|accepted| async move { paths.answer(accepted.await?.0.into()).await }.boxed())
+                .map_upgrade(|accepted| in_time(async move { paths.answer(accepted.await?.0.into()).await }).boxed())
         })
     }
+}
+
+async fn in_time(tested: impl Future<Output = io::Result<MeshSocket>>) -> io::Result<MeshSocket> {
+    tokio::time::timeout(HANDSHAKE_MAX, tested).await?
 }
 
 type ListenerEvent = TransportEvent<Ready<io::Result<tcp::tokio::TcpStream>>, io::Error>;
