@@ -86,7 +86,11 @@ impl Case {
     /// The required and the optional edges of the processes view in a mode.
     pub(super) fn processes(&self, mode: Mode) -> (&'static [Edge], &'static [Edge]) {
         match (self.expect(mode), self.processes) {
-            (Expect::Unseen { instead: [_, processes], .. }, _) => (processes, &[]),
+            (Expect::Unseen { instead: [_, processes], .. }, _) => match (mode, self.expect(Mode::NoConntrack)) {
+                // A scan can find a short connection while it is open. It then shows the edge that eBPF shows always.
+                (Mode::Bare, Expect::Unseen { instead: [_, by_ebpf], .. }) => (processes, by_ebpf),
+                _ => (processes, &[]),
+            },
             (_, Processes::Exactly(edges)) => (edges, &[]),
             (_, Processes::ByEbpf(edges)) if mode.has_ebpf() => (edges, &[]),
             (_, Processes::ByEbpf(edges) | Processes::Perhaps(edges)) => (&[], edges),
