@@ -252,7 +252,7 @@ impl Hub {
             if let Some((conflict, address)) = self.links.key_conflict.take() {
                 self.copied_key.on_conflict(self.now(), conflict, Some(address));
             }
-            // Frames for this link may still wait. They must leave before the next link begins, or they would count as its frames.
+            // Frames for this link may still wait. The hub sends them first, so that the next link does not get them.
             if has_link_ended {
                 return;
             }

@@ -84,7 +84,8 @@ pub async fn look_up_once(config: &Config) -> Vec<LookupStatus> {
 /// Looks up and registers names until `stop` is cancelled. Then removes this peer's registrations, within a second.
 ///
 /// Each successful lookup sends all its addresses to `found`, even if they are the same as before. The receiver knows
-/// which of the addresses are already dialled. A slow lookup also sends its first addresses before it ends. If the receiver is slow, the lookups wait for it. If the receiver is
+/// which of the addresses are already dialled. A slow lookup also sends its first addresses before it ends.
+/// If the receiver is slow, the lookups wait for it. If the receiver is
 /// dropped, the lookups of a name end when they next find addresses.
 pub async fn run(
     config: Config,

@@ -32,7 +32,7 @@ impl LocalRun {
     }
 }
 
-/// Starts Yamux, or fails with a [`KeyConflict`]. Contains the local run if the other end has the same key.
+/// Starts Yamux, or fails with a [`KeyConflict`]. The local run is set only if the other end has the same key.
 #[derive(Clone)]
 pub(super) struct SameKeyCheck(Option<LocalRun>);
 

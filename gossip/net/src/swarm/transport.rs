@@ -27,7 +27,7 @@ use gossip::secret::{ClusterSecret, OPEN_PROLOGUE};
 /// short pauses again. So a host that is reachable again is usually noticed within three seconds.
 pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 
-/// Timeout for all steps of a link together. They take about four round trips, and a round trip over a satellite can take two seconds.
+/// Timeout for all steps of a link together. They take about four round trips, and a slow path can need two seconds for each.
 const LINK_SETUP_MAX: Duration = HANDSHAKE_MAX.saturating_mul(2);
 
 /// A TCP transport. On each connection, the other side has proven that it has the private key of its peer id, and that it

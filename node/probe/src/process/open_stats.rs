@@ -11,7 +11,7 @@ use rustix::process::{Resource, getrlimit};
 /// Maximum number of open files. The kernel keeps a buffer of one page for each.
 const FILES_MAX: u64 = 128;
 
-/// The files take at most one in this number of the file descriptors that the peer may have.
+/// The limit of file descriptors, divided by this number, limits the open files too.
 const DESCRIPTORS_PART: u64 = 16;
 
 /// The open files by pid, each with whether it was read since the last call of [`Self::close_unused`].
