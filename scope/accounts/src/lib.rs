@@ -1,0 +1,1 @@
+//! The database of the hosted service: tenants, their tokens, and the processes of the service.

@@ -1,0 +1,1 @@
+//! The hosted service: one process that shows the maps of many tenants.
