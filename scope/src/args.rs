@@ -10,7 +10,7 @@ mod list;
 mod login;
 mod mesh;
 mod running_peer;
-mod service;
+mod systemd;
 mod time;
 mod web_page;
 
@@ -26,7 +26,7 @@ pub(crate) use login::{
     LOGIN_DURATION, LOGIN_DURATION_MAX, LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs,
 };
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
-pub(crate) use service::{InstallArgs, UninstallArgs};
+pub(crate) use systemd::{InstallArgs, UninstallArgs};
 
 /// A live map of your containers, processes and hosts, and of the connections between them
 ///

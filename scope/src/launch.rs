@@ -20,7 +20,7 @@ use crate::local_peer::LocalPeer;
 use crate::log;
 use crate::memory;
 use crate::run_file::RunFile;
-use crate::service;
+use crate::systemd;
 
 /// Number of threads for HTTP. The probes, the hub and the network have their own threads.
 const WORKERS: usize = 2;
@@ -140,7 +140,7 @@ where
         // The greeting follows the run file, because people and scripts may run the next command as soon as they see it. The task ends
         // with the peer at the latest.
         drop(tokio::spawn(greet(local_peer)));
-        if let Err(error) = service::report_ready() {
+        if let Err(error) = systemd::report_ready() {
             warn!(%error, "cannot tell systemd that this peer works, so systemd will stop it");
         }
     })

@@ -28,11 +28,11 @@ mod raw_terminal;
 mod run_file;
 mod secret;
 mod secret_file;
-mod service;
 mod size;
 mod status;
 mod stdout;
 mod stop;
+mod systemd;
 mod table;
 mod target;
 mod terminal_messages;
@@ -80,8 +80,8 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Exec(command) => return exec::exec(&command).map(ExitCode::from),
         CliCommand::Container(command) => container::container(command)?,
         CliCommand::Secret(SecretCommand::New(wanted)) => secret::new(&wanted)?,
-        CliCommand::Install(wanted) => service::install(&wanted)?,
-        CliCommand::Uninstall(wanted) => service::uninstall(&wanted)?,
+        CliCommand::Install(wanted) => systemd::install(&wanted)?,
+        CliCommand::Uninstall(wanted) => systemd::uninstall(&wanted)?,
         CliCommand::Version => version::version()?,
         CliCommand::Manual(wanted) => manual::write(&wanted.dir)?,
     }

@@ -15,7 +15,7 @@ use crate::run_file::RunFile;
 use crate::stdout::print_line;
 
 /// The service of the Debian package. `scope install` changes only the command.
-const SERVICE: &str = include_str!("service/scope.service");
+const SERVICE: &str = include_str!("systemd/scope.service");
 
 /// The command in [`SERVICE`].
 const COMMAND: &str = "/usr/bin/scope launch";
