@@ -80,6 +80,8 @@ export class MockControls {
     this.mock = mock;
     /** Whether the map needs a login, as in a closed mesh. */
     this.isClosed = false;
+    /** Whether the mock is a tenant of a service. */
+    this.isHosted = false;
     /** The highest level that this host allows. */
     this.limit = "exec";
     /** Whether the connection counts as encrypted. */
@@ -246,6 +248,7 @@ export class MockControls {
       expires: isLoggedIn ? "2027-01-20T10:00:00Z" : null,
       isEncrypted: this.isEncrypted,
       httpsPort: this.httpsPort,
+      hosted: this.isHosted,
     });
   }
 

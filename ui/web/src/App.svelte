@@ -9,7 +9,6 @@
   import Footer from "./views/Footer.svelte";
   import MapPane from "./views/MapPane.svelte";
   import Outdated from "./views/Outdated.svelte";
-  import Prose from "./views/Prose.svelte";
   import Toolbar from "./views/Toolbar.svelte";
   import TopBar from "./views/TopBar.svelte";
   import { panelWidth } from "./panels/width";
@@ -32,6 +31,7 @@
   /** Width that the details cover at the right of the map. The map is centred in the space beside them. */
   const covered = $derived(session.card ? panelWidth(pageWidth) : 0);
 
+  const { isHosted } = $derived(account);
   const isTable = $derived(session.state.view.table.isOpen);
   /** The map, if the user can see it. */
   const shownMap = $derived(isTable ? undefined : map);
@@ -172,10 +172,10 @@
           <Outdated />
         {/await}
       {/if}
-      <MapPane {session} {theme} {covered} nowMs={peerNowMs} bind:map />
+      <MapPane {session} {theme} {isHosted} {covered} nowMs={peerNowMs} bind:map />
       {#if session.peersOpen}
         {#await import("./panels/PeersPanel.svelte") then { default: PeersPanel }}
-          <PeersPanel {session} {covered} nowMs={peerNowMs} onclose={closePeers} />
+          <PeersPanel {session} {isHosted} {covered} nowMs={peerNowMs} onclose={closePeers} />
         {:catch}
           <Outdated />
         {/await}
@@ -189,7 +189,15 @@
       {/if}
       {#if session.state.link.status === "lost"}
         <p class="stale" role="alert">
-          <Prose text={session.isRefused ? strings.refusedMap : strings.staleMap} />
+          {#if session.isRefused}
+            {#await import("./views/RefusedMap.svelte") then { default: RefusedMap }}
+              <RefusedMap {isHosted} />
+            {:catch}
+              {strings.staleMap}
+            {/await}
+          {:else}
+            {strings.staleMap}
+          {/if}
         </p>
       {/if}
     </main>
@@ -205,7 +213,7 @@
 </div>
 {#if helpOpen}
   {#await import("./views/HelpDialog.svelte") then { default: HelpDialog }}
-    <HelpDialog bind:open={helpOpen} />
+    <HelpDialog {isHosted} bind:open={helpOpen} />
   {:catch}
     <Outdated />
   {/await}

@@ -17,7 +17,14 @@ import { strings } from "./strings";
 /** Interval of the check whether the login is still valid. */
 const STATUS_INTERVAL_MS = 60_000;
 
-const SHUT_OUT: LoginStatus = { level: null, id: "", expiresMs: null, isSecure: false, httpsPort: 0 };
+const SHUT_OUT: LoginStatus = {
+  level: null,
+  id: "",
+  expiresMs: null,
+  isSecure: false,
+  httpsPort: 0,
+  isHosted: false,
+};
 
 export class Account {
   /** `null` until the peer has answered, and for peers without logins. */
@@ -37,9 +44,11 @@ export class Account {
   );
   /** Whether this browser may not even see the map. */
   readonly isShutOut = $derived(this.status !== null && this.status.level === null);
+  /** Whether a service hosts this page. Then nobody can control hosts here. */
+  readonly isHosted = $derived(this.status?.isHosted === true);
   /** The address of this page over HTTPS, if the peer accepts logins only there. Otherwise empty. */
   readonly httpsAddress = $derived(
-    this.status === null || this.mayLogIn(this.status)
+    this.status === null || this.isHosted || this.mayLogIn(this.status)
       ? ""
       : httpsAddress(location.href, this.status.httpsPort, this.unused),
   );

@@ -84,10 +84,6 @@ export const strings = {
   retryIn: (seconds: number): string => (seconds > 0 ? `Reconnecting in ${seconds} s` : "Reconnecting…"),
   retryNow: "Retry now",
   staleMap: "Connection lost. This is the last map received.",
-  refusedMap:
-    "The peer answers, but it does not send the map. If a reverse proxy is in between, it must pass on the header `Host`, " +
-    "and " +
-    "WebSockets or event streams. An HTTPS proxy in a container or on another machine must be named with `--trusted-proxy`.",
 
   hosts: (hosts: number): string => plural(hosts, "host", "hosts"),
   hostsSilent: (silent: number, hosts: number): string =>
@@ -119,7 +115,7 @@ export const strings = {
   loginButton: "Log in",
   loginUnreadable: "This is not a login link.",
   loginInsecure: "The login was not used, because this connection is not encrypted.",
-  loginFailed: "The login did not work. Create a new link with `sudo scope login`.",
+  loginFailed: "The login did not work. Use a new link.",
 
   /** What a parent is, by its topology. */
   parentKinds: {

@@ -5,7 +5,7 @@ import { LiveNodes } from "../src/model/live";
 import type { Diff } from "../src/model/protocol";
 import { detailUrl, liveUrl } from "../src/net/api";
 import { LiveStream, SILENCE_MAX_MS } from "../src/net/live";
-import { retryDelayMs } from "../src/net/retry";
+import { QUICK_ATTEMPTS, retryDelayMs } from "../src/net/retry";
 import { finish } from "./fixtures";
 
 class FakeSocket {
@@ -85,24 +85,24 @@ test("after a break, the stream continues from the last message", async () => {
   await vi.waitFor(() => expect(log.length).toBe(3));
   last().close();
   vi.advanceTimersByTime(1000);
-  expect(log).toEqual(["up", { position: "a.7" }, { position: "a.8" }, "lost, 1000 ms"]);
+  expect(log).toEqual(["up", { position: "a.7" }, { position: "a.8" }, "lost, 500 ms"]);
   expect(FakeSocket.all.map(({ url }) => url)).toEqual([
     "ws://peer/api/live?t=2s",
     "ws://peer/api/live?t=2s&since=a.8",
   ]);
 });
 
-test("the delays grow while the peer is away", async () => {
+test("the first delays are short, and then they grow while the peer is away", async () => {
   const { log } = connect();
-  last().close();
-  await vi.waitFor(() => expect(log).toEqual(["lost, 1000 ms"]));
-  vi.advanceTimersByTime(1000);
-  last().close();
-  await vi.waitFor(() => expect(log).toEqual(["lost, 1000 ms", "lost, 2000 ms"]));
-  vi.advanceTimersByTime(2000);
+  const delays = [...Array<number>(QUICK_ATTEMPTS).fill(500), 1000, 2000];
+  for (const [attempt, delay] of delays.entries()) {
+    last().close();
+    await vi.waitFor(() => expect(log.slice(attempt)).toEqual([`lost, ${delay} ms`]));
+    vi.advanceTimersByTime(delay);
+  }
   last().onopen?.();
   last().close();
-  expect(log.slice(2)).toEqual(["up", "lost, 1000 ms"]);
+  expect(log.slice(delays.length)).toEqual(["up", "lost, 500 ms"]);
 });
 
 test("if the WebSocket does not open, the stream uses events", async () => {
@@ -117,14 +117,14 @@ test("if the WebSocket does not open, the stream uses events", async () => {
   const { log } = connect();
   last().close();
   await vi.waitFor(() => expect(log.length).toBe(4));
-  expect(log).toEqual(["up without socket", { position: "a.1" }, { position: "a.2" }, "lost, 1000 ms"]);
+  expect(log).toEqual(["up without socket", { position: "a.1" }, { position: "a.2" }, "lost, 500 ms"]);
 });
 
 test("an invalid message makes the stream reconnect", async () => {
   const { log } = connect();
   last().onopen?.();
   await last().send("{");
-  await vi.waitFor(() => expect(log).toEqual(["up", "lost, 1000 ms"]));
+  await vi.waitFor(() => expect(log).toEqual(["up", "lost, 500 ms"]));
   vi.advanceTimersByTime(1000);
   expect(FakeSocket.all.length).toBe(2);
 });

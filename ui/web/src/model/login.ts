@@ -19,6 +19,8 @@ export interface LoginStatus {
   isSecure: boolean;
   /** Port for HTTPS. 0 if the peer does not tell it. */
   httpsPort: number;
+  /** Whether a service hosts this page. A service only shows the map, and its logins are invitations. */
+  isHosted: boolean;
 }
 
 /** A login in the hash of the URL. */
@@ -45,6 +47,7 @@ export function parseLoginStatus(raw: unknown): LoginStatus | null {
       expiresMs: timestamp(f["expires"]),
       isSecure: f["isEncrypted"] === true,
       httpsPort: wholeNumber(f["httpsPort"]),
+      isHosted: f["hosted"] === true,
     }
   );
 }

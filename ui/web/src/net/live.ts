@@ -1,7 +1,7 @@
 /** The stream of the map. It reconnects with growing delays until it is closed, and then continues where it was. */
 import { fields, text } from "../model/parse";
 import { openEvents, openSocket, type Connect, type Connection } from "./connection";
-import { retryDelayMs } from "./retry";
+import { mapRetryDelayMs } from "./retry";
 
 /**
  * A connection can die without an event, for example while a laptop sleeps, and scripts cannot see pings. So a connection is replaced
@@ -111,7 +111,7 @@ export class LiveStream {
 
   private lost(): void {
     this.connection = null;
-    const delay = retryDelayMs(this.attempt, Math.random());
+    const delay = mapRetryDelayMs(this.attempt, Math.random());
     this.attempt += 1;
     this.timer = setTimeout(() => this.connect(openSocket), delay);
     this.events.onLost(Date.now() + delay);

@@ -3,7 +3,8 @@
  * host, so web servers in containers of this host would get the token.
  */
 
-const KEY = "scope.token";
+/** The tenants of a service share one origin, and so one storage. Each path has its own token. */
+const KEY = `scope.token${new URL(".", document.baseURI).pathname.slice(0, -1)}`;
 
 /**
  * The name of the WebSocket protocol that carries the token begins with this text. The token follows. Kubernetes uses

@@ -195,7 +195,7 @@
           {/if}
         </div>
       {/if}
-      {#if target && !isDemo && detail.status === "shown"}
+      {#if target && !isDemo && !account.isHosted && detail.status === "shown"}
         <ActionBar
           {target}
           {jobs}

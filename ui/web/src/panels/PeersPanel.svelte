@@ -9,13 +9,15 @@
 
   interface Props {
     session: Session;
+    /** Whether a service hosts the page. */
+    isHosted: boolean;
     /** The current time by the peer's clock. */
     nowMs: number;
     /** Width in pixels that the details panel covers at the right. */
     covered: number;
     onclose: () => void;
   }
-  let { session, nowMs, covered, onclose }: Props = $props();
+  let { session, isHosted, nowMs, covered, onclose }: Props = $props();
 
   const OPENER = "peers-button";
 
@@ -33,7 +35,7 @@
   }
 
   function way(peer: MeshPeer): string {
-    if (peer.isSelf) return panelStrings.thisPeer;
+    if (peer.isSelf) return isHosted ? panelStrings.thisService : panelStrings.thisPeer;
     if (!peer.link) return peer.liveness === "live" ? panelStrings.relayed : "";
     return peer.link.incoming ? panelStrings.incoming : panelStrings.outgoing;
   }

@@ -120,6 +120,7 @@ export const panelStrings = {
   liveness: { live: "live", suspect: "suspect", gone: "gone" },
   lastContact: (age: string): string => `last contact ${age} ago`,
   thisPeer: "this peer",
+  thisService: "this service",
   relayed: "via other peers",
   incoming: "incoming",
   outgoing: "outgoing",

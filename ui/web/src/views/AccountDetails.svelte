@@ -4,6 +4,7 @@
   import type { LoginStatus } from "../model/login";
   import { viewStrings } from "./strings";
   import LoginForm from "./LoginForm.svelte";
+  import Prose from "./Prose.svelte";
 
   let { account, status }: { account: Account; status: LoginStatus } = $props();
   const { level } = $derived(status);
@@ -18,10 +19,11 @@
       <dd>{formatDate(status.expiresMs)}</dd>
     {/if}
     {#if status.id !== ""}
-      <dt>{viewStrings.loginId}</dt>
+      <dt>{account.isHosted ? viewStrings.invitationId : viewStrings.loginId}</dt>
       <dd><code>{status.id}</code></dd>
     {/if}
   </dl>
+  {#if account.isHosted}<p><Prose text={viewStrings.invitationNote} /></p>{/if}
   {#if status.id !== ""}
     <button type="button" class="button" onclick={() => account.logOut()}>{viewStrings.logout}</button>
   {:else}

@@ -4,16 +4,21 @@
   import { disabledSources, sourceProblems } from "../model/sources";
   import type { Session } from "../session.svelte";
   import Icon from "./Icon.svelte";
+  import Prose from "./Prose.svelte";
 
   interface Props {
     session: Session;
+    /** Whether a service hosts the page. */
+    isHosted: boolean;
     /** Width in pixels that a panel covers at the right. */
     covered: number;
   }
-  let { session, covered }: Props = $props();
+  let { session, isHosted, covered }: Props = $props();
 
   const name = $derived(session.title || session.state.view.topologyId);
   const probes = $derived(session.state.probes ?? []);
+  /** A service observes no host itself, so it can have none. */
+  const needsHost = $derived(isHosted && session.state.probes?.length === 0);
   const problems = $derived(sourceProblems(probes));
   const disabled = $derived(disabledSources(probes));
   const hidden = $derived(session.topology?.filteredCount ?? 0);
@@ -22,14 +27,19 @@
 <div class="free" style:padding-inline-end="{covered}px">
   <div class="empty" role="status">
     <span class="mark"><Icon name="map" size={26} /></span>
-    <h2>{viewStrings.emptyTitle(name)}</h2>
+    <h2>{needsHost ? viewStrings.noHostTitle : viewStrings.emptyTitle(name)}</h2>
     {#if session.hiddenCount > 0}
       <p>{viewStrings.emptySearch(session.hiddenCount)}</p>
       <button type="button" class="button" onclick={() => session.setOnlyFound(false)}
         >{viewStrings.showAll}</button
       >
     {/if}
-    {#if probes.length === 0}<p>{viewStrings.emptyNoProbes}</p>{/if}
+    {#if needsHost}
+      <p><Prose text={viewStrings.noHostHow} /></p>
+      <p>{viewStrings.noHostToken}</p>
+    {:else if probes.length === 0}
+      <p>{viewStrings.emptyNoProbes}</p>
+    {/if}
     {#if hidden > 0}<p>{viewStrings.emptyHidden(hidden)}</p>{/if}
     {#if problems.length > 0}
       <ul>

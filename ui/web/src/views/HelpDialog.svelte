@@ -8,11 +8,14 @@
 
   interface Props {
     open: boolean;
+    /** Whether a service hosts the page. Then it has no terminals. */
+    isHosted: boolean;
   }
-  let { open = $bindable() }: Props = $props();
+  let { open = $bindable(), isHosted }: Props = $props();
 
   const LEGENDS = ["connections", "traffic"] as const;
 
+  const keys = $derived([...helpStrings.keys, ...(isHosted ? [] : helpStrings.terminalKeys)]);
   let dialog = $state<HTMLDialogElement>();
 
   $effect(() => {
@@ -38,7 +41,7 @@
       <section>
         <h3>{helpStrings.helpKeys}</h3>
         <dl>
-          {#each helpStrings.keys as [key, what] (key)}<dt><kbd>{key}</kbd></dt>
+          {#each keys as [key, what] (key)}<dt><kbd>{key}</kbd></dt>
             <dd>{what}</dd>{/each}
         </dl>
       </section>

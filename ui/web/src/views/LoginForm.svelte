@@ -12,6 +12,11 @@
   let { account }: Props = $props();
 
   let pasted = $state("");
+  const how = $derived.by(() => {
+    if (account.isHosted) return viewStrings.invitationHow;
+    return account.isShutOut ? viewStrings.loginHowView : viewStrings.loginHow;
+  });
+  const label = $derived(account.isHosted ? viewStrings.invitationPaste : viewStrings.loginPaste);
 
   async function submit(event: SubmitEvent): Promise<void> {
     event.preventDefault();
@@ -30,14 +35,14 @@
   <p><a href={account.httpsAddress}>{account.httpsAddress.replace(/#.*/, "")}</a></p>
   <p class="note"><Prose text={viewStrings.loginHttpsNote} /></p>
 {:else}
-  <p><Prose text={account.isShutOut ? viewStrings.loginHowView : viewStrings.loginHow} /></p>
+  <p><Prose text={how} /></p>
   <form onsubmit={submit}>
     <!-- A password field, so that the login is not visible on a shared screen and the browser does not suggest it again. -->
     <input
       class="field"
       type="password"
-      aria-label={viewStrings.loginPaste}
-      placeholder={viewStrings.loginPaste}
+      aria-label={label}
+      placeholder={label}
       autocomplete="off"
       bind:value={pasted}
     />

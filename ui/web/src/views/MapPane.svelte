@@ -12,6 +12,8 @@
   interface Props {
     session: Session;
     theme: Theme;
+    /** Whether a service hosts the page. */
+    isHosted: boolean;
     /** Width in pixels that a panel covers at the right. */
     covered: number;
     /** The current time by the peer's clock. */
@@ -19,7 +21,7 @@
     /** The map, for the keyboard shortcuts of the page. */
     map?: MapView | undefined;
   }
-  let { session, theme, covered, nowMs, map = $bindable() }: Props = $props();
+  let { session, theme, isHosted, covered, nowMs, map = $bindable() }: Props = $props();
 
   /** Distance between the pointer and the tooltip, in pixels. */
   const TIP_GAP = 12;
@@ -226,7 +228,7 @@
   <p class="hidden-visually" role="status">{tip}</p>
   {#if loaded && empty}
     {#await import("./EmptyState.svelte") then { default: EmptyState }}
-      <EmptyState {session} {covered} />
+      <EmptyState {session} {isHosted} {covered} />
     {:catch}
       <Outdated />
     {/await}

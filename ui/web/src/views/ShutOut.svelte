@@ -10,7 +10,7 @@
 </script>
 
 <main aria-labelledby="shut-out">
-  <h2 id="shut-out">{viewStrings.loginShutOut}</h2>
+  <h2 id="shut-out">{account.isHosted ? viewStrings.invitationShutOut : viewStrings.loginShutOut}</h2>
   <LoginForm {account} />
 </main>
 

@@ -30,9 +30,9 @@ export const helpStrings = {
     ["v", "switch between the map and the table"],
     ["tab", "go to the next node; enter opens it"],
     ["d", "go to the open details"],
-    ["ctrl+f6", "leave a terminal"],
     ["?", "show this help"],
   ],
+  terminalKeys: [["ctrl+f6", "leave a terminal"]],
   searches: [
     ["redis", "text in names, images, hosts, commands and labels"],
     ['"web"', "the same as a whole word, so not web-2"],

@@ -19,11 +19,25 @@ export const viewStrings = {
   loginHowView: "Run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
   loginShutOut: "This mesh shows its map only after a login",
   loginPaste: "Login link",
+  invitationHow: "Ask the people who run this service for an invitation. Open its link, or paste it here.",
+  invitationShutOut: "You need an invitation to see this map",
+  invitationPaste: "Invitation link",
+  invitationId: "Invitation ID",
+  invitationNote:
+    "This service only shows the map. Operators control hosts with `scope open` on their own machine.",
   logout: "Log out",
   loginHttps:
     "This connection is not encrypted. Everybody in the network could read your login. Use the encrypted page:",
   loginHttpsNote:
     "The browser warns about the certificate, because the peer has created it itself. Compare its fingerprint with the one that `sudo scope login` prints.",
+  refusedMap:
+    "The peer answers, but it does not send the map. If a reverse proxy is in between, it must pass on the header `Host`, " +
+    "and WebSockets or event streams. An HTTPS proxy in a container or on another machine must be named with `--trusted-proxy`.",
+  refusedHostedMap:
+    "The service answers, but it does not send the map. Too many browsers may show this map, or a proxy blocks WebSockets and event streams.",
+  noHostTitle: "No host is connected",
+  noHostHow: "Run this command on each host: `sudo scope launch --service-token=…`",
+  noHostToken: "The people who run this service can give you the token.",
   emptyTitle: (topology: string): string => `Nothing to show in ${topology}`,
   emptyNoProbes: "No host has sent data yet. After a start this takes a few seconds.",
   emptyHidden: (nodes: number): string =>

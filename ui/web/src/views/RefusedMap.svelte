@@ -1,0 +1,9 @@
+<!-- Says why a peer may answer without sending the map. -->
+<script lang="ts">
+  import Prose from "./Prose.svelte";
+  import { viewStrings } from "./strings";
+
+  let { isHosted }: { isHosted: boolean } = $props();
+</script>
+
+<Prose text={isHosted ? viewStrings.refusedHostedMap : viewStrings.refusedMap} />
