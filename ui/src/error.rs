@@ -9,6 +9,7 @@ use topology::ViewKind;
 use topology::search::SearchError;
 
 use crate::control::ControlError;
+use crate::hosted::InvitationError;
 use crate::logins::AccessError;
 use crate::remote::PeerUnreachable;
 
@@ -92,6 +93,8 @@ pub(crate) enum ApiError {
     #[error("{0}{hint}", hint = for_scripts(.0))]
     Access(#[from] AccessError),
     #[error(transparent)]
+    Invitation(#[from] InvitationError),
+    #[error(transparent)]
     Control(#[from] ControlError),
 }
 
@@ -149,6 +152,7 @@ impl ApiError {
             Self::Control(ControlError::NotPossible(_)) => StatusCode::CONFLICT,
             Self::Control(ControlError::Failed(_)) => StatusCode::INTERNAL_SERVER_ERROR,
             Self::Access(error) => error.status(),
+            Self::Invitation(error) => error.status(),
         }
     }
 }

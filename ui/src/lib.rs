@@ -53,6 +53,7 @@ mod forward;
 mod gauges;
 mod host_api;
 mod host_check;
+pub mod hosted;
 mod live;
 mod login_api;
 mod logins;
@@ -82,6 +83,8 @@ use ipnet::IpNet;
 use tokio::sync::{mpsc, watch};
 use topology::Cluster;
 use topology::sums::SummedAddresses;
+
+use server_state::ServerLimits;
 
 pub use assets::has_page;
 pub use audit::AuditLog;
@@ -130,6 +133,7 @@ pub struct App {
     fetched_gauges: Option<mpsc::Sender<FetchedGauges>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
+    limits: ServerLimits,
 }
 
 impl App {
@@ -156,6 +160,7 @@ impl App {
             fetched_gauges: None,
             viewed_at: watch::Sender::default(),
             clock_requests: None,
+            limits: ServerLimits::default(),
         }
     }
 

@@ -43,6 +43,9 @@ pub(crate) struct LoginStatus {
     /// Whether logins above the level `view` are accepted on this connection.
     is_encrypted: bool,
     https_port: Option<u16>,
+    /// Whether this is the page of a hosted service, which has no controls.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    hosted: bool,
 }
 
 /// `GET /api/login`.
@@ -63,7 +66,16 @@ pub(crate) async fn status(
         expires: login.map(|login| login.expires),
         is_encrypted: caller.source.is_private(&server.proxies, &request.headers),
         https_port: server.https.as_ref().map(|https| https.port),
+        hosted: false,
     }))
+}
+
+/// `GET /api/login` on the hosted service.
+pub(crate) async fn hosted_status(
+    server: State<Arc<ServerState>>,
+    request: Parts,
+) -> Result<Json<LoginStatus>, ApiError> {
+    status(server, request).await.map(|Json(status)| Json(LoginStatus { hosted: true, ..status }))
 }
 
 #[derive(Deserialize)]

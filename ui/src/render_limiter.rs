@@ -5,21 +5,16 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
 
-/// Maximum number of requests that render at the same time. Further requests wait for a permit, and fail if they time
-/// out before they get one.
-const RENDERS_MAX: usize = 4;
-
-/// Limits the number of requests that render at the same time.
+/// Limits the number of requests that render at the same time. Further requests wait for a permit, and fail if they time out before
+/// they get one.
 #[derive(Debug)]
 pub(crate) struct RenderLimiter(Semaphore);
 
-impl Default for RenderLimiter {
-    fn default() -> Self {
-        Self(Semaphore::new(RENDERS_MAX))
-    }
-}
-
 impl RenderLimiter {
+    pub(crate) fn new(renders_max: usize) -> Self {
+        Self(Semaphore::new(renders_max))
+    }
+
     /// Waits for a permit and runs `work`.
     pub(crate) async fn run<R>(&self, work: impl FnOnce() -> R) -> R {
         let _turn = self.0.acquire().await.expect("the semaphore is never closed");

@@ -21,6 +21,7 @@ use crate::clock::round_trips;
 use crate::error::{ApiError, quoted};
 use crate::forward::forward_to_host;
 use crate::host_check::check_host;
+use crate::hosted::InvitationError;
 use crate::logins::{RequiredLevel, require};
 use crate::server_state::ServerState;
 use crate::{api, assets, gauges, host_api, login_api, metrics, summed_addresses, terminal, weave_scope};
@@ -68,6 +69,47 @@ pub(crate) fn router(server: Arc<ServerState>) -> Router {
         .layer(map_response(add_security_headers))
         .layer(from_fn_with_state(server.clone(), measure))
         .with_state(server)
+}
+
+/// The routes of one tenant of the hosted service. It has no route that acts on a host. It answers under any host name, because DNS
+/// rebinding does not give a page the login.
+pub(crate) fn tenant_router(server: Arc<ServerState>) -> Router {
+    let controls = ["/api/hosts/{*path}", "/api/control/{*path}", "/api/pipe/{*path}"];
+    let logins = ["/api/logins", "/api/logins/revoked"];
+    let routes = controls
+        .into_iter()
+        .chain(logins)
+        .fold(map_routes(&server), |routes, path| routes.route(path, any(only_shows)));
+    routes
+        .route("/api/login", get(login_api::hosted_status))
+        .route("/healthz", get(api::health))
+        .method_not_allowed_fallback(wrong_method)
+        .fallback(api::missing)
+        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .layer(from_fn(limit))
+        .layer(from_fn_with_state(server.clone(), measure))
+        .with_state(server)
+}
+
+/// The routes of the hosted service for requests without a login. They are the same for all tenants.
+pub(crate) fn public_router(server: Arc<ServerState>) -> Router {
+    let routes = Router::new().route("/", get(assets::page)).route("/{*path}", get(assets::asset));
+    let closed = ["/api", "/api/{*path}", "/metrics", "/healthz"];
+    let routes = routes.route_layer(CompressionLayer::new());
+    let routes = closed.into_iter().fold(routes, |routes, path| routes.route(path, any(needs_invitation)));
+    routes
+        .route("/api/login", get(login_api::hosted_status))
+        .method_not_allowed_fallback(wrong_method)
+        .fallback(api::missing)
+        .with_state(server)
+}
+
+async fn only_shows() -> ApiError {
+    InvitationError::OnlyShows.into()
+}
+
+async fn needs_invitation() -> ApiError {
+    InvitationError::Missing.into()
 }
 
 /// The map, and the page. Only the page needs no login.
@@ -150,7 +192,7 @@ async fn limit(request: Request, next: Next) -> Result<Response, ApiError> {
     answer.map_err(|_| ApiError::TimedOut(REQUEST_DEADLINE.as_secs()))
 }
 
-async fn add_security_headers(mut response: Response) -> Response {
+pub(crate) async fn add_security_headers(mut response: Response) -> Response {
     for (name, value) in HEADERS {
         response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
     }

@@ -19,7 +19,7 @@ use crate::connection::Connections;
 use crate::remote::IncomingStream;
 use crate::server_state::ServerState;
 use crate::source::Source;
-use crate::{App, gauges, router};
+use crate::{App, ClockRequests, gauges, router};
 
 /// Time for unfinished answers and close frames at shutdown. Sending an answer from memory takes far less. The whole peer
 /// must end within two seconds, and its probes need part of that time.
@@ -85,19 +85,31 @@ pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: Cancella
         () = accept_network(&http, tls.as_ref(), &connections) => {}
         () = accept_local(local.as_ref(), &connections) => {}
         () = accept_peers(peers, &connections) => {}
-        () = sweep(&server) => {}
-        () = gauges::follow_demand(&server) => {}
-        () = round_trips::measure_requested(&server, clock_requests) => {}
+        () = maintain(&server, clock_requests) => {}
     }
     drop((http, local));
+    finish(&server).await;
+    Ok(())
+}
+
+/// Does the work that no request starts: removes unused views, fetches gauges and measures clocks. Runs until it is dropped.
+pub(crate) async fn maintain(server: &Arc<ServerState>, clock_requests: Option<ClockRequests>) {
+    tokio::select! {
+        () = sweep(server) => {}
+        () = gauges::follow_demand(server) => {}
+        () = round_trips::measure_requested(server, clock_requests) => {}
+    }
+}
+
+/// Waits a short time for the connections of a stopped server.
+pub(crate) async fn finish(server: &ServerState) {
     server.tasks.close();
     if timeout(GRACE, server.tasks.wait()).await.is_err() {
         warn!(left = server.tasks.len(), "some connections did not end in time");
     }
-    Ok(())
 }
 
-fn acceptor(tls: &Tls) -> Result<TlsAcceptor, CertificateError> {
+pub(crate) fn acceptor(tls: &Tls) -> Result<TlsAcceptor, CertificateError> {
     let unusable = |error: rustls::Error| CertificateError::Unusable(error.to_string());
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut config = rustls::ServerConfig::builder_with_provider(provider)
@@ -119,7 +131,7 @@ async fn sweep(server: &ServerState) {
     }
 }
 
-async fn accept_network(listener: &TcpListener, tls: Option<&TlsAcceptor>, connections: &Connections) {
+pub(crate) async fn accept_network(listener: &TcpListener, tls: Option<&TlsAcceptor>, connections: &Connections) {
     loop {
         match listener.accept().await {
             Ok((stream, from)) => match connections.place(Client::at(from.ip())) {

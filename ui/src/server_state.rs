@@ -37,6 +37,9 @@ use crate::{App, MeshReport, PeerAbout};
 /// Maximum number of open connections, without WebSockets. A browser uses up to six.
 const CONNECTIONS_MAX: usize = 1024;
 
+/// Maximum number of requests that render at the same time.
+const RENDERS_MAX: usize = 4;
+
 /// Maximum number of API requests that are being answered. Each needs up to 400 KB of memory, most of it for compression.
 const ANSWERS_MAX: usize = 64;
 
@@ -50,6 +53,23 @@ pub(crate) const LOGS_PER_PEER_MAX: usize = 32;
 /// Maximum number of other peers that get the gauges of this host. Each needs about 400 KB of memory, most of it for compression.
 /// This is half of the connections that the peers in one network can open, so that terminals and controls always get one.
 const GAUGE_READERS_MAX: usize = 32;
+
+/// The limits that differ between a peer and the parts of the [hosted service](crate::hosted).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ServerLimits {
+    /// Open connections, without WebSockets.
+    pub(crate) connections: usize,
+    /// Open WebSockets and event streams.
+    pub(crate) sockets: usize,
+    /// Requests that render at the same time.
+    pub(crate) renders: usize,
+}
+
+impl Default for ServerLimits {
+    fn default() -> Self {
+        Self { connections: CONNECTIONS_MAX, sockets: SOCKETS_MAX, renders: RENDERS_MAX }
+    }
+}
 
 /// State that all handlers share.
 pub(crate) struct ServerState {
@@ -114,7 +134,17 @@ impl ServerState {
 
     pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
         let App {
-            about, cluster, peers, registry, access, controls, summed_addresses, fetched_gauges, viewed_at, ..
+            about,
+            cluster,
+            peers,
+            registry,
+            access,
+            controls,
+            summed_addresses,
+            fetched_gauges,
+            viewed_at,
+            limits,
+            ..
         } = app;
         let Controls { host, peers: peer_streams, operator, audit, .. } = controls;
         let logins = Logins {
@@ -139,9 +169,9 @@ impl ServerState {
             cluster,
             peers,
             metrics,
-            renders: RenderLimiter::default(),
-            sockets: FairLimit::new(SOCKETS_MAX),
-            connections: FairLimit::new(connections_max()),
+            renders: RenderLimiter::new(limits.renders),
+            sockets: FairLimit::new(limits.sockets),
+            connections: FairLimit::new(within_file_limit(limits.connections)),
             answers: FairLimit::new(ANSWERS_MAX),
             logs: FairLimit::new(LOGS_MAX),
             gauge_readers: FairLimit::new(GAUGE_READERS_MAX),
@@ -167,9 +197,9 @@ impl ServerState {
 
 /// Connections may use a quarter of the files that this process can open. Otherwise one client could use up the files before it
 /// reaches the limit of connections.
-fn connections_max() -> usize {
+fn within_file_limit(connections: usize) -> usize {
     let files = getrlimit(Resource::Nofile).current.and_then(|files| usize::try_from(files).ok());
-    files.map_or(CONNECTIONS_MAX, |files| CONNECTIONS_MAX.min(files / 4))
+    files.map_or(connections, |files| connections.min(files / 4))
 }
 
 impl fmt::Debug for ServerState {

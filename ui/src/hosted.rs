@@ -1,0 +1,167 @@
+//! The web server of the hosted service, which shows the maps of many tenants on one port.
+//!
+//! ```text
+//! port ─▶ Front ─▶ the caller's router ─▶ Front::admit ─┬─ no login ──────────────▶ the files of the page
+//!                  finds the tenant                     └─ login of this tenant ──▶ TenantSite: the routes of a peer
+//! ```
+//!
+//! Each [`TenantSite`] has the whole state of a server for itself: cluster, caches, live views and limits. The [`Front`] has no
+//! cluster. So no handler can reach the data of a second tenant.
+
+mod invitation;
+mod tenant_site;
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{LoginId, LoginKey};
+use axum::Router;
+use axum::extract::Request;
+use axum::http::Extensions;
+use axum::middleware::map_response;
+use axum::response::{IntoResponse as _, Response};
+use hyper::service::Service as _;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::service::TowerToHyperService;
+use ipnet::IpNet;
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, watch};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use invitation::InvitationError;
+pub use tenant_site::{TenantSite, TenantSiteConfig};
+
+use crate::client::Client;
+use crate::connection::{Connections, RequestConnection};
+use crate::error::ApiError;
+use crate::logins::credentials;
+use crate::remote::ByteStream;
+use crate::server_state::ServerState;
+use crate::source::Source;
+use crate::{Access, App, CertificateError, PeerAbout, Registry, Tls, router, server};
+
+/// Maximum number of open connections of all tenants, without WebSockets.
+const CONNECTIONS_MAX: usize = 8192;
+
+/// Delay of the answer to a client that keeps sending refused logins. Each check of a signature takes time from all tenants.
+const GUESSING_PAUSE: Duration = Duration::from_secs(1);
+
+/// Accepts the connections of all tenants, and answers everything that needs no tenant.
+pub struct Front {
+    /// A server without hosts, in which nobody can log in.
+    public: Arc<ServerState>,
+    public_routes: Router,
+    tls: Option<TlsAcceptor>,
+}
+
+/// The sender of a request, after the headers of trusted proxies were considered.
+#[derive(Clone, Copy, Debug)]
+pub struct Sender {
+    /// Its address, or the first address of its IPv6 network.
+    pub address: IpAddr,
+    /// Whether it has used HTTPS.
+    pub is_https: bool,
+    /// Whether it has used HTTPS, or runs on this machine.
+    pub is_private: bool,
+}
+
+impl Front {
+    /// Creates a front that ends when `stop` is cancelled.
+    ///
+    /// # Errors
+    /// If the certificate cannot be used.
+    pub fn new(
+        tls: Option<&Tls>,
+        trusted_proxies: Vec<IpNet>,
+        stop: CancellationToken,
+    ) -> Result<Self, CertificateError> {
+        let about = PeerAbout { id: String::new(), hostname: String::new(), version: env!("CARGO_PKG_VERSION") };
+        let (cluster, peers) = (watch::channel(Default::default()).1, watch::channel(Arc::default()).1);
+        let access = Access { host_names: Vec::new(), trusted_proxies };
+        let mut app = App::new(about, cluster, peers, Registry::default(), access);
+        app.controls.view_without_login = false;
+        app.limits.connections = CONNECTIONS_MAX;
+        let public = Arc::new(ServerState::new(app, None, stop));
+        let tls = tls.map(server::acceptor).transpose()?;
+        Ok(Self { public_routes: router::public_router(public.clone()), public, tls })
+    }
+
+    /// Passes all requests to `routes` until the front is stopped. `from_processes` are authenticated connections of other processes
+    /// of the service. They count as a trusted proxy.
+    pub async fn serve(
+        &self,
+        listener: TcpListener,
+        mut from_processes: mpsc::Receiver<Box<dyn ByteStream>>,
+        routes: Router,
+    ) {
+        let connections =
+            Connections::new(self.public.clone(), routes.layer(map_response(router::add_security_headers)));
+        let accept_processes = async {
+            let address = IpAddr::from(Ipv4Addr::LOCALHOST);
+            while let Some(stream) = from_processes.recv().await {
+                if let Some(place) = connections.place(Client::at(address)) {
+                    connections.serve(stream, Source::Network { address, is_encrypted: false }, place);
+                }
+            }
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            () = self.public.stop.cancelled() => {}
+            () = server::accept_network(&listener, self.tls.as_ref(), &connections) => {}
+            () = accept_processes => {}
+        }
+        drop(listener);
+        server::finish(&self.public).await;
+    }
+
+    /// The sender of a request that [`Front::serve`] has accepted.
+    #[must_use]
+    pub fn sender(&self, request: &Request) -> Sender {
+        let (source, proxies, headers) = (Source::of(request.extensions()), &self.public.proxies, request.headers());
+        Sender {
+            address: source.client(proxies, headers).address(),
+            is_https: source.is_https(proxies, headers),
+            is_private: source.is_private(proxies, headers),
+        }
+    }
+
+    /// Returns the request if it has a valid invitation of the tenant whose key is `key`. Answers all other requests: with a file of
+    /// the page, or with an error. The path of the request must be relative to the tenant, such as `/api/topology`.
+    pub async fn admit(
+        &self,
+        request: Request,
+        key: impl FnOnce() -> LoginKey,
+        is_revoked: impl FnOnce(LoginId) -> bool,
+    ) -> ControlFlow<Response, Request> {
+        let error = match credentials::token(request.headers()) {
+            Ok(None) => return ControlFlow::Break(answer(&self.public_routes, request).await),
+            Ok(Some(token)) => match invitation::verify(&token, &key(), is_revoked) {
+                Ok(()) => return ControlFlow::Continue(request),
+                Err(error) => ApiError::from(error),
+            },
+            Err(error) => error,
+        };
+        let (client, failed) = (Client::at(self.sender(&request).address), &self.public.logins.failed);
+        failed.count(client);
+        if failed.must_wait(client) {
+            tokio::time::sleep(GUESSING_PAUSE).await;
+        }
+        ControlFlow::Break(error.into_response())
+    }
+}
+
+/// Lets `routes` answer a request that another router has received.
+async fn answer(routes: &Router, mut request: Request) -> Response {
+    // The other router has stored its route and its parameters in the extensions. They would be mixed with those of `routes`.
+    let mut outer = std::mem::take(request.extensions_mut());
+    let inner: &mut Extensions = request.extensions_mut();
+    inner.insert(RequestConnection::of(&outer).clone());
+    if let Some(upgrade) = outer.remove::<OnUpgrade>() {
+        inner.insert(upgrade);
+    }
+    let Ok(response) = TowerToHyperService::new(routes.clone()).call(request).await;
+    response
+}

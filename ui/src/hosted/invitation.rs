@@ -1,0 +1,70 @@
+//! Checks invitations. An invitation is a login with the level `view` that the key of a tenant has signed.
+
+use access::{Level, LoginId, LoginKey, LoginVerifier, TokenError};
+use axum::http::StatusCode;
+use jiff::Timestamp;
+
+use crate::clock::login_time;
+
+/// Why the hosted service refuses a request. Each text says what to do about it.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum InvitationError {
+    #[error(
+        "this needs an invitation: ask the people who run this service for one; scripts send the header `Authorization: Bearer \
+         TOKEN`, with a token from `scope tenant invite NAME --token`"
+    )]
+    Missing,
+    #[error("the invitation is invalid: it was changed or copied incompletely; ask for a new one")]
+    Invalid,
+    #[error("this invitation belongs to another tenant; open the link that you were given for this one")]
+    OtherTenant,
+    #[error("this invitation expired at {0}; ask for a new one")]
+    Expired(Timestamp),
+    #[error("this invitation was revoked; ask for a new one")]
+    Revoked,
+    #[error(
+        "this service accepts only an invitation with the level view; operators control hosts with `scope open \
+         --service-token-file FILE --key operator.key`"
+    )]
+    NotAnInvitation,
+    #[error(
+        "this service can show hosts, but not act on them; operators control hosts with `scope open --service-token-file FILE \
+         --key operator.key`"
+    )]
+    OnlyShows,
+}
+
+impl InvitationError {
+    pub(crate) fn status(&self) -> StatusCode {
+        match self {
+            Self::OnlyShows => StatusCode::FORBIDDEN,
+            // The page forgets a token that gets this status.
+            _ => StatusCode::UNAUTHORIZED,
+        }
+    }
+}
+
+/// Accepts only the logins that `key` has signed.
+pub(super) fn verifier(key: &LoginKey) -> LoginVerifier {
+    LoginVerifier::new(key, None, Vec::new()).expect("there is no operator key that could be invalid")
+}
+
+/// Checks that `token` is a valid invitation of the tenant whose key is `key`.
+pub(super) fn verify(
+    token: &str,
+    key: &LoginKey,
+    is_revoked: impl FnOnce(LoginId) -> bool,
+) -> Result<(), InvitationError> {
+    let verified = verifier(key).verify(token, login_time()).map_err(|error| match error {
+        TokenError::Invalid => InvitationError::Invalid,
+        TokenError::OtherHost(_) => InvitationError::OtherTenant,
+        TokenError::Expired(at) => InvitationError::Expired(at),
+        TokenError::OtherMesh | TokenError::NotThisHost(_) | TokenError::OtherRequest => {
+            InvitationError::NotAnInvitation
+        }
+    })?;
+    if verified.login.level > Level::View || verified.login.request.is_some() {
+        return Err(InvitationError::NotAnInvitation);
+    }
+    if is_revoked(verified.login.id) { Err(InvitationError::Revoked) } else { Ok(()) }
+}

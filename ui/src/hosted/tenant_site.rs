@@ -1,0 +1,81 @@
+//! The page and the API of one tenant. It has no port: the front passes requests to it.
+
+use std::sync::Arc;
+
+use access::{Level, LoginId, LoginKey};
+use axum::Router;
+use axum::extract::Request;
+use axum::response::Response;
+use jiff::Timestamp;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tracing::{Instrument as _, warn};
+
+use super::invitation;
+use crate::clock::login_time;
+use crate::remote::PeerStreams;
+use crate::server_state::ServerState;
+use crate::{App, Controls, RevokedLogin, router, server};
+
+/// Renders of one tenant at the same time. So its requests use at most one core.
+const RENDERS_MAX: usize = 1;
+
+/// What a [`TenantSite`] needs besides its [`App`].
+pub struct TenantSiteConfig {
+    /// The key that has signed the invitations.
+    pub key: LoginKey,
+    /// Opens streams to the hosts, for their gauges and details.
+    pub hosts: Arc<dyn PeerStreams>,
+    /// Maximum number of open live views. A browser tab has one.
+    pub browsers_max: usize,
+}
+
+/// The page and the API of one tenant. Dropping it closes its WebSockets.
+pub struct TenantSite {
+    server: Arc<ServerState>,
+    routes: Router,
+    _running: DropGuard,
+}
+
+impl TenantSite {
+    /// Starts to serve `app`. The site also ends when `stop` is cancelled.
+    #[must_use]
+    pub fn start(mut app: App, config: TenantSiteConfig, stop: &CancellationToken) -> Self {
+        let TenantSiteConfig { key, hosts, browsers_max } = config;
+        app.controls = Controls {
+            verifier: Arc::new(invitation::verifier(&key)),
+            key,
+            peers: hosts,
+            limit: Level::View,
+            view_without_login: false,
+            ..Controls::none(&app.about)
+        };
+        (app.limits.sockets, app.limits.renders) = (browsers_max, RENDERS_MAX);
+        let (clock_requests, stop) = (app.clock_requests.take(), stop.child_token());
+        let server = Arc::new(ServerState::new(app, None, stop.clone()));
+        let maintained = server.clone();
+        let maintenance = async move { server::maintain(&maintained, clock_requests).await };
+        tokio::spawn(stop.clone().run_until_cancelled_owned(maintenance).in_current_span());
+        Self { routes: router::tenant_router(server.clone()), server, _running: stop.drop_guard() }
+    }
+
+    /// Answers a request that [`Front::admit`](super::Front::admit) has returned.
+    pub async fn answer(&self, request: Request) -> Response {
+        super::answer(&self.routes, request).await
+    }
+
+    /// Whether a live view is open.
+    #[must_use]
+    pub fn has_viewers(&self) -> bool {
+        self.server.sockets.taken() > 0
+    }
+
+    /// Closes the live views of revoked invitations. Each has its number and its end.
+    pub fn revoke(&self, invitations: &[(LoginId, Timestamp)]) {
+        let (revoked, now) = (&self.server.logins.revoked, login_time());
+        for &(id, expires) in invitations.iter().filter(|(id, expires)| *expires > now && !revoked.contains(*id)) {
+            if let Err(error) = revoked.add(RevokedLogin { id, expires, statement: None }, now) {
+                warn!(%error, "the open pages of a revoked invitation stay open");
+            }
+        }
+    }
+}
