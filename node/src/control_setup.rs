@@ -133,8 +133,12 @@ impl ControlSetup {
             revoked: self.revoked,
             audit: Some(self.audit),
         };
-        let listeners =
-            ui::Listeners { http, tls: Some(self.certificate), local: Some(self.local), peers: Some(from_peers) };
+        let listeners = ui::Listeners {
+            http: Some(http),
+            tls: Some(self.certificate),
+            local: Some(self.local),
+            peers: Some(from_peers),
+        };
         (listeners, controls)
     }
 }

@@ -26,6 +26,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
+use data_encoding::HEXLOWER;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
@@ -39,7 +40,9 @@ use crate::control::ControlError;
 use crate::error::{ApiError, quoted};
 use crate::fair_limit::Place;
 use crate::host_api::{MULTIPLEXED, PLAIN_TEXT};
-use crate::logins::{self, AccessError, CLIENT_HEADER, Caller, Identity, LEVEL_HEADER, client_header, credentials};
+use crate::logins::{
+    self, AccessError, CLIENT_HEADER, Caller, Identity, LEVEL_HEADER, OPERATOR_HEADER, client_header, credentials,
+};
 use crate::peer_connection::PeerConnection;
 use crate::remote::PeerUnreachable;
 use crate::server_state::ServerState;
@@ -122,6 +125,10 @@ async fn forward(
         ForwardedLogin::Nothing => {}
         ForwardedLogin::Level(level) => {
             parts.headers.insert(LEVEL_HEADER, HeaderValue::from_static(level.name()));
+            if let Some(key) = &server.operator {
+                let public = HeaderValue::try_from(HEXLOWER.encode(&key.public())).expect("digits are ASCII");
+                parts.headers.insert(OPERATOR_HEADER, public);
+            }
         }
         ForwardedLogin::Token(token) => {
             parts.headers.insert(AUTHORIZATION, authorization(&token)?);

@@ -31,6 +31,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use axum::response::Response;
+use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use topology::HostId;
 
@@ -57,6 +58,10 @@ pub(crate) const CLIENT_HEADER: HeaderName = HeaderName::from_static("x-scope-cl
 /// Names the level of the caller's login in a forwarded request that contains no token. A peer can write any level, so the target host
 /// uses it only to say which buttons a page enables.
 pub(crate) const LEVEL_HEADER: HeaderName = HeaderName::from_static("x-scope-level");
+
+/// Names the public operator key, in hexadecimal, with which the forwarding peer would sign an action. Like [`LEVEL_HEADER`], it only
+/// decides which buttons a page enables.
+pub(crate) const OPERATOR_HEADER: HeaderName = HeaderName::from_static("x-scope-operator");
 
 /// Everything that is needed to check logins.
 #[derive(Debug)]
@@ -135,6 +140,8 @@ pub(crate) struct Caller {
     forwarded_for: Option<IpAddr>,
     /// Level of the login according to the peer that has forwarded the request, see [`LEVEL_HEADER`].
     forwarded_level: Option<Level>,
+    /// See [`OPERATOR_HEADER`].
+    forwarded_operator: Option<Vec<u8>>,
 }
 
 impl Caller {
@@ -178,7 +185,8 @@ impl Caller {
         let by_peer = |name| request.headers.get(name).filter(|_| is_forwarded)?.to_str().ok();
         let forwarded_for = by_peer(CLIENT_HEADER).and_then(|address| address.parse().ok());
         let forwarded_level = by_peer(LEVEL_HEADER).and_then(|level| level.parse().ok());
-        Self { source, client, identity, granted, forwarded_for, forwarded_level }
+        let forwarded_operator = by_peer(OPERATOR_HEADER).and_then(|key| HEXLOWER.decode(key.as_bytes()).ok());
+        Self { source, client, identity, granted, forwarded_for, forwarded_level, forwarded_operator }
     }
 
     /// The level of the caller on this host.
@@ -194,14 +202,23 @@ impl Caller {
 
     /// The level that a page shows for the caller on this host. It is not verified, see [`LEVEL_HEADER`].
     pub(crate) fn shown_level(&self, server: &ServerState) -> Option<Level> {
-        self.forwarded_level.or(self.granted).map(|level| level.min(server.logins.limit))
+        let forwarded = self.forwarded_level.filter(|_| self.refusal_of_operator(server).is_none());
+        forwarded.or(self.granted).map(|level| level.min(server.logins.limit))
+    }
+
+    /// Why this host will refuse the actions that the forwarding peer signs.
+    fn refusal_of_operator(&self, server: &ServerState) -> Option<TokenError> {
+        server.logins.verifier.refusal_of_operator(self.forwarded_operator.as_deref())
     }
 
     /// Like [`Caller::check_level`], for a page that shows what is possible. Do not use it to decide whether the caller may act,
     /// because the level is not verified.
     pub(crate) fn check_shown_level(&self, server: &ServerState, needed: Level) -> Result<(), AccessError> {
         match self.forwarded_level {
-            Some(level) => check_level(server, Some(level), true, needed),
+            Some(level) => match self.refusal_of_operator(server) {
+                Some(refusal) => Err(AccessError::BadToken(refusal)),
+                None => check_level(server, Some(level), true, needed),
+            },
             None => self.check_level(server, needed),
         }
     }
@@ -262,7 +279,10 @@ fn check_level(
     match granted {
         Some(level) if level >= needed => Ok(()),
         Some(level) if has_login => Err(AccessError::LevelTooLow { needed, level }),
-        _ => Err(AccessError::NeedsLogin { host: host() }),
+        _ => Err(match server.logins.verifier.refusal_of_operator(None) {
+            Some(refusal) => AccessError::BadToken(refusal),
+            None => AccessError::NeedsLogin { host: host() },
+        }),
     }
 }
 

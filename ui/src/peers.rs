@@ -20,7 +20,7 @@ pub struct MeshReport {
     pub mesh: LocalPeerReport,
     /// Names and addresses used to find peers, with their results.
     pub discovery: Vec<DiscoveryNameReport>,
-    /// All known peers in any order, including the local one.
+    /// All known peers in any order, including the local one. A service does not list its own peer.
     pub peers: Vec<PeerReport>,
 }
 
@@ -45,6 +45,18 @@ pub struct LocalPeerReport {
     /// Problems that a person must solve, one sentence each. Examples: another machine uses this peer's key, the DNS name
     /// cannot be registered, or a peer with another secret tried to connect.
     pub problems: Vec<String>,
+    /// The service that this peer uses. `None` if it connects directly to other peers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<ServiceReport>,
+}
+
+/// The connection to a service. The cause of a failure is in [`LocalPeerReport::problems`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceReport {
+    /// Address of the service.
+    pub url: String,
+    /// Whether the connection is open.
+    pub connected: bool,
 }
 
 /// A name or address that is used to find peers, and the result of its last lookup.

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use tokio::time::{interval, sleep, timeout};
@@ -38,8 +39,8 @@ const SWEEP: Duration = Duration::from_secs(10);
 /// Where a server accepts requests. All sources have the same routes, but not the same rights.
 #[derive(Debug)]
 pub struct Listeners {
-    /// The port of the web page.
-    pub http: TcpListener,
+    /// The port of the web page. `None` if the peer shows no page.
+    pub http: Option<TcpListener>,
     /// With a certificate, the port of the web page accepts HTTP and HTTPS.
     pub tls: Option<Tls>,
     /// A Unix socket. Anyone who can open it may do everything on this host, so its file must belong to root and have the mode
@@ -52,7 +53,7 @@ pub struct Listeners {
 impl From<TcpListener> for Listeners {
     /// Only plain HTTP.
     fn from(http: TcpListener) -> Self {
-        Self { http, tls: None, local: None, peers: None }
+        Self { http: Some(http), tls: None, local: None, peers: None }
     }
 }
 
@@ -72,17 +73,19 @@ pub(crate) struct Https {
 /// If the certificate cannot be used, or the listener has no local address. Failed connections are not errors.
 pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: CancellationToken) -> io::Result<()> {
     let Listeners { http, tls, local, peers } = listeners.into();
-    let address = http.local_addr()?;
+    let address = http.as_ref().map(TcpListener::local_addr).transpose()?;
     let unusable = |error: CertificateError| io::Error::new(io::ErrorKind::InvalidInput, error);
-    let https = tls.as_ref().map(|tls| Ok(Https { port: address.port(), fingerprint: tls.fingerprint()? })).transpose();
+    let https = tls.as_ref().zip(address);
+    let https = https.map(|(tls, at)| Ok(Https { port: at.port(), fingerprint: tls.fingerprint()? })).transpose();
     let tls = tls.as_ref().map(acceptor).transpose().map_err(unusable)?;
     let clock_requests = app.clock_requests.take();
     let server = Arc::new(ServerState::new(app, https.map_err(unusable)?, stop.clone()));
     let connections = Connections::new(server.clone(), router::router(server.clone()));
-    debug!(%address, https = tls.is_some(), "serving HTTP");
+    debug!(?address, https = tls.is_some(), "serving HTTP");
+    let network = OptionFuture::from(http.as_ref().map(|http| accept_network(http, tls.as_ref(), &connections)));
     tokio::select! {
         () = stop.cancelled() => {}
-        () = accept_network(&http, tls.as_ref(), &connections) => {}
+        Some(()) = network => {}
         () = accept_local(local.as_ref(), &connections) => {}
         () = accept_peers(peers, &connections) => {}
         () = maintain(&server, clock_requests) => {}

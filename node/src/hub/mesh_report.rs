@@ -72,6 +72,7 @@ impl LocalMeshStatus {
                 waiting_changes: self.backlog.delayed + self.backlog.without_room,
                 waiting: self.backlog.delay,
                 problems,
+                service: None,
             },
             discovery: discovery_names(discovery),
             peers: peers

@@ -71,6 +71,22 @@ pub enum TokenError {
     /// The token is bound to another request.
     #[error("this login is valid for another request only; sign each request")]
     OtherRequest,
+    /// This host uses a service, and has no operator key.
+    #[error(
+        "this host was started without --operator, so nobody can control it through the service; restart it with \
+         `--operator operator.pub`"
+    )]
+    NoOperator,
+    /// This host uses a service, and another key has signed the token.
+    #[error(
+        "this host has another operator key; run `scope open` with the key whose public half the host got with --operator"
+    )]
+    OtherOperator,
+    /// This host uses a service, and the caller has not signed this request with the operator key.
+    #[error(
+        "this host accepts only requests that the operator key has signed; run `scope open` with the service token and --key"
+    )]
+    NotSigned,
 }
 
 impl LoginKey {
@@ -103,13 +119,18 @@ fn public_key(seed: &[u8; 32]) -> [u8; 32] {
     *pair.pk
 }
 
+/// The footer of an issuer's tokens, and its public key.
+fn named_key(issuer: &Issuer, public: &[u8; 32]) -> Result<(String, AsymmetricPublicKey<V4>), TokenError> {
+    Ok((issuer.footer(), AsymmetricPublicKey::from(public).map_err(|_| TokenError::Invalid)?))
+}
+
 /// Verifies tokens on one host.
 #[derive(Debug)]
 pub struct LoginVerifier {
     /// The footer of the operator's tokens, and the public operator key. `None` if this host does not know the operator key.
     operator: Option<(String, AsymmetricPublicKey<V4>)>,
-    /// The footer of the tokens that this host has signed, and the public key of this host.
-    host: (String, AsymmetricPublicKey<V4>),
+    /// The footer of the tokens that this host has signed, and the public key of this host. `None` behind a service.
+    host: Option<(String, AsymmetricPublicKey<V4>)>,
     /// The peer ID and the names of this host.
     own_names: Vec<String>,
 }
@@ -125,12 +146,31 @@ impl LoginVerifier {
         operator: Option<([u8; 16], [u8; 32])>,
         own_names: Vec<String>,
     ) -> Result<Self, TokenError> {
-        let key = |bytes: &[u8; 32]| AsymmetricPublicKey::from(bytes).map_err(|_| TokenError::Invalid);
-        let operator = match operator {
-            Some((mesh, public)) => Some((Issuer::Operator { mesh }.footer(), key(&public)?)),
-            None => None,
-        };
-        Ok(Self { operator, host: (host.issuer.footer(), key(&host.public)?), own_names })
+        let operator = operator.map(|(mesh, public)| named_key(&Issuer::Operator { mesh }, &public)).transpose()?;
+        Ok(Self { operator, host: Some(named_key(&host.issuer, &host.public)?), own_names })
+    }
+
+    /// For a host that others reach only through a service. It accepts only tokens that the operator key has signed for a single
+    /// request. The service can invent hosts, so it may learn any token that a client sends to a host. It cannot use such a token
+    /// here. `peer` is the peer ID of this host.
+    ///
+    /// # Errors
+    /// [`TokenError::Invalid`] if `operator` is not a public key.
+    pub fn behind_service(mesh: [u8; 16], operator: Option<[u8; 32]>, peer: String) -> Result<Self, TokenError> {
+        let operator = operator.map(|public| named_key(&Issuer::Operator { mesh }, &public)).transpose()?;
+        Ok(Self { operator, host: None, own_names: vec![peer] })
+    }
+
+    /// Why this host will refuse the actions of a caller that says it has this public operator key. Only a host
+    /// [behind a service](LoginVerifier::behind_service) can tell this in advance.
+    #[must_use]
+    pub fn refusal_of_operator(&self, public: Option<&[u8]>) -> Option<TokenError> {
+        match (&self.host, &self.operator, public) {
+            (Some(_), ..) => None,
+            (None, None, _) => Some(TokenError::NoOperator),
+            (None, Some(_), None) => Some(TokenError::NotSigned),
+            (None, Some((_, key)), Some(public)) => (key.as_bytes() != public).then_some(TokenError::OtherOperator),
+        }
     }
 
     /// The login in a token.
@@ -157,17 +197,25 @@ impl LoginVerifier {
         let token = UntrustedToken::<Public, V4>::try_from(token).map_err(|_| TokenError::Invalid)?;
         let issuer = str::from_utf8(token.untrusted_footer()).map_err(|_| TokenError::Invalid)?;
         let by_operator = self.operator.as_ref().filter(|(name, _)| name == issuer);
-        let (_, key) = match by_operator {
-            Some(operator) => operator,
-            None if issuer == self.host.0 => &self.host,
-            None if issuer.starts_with("mesh:") => return Err(TokenError::OtherMesh),
-            None => {
+        let (_, key) = match (by_operator, &self.host) {
+            (Some(operator), _) => operator,
+            (None, None) if self.operator.is_none() => return Err(TokenError::NoOperator),
+            (None, None) => return Err(TokenError::NotSigned),
+            (None, Some(host)) if issuer == host.0 => host,
+            (None, Some(_)) if issuer.starts_with("mesh:") => return Err(TokenError::OtherMesh),
+            (None, Some(_)) => {
                 let peer = issuer.strip_prefix("host:").ok_or(TokenError::Invalid)?;
                 return Err(TokenError::OtherHost(peer.to_owned()));
             }
         };
-        let trusted = PublicToken::verify(key, &token, None, None).map_err(|_| TokenError::Invalid)?;
+        // Behind a service, all operator keys of a tenant have the same footer.
+        let is_behind_service = self.host.is_none();
+        let wrong_signature = if is_behind_service { TokenError::OtherOperator } else { TokenError::Invalid };
+        let trusted = PublicToken::verify(key, &token, None, None).map_err(|_| wrong_signature)?;
         let login: Login = serde_json::from_str(trusted.payload()).map_err(|_| TokenError::Invalid)?;
+        if is_behind_service && (login.request.is_none() || login.hosts.is_empty()) {
+            return Err(TokenError::NotSigned);
+        }
         if login.expires <= now {
             return Err(TokenError::Expired(login.expires));
         }
@@ -236,6 +284,29 @@ mod tests {
         // Another key that pretends to be the operator.
         let forged = LoginKey::new(&[98; 32], Issuer::Operator { mesh: MESH });
         assert_eq!(of(&forged, &login(Level::Exec)), Err(TokenError::Invalid));
+    }
+
+    #[test]
+    fn behind_a_service_only_a_single_request_of_the_operator_for_this_host_is_accepted() {
+        let behind = |operator| LoginVerifier::behind_service(MESH, operator, "db1".to_owned()).unwrap();
+        let (with_key, without_key) = (behind(Some(operator(MESH).public())), behind(None));
+        let request = Some(SignedRequest::new("n1", "POST", "/api/hosts/db1/x"));
+        let single = Login { hosts: vec!["db1".to_owned()], request, ..login(Level::Exec) };
+        let other_key = LoginKey::new(&[98; 32], Issuer::Operator { mesh: MESH });
+        let for_web = Login { hosts: vec!["web12".to_owned()], ..single.clone() };
+        let cases = [
+            (&with_key, operator(MESH).sign(&single), None),
+            (&with_key, operator(MESH).sign(&Login { request: None, ..single.clone() }), Some(TokenError::NotSigned)),
+            (&with_key, operator(MESH).sign(&Login { hosts: vec![], ..single.clone() }), Some(TokenError::NotSigned)),
+            (&with_key, operator(MESH).sign(&for_web), Some(TokenError::NotThisHost("web12".to_owned()))),
+            (&with_key, operator([8; 16]).sign(&single), Some(TokenError::NotSigned)),
+            (&with_key, host("db1").sign(&single), Some(TokenError::NotSigned)),
+            (&with_key, other_key.sign(&single), Some(TokenError::OtherOperator)),
+            (&without_key, operator(MESH).sign(&single), Some(TokenError::NoOperator)),
+        ];
+        for (row, (verifier, token, want)) in cases.into_iter().enumerate() {
+            assert_eq!(verifier.verify(&token, at(0)).err(), want, "row {row}");
+        }
     }
 
     #[test]

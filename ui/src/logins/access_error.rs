@@ -48,6 +48,10 @@ pub(crate) enum AccessError {
 impl AccessError {
     pub(crate) fn status(&self) -> StatusCode {
         match self {
+            // The caller's login is valid on the peer that has signed the request. With 401, a page would ask for another one.
+            Self::BadToken(TokenError::NoOperator | TokenError::OtherOperator | TokenError::NotSigned) => {
+                StatusCode::FORBIDDEN
+            }
             Self::NeedsLogin { .. } | Self::BadToken(_) | Self::Revoked | Self::Replayed | Self::UnknownCode => {
                 StatusCode::UNAUTHORIZED
             }

@@ -127,7 +127,7 @@ impl TestHost {
         };
         let local = UnixListener::bind(directory.path().join("control.sock")).expect("a socket");
         let peers = mesh.join(id);
-        let listeners = |http| Listeners { http, tls, local: Some(local), peers: Some(peers) };
+        let listeners = |http| Listeners { http: Some(http), tls, local: Some(local), peers: Some(peers) };
         let served = Served::start_with(id, Some(controls), listeners).await;
         Self { served, fake, revoked, key, id: id.to_owned(), directory }
     }

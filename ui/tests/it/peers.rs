@@ -55,6 +55,7 @@ fn cut() -> MeshReport {
             waiting_changes: 12,
             waiting: Duration::from_millis(1500),
             problems: vec!["another machine uses this peer's key".into()],
+            service: None,
         },
         discovery: vec![DiscoveryNameReport {
             name: "scope.weave.local".into(),
