@@ -169,8 +169,7 @@ pub fn decode(change: &EntryChange) -> FactChange {
 /// # Panics
 /// If the interval does not follow the replica's state.
 pub fn apply(replica: &mut Replica, interval: &Interval) -> Vec<EntryChange> {
-    let held = replica.origin(interval.origin().peer);
-    let differences = held.filter(|_| interval.is_snapshot()).map(|held| held.differences(interval));
+    let differences = replica.differences(interval);
     match replica.apply(interval) {
         Ok(ApplyOutcome::Changed(changes)) => changes.to_vec(),
         Ok(ApplyOutcome::Replaced) => differences.unwrap_or_else(|| interval.changes().to_vec()),

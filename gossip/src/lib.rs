@@ -67,8 +67,10 @@ mod publish_queue;
 
 // Stored origins.
 mod origin;
+mod packed_origin;
 mod replica;
 mod state_hash;
+mod stored_origin;
 
 // Comparison of replicas, and large intervals.
 mod digest;

@@ -4,7 +4,7 @@ use crate::{EntryChange, PeerId};
 
 /// Estimated memory of an entry besides its key and value: two allocations, a slot in the map and up to two slots in
 /// the log. Without this overhead, the estimate for many tiny entries would be far too low.
-const ENTRY_OVERHEAD_BYTES: usize = 200;
+pub(crate) const ENTRY_OVERHEAD_BYTES: usize = 200;
 
 /// Limits of a [`Replica`](crate::Replica).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,6 +110,14 @@ impl Footprint {
     pub(crate) fn remove(&mut self, other: Footprint) {
         self.entries -= other.entries;
         self.bytes -= other.bytes;
+    }
+}
+
+impl std::iter::Sum for Footprint {
+    fn sum<I: Iterator<Item = Footprint>>(footprints: I) -> Footprint {
+        let mut sum = Footprint::default();
+        footprints.for_each(|footprint| sum.add(footprint));
+        sum
     }
 }
 

@@ -130,7 +130,7 @@ use bytes::Bytes;
 
 use crate::peer_record::PEER_RECORD_KEY;
 use crate::signing::SignatureScheme;
-use crate::{EntryKey, Interval, OriginId, PeerId, PublishError, Replica, ReplicaLimits};
+use crate::{EntryChange, EntryKey, Interval, OriginId, PeerId, PublishError, Replica, ReplicaLimits};
 
 pub use interface::{Config, DisconnectReason, Input, Output, ProtocolViolation};
 pub use liveness::PeerLiveness;
@@ -219,6 +219,18 @@ impl Mesh {
     #[must_use]
     pub fn replica(&self) -> &Replica {
         self.replication.replica()
+    }
+
+    /// The live entries of a peer, oldest write first.
+    #[must_use]
+    pub fn entries(&self, peer: PeerId) -> Vec<EntryChange> {
+        self.replica().entries(peer)
+    }
+
+    /// The value of one key of a peer.
+    #[must_use]
+    pub fn entry(&self, peer: PeerId, key: &[u8]) -> Option<Bytes> {
+        self.replica().entry(peer, key)
     }
 
     /// This peer and its current run.

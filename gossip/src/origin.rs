@@ -67,7 +67,11 @@ impl<'a> HashedChanges<'a> {
         HashedChanges { changes, hashes: changes.iter().map(hash).collect() }
     }
 
-    fn iter(&self) -> impl Iterator<Item = (&'a EntryChange, Option<EntryHash>)> {
+    pub(crate) fn changes(&self) -> &'a [EntryChange] {
+        self.changes
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&'a EntryChange, Option<EntryHash>)> {
         self.changes.iter().zip(self.hashes.iter().copied())
     }
 }
@@ -95,6 +99,18 @@ impl OriginState {
         origin.write(&HashedChanges::after(before, snapshot.changes()), until);
         origin.collect(until);
         origin.gc_version = until; // a snapshot does not contain the sender's tombstones
+        origin
+    }
+
+    /// Creates the state at `version` from its live entries and tombstones, oldest first.
+    pub(crate) fn from_writes(
+        id: OriginId,
+        writes: &[EntryChange],
+        version: Version,
+        gc_version: Version,
+    ) -> OriginState {
+        let mut origin = OriginState { gc_version, ..OriginState::empty(id) };
+        origin.write(&HashedChanges::new(writes), version);
         origin
     }
 
@@ -208,22 +224,10 @@ impl OriginState {
     /// The caller must check that `since` is below the version of this state, and that no tombstone that the receiver needs
     /// was dropped.
     pub(crate) fn interval(&self, since: Version, budget_bytes: usize) -> Interval {
-        let mut span = VersionRange::whole(since, self.version);
-        let mut changes: Vec<EntryChange> = Vec::new();
-        let mut bytes = 0usize;
-        for (version, key, value) in self.since(since) {
-            if since == Version::ZERO && value.is_none() {
-                continue;
-            }
-            let value_bytes = value.as_ref().map_or(0, Bytes::len);
-            bytes = bytes.saturating_add(key.as_bytes().len() + value_bytes + CHANGE_OVERHEAD_BYTES);
-            if let Some(last) = changes.last().filter(|_| bytes > budget_bytes) {
-                span.until = last.version;
-                break;
-            }
-            changes.push(EntryChange { version, key: key.clone(), value: value.clone() });
-        }
-        Interval::new_unchecked(self.id, span, changes)
+        let writes = self.since(since);
+        let writes =
+            writes.map(|(version, key, value)| EntryChange { version, key: key.clone(), value: value.clone() });
+        interval_of(self.id, since, self.version, writes, budget_bytes)
     }
 
     /// The first change that contradicts this state: for the same key and version, this state has another value.
@@ -291,15 +295,6 @@ impl OriginState {
         }
     }
 
-    /// Upper bound for the footprint after `changes`, without looking up their keys.
-    pub(crate) fn footprint_at_most(&self, changes: &[EntryChange]) -> Footprint {
-        let mut after = self.footprint;
-        for change in changes {
-            after.add(Footprint::of_change(change));
-        }
-        after
-    }
-
     /// Exact footprint after `changes`. Needs a look-up for each key.
     pub(crate) fn footprint_after(&self, changes: &[EntryChange]) -> Footprint {
         let mut after = self.footprint;
@@ -341,6 +336,29 @@ impl OriginState {
             self.collect(up_to);
         }
     }
+}
+
+/// The interval of [`OriginState::interval`]. `writes` are the writes after `since` of the state at `complete_at`.
+pub(crate) fn interval_of(
+    origin: OriginId,
+    since: Version,
+    complete_at: Version,
+    writes: impl Iterator<Item = EntryChange>,
+    budget_bytes: usize,
+) -> Interval {
+    let mut span = VersionRange::whole(since, complete_at);
+    let mut changes: Vec<EntryChange> = Vec::new();
+    let mut bytes = 0usize;
+    for write in writes.filter(|write| since > Version::ZERO || write.value.is_some()) {
+        let value_bytes = write.value.as_ref().map_or(0, Bytes::len);
+        bytes = bytes.saturating_add(write.key.as_bytes().len() + value_bytes + CHANGE_OVERHEAD_BYTES);
+        if let Some(last) = changes.last().filter(|_| bytes > budget_bytes) {
+            span.until = last.version;
+            break;
+        }
+        changes.push(write);
+    }
+    Interval::new_unchecked(origin, span, changes)
 }
 
 /// Index of the first write after `version`.

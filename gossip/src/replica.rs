@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
+
 use crate::digest::{Digest, DigestDifference, OriginPosition};
-use crate::limits::{LimitError, ReplicaLimits};
+use crate::limits::{Footprint, LimitError, ReplicaLimits};
 use crate::origin::HashedChanges;
+use crate::stored_origin::StoredOrigin;
 use crate::{EntryChange, EntryKey, Interval, OriginId, OriginState, PeerId, StateHash, Version};
 
 /// The newest known state of each origin.
@@ -16,8 +19,10 @@ use crate::{EntryChange, EntryKey, Interval, OriginId, OriginState, PeerId, Stat
 pub struct Replica {
     local: PeerId,
     limits: ReplicaLimits,
-    origins: BTreeMap<PeerId, OriginState>,
+    origins: BTreeMap<PeerId, StoredOrigin>,
     bytes: usize,
+    /// Whether the origins of other peers are compressed.
+    is_packed: bool,
 }
 
 /// The changes that an interval made.
@@ -105,7 +110,14 @@ impl Replica {
     /// An empty replica of the peer `local`.
     #[must_use]
     pub fn new(local: PeerId, limits: ReplicaLimits) -> Replica {
-        Replica { local, limits, origins: BTreeMap::new(), bytes: 0 }
+        Replica { local, limits, origins: BTreeMap::new(), bytes: 0, is_packed: false }
+    }
+
+    /// Like [`Replica::new`], but the replica keeps the origins of other peers compressed. They take about an eighth of the memory,
+    /// and reading them takes longer. All results and limits are the same.
+    #[must_use]
+    pub fn packed(local: PeerId, limits: ReplicaLimits) -> Replica {
+        Replica { is_packed: true, ..Replica::new(local, limits) }
     }
 
     /// The peer whose replica this is.
@@ -114,15 +126,41 @@ impl Replica {
         self.local
     }
 
-    /// The held state of a peer.
+    /// The held state of a peer. A [packed](Replica::packed) replica unpacks a copy, and keeps it until the next change or
+    /// [collection](Replica::collect) of this origin. [`Replica::entries`] and [`Replica::entry`] keep no copy.
     #[must_use]
     pub fn origin(&self, peer: PeerId) -> Option<&OriginState> {
-        self.origins.get(&peer)
+        self.origins.get(&peer).map(StoredOrigin::plain)
     }
 
-    /// All held states, in the order of the peer ids.
+    /// All held states, in the order of the peer ids. See [`Replica::origin`].
     pub fn origins(&self) -> impl ExactSizeIterator<Item = &OriginState> {
-        self.origins.values()
+        self.origins.values().map(StoredOrigin::plain)
+    }
+
+    /// The live entries of a peer, oldest write first.
+    #[must_use]
+    pub fn entries(&self, peer: PeerId) -> Vec<EntryChange> {
+        self.origins.get(&peer).map(|held| held.interval(Version::ZERO, usize::MAX).into_changes()).unwrap_or_default()
+    }
+
+    /// The value of one key of a peer.
+    #[must_use]
+    pub fn entry(&self, peer: PeerId, key: &[u8]) -> Option<Bytes> {
+        self.origins.get(&peer)?.get(key)
+    }
+
+    /// Number and estimated memory of the live entries of a peer.
+    #[must_use]
+    pub fn footprint(&self, peer: PeerId) -> Footprint {
+        self.origins.get(&peer).map(StoredOrigin::footprint).unwrap_or_default()
+    }
+
+    /// For a snapshot of a peer whose state is held: the result of [`OriginState::differences`]. Otherwise `None`.
+    #[must_use]
+    pub fn differences(&self, interval: &Interval) -> Option<Vec<EntryChange>> {
+        let held = self.origins.get(&interval.origin().peer).filter(|_| interval.is_snapshot());
+        held.map(|held| held.differences(interval))
     }
 
     /// Estimated memory of all live entries.
@@ -134,7 +172,7 @@ impl Replica {
     /// The held versions of all origins.
     #[must_use]
     pub fn digest(&self) -> Digest {
-        Digest::of(self.origins().map(|origin| (origin.id(), origin.version())))
+        Digest::of(self.origins.values().map(|origin| (origin.id(), origin.version())))
     }
 
     /// Compares this replica with the digest of another peer and returns what each side lacks. This replica never lacks
@@ -149,7 +187,8 @@ impl Replica {
     /// The position from which to request changes of a peer.
     #[must_use]
     pub fn position(&self, peer: PeerId) -> OriginPosition {
-        self.origin(peer)
+        self.origins
+            .get(&peer)
             .map_or_else(|| OriginPosition::nothing(peer), |origin| OriginPosition::at(origin.id(), origin.version()))
     }
 
@@ -263,8 +302,7 @@ impl Replica {
         if limits.check(peer, held.footprint_at_most(changes), counted_bytes).is_err() {
             limits.check(peer, held.footprint_after(changes), counted_bytes)?;
         }
-        held.write(&writes, span.until);
-        held.collect_beyond(&limits);
+        held.write(&writes, span.until, &limits);
         self.bytes = elsewhere_bytes + held.footprint().bytes;
         Ok(ApplyOutcome::Changed(changes))
     }
@@ -285,7 +323,11 @@ impl Replica {
             return Err(LimitError::Origins { peer, max }.into());
         }
         let elsewhere_bytes = self.bytes - held.map_or(0, |held| held.footprint().bytes);
-        let origin = OriginState::from_snapshot(snapshot, held.filter(|_| is_consistent));
+        let origin = if self.is_packed && peer != self.local {
+            StoredOrigin::packed_from(snapshot)
+        } else {
+            StoredOrigin::plain_from(snapshot, held.filter(|_| is_consistent))
+        };
         leads_to(signed, snapshot, || origin.state_hash())?;
         limits.check(peer, origin.footprint(), if peer == self.local { 0 } else { elsewhere_bytes })?;
         self.bytes = elsewhere_bytes + origin.footprint().bytes;
@@ -298,7 +340,7 @@ impl Replica {
     #[must_use]
     pub fn answer(&self, position: &OriginPosition, budget_bytes: usize) -> ReplicaAnswer {
         let asked = position.origin;
-        let Some(held) = self.origin(asked.peer) else {
+        let Some(held) = self.origins.get(&asked.peer) else {
             return if position.version > Version::ZERO { ReplicaAnswer::Behind } else { ReplicaAnswer::UpToDate };
         };
         let ours = (held.id().epoch, held.version());
@@ -334,7 +376,7 @@ impl Replica {
 ///
 /// # Errors
 /// [`ApplyError::Equivocation`] if they have different values for the same key and version.
-fn agrees(held: &OriginState, interval: &Interval) -> Result<(), ApplyError> {
+fn agrees(held: &StoredOrigin, interval: &Interval) -> Result<(), ApplyError> {
     match held.contradiction(interval.changes_until(held.version())) {
         None => Ok(()),
         Some(change) => Err(ApplyError::Equivocation {

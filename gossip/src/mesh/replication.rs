@@ -176,7 +176,7 @@ impl Replication {
 
     /// Memory of the facts of a peer.
     pub(super) fn held_bytes(&self, peer: PeerId) -> usize {
-        self.replica.origin(peer).map_or(0, |origin| origin.footprint().bytes)
+        self.replica.footprint(peer).bytes
     }
 
     /// Memory of the collected parts of an origin, by the host that sent them.

@@ -141,8 +141,7 @@ impl Mesh {
         ix: PeerIndex,
         mut whole: CompleteInterval,
     ) -> Result<Delivery, ProtocolViolation> {
-        let (held, differences) =
-            (self.cx.peers[ix].held_version.version, self.replication.differences(&whole.interval));
+        let (held, differences) = (self.cx.peers[ix].held_version.version, self.replica().differences(&whole.interval));
         let mut attempt = self.replication.apply(&mut self.cx, &mut whole, self.trees.is_source(via, ix))?;
         if let Attempt::NoRoom(bytes) = attempt
             && self.evict_for_memory(self.cx.peers[ix].learned_from, bytes, Droppable::Peer(ix))

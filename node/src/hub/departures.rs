@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip::mesh::{Input, PeerLiveness, PeerStatus, Time};
-use gossip::{EntryChange, EntryKey, PeerId};
+use gossip::{EntryKey, PeerId};
 use topology::fact::{Host, InterfaceAddress};
 use topology::{Cluster, Netns};
 use tracing::{debug, info};
@@ -77,13 +77,7 @@ impl Hub {
         let now = self.now();
         self.departures.known_since.entry(peer).or_insert(now);
         if life == PeerLiveness::Live && self.departures.departed.remove(&peer) {
-            let entries = self.mesh.replica().origin(peer).into_iter().flat_map(gossip::OriginState::iter);
-            let changes = entries.map(|(key, version, value)| EntryChange {
-                version,
-                key: key.clone(),
-                value: Some(value.clone()),
-            });
-            let facts = changes.filter_map(|change| decode(&change)).collect();
+            let facts = self.mesh.entries(peer).iter().filter_map(decode).collect();
             let host = self.host_id(peer);
             self.apply_remote_facts(&host, facts);
         }
@@ -104,7 +98,7 @@ impl Hub {
         }));
         for status in silent {
             let (peer, heard_at) = (status.origin.peer, now.saturating_sub(status.silent));
-            let has_said_goodbye = self.mesh.replica().origin(peer).is_some_and(|it| it.get(GOODBYE_KEY).is_some());
+            let has_said_goodbye = self.mesh.entry(peer, GOODBYE_KEY).is_some();
             let reason = if has_said_goodbye && self.mesh.silence(now, peer) >= RETURN_WITHIN {
                 "its peer was stopped"
             } else if self.host_fact(&cluster, peer).is_some_and(|host| live.replaces(host, heard_at)) {

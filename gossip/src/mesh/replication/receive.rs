@@ -162,12 +162,6 @@ impl Replication {
         }
     }
 
-    /// For a snapshot that replaces a held state: the entries that it changes or removes.
-    pub(in crate::mesh) fn differences(&self, interval: &Interval) -> Option<Vec<EntryChange>> {
-        let held = self.replica.origin(interval.origin().peer).filter(|_| interval.is_snapshot());
-        held.map(|held| held.differences(interval))
-    }
-
     /// Applies an interval if it leads to the signed state. After two mismatches in a row, the next request is for a
     /// snapshot. A mismatch counts only if the interval `was_requested`, because any neighbour can send one.
     pub(in crate::mesh) fn apply(
