@@ -13,7 +13,7 @@
 //! ```
 
 mod operator_key;
-mod text_form;
+pub mod text_form;
 
 use std::fmt;
 use std::str::FromStr;

@@ -29,22 +29,36 @@ pub enum TextFormError {
 }
 
 /// The text of `bytes`.
-pub(super) fn encode(bytes: &[u8]) -> String {
+#[must_use]
+pub fn encode(bytes: &[u8]) -> String {
     BASE32_NOPAD.encode(bytes).to_ascii_lowercase()
 }
 
 /// Reverses [`encode`]. Accepts upper case too, because a person may type a printed secret in upper case.
 pub(super) fn decode<const BYTES: usize>(text: &str) -> Result<[u8; BYTES], TextFormError> {
-    let is_base32 = |character: char| matches!(character, 'a'..='z' | 'A'..='Z' | '2'..='7');
-    if let Some((at, character)) = text.chars().enumerate().find(|(_, it)| !is_base32(*it)) {
-        return Err(TextFormError::Character { character, at: at + 1 });
-    }
+    check_characters(text)?;
     let expected = BASE32_NOPAD.encode_len(BYTES);
     if text.len() != expected {
         return Err(TextFormError::Length { count: text.len(), expected });
     }
-    let decoded = BASE32_NOPAD.decode(text.to_ascii_uppercase().as_bytes());
-    decoded.ok().and_then(|bytes| bytes.try_into().ok()).ok_or(TextFormError::Ending)
+    decode_any_length(text)?.try_into().map_err(|_| TextFormError::Ending)
+}
+
+/// Reverses [`encode`], for a text whose length is not known in advance.
+///
+/// # Errors
+/// [`TextFormError::Character`], or [`TextFormError::Ending`] if no bytes have this text.
+pub fn decode_any_length(text: &str) -> Result<Vec<u8>, TextFormError> {
+    check_characters(text)?;
+    BASE32_NOPAD.decode(text.to_ascii_uppercase().as_bytes()).map_err(|_| TextFormError::Ending)
+}
+
+fn check_characters(text: &str) -> Result<(), TextFormError> {
+    let is_base32 = |character: char| matches!(character, 'a'..='z' | 'A'..='Z' | '2'..='7');
+    if let Some((at, character)) = text.chars().enumerate().find(|(_, it)| !is_base32(*it)) {
+        return Err(TextFormError::Character { character, at: at + 1 });
+    }
+    Ok(())
 }
 
 #[cfg(test)]
