@@ -297,6 +297,7 @@ impl NetworkChannels {
                 }
                 Some(Input::Up { peer, address, dialed })
             }
+            NetworkEvent::PublisherUp { .. } => None, // only the network of a tenant reports it
             NetworkEvent::Down { peer, reason } => {
                 info!(%peer, %reason, "disconnected");
                 Some(Input::Down { peer })

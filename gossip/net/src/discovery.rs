@@ -81,6 +81,16 @@ pub async fn look_up_once(config: &Config) -> Vec<LookupStatus> {
     lookup::once(&lookup::targets(config)).await
 }
 
+/// Resolves a host name with the system's configuration, and without the C library. Each address gets `port`. `on_partial`
+/// gets the addresses that are known while queries still wait.
+pub(crate) async fn resolve_host(
+    name: &str,
+    port: u16,
+    on_partial: impl Fn(Vec<SocketAddr>),
+) -> Result<Vec<SocketAddr>, LookupError> {
+    Ok(resolve::host(name, port, &[NameServer::System], on_partial).await?.addresses)
+}
+
 /// Looks up and registers names until `stop` is cancelled. Then removes this peer's registrations, within a second.
 ///
 /// Each successful lookup sends all its addresses to `found`, even if they are the same as before. The receiver knows

@@ -1,4 +1,4 @@
-//! The mesh over libp2p: connects peers and moves opaque frames between neighbours. Only this module and its submodules use
+//! The mesh over libp2p: connects peers and moves opaque frames between neighbours. Only this module and [`service`](crate::service) use
 //! the crate `libp2p`. The mesh protocol ([`gossip::mesh`]) decides which peers to dial and what to send. The caller
 //! passes these decisions as [`NetworkCommand`]s to the driver, the task that owns all connections. The driver reports
 //! [`NetworkEvent`]s.
@@ -33,18 +33,18 @@ mod dial;
 mod driver;
 mod event_outbox;
 mod identify;
-mod link;
+pub(crate) mod link;
 mod listen;
 mod mux;
 mod neighbour;
 mod path;
-mod requests;
+pub(crate) mod requests;
 mod same_key;
-mod secret_check;
-mod substreams;
+pub(crate) mod secret_check;
+pub(crate) mod substreams;
 #[cfg(test)]
 mod tests;
-mod transport;
+pub(crate) mod transport;
 mod warning_limiter;
 
 use std::net::SocketAddr;
@@ -75,10 +75,10 @@ use gossip::{PeerId, PeerIdError};
 pub use gossip::wire::FRAME_BYTES_MAX;
 
 /// Capacity of the event channel. Each event may contain a frame of up to 512 KiB, so the channel takes at most 16 MiB.
-const EVENTS_MAX: usize = 32;
+pub(crate) const EVENTS_MAX: usize = 32;
 
 /// Capacity of the command channel. The driver never blocks on a command.
-const COMMANDS_MAX: usize = 64;
+pub(crate) const COMMANDS_MAX: usize = 64;
 
 /// Settings of the driver.
 #[derive(Debug, Clone)]
@@ -162,7 +162,7 @@ pub enum NetworkCommand {
         to: PeerId,
         /// The frame, at most [`FRAME_BYTES_MAX`] long.
         frame: Bytes,
-        /// Number of [`NetworkEvent::Up`] events, of all peers, that the sender had read when it made the frame. A later link to
+        /// Number of `Up` and `PublisherUp` events, of all peers, that the sender had read when it made the frame. A later link to
         /// the same peer does not get the frame. `u64::MAX` accepts any link.
         links_seen: u64,
     },
@@ -186,6 +186,13 @@ pub enum NetworkEvent {
         address: SocketAddr,
         /// Whether this side dialled.
         dialed: bool,
+    },
+    /// Like `Up`, on a [service](crate::service): a host that only publishes has connected. There, `Up` means a viewer.
+    PublisherUp {
+        /// The host.
+        peer: PeerId,
+        /// Remote address of the connection.
+        address: SocketAddr,
     },
     /// The link is down. Frames that were not yet delivered are lost.
     Down {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
-use futures::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use futures::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use libp2p::swarm::{ConnectionError, Stream};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -92,9 +92,10 @@ impl LinkTask {
     /// link sends no more events.
     pub(super) async fn run(self) -> (PeerId, LinkDownReason) {
         let LinkTask { peer, inbound, outbound, frames, events, unreported_bytes_max, received_bytes, end } = self;
+        let count = |bytes| _ = received_bytes.fetch_add(bytes as u64, Relaxed);
         let reason = tokio::select! {
             () = end.cancelled() => LinkDownReason::Closed,
-            Err(reason) = read(peer, inbound, &events, &received_bytes) => reason,
+            Err(reason) = read(peer, BufReader::new(inbound), &events, count) => reason,
             Err(reason) = write(peer, outbound, frames, &events, unreported_bytes_max) => reason,
             else => LinkDownReason::Closed,
         };
@@ -102,13 +103,13 @@ impl LinkTask {
     }
 }
 
-async fn read(
+/// Reports each frame as [`NetworkEvent::Received`], until reading fails. `count` gets its length, with the prefix.
+pub(crate) async fn read(
     from: PeerId,
-    inbound: Stream,
+    mut inbound: impl AsyncRead + Unpin,
     events: &mpsc::Sender<NetworkEvent>,
-    received_bytes: &AtomicU64,
+    count: impl Fn(usize),
 ) -> Result<(), LinkDownReason> {
-    let mut inbound = BufReader::new(inbound);
     loop {
         let mut length = [0; LENGTH_BYTES];
         inbound.read_exact(&mut length).await.map_err(|error| broken(&error))?;
@@ -118,15 +119,16 @@ async fn read(
         }
         let mut frame = vec![0; bytes as usize];
         inbound.read_exact(&mut frame).await.map_err(|error| broken(&error))?;
-        received_bytes.fetch_add((LENGTH_BYTES + frame.len()) as u64, Relaxed);
+        count(LENGTH_BYTES + frame.len());
         let event = NetworkEvent::Received { from, frame: frame.into() };
         events.send(event).await.map_err(|_| LinkDownReason::Closed)?;
     }
 }
 
-async fn write(
+/// Writes the frames of a queue and reports them as [`NetworkEvent::Sent`], until the queue is closed and empty.
+pub(crate) async fn write(
     to: PeerId,
-    mut outbound: Stream,
+    mut outbound: impl AsyncWrite + Unpin,
     mut frames: FrameReceiver,
     events: &mpsc::Sender<NetworkEvent>,
     unreported_bytes_max: usize,
@@ -164,13 +166,13 @@ fn append(batch: &mut Vec<u8>, frame: &Bytes) -> usize {
 
 /// Converts an IO error. If the other side closed the connection, the result is [`LinkDownReason::Closed`], even in the
 /// middle of a frame.
-fn broken(error: &io::Error) -> LinkDownReason {
+pub(crate) fn broken(error: &io::Error) -> LinkDownReason {
     if is_closed(error.kind()) { LinkDownReason::Closed } else { LinkDownReason::Broken(error.to_string()) }
 }
 
 /// The queue of frames to send. The queue is limited by the number of bytes, not by the number of frames, because frames
 /// differ in size.
-pub(super) fn queue() -> (FrameSender, FrameReceiver) {
+pub(crate) fn queue() -> (FrameSender, FrameReceiver) {
     let (sender, queue) = mpsc::unbounded_channel();
     let waiting_bytes = Arc::new(AtomicUsize::new(0));
     (FrameSender { queue: sender, waiting_bytes: waiting_bytes.clone() }, FrameReceiver { queue, waiting_bytes })
@@ -178,14 +180,14 @@ pub(super) fn queue() -> (FrameSender, FrameReceiver) {
 
 /// The driver's end of a [`queue`].
 #[derive(Debug)]
-pub(super) struct FrameSender {
+pub(crate) struct FrameSender {
     queue: mpsc::UnboundedSender<Bytes>,
     waiting_bytes: Arc<AtomicUsize>,
 }
 
 impl FrameSender {
     /// Adds a frame. Fails with [`LinkDownReason::Overrun`] if there is no room.
-    pub(super) fn push(&self, frame: Bytes) -> Result<(), LinkDownReason> {
+    pub(crate) fn push(&self, frame: Bytes) -> Result<(), LinkDownReason> {
         let bytes = frame.len() + FRAME_BYTES_OVERHEAD;
         if frame.len() > FRAME_BYTES_MAX || self.waiting_bytes.load(Relaxed) + bytes > QUEUE_BYTES_MAX {
             return Err(LinkDownReason::Overrun);
@@ -199,7 +201,7 @@ impl FrameSender {
 
 /// The link's end of a [`queue`].
 #[derive(Debug)]
-pub(super) struct FrameReceiver {
+pub(crate) struct FrameReceiver {
     queue: mpsc::UnboundedReceiver<Bytes>,
     waiting_bytes: Arc<AtomicUsize>,
 }

@@ -40,9 +40,12 @@ use connection::{ConnectionRole, ConnectionTask};
 pub use dial_back::{DialBackCall, DialBackCalls};
 use dialer::RequestDialer;
 pub(super) use handover::{ConnectionAcceptor, HandedOver};
+pub(crate) use handshake::Socket;
 use handshake::{AuthenticatedConnection, Purpose};
-use limits::{ConnectionLimits, NetworkLimit, STREAMS_MAX, SharedLimits};
+use limits::{ConnectionLimits, STREAMS_MAX, SharedLimits};
+pub(crate) use limits::{FRAME_BLOCKS_MAX, NetworkLimit};
 pub use opener::{RequestOpener, RequestStreamError};
+pub(crate) use received::{MonitoredSocket, ReceivedData};
 pub use stream::RequestStream;
 
 use super::path::{MeshSocket, Paths};

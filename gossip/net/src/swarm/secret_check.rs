@@ -20,7 +20,7 @@ const INVALID_MESSAGE: [u8; 3] = [0, 1, 0];
 
 /// The handshake. If the secrets differ, it fails on both sides with [`ErrorKind::InvalidData`].
 #[derive(Clone)]
-pub(super) struct SecretCheck(pub(super) noise::Config);
+pub(crate) struct SecretCheck(pub(crate) noise::Config);
 
 impl UpgradeInfo for SecretCheck {
     type Info = <noise::Config as UpgradeInfo>::Info;
@@ -68,7 +68,7 @@ impl<C: AsyncRead + AsyncWrite + Send + Unpin + 'static> OutboundConnectionUpgra
 }
 
 /// A socket with several owners. libp2p's handshake drops its socket when it fails.
-pub(super) struct SharedSocket<C>(Arc<Mutex<SocketState<C>>>);
+pub(crate) struct SharedSocket<C>(Arc<Mutex<SocketState<C>>>);
 
 struct SocketState<C> {
     socket: C,

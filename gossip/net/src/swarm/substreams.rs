@@ -20,7 +20,7 @@ use libp2p::swarm::{
 use gossip::PeerId;
 
 /// Name and version of the protocol between neighbours.
-pub(super) const PROTOCOL: StreamProtocol = StreamProtocol::new("/scope/sync/1");
+pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/scope/sync/1");
 
 /// An event about a substream.
 #[derive(Debug)]

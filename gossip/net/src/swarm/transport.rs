@@ -122,7 +122,7 @@ impl TransportFailure {
 }
 
 /// Whether an error means that the other side closed the connection.
-pub(super) fn is_closed(kind: ErrorKind) -> bool {
+pub(crate) fn is_closed(kind: ErrorKind) -> bool {
     use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof, WriteZero};
     matches!(kind, BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof | WriteZero)
 }

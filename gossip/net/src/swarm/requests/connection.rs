@@ -189,7 +189,7 @@ impl ConnectionTask {
             // Yamux has no reason to wait here, because there are only a few streams.
             Some(place) => {
                 let stream = poll_fn(|cx| self.yamux.poll_new_outbound(cx)).await?;
-                Ok(RequestStream::new(stream, self.received.clone(), place))
+                Ok(RequestStream::new(stream, self.received.clone()).with_place(place))
             }
             None => Err(StreamRefusal::Busy),
         };
@@ -208,7 +208,7 @@ impl ConnectionTask {
         };
         self.used_at = Instant::now();
         answer(&mut stream, true);
-        let stream = RequestStream::new(stream, self.received.clone(), place);
+        let stream = RequestStream::new(stream, self.received.clone()).with_place(place);
         room.send(IncomingRequestStream { peer: self.peer, address: self.address, stream });
     }
 

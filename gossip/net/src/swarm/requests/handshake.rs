@@ -29,7 +29,7 @@ pub(super) enum Purpose {
 }
 
 /// The bytes of an authenticated and encrypted connection.
-pub(super) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 

@@ -16,13 +16,13 @@ pub(super) const STREAMS_PER_CONNECTION_MAX: usize = 64;
 pub(super) const STREAMS_MAX: usize = 256;
 
 /// Maximum number of blocks of unread frames, see [`received`](super::received). Together they take about 64 MiB.
-const FRAME_BLOCKS_MAX: usize = 256;
+pub(crate) const FRAME_BLOCKS_MAX: usize = 256;
 
 /// A limited number of places, for example for streams. Each open stream takes one place. A [`network`] gets another
 /// place only if more places are free than this network has already taken. So one network can take at most half of all
 /// places, and some places stay free for other networks.
 #[derive(Debug)]
-pub(super) struct NetworkLimit {
+pub(crate) struct NetworkLimit {
     max: usize,
     taken: Mutex<TakenPlaces>,
 }
@@ -41,7 +41,7 @@ pub(super) struct NetworkPlace {
 }
 
 impl NetworkLimit {
-    pub(super) fn new(max: usize) -> Arc<NetworkLimit> {
+    pub(crate) fn new(max: usize) -> Arc<NetworkLimit> {
         Arc::new(NetworkLimit { max, taken: Mutex::default() })
     }
 

@@ -31,7 +31,7 @@ const TYPE_GO_AWAY: u8 = 3;
 
 /// The data that a connection has received. The socket below Yamux and the streams above Yamux keep it up to date.
 #[derive(Debug)]
-pub(super) struct ReceivedData {
+pub(crate) struct ReceivedData {
     bytes: AtomicU64,
     host: IpAddr,
     blocks_limit: Arc<NetworkLimit>,
@@ -57,7 +57,7 @@ struct UnreadData {
 
 impl ReceivedData {
     /// Creates the counters for a connection with `host`.
-    pub(super) fn new(host: IpAddr, blocks_limit: Arc<NetworkLimit>) -> Arc<ReceivedData> {
+    pub(crate) fn new(host: IpAddr, blocks_limit: Arc<NetworkLimit>) -> Arc<ReceivedData> {
         Arc::new(ReceivedData { bytes: AtomicU64::new(0), host, blocks_limit, unread: Mutex::default() })
     }
 
@@ -161,7 +161,7 @@ impl HeaderScanner {
 
 /// A socket that updates [`ReceivedData`]. After Yamux has refused to continue, reading from the socket fails. Yamux itself
 /// would wait until the other side closes the connection.
-pub(super) struct MonitoredSocket {
+pub(crate) struct MonitoredSocket {
     socket: Box<dyn Socket>,
     received: Arc<ReceivedData>,
     incoming: HeaderScanner,
@@ -170,7 +170,7 @@ pub(super) struct MonitoredSocket {
 }
 
 impl MonitoredSocket {
-    pub(super) fn new(socket: Box<dyn Socket>, received: Arc<ReceivedData>) -> MonitoredSocket {
+    pub(crate) fn new(socket: Box<dyn Socket>, received: Arc<ReceivedData>) -> MonitoredSocket {
         let (incoming, outgoing) = (HeaderScanner::default(), HeaderScanner::default());
         MonitoredSocket { socket, received, incoming, outgoing, has_refused: false }
     }

@@ -38,13 +38,19 @@ pub struct RequestStream {
     stream: yamux::Stream,
     received: Arc<ReceivedData>,
     is_shut_down: bool,
-    _place: StreamPlace,
+    _place: Option<StreamPlace>,
 }
 
 impl RequestStream {
-    pub(super) fn new(stream: yamux::Stream, received: Arc<ReceivedData>, place: StreamPlace) -> RequestStream {
+    pub(crate) fn new(stream: yamux::Stream, received: Arc<ReceivedData>) -> RequestStream {
         received.opened(stream.id().val());
-        RequestStream { stream, received, is_shut_down: false, _place: place }
+        RequestStream { stream, received, is_shut_down: false, _place: None }
+    }
+
+    /// Keeps `place` until the stream is dropped.
+    pub(super) fn with_place(mut self, place: StreamPlace) -> RequestStream {
+        self._place = Some(place);
+        self
     }
 
     /// Waits until the other side has accepted the stream.

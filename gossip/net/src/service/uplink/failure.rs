@@ -1,0 +1,105 @@
+//! Why an attempt to connect has failed. Each text names the cause and the way out.
+
+use std::net::SocketAddr;
+
+use gossip::key_conflict::RunAge;
+use hyper::StatusCode;
+
+use super::dialer::STEP_MAX;
+use super::tcp::TcpError;
+use crate::service::HandshakeError;
+
+/// The failures in the order of the steps. All texts from the other side are already printable.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Failure {
+    #[error(
+        "{0}. Check that the service runs and that this host may connect to it. If it needs a proxy, set HTTPS_PROXY"
+    )]
+    Unreachable(TcpError),
+    #[error(
+        "the proxy cannot be reached: {0}. Check HTTPS_PROXY, HTTP_PROXY and ALL_PROXY, or add the service to NO_PROXY"
+    )]
+    ProxyUnreachable(TcpError),
+    #[error("the proxy needs a valid user and password (407). Give them in its URL: http://USER:PASSWORD@HOST:PORT")]
+    ProxyLogin,
+    #[error(
+        "the proxy does not allow the connection ({0}). Ask its administrator to allow CONNECT to this host and port, or \
+         add the service to NO_PROXY"
+    )]
+    ProxyForbids(StatusCode),
+    #[error(
+        "the proxy has not connected to the service ({0}). Check that the service runs and that the proxy can reach it"
+    )]
+    ProxyFailed(String),
+    #[error("{0} got no answer within {seconds} s. Check the network and the load of the service", seconds = STEP_MAX.as_secs())]
+    Timeout(&'static str),
+
+    #[error("the server does not use TLS, but the token says https. Correct the service's --url, and use a new token")]
+    NoTls,
+    #[error(
+        "its certificate is not trusted. Give the certificate of its authority, or its own certificate, with \
+         --service-ca FILE"
+    )]
+    Untrusted,
+    #[error(
+        "its certificate is for another name. The service needs a certificate that has the host of this URL as a subject \
+         alternative name"
+    )]
+    WrongName,
+    #[error("its certificate has expired. Renew it, or correct this host's clock, which says {}", local_time())]
+    Expired,
+    #[error("its certificate is not valid yet. Check this host's clock, which says {}", local_time())]
+    NotValidYet,
+    #[error("the TLS handshake failed: {0}. Check that the service runs at this address, with TLS")]
+    Tls(String),
+
+    #[error(
+        "the server has sent no HTTP answer ({0}). Check that the service runs. If it uses TLS, its --url and the token must \
+         say https"
+    )]
+    NoHttp(String),
+    /// The service itself has refused the HTTP request.
+    #[error("{text}")]
+    Refused { status: StatusCode, text: String },
+    #[error("the server redirects to {0:?}. Set the service's --url to its final address, and use a new token")]
+    Redirected(String),
+    #[error("a reverse proxy or load balancer answers {0}. Check that the service behind it runs")]
+    GatewayFailed(StatusCode),
+    #[error(
+        "the server answers {0} instead of opening a WebSocket. Check that the URL leads to `scope serve`. A reverse proxy \
+         must pass /mesh/ with the headers Upgrade and Connection, and without a login"
+    )]
+    NoUpgrade(StatusCode),
+
+    #[error(
+        "the secret in the token is wrong, so the token was forged or changed. `scope tenant token NAME` prints the right \
+         token on the service's machine"
+    )]
+    WrongSecret,
+    #[error("its version of scope is incompatible ({0}). Upgrade the older one")]
+    Version(HandshakeError),
+    #[error("{0}. Check the network and the log of the service")]
+    Handshake(HandshakeError),
+    #[error("{0}")]
+    NotAdmitted(String),
+    #[error(
+        "another machine ({}) uses this peer's key, because a state directory was copied. Restart scope on this machine, and \
+         it takes a new key",
+        address.ip()
+    )]
+    SameKey { other: RunAge, address: SocketAddr },
+}
+
+impl From<HandshakeError> for Failure {
+    fn from(error: HandshakeError) -> Failure {
+        match error {
+            HandshakeError::Secret => Failure::WrongSecret,
+            HandshakeError::Version(_) => Failure::Version(error),
+            _ => Failure::Handshake(error),
+        }
+    }
+}
+
+fn local_time() -> impl std::fmt::Display {
+    jiff::Timestamp::now().strftime("%Y-%m-%d %H:%M UTC")
+}
