@@ -106,11 +106,21 @@ fn intervals() -> Vec<Vec<u8>> {
     vec![snapshot.clone(), [snapshot.clone(), next.clone()].concat(), [snapshot, next, restart].concat()]
 }
 
-/// Inputs of the target `mesh`: an origin's state, heartbeats, requests and other messages. The first input has all messages
-/// in one frame. The second has one frame for each message. The third is the second with a long silence at the end.
+/// Inputs of the target `mesh`, for each of its five pairs of roles.
 fn meshes() -> Vec<Vec<u8>> {
-    let origin = OriginId { peer: PeerId::from_bytes([2; 32]), epoch: Epoch(1) };
-    let (handle, version) = (OriginHandle(1), Version(3));
+    let with_roles = |roles: u8| {
+        // With the second pair, the neighbour is a publisher, and can send only its own origin.
+        let steps = if roles == 1 { mesh_steps(1, OriginHandle(0)) } else { mesh_steps(2, OriginHandle(1)) };
+        steps.into_iter().map(move |steps| [vec![roles], steps].concat())
+    };
+    (0..5).flat_map(with_roles).collect()
+}
+
+/// Steps of the target `mesh`: an origin's state, heartbeats, requests and other messages. The first input has all messages
+/// in one frame. The second has one frame for each message. The third is the second with a long silence at the end.
+fn mesh_steps(peer: u8, handle: OriginHandle) -> Vec<Vec<u8>> {
+    let origin = OriginId { peer: PeerId::from_bytes([peer; 32]), epoch: Epoch(1) };
+    let version = Version(3);
     let chain = HeartbeatChain::new(&[7; 32], origin, 1);
     let roster = PeerRecord {
         agent: String::new(),
@@ -140,6 +150,7 @@ fn meshes() -> Vec<Vec<u8>> {
         Message::Have { handle, version: Version(9) },
         Message::Name { handle: OriginHandle(2), origin: OriginId { peer: ME, ..origin }, version, silent_ms: 0 },
         Message::Keep(false),
+        Message::RollCall { id: 7 },
         Message::Digest([6; 16]),
         mine,
     ];

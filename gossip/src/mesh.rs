@@ -59,6 +59,27 @@
 //!   six peers, all peers are neighbours.
 //! - **Partitions** heal because silent peers are dialled repeatedly until they are forgotten.
 //!
+//! # Roles
+//!
+//! The text above describes a mesh of equal peers, the **members**. A mesh can also be a star, with the same frames and
+//! signatures. Each peer then has another [`Role`]:
+//!
+//! ```text
+//!  publisher ──its origin──▶ ┌─────────┐ ──the origins of all publishers──▶ viewer
+//!  publisher ──its origin──▶ │ service │ ──and their liveness─────────────▶ viewer
+//!                            └─────────┘
+//! ```
+//!
+//! - **Only the origins of publishers travel.** The link of a publisher carries nothing about other peers, so its cost does
+//!   not depend on the size of the star. The origins of the service and of the viewers stay where they are written.
+//! - **Nobody speaks for others.** The service ignores what a publisher says about other origins. A viewer can only send
+//!   requests. `roles.rs` lists the messages that each side may send.
+//! - **The service watches each publisher**, and the viewers accept its verdicts. So a service can make a dead publisher look
+//!   alive, or show an older state of it. It cannot forge facts.
+//! - **The caller opens the links.** Nobody dials, and no link is closed as unwanted.
+//! - **The service is replaceable.** Publishers and viewers forget it when its link closes. A new service with another key and
+//!   an empty replica requests each origin as soon as its publisher connects.
+//!
 //! # The parts of [`Mesh`]
 //!
 //! | part | its state | what it gives to the others |
@@ -70,7 +91,7 @@
 //!
 //! No part calls another part. All get a `Context` with the table of peers and the links, and queue their messages there.
 //! [`Mesh`] only connects them: `routing.rs` for messages and events, `membership.rs` for links and peers that come and go,
-//! and `maintenance.rs` for timers.
+//! `star.rs` for the peers of a star, and `maintenance.rs` for timers.
 //!
 //! The tables of peers and links have at most [`ReplicaLimits::origins_max`] rows each.
 //!
@@ -97,6 +118,7 @@
 //! [`Mesh::reached_limits`] returns the limits that were reached.
 
 mod interface;
+mod roles;
 mod status;
 
 // The parts.
@@ -111,9 +133,11 @@ mod frames;
 mod maintenance;
 mod membership;
 mod routing;
+mod star;
 
 // State that the parts share.
 mod context;
+mod links;
 mod neighbour_link;
 mod origin_queue;
 mod peer_index;
@@ -135,6 +159,7 @@ use crate::{EntryChange, EntryKey, Interval, OriginId, PeerId, PublishError, Rep
 pub use interface::{Config, DisconnectReason, Input, Output, ProtocolViolation};
 pub use liveness::PeerLiveness;
 pub use reached_limits::ReachedLimit;
+pub use roles::Role;
 pub use status::{LinkStatus, MeshCounters, MessageByteCounts, PeerStatus};
 
 use context::Context;
@@ -142,6 +167,7 @@ use liveness::Liveness;
 use neighbours::Neighbours;
 use peer_index::{LOCAL_PEER, PeerIndex};
 use replication::Replication;
+use roles::Counterpart;
 use trees::Trees;
 
 /// Time since an arbitrary start. All calls must use the same start.
@@ -201,7 +227,7 @@ impl Mesh {
         seed: [u8; 32],
         now: Time,
     ) -> Mesh {
-        let mut cx = Context::new(now, origin.peer, config.limits.origins_max, seed);
+        let mut cx = Context::new(now, config.role, origin.peer, config.limits.origins_max, seed);
         let mut mesh = Mesh {
             replication: Replication::new(now, &config, origin, signatures),
             trees: Trees::default(),
@@ -341,8 +367,13 @@ impl Mesh {
     /// Processes an event. Then call [`Mesh::poll_output`] until it returns `None`.
     pub fn handle(&mut self, now: Time, input: Input) {
         self.cx.now = now;
+        let role = self.cx.role;
         match input {
-            Input::Up { peer, address, dialed } => self.on_link_up(peer, address, dialed),
+            Input::Up { peer, address, dialed } => self.on_link_up(peer, role.counterpart(), address, dialed),
+            Input::PublisherUp { peer, address } => {
+                let counterpart = if role == Role::Service { Counterpart::Publisher } else { role.counterpart() };
+                self.on_link_up(peer, counterpart, address, false);
+            }
             Input::Down { peer } => {
                 if let Some(ix) = self.neighbour(peer) {
                     self.on_link_down(ix);
@@ -359,6 +390,7 @@ impl Mesh {
                     self.cx.ready.insert(to);
                 }
             }
+            Input::Found(_) if role != Role::Member => {}
             Input::Found(addresses) => self.neighbours.on_found(&mut self.cx, addresses, |ix| self.liveness.life(ix)),
             Input::WorkedEarlier(addresses) => self.neighbours.on_worked_earlier(addresses),
             Input::DialFailed { peer: None, addresses, itself } => {
@@ -391,7 +423,7 @@ impl Mesh {
     /// The time at which [`Input::Tick`] is due.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Time> {
-        self.cx.timers.next().map(|at| self.liveness.timeout(&self.cx).min(at))
+        self.cx.timers.next().map(|at| self.liveness.timeout().min(at))
     }
 
     /// The row of a peer, if there is a link to it.

@@ -267,7 +267,14 @@ fn mesh(
         ..ReplicaLimits::default()
     };
     let signatures = Ed25519::try_from(identity.keypair()).expect("an identity is an ed25519 key");
-    let settings = gossip::mesh::Config { cluster, agent, addresses, limits, forget_after: FORGET_AFTER };
+    let settings = gossip::mesh::Config {
+        role: gossip::mesh::Role::Member,
+        cluster,
+        agent,
+        addresses,
+        limits,
+        forget_after: FORGET_AFTER,
+    };
     let mesh = gossip::mesh::Mesh::new(
         settings,
         identity.origin(),

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use super::Role;
 use super::context::Context;
 use super::liveness::{Liveness, PeerLiveness};
 use super::peer_index::PeerIndex;
@@ -34,8 +35,10 @@ impl PeerSource {
 /// The part of the memory that the data from one host can fill. The rest is reserved for other hosts. The part must be large,
 /// because a new peer may learn of the whole mesh from one neighbour, and all these facts then count for this neighbour.
 /// 500 hosts with many containers take about 300 MB, and `scope` has 512 MiB for the facts of all hosts.
-pub(super) fn host_bytes_max(bytes_max: usize) -> usize {
-    bytes_max / 4 * 3
+///
+/// A star reserves nothing, because it has no strangers, and all its publishers may share one address.
+pub(super) fn host_bytes_max(role: Role, bytes_max: usize) -> usize {
+    if role == Role::Member { bytes_max / 4 * 3 } else { bytes_max }
 }
 
 /// Something that can be dropped to make room.
@@ -94,7 +97,7 @@ impl Eviction<'_> {
     /// Whether there is room for `bytes` more bytes from `host`. Never chooses `needed`.
     pub(super) fn for_memory(&mut self, host: IpAddr, bytes: usize, needed: Droppable) -> Room {
         let (now, bytes_max) = (self.cx.now, self.limits.bytes_max);
-        let host_bytes_max = host_bytes_max(bytes_max);
+        let host_bytes_max = host_bytes_max(self.cx.role, bytes_max);
         let total = self.replication.total_bytes() + bytes;
         if total <= host_bytes_max {
             return Room::Enough;

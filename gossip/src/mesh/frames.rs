@@ -7,6 +7,7 @@ use super::neighbour_link::NeighbourLink;
 use super::peer_index::PeerIndex;
 use super::peer_table::PeerTable;
 use super::replication::Replication;
+use super::roles::Counterpart;
 use super::{MeshCounters, Output, Time};
 use crate::message::{Message, OriginHandle, ResumePosition};
 use crate::{OriginId, Version, wire};
@@ -57,7 +58,7 @@ fn missing_name(
     let held = peers[ix].held_version;
     let named = link.origin_state_mut(ix).named_epoch.replace(held.epoch);
     (named != Some(held.epoch)).then(|| Message::Name {
-        handle: OriginHandle(ix.0),
+        handle: link.handle(ix),
         origin: OriginId { peer: peers[ix].id, epoch: held.epoch },
         version: held.version,
         silent_ms: u32::try_from(liveness.silence(now, ix).as_millis()).unwrap_or(u32::MAX),
@@ -138,11 +139,18 @@ impl FrameWriter<'_> {
         if let Some(name) = missing_name(self.now, self.link, self.peers, self.liveness, ix) {
             self.put(&name, frame);
         }
-        OriginHandle(ix.0)
+        self.link.handle(ix)
     }
 
     fn put_heartbeat(&mut self, ix: PeerIndex, frame: &mut Vec<u8>) {
-        if let Some(message) = self.liveness.heartbeat_message(ix) {
+        let message = match self.link.counterpart {
+            Counterpart::Member | Counterpart::ServiceOfPublisher => self.liveness.heartbeat_message(ix),
+            Counterpart::Viewer if self.peers[ix].held_version.version > Version::ZERO => {
+                Some(self.liveness.verdict(ix))
+            }
+            Counterpart::Viewer | Counterpart::Publisher | Counterpart::ServiceOfViewer => None,
+        };
+        if let Some(message) = message {
             self.handle_of(ix, frame);
             self.put(&message, frame);
         }
@@ -157,7 +165,9 @@ impl FrameWriter<'_> {
             && version > Version::ZERO
             && peer.forgotten_version.is_none();
         // If a peer were announced until it is forgotten, neighbours that have already forgotten it could add it again.
-        if !is_news || self.liveness.is_half_forgotten(self.now, ix) {
+        // But a publisher that returns must learn which of its runs the service holds.
+        let counterpart = self.link.counterpart;
+        if !is_news || (counterpart != Counterpart::Publisher && self.liveness.is_half_forgotten(self.now, ix)) {
             return;
         }
         let is_told = of.named_epoch == Some(peer.held_version.epoch);
@@ -165,7 +175,7 @@ impl FrameWriter<'_> {
         if is_told {
             self.put(&Message::Have { handle, version }, frame);
         }
-        if self.liveness.is_lost(ix) {
+        if self.liveness.is_lost(ix) || (counterpart == Counterpart::Viewer && !is_told) {
             self.put_heartbeat(ix, frame);
         }
     }

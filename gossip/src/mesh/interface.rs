@@ -5,15 +5,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::PeerLiveness;
 #[cfg(doc)]
 use super::{Mesh, UNREPORTED_BYTES_MAX};
+use super::{PeerLiveness, Role};
 use crate::signing::ClusterId;
 use crate::{EntryChange, Interval, PeerId, ReplicaLimits, Version};
 
 /// Configuration of a [`Mesh`].
 #[derive(Debug, Clone)]
 pub struct Config {
+    /// The part that this peer plays in its mesh.
+    pub role: Role,
     /// Label of the cluster. All signatures include it, so a signature from one cluster is not valid in another.
     pub cluster: ClusterId,
     /// Name and version of this program. Other peers show it.
@@ -29,7 +31,7 @@ pub struct Config {
 /// An event that the caller reports to the [`Mesh`].
 #[derive(Debug, Clone)]
 pub enum Input {
-    /// A connection to a peer is open. Both sides can send.
+    /// A connection to a peer is open. Both sides can send. For a [`Role::Service`], the peer is a viewer.
     Up {
         /// The peer. It has proven that it has the private key.
         peer: PeerId,
@@ -37,6 +39,13 @@ pub enum Input {
         address: SocketAddr,
         /// Whether this side dialled.
         dialed: bool,
+    },
+    /// A publisher has connected to this [`Role::Service`]. Other roles handle it like [`Input::Up`].
+    PublisherUp {
+        /// The publisher. It has proven that it has the private key.
+        peer: PeerId,
+        /// Address of the publisher.
+        address: SocketAddr,
     },
     /// The connection to a peer is closed.
     Down {
@@ -84,7 +93,7 @@ pub enum Input {
 /// An action that the caller must carry out.
 #[derive(Debug)]
 pub enum Output {
-    /// Connect to a peer. Report the result as `Up` or `DialFailed`.
+    /// Connect to a peer. Report the result as `Up` or `DialFailed`. Only a [`Role::Member`] dials.
     Dial {
         /// The expected peer. `None` accepts any peer.
         peer: Option<PeerId>,

@@ -20,18 +20,22 @@
 //!
 //! In addition, a peer sends a heartbeat if it has published nothing for [`BEAT_EVERY`]. So a malicious watcher can delay the
 //! detection, but not prevent it.
+//!
+//! This describes members. A star needs fewer steps, see [`verdicts`].
 
 mod failure_detector;
 mod keep_alive;
 mod messages;
 mod own_heartbeats;
 mod roll_calls;
+mod verdicts;
 
 use std::time::Duration;
 
-use super::Time;
 use super::context::Context;
+use super::neighbour_link::NeighbourLink;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
+use super::{Role, Time};
 use crate::OriginId;
 use crate::peer_record::PeerRecord;
 use crate::signing::Heartbeat;
@@ -40,6 +44,7 @@ pub(super) use keep_alive::{KEEP_ALIVE_EVERY, KeepAlive};
 pub(super) use messages::{Evidence, choose_watchers, send_keep_alives};
 
 use failure_detector::{DetectorEvent, FailureDetector};
+use keep_alive::{CONGESTED_FRAME_BYTES, Deadlines};
 use own_heartbeats::OwnHeartbeats;
 
 /// Longest time in which a peer sends neither a version nor a heartbeat. It is longer than the interval at which a host
@@ -74,6 +79,7 @@ pub(super) struct ChainUsedUp;
 #[derive(Debug)]
 pub(super) struct Liveness {
     detector: FailureDetector,
+    deadlines: Deadlines,
     own: OwnHeartbeats,
     forget_after: Duration,
 }
@@ -81,7 +87,7 @@ pub(super) struct Liveness {
 impl Liveness {
     pub(super) fn new(cx: &mut Context, origin: OriginId, forget_after: Duration) -> Liveness {
         let own = OwnHeartbeats::new(cx.now, &mut cx.rng, origin, 0, BEAT_EVERY.min(forget_after / 4));
-        Liveness { detector: FailureDetector::new(forget_after), own, forget_after }
+        Liveness { detector: FailureDetector::new(forget_after), deadlines: Deadlines::default(), own, forget_after }
     }
 
     /// Sends the reports and roll calls that are needed, and returns the next event for other parts.
@@ -92,7 +98,8 @@ impl Liveness {
                 DetectorEvent::Expired(ix) if cx.links.contains_key(&ix) => {}
                 DetectorEvent::Expired(ix) => return Some(LivenessEvent::Expired(ix)),
                 DetectorEvent::Lost(ix) => messages::report(cx, ix),
-                DetectorEvent::RollCallNeeded => self.start_roll_call(cx),
+                DetectorEvent::RollCallNeeded if cx.role == Role::Member => self.start_roll_call(cx),
+                DetectorEvent::RollCallNeeded => {}
             }
         }
     }
@@ -147,7 +154,7 @@ impl Liveness {
 
     pub(super) fn forget(&mut self, cx: &mut Context, ix: PeerIndex) {
         self.detector.forget(ix);
-        for link in cx.links.values_mut() {
+        for (_, link) in cx.links.carrying_mut(ix) {
             // If the peer returns, send `Message::Name` again, because this message contains the time since the last sign of
             // life.
             link.origin_state_mut(ix).named_epoch = None;
@@ -163,8 +170,11 @@ impl Liveness {
         self.detector.on_sign_of_life(now, ix, at);
     }
 
-    pub(super) fn on_connected(&mut self, now: Time, ix: PeerIndex) {
-        self.detector.on_connected(now, ix);
+    pub(super) fn on_connected(&mut self, cx: &mut Context, ix: PeerIndex) {
+        match cx.role {
+            Role::Member => self.detector.on_connected(cx.now, ix),
+            _ => self.on_frame_in_star(cx, ix),
+        }
     }
 
     /// Any frame proves that its sender is alive.
@@ -172,29 +182,59 @@ impl Liveness {
         let now = cx.now;
         cx.link(via).keep_alive.on_frame_received(now);
         if cx.link(via).greeted.is_some() {
-            self.detector.on_frame(now, via);
+            match cx.role {
+                Role::Member => self.detector.on_frame(now, via),
+                _ => self.on_frame_in_star(cx, via),
+            }
         }
-        cx.links.values_mut().for_each(|link| link.keep_alive.on_traffic(now, frame_bytes));
+        if frame_bytes >= CONGESTED_FRAME_BYTES {
+            for (&ix, link) in cx.links.iter_mut() {
+                link.keep_alive.on_traffic(now, frame_bytes);
+                self.deadlines.update(ix, &mut link.keep_alive);
+            }
+        }
     }
 
-    pub(super) fn on_link_failed(&mut self, now: Time, ix: PeerIndex) {
-        self.detector.on_link_failed(now, ix);
+    /// All messages of a frame are handled. They may have changed whether this peer watches their sender.
+    pub(super) fn after_frame(&mut self, cx: &mut Context, via: PeerIndex) {
+        if let Some(link) = cx.links.get_mut(&via) {
+            self.deadlines.update(via, &mut link.keep_alive);
+        }
+    }
+
+    /// A link was closed. This is a failure, unless both sides have agreed to close it.
+    pub(super) fn on_link_down(&mut self, cx: &mut Context, ix: PeerIndex, link: &NeighbourLink) {
+        self.deadlines.remove(ix, &link.keep_alive);
+        if link.greeted.is_some() && (link.keep_ours || link.keep_theirs) {
+            self.on_link_failed(cx, ix);
+        }
+        if cx.role == Role::Viewer {
+            verdicts::ask_for_verdicts(cx); // the link to the next service may be open already
+        }
+    }
+
+    fn on_link_failed(&mut self, cx: &Context, ix: PeerIndex) {
+        self.detector.on_link_failed(cx.now, ix);
+        if cx.role == Role::Viewer {
+            self.on_service_lost(cx);
+        }
     }
 
     // Time.
 
     /// The next time at which [`Liveness::check_deadlines`] or [`Liveness::send_due_heartbeat`] has work.
-    pub(super) fn timeout(&self, cx: &Context) -> Time {
-        let keep_alives = cx.links.values().filter_map(|link| link.keep_alive.deadline());
-        keep_alives.fold(self.detector.next_check().min(self.own.due_at()), Time::min)
+    pub(super) fn timeout(&self) -> Time {
+        self.deadlines.next().min(self.detector.next_check()).min(self.own.due_at())
     }
 
     /// Applies the time limits of keep-alives, reports and roll calls.
     pub(super) fn check_deadlines(&mut self, cx: &mut Context) {
-        for (&ix, link) in &mut cx.links {
-            if link.keep_alive.take_late(cx.now) {
-                self.detector.on_link_failed(cx.now, ix);
+        let now = cx.now;
+        for ix in self.deadlines.due(now) {
+            if cx.link(ix).keep_alive.take_late(now) {
+                self.on_link_failed(cx, ix);
             }
+            self.deadlines.update(ix, &mut cx.link(ix).keep_alive);
         }
         if self.detector.next_check() <= cx.now {
             self.detector.check(cx.now);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::liveness::{self, KEEP_ALIVE_EVERY};
 use super::timers::{Timer, next_multiple};
 use super::trees::Trees;
-use super::{DisconnectReason, Mesh, PeerLiveness, ProtocolViolation, neighbours};
+use super::{DisconnectReason, Mesh, PeerLiveness, ProtocolViolation, Role, neighbours};
 
 /// Interval of the maintenance in `Mesh::round`. A mesh at rest does it only together with the keep-alives.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
@@ -65,19 +65,26 @@ impl Mesh {
         self.repeat(if self.is_at_rest() { KEEP_ALIVE_EVERY } else { MAINTENANCE_INTERVAL }, Timer::Round);
     }
 
-    /// Whether the maintenance has nothing to repair.
+    /// Whether the maintenance has nothing to repair. A star has no other parents or neighbours to choose.
     fn is_at_rest(&self) -> bool {
         let cx = &self.cx;
+        if cx.role != Role::Member {
+            return true;
+        }
         self.trees.is_at_rest(cx)
             && self.neighbours.is_at_rest(cx)
             && cx.links.values().all(|link| link.faults == 0 && link.waiting.is_empty())
             && cx.peers.others().all(|(ix, _)| self.liveness.life(ix) == PeerLiveness::Live)
     }
 
-    /// Closes unnecessary links, chooses the watcher, and dials missing neighbours.
+    /// Closes unnecessary links, chooses the watcher, and dials missing neighbours. In a star, only closes links without a
+    /// hello.
     fn look_after_neighbours(&mut self) {
         for ix in neighbours::without_hello(&self.cx) {
             self.disconnect_violator(ix, ProtocolViolation::OutOfTurn);
+        }
+        if self.cx.role != Role::Member {
+            return;
         }
         for ix in self.neighbours.review_links(&mut self.cx) {
             self.hang_up(ix, DisconnectReason::Unwanted);

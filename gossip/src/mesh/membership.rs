@@ -6,8 +6,9 @@ use super::eviction::{Droppable, Eviction, PeerSource, Room};
 use super::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
 use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::peer_table::PeerEntry;
+use super::roles::Counterpart;
 use super::trees::Delivery;
-use super::{DisconnectReason, Mesh, Output, ProtocolViolation, ReachedLimit, Time};
+use super::{DisconnectReason, Mesh, Output, ProtocolViolation, ReachedLimit, Role, Time};
 use crate::message::{Message, OriginHandle};
 use crate::network::network;
 use crate::{OriginId, PeerId};
@@ -17,7 +18,7 @@ use crate::{OriginId, PeerId};
 const WAITING_ADDED_MAX: usize = 64;
 
 impl Mesh {
-    pub(super) fn on_link_up(&mut self, peer: PeerId, address: SocketAddr, dialed: bool) {
+    pub(super) fn on_link_up(&mut self, peer: PeerId, counterpart: Counterpart, address: SocketAddr, dialed: bool) {
         let source = PeerSource::Connected(network(address.ip()));
         let Some(ix) = self.row(peer, self.cx.now, source) else {
             self.cx.outputs.push_back(Output::Disconnect { peer, why: DisconnectReason::Unwanted });
@@ -36,17 +37,22 @@ impl Mesh {
         self.neighbours.on_link_up(&mut self.cx, ix, address, dialed);
         self.on_link_down(ix);
         self.trees.allow_own_request();
-        if self.cx.links.is_empty() {
+        if counterpart == Counterpart::Viewer {
+            self.dismiss(ix); // the service stores nothing about a viewer but its link
+        }
+        if self.cx.links.is_empty() && self.cx.role.publishes() {
             // Other peers may have forgotten this peer. They accept it again only with a proof that it is alive, and a new
             // version is such a proof. Publish a new version even if the time without links seems short, because the clock
             // of a sleeping machine may stand still.
             self.new_chain();
         }
-        let mut link = NeighbourLink::new(address, dialed, self.cx.now);
+        let mut link = NeighbourLink::new(ix, counterpart, address, dialed, self.cx.now);
         link.control.push(Message::Hello { origin: self.origin(), keep: true });
         // Announce the versions of all held origins. Together, these announcements are the digest of this peer.
         for ix in self.cx.peers.all() {
-            link.haves.push(ix);
+            if link.carries(ix) && self.cx.role != Role::Viewer {
+                link.haves.push(ix);
+            }
         }
         self.cx.links.insert(ix, link);
         self.cx.ready.insert(ix);
@@ -57,8 +63,10 @@ impl Mesh {
             return Err(ProtocolViolation::OutOfTurn);
         }
         self.cx.link(via).greeted = Some(origin.epoch);
-        self.mark_proven(via, self.cx.now);
-        self.liveness.on_connected(self.cx.now, via);
+        if self.cx.link(via).counterpart != Counterpart::Viewer {
+            self.mark_proven(via, self.cx.now);
+            self.liveness.on_connected(&mut self.cx, via);
+        }
         self.neighbours.on_hello(&mut self.cx, via, keep);
         Ok(())
     }
@@ -68,8 +76,9 @@ impl Mesh {
         let Some(link) = self.cx.links.remove(&gone) else { return };
         self.cx.ready.remove(&gone);
         self.with_trees(|trees, cx| trees.on_link_down(cx, gone));
-        if link.greeted.is_some() && (link.keep_ours || link.keep_theirs) {
-            self.liveness.on_link_failed(self.cx.now, gone);
+        self.liveness.on_link_down(&mut self.cx, gone, &link);
+        if link.counterpart.is_service() {
+            self.dismiss(gone); // the next service may have another key
         }
         self.neighbours.choose_again(&mut self.cx);
     }
@@ -93,7 +102,11 @@ impl Mesh {
         handle: OriginHandle,
         peer: AnnouncedPeer,
     ) -> Result<(), ProtocolViolation> {
-        let handles_max = self.config.limits.origins_max;
+        if self.cx.role != Role::Member {
+            self.on_name_in_star(via, handle, peer);
+            return Ok(());
+        }
+        let handles_max = self.handles_max(via);
         if !self.cx.link(via).assign_handle(handle, HandleTarget::Refused, handles_max) {
             return Err(ProtocolViolation::OutOfTurn);
         }
@@ -109,7 +122,7 @@ impl Mesh {
     }
 
     /// Assigns a row to an announced peer and requests its facts. If a limit is reached, the peer must wait.
-    fn add_announced_peer(&mut self, via: PeerIndex, handle: OriginHandle, peer: AnnouncedPeer) {
+    pub(super) fn add_announced_peer(&mut self, via: PeerIndex, handle: OriginHandle, peer: AnnouncedPeer) {
         let AnnouncedPeer { id, version, heard } = peer;
         let is_new = self.cx.peers.find(id).is_none();
         if is_new && self.cx.now.saturating_sub(heard) >= self.config.forget_after {
@@ -117,7 +130,8 @@ impl Mesh {
             return;
         }
         let host = self.cx.link(via).host;
-        let row = if is_new && !self.cx.budgets.take_peer(self.cx.now, host) {
+        // A viewer learns of all peers from one neighbour, so it has no budget.
+        let row = if is_new && self.cx.role == Role::Member && !self.cx.budgets.take_peer(self.cx.now, host) {
             self.cx.reached_limits.record(self.cx.now, ReachedLimit::AnnouncedPeers { host });
             None
         } else {
@@ -127,7 +141,7 @@ impl Mesh {
             self.cx.link(via).waiting.insert(handle, peer);
             return;
         };
-        let handles_max = self.config.limits.origins_max;
+        let handles_max = self.handles_max(via);
         self.cx.link(via).assign_handle(handle, HandleTarget::Row(ix, version.epoch), handles_max);
         self.cx.peers[ix].last_heard_by_neighbours = self.cx.peers[ix].last_heard_by_neighbours.max(heard);
         self.with_trees(|trees, cx| trees.on_neighbour_version(cx, via, ix, version));
@@ -158,12 +172,13 @@ impl Mesh {
             return Some(ix);
         }
         let entry = PeerEntry::new(peer, self.cx.now, source.host());
-        let ix = if self.cx.peers.is_full() {
-            let unused = self.cx.peers.unused(|ix| self.cx.links.contains_key(&ix), |ix| self.liveness.heard_at(ix));
+        let is_linked = |ix| self.cx.links.contains_key(&ix);
+        let vacant = if self.cx.role == Role::Member { None } else { self.cx.peers.vacant(is_linked) };
+        let ix = if vacant.is_some() || self.cx.peers.is_full() {
+            let unused = vacant.or_else(|| self.cx.peers.unused(is_linked, |ix| self.liveness.heard_at(ix)));
             let ix = unused.or_else(|| self.evict_for_peer(source))?;
             self.trees.release(&mut self.cx, ix);
-            let (previous, heard_at) = (self.cx.peers[ix].id, self.liveness.heard_at(ix));
-            self.cx.links.values_mut().for_each(|link| link.forget(ix, previous, heard_at));
+            self.clear_row_on_links(ix);
             self.cx.peers.replace(ix, entry);
             ix
         } else {
@@ -174,6 +189,12 @@ impl Mesh {
         self.replication.assign(ix);
         self.neighbours.assign(ix, peer);
         Some(ix)
+    }
+
+    /// Resets the state of a row on all links, so that another peer can use the row.
+    pub(super) fn clear_row_on_links(&mut self, ix: PeerIndex) {
+        let (previous, heard_at) = (self.cx.peers[ix].id, self.liveness.heard_at(ix));
+        self.cx.links.carrying_mut(ix).for_each(|(_, link)| link.forget(ix, previous, heard_at));
     }
 
     /// Records that a peer has proven its existence. If the peer was forgotten, it is known again from now on. `alive`
@@ -200,6 +221,9 @@ impl Mesh {
         self.replication.forget(cx, ix);
         self.neighbours.forget(cx, ix);
         cx.outputs.push_back(Output::Forgotten { peer: cx.peers[ix].id });
+        if cx.role == Role::Service {
+            self.free_publisher_row(ix);
+        }
     }
 
     /// Forgets a peer to make room for a new one, and returns its row.

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use super::liveness::KeepAlive;
 use super::origin_queue::OriginQueue;
-use super::peer_index::PeerIndex;
+use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::peer_table::OriginVersion;
+use super::roles::Counterpart;
 use super::timers::next_multiple;
 use super::{LAZY_TICK, Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN};
 use crate::message::{Message, OriginHandle, ResumePosition};
@@ -37,6 +38,7 @@ const CONTROL_MAX: usize = 16 * 1024;
 /// The link to a neighbour.
 #[derive(Debug)]
 pub(super) struct NeighbourLink {
+    pub(super) counterpart: Counterpart,
     pub(super) address: SocketAddr,
     /// The [`network`] of the address. Limits apply to all neighbours in this network together.
     pub(super) host: IpAddr,
@@ -51,7 +53,10 @@ pub(super) struct NeighbourLink {
     /// Urgency of the changes in the frame that is being read, see [`Message::Lazy`].
     pub(super) incoming_urgency: Urgency,
 
-    /// State of each origin on this link, indexed by [`PeerIndex`].
+    /// The row that has handle 0 in the messages of this side. On the link to a publisher, this is the row of the publisher.
+    /// So neither the size of this link nor its messages depend on the number of other peers.
+    first_row: PeerIndex,
+    /// State of each origin on this link, indexed by the handles of this side.
     of: Vec<LinkOriginState>,
     /// The origin that each [`OriginHandle`] of the neighbour stands for, indexed by handle.
     named: Vec<Option<HandleTarget>>,
@@ -145,8 +150,17 @@ pub(super) enum HandleTarget {
 }
 
 impl NeighbourLink {
-    pub(super) fn new(address: SocketAddr, dialed: bool, now: Time) -> NeighbourLink {
+    /// Creates the link to the peer in row `to`.
+    pub(super) fn new(
+        to: PeerIndex,
+        counterpart: Counterpart,
+        address: SocketAddr,
+        dialed: bool,
+        now: Time,
+    ) -> NeighbourLink {
+        let first_row = if counterpart == Counterpart::Publisher { to } else { LOCAL_PEER };
         NeighbourLink {
+            counterpart,
             address,
             host: network(address.ip()),
             dialed,
@@ -155,17 +169,18 @@ impl NeighbourLink {
             keep_ours: true,
             keep_theirs: true,
             unwanted_since: None,
-            keep_alive: KeepAlive::new(now),
+            keep_alive: KeepAlive::for_link(now, counterpart),
             incoming_urgency: Urgency::Urgent,
+            first_row,
             of: Vec::new(),
             named: Vec::new(),
             waiting: BTreeMap::new(),
             control: Vec::new(),
-            pushes: OriginQueue::default(),
-            haves: OriginQueue::default(),
-            beats: OriginQueue::default(),
-            lazy_pushes: OriginQueue::default(),
-            lazy_haves: OriginQueue::default(),
+            pushes: OriginQueue::new(first_row),
+            haves: OriginQueue::new(first_row),
+            beats: OriginQueue::new(first_row),
+            lazy_pushes: OriginQueue::new(first_row),
+            lazy_haves: OriginQueue::new(first_row),
             due: None,
             in_flight: 0,
             window_bytes: WINDOW_BYTES_MAX,
@@ -183,6 +198,20 @@ impl NeighbourLink {
             bytes_in: 0,
             bytes_out: 0,
         }
+    }
+
+    /// Whether messages about an origin travel on this link, in any direction. Only these origins have a state here.
+    pub(super) fn carries(&self, ix: PeerIndex) -> bool {
+        if self.counterpart.has_one_origin() {
+            ix == self.first_row
+        } else {
+            self.counterpart == Counterpart::Member || ix != LOCAL_PEER
+        }
+    }
+
+    /// The handle of a carried origin in the messages that this side sends.
+    pub(super) fn handle(&self, ix: PeerIndex) -> OriginHandle {
+        OriginHandle(ix.0.checked_sub(self.first_row.0).expect("the link carries the origin"))
     }
 
     /// Whether the neighbour sends more useless messages than an ordinary error can cause.
@@ -256,11 +285,11 @@ impl NeighbourLink {
     }
 
     pub(super) fn origin_state(&self, ix: PeerIndex) -> LinkOriginState {
-        self.of.get(ix.0 as usize).copied().unwrap_or_default()
+        ix.0.checked_sub(self.first_row.0).and_then(|row| self.of.get(row as usize)).copied().unwrap_or_default()
     }
 
     pub(super) fn origin_state_mut(&mut self, ix: PeerIndex) -> &mut LinkOriginState {
-        let row = ix.0 as usize;
+        let row = self.handle(ix).0 as usize;
         if row >= self.of.len() {
             self.of.resize(row + 1, LinkOriginState::default());
         }
@@ -294,7 +323,10 @@ impl NeighbourLink {
         for (handle, named) in (0..).map(OriginHandle).zip(&mut self.named) {
             if matches!(named, Some(HandleTarget::Row(row, _)) if *row == ix) {
                 *named = Some(HandleTarget::Refused);
-                self.waiting.insert(handle, AnnouncedPeer { id, version, heard });
+                // A viewer has only requested the peer, it has not announced it.
+                if self.counterpart != Counterpart::Viewer {
+                    self.waiting.insert(handle, AnnouncedPeer { id, version, heard });
+                }
             }
         }
     }

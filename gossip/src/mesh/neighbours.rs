@@ -213,7 +213,7 @@ impl Neighbours {
         let patience = if cx.links.len() > CROWD { UNWANTED_IN_CROWD_FOR } else { UNWANTED_FOR };
         let mut next = None;
         let mut unwanted = Vec::new();
-        for (&ix, link) in &mut cx.links {
+        for (&ix, link) in cx.links.iter_mut() {
             let keep = has_few || wanted.contains(&ix) || reserved.contains(&ix);
             if std::mem::replace(&mut link.keep_ours, keep) != keep {
                 link.control.push(Message::Keep(keep));

@@ -5,17 +5,24 @@ use std::collections::VecDeque;
 use super::peer_index::PeerIndex;
 
 /// Origins in the order in which they were added. The queue is never longer than the peer table.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct OriginQueue {
     order: VecDeque<PeerIndex>,
-    /// Indexed by [`PeerIndex`].
+    /// The lowest row that can be queued.
+    first: PeerIndex,
+    /// Indexed by the distance from `first`.
     is_queued: Vec<bool>,
 }
 
 impl OriginQueue {
+    /// Creates a queue for the rows from `first` on.
+    pub(super) fn new(first: PeerIndex) -> OriginQueue {
+        OriginQueue { order: VecDeque::new(), first, is_queued: Vec::new() }
+    }
+
     /// Adds an origin, unless the queue already contains it.
     pub(super) fn push(&mut self, ix: PeerIndex) {
-        let row = ix.0 as usize;
+        let row = (ix.0 - self.first.0) as usize;
         if row >= self.is_queued.len() {
             self.is_queued.resize(row + 1, false);
         }
@@ -25,7 +32,7 @@ impl OriginQueue {
     }
 
     pub(super) fn pop(&mut self) -> Option<PeerIndex> {
-        self.order.pop_front().inspect(|ix| self.is_queued[ix.0 as usize] = false)
+        self.order.pop_front().inspect(|ix| self.is_queued[(ix.0 - self.first.0) as usize] = false)
     }
 
     pub(super) fn is_empty(&self) -> bool {

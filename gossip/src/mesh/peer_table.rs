@@ -48,6 +48,16 @@ impl PeerEntry {
             forgotten_version: None,
         }
     }
+
+    /// Whether the peer has proven that it exists, and is not forgotten.
+    pub(super) fn is_known(&self) -> bool {
+        self.forgotten_version.is_none() && self.is_proven
+    }
+
+    /// Marks the peer as forgotten without a last version. Its row then stores nothing of value, see [`PeerTable::vacant`].
+    pub(super) fn vacate(&mut self) {
+        self.forgotten_version = Some(OriginVersion::default());
+    }
 }
 
 #[derive(Debug)]
@@ -95,6 +105,12 @@ impl PeerTable {
         unused.min_by_key(|(ix, peer)| (peer.is_proven, heard_at(*ix))).map(|(ix, _)| ix)
     }
 
+    /// The first row without a link whose peer is forgotten and has left no version.
+    pub(super) fn vacant(&self, is_linked: impl Fn(PeerIndex) -> bool) -> Option<PeerIndex> {
+        let empty = self.named().filter(|(_, peer)| peer.forgotten_version == Some(OriginVersion::default()));
+        empty.map(|(ix, _)| ix).find(|ix| !is_linked(*ix))
+    }
+
     /// Gives a row to another peer.
     pub(super) fn replace(&mut self, ix: PeerIndex, peer: PeerEntry) {
         self.index.insert(peer.id, ix);
@@ -109,7 +125,7 @@ impl PeerTable {
 
     /// All rows except those of the local peer, of forgotten peers, and of peers that have not proven their existence.
     pub(super) fn others(&self) -> impl Iterator<Item = (PeerIndex, &PeerEntry)> {
-        self.all().zip(&self.rows).skip(1).filter(|(_, peer)| peer.forgotten_version.is_none() && peer.is_proven)
+        self.all().zip(&self.rows).skip(1).filter(|(_, peer)| peer.is_known())
     }
 
     /// All rows except that of the local peer.

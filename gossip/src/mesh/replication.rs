@@ -14,13 +14,13 @@ use super::context::Context;
 use super::neighbour_link::USELESS_STEP;
 use super::peer_index::{LOCAL_PEER, PeerIndex, Rows};
 use super::peer_table::{OriginVersion, PeerTable};
-use super::{Config, Time};
+use super::{Config, Role, Time};
 use crate::message::{Message, ResumePosition};
 use crate::peer_record::PEER_RECORD_KEY;
 use crate::signing::{ClusterId, SignatureScheme, SignedStateHash};
 use crate::{
-    EntryKey, Epoch, Interval, LocalOrigin, OriginId, OriginPosition, PeerId, PublishError, Replica, ReplicaAnswer,
-    ReplicaLimits, Version, VersionRange, wire,
+    Digest, EntryKey, Epoch, Interval, LocalOrigin, OriginId, OriginPosition, PeerId, PublishError, Replica,
+    ReplicaAnswer, ReplicaLimits, Version, VersionRange, wire,
 };
 
 pub(super) use receive::{Attempt, CompleteInterval, Push, Reception};
@@ -197,7 +197,7 @@ impl Replication {
 
     /// Maintenance: sends a digest and collects tombstones, if they are due.
     pub(super) fn round(&mut self, cx: &mut Context) {
-        if cx.now >= self.next_digest {
+        if cx.now >= self.next_digest && cx.role.publishes() {
             self.next_digest = cx.now + DIGEST_EVERY;
             self.send_digest(cx);
         }
@@ -233,11 +233,17 @@ impl Replication {
             return;
         }
         link.compared = now;
-        if self.replica.digest().hash() == theirs {
+        let is_held = |ix: &PeerIndex| cx.peers[*ix].held_version.version > Version::ZERO;
+        // A publisher holds only its own origin.
+        let (ours, held): (_, Vec<PeerIndex>) = if cx.role == Role::Service {
+            let (peer, OriginVersion { epoch, version }) = (cx.peers[via].id, cx.peers[via].held_version);
+            (Digest::new([(OriginId { peer, epoch }, version)], 1).ok(), vec![via])
+        } else {
+            (Some(self.replica.digest()), cx.peers.all().filter(is_held).collect())
+        };
+        if ours.is_some_and(|ours| ours.hash() == theirs) {
             return;
         }
-        let held: Vec<PeerIndex> =
-            cx.peers.all().filter(|ix| cx.peers[*ix].held_version.version > Version::ZERO).collect();
         let link = cx.link(via);
         for ix in held {
             // The neighbour may hold other versions than we have recorded, so announce every version.

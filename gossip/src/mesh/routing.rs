@@ -4,14 +4,15 @@ use bytes::Bytes;
 
 use super::context::Context;
 use super::eviction::Droppable;
-use super::liveness::{Evidence, LivenessEvent};
+use super::liveness::{Evidence, Liveness, LivenessEvent};
 use super::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
 use super::peer_index::PeerIndex;
 use super::peer_table::OriginVersion;
 use super::replication::{Attempt, CompleteInterval, Push, Reception};
+use super::roles::Counterpart;
 use super::trees::{self, Delivery, Request, TreeEvent, Trees};
-use super::{Mesh, Output, ProtocolViolation, Time, Urgency, frames};
-use crate::message::{Message, OriginHandle};
+use super::{Mesh, Output, ProtocolViolation, Role, Time, Urgency, frames};
+use crate::message::Message;
 use crate::peer_record::{PEER_RECORD_KEY, PeerRecord};
 use crate::{Epoch, Interval, wire};
 
@@ -39,6 +40,7 @@ impl Mesh {
         if self.cx.links.get(&via).is_some_and(NeighbourLink::is_flooded) {
             self.disconnect_violator(via, ProtocolViolation::Flood);
         }
+        self.liveness.after_frame(&mut self.cx, via);
     }
 
     fn on_message(&mut self, via: PeerIndex, message: Message) -> Result<(), ProtocolViolation> {
@@ -46,6 +48,11 @@ impl Mesh {
         let link = self.cx.link(via);
         if link.greeted.is_some() == matches!(message, Message::Hello { .. }) {
             return Err(ProtocolViolation::OutOfTurn);
+        }
+        let counterpart = link.counterpart;
+        if !counterpart.may_send(&message) {
+            link.useless += 1;
+            return Ok(());
         }
         match message {
             Message::Hello { origin, keep } => self.on_hello(via, origin, keep)?,
@@ -55,8 +62,12 @@ impl Mesh {
                 self.on_name(via, handle, AnnouncedPeer { id: origin.peer, version, heard })?;
             }
             Message::Keep(keep) => link.keep_theirs = keep,
-            Message::KeepAlive { watch } => link.keep_alive.is_watched = watch,
+            Message::KeepAlive { watch } if counterpart == Counterpart::Member => link.keep_alive.is_watched = watch,
+            Message::KeepAlive { .. } => {} // in a star, the roles decide who watches
             Message::Lazy => link.incoming_urgency = Urgency::Lazy,
+            Message::RollCall { .. } if counterpart == Counterpart::Viewer => {
+                Liveness::on_roll_call_of_viewer(&mut self.cx, via);
+            }
             Message::RollCall { id } => self.liveness.on_roll_call(&mut self.cx, via, id),
             Message::Digest(theirs) => self.replication.on_digest(&mut self.cx, via, theirs),
             Message::Have { handle, .. }
@@ -66,9 +77,11 @@ impl Mesh {
             | Message::Push { handle, .. }
             | Message::Beat { handle, .. }
             | Message::AskBeat { handle, .. }
-            | Message::Lost { handle, .. } => match link.resolve_handle(handle).ok_or(ProtocolViolation::OutOfTurn)? {
-                HandleTarget::Row(ix, epoch) => self.on_origin_message(via, ix, epoch, message)?,
-                HandleTarget::Refused => {
+            | Message::Lost { handle, .. } => match link.resolve_handle(handle) {
+                None if counterpart == Counterpart::Member => return Err(ProtocolViolation::OutOfTurn),
+                None => link.useless += 1,
+                Some(HandleTarget::Row(ix, epoch)) => self.on_origin_message(via, ix, epoch, message)?,
+                Some(HandleTarget::Refused) => {
                     if let (Message::Have { .. }, Some(waiting)) = (message, link.waiting.get_mut(&handle)) {
                         waiting.heard = now;
                     }
@@ -98,6 +111,9 @@ impl Mesh {
                 let (is_allowed, is_answer) = (self.trees.may_request(cx, via, ix), self.trees.is_asked(via, ix));
                 let delivery = self.on_push(&Push { via, ix, epoch, head, span, payload, is_allowed, is_answer })?;
                 self.with_trees(|trees, cx| trees.on_delivery(cx, via, ix, delivery));
+            }
+            Message::Beat { .. } | Message::Lost { .. } if cx.role == Role::Viewer => {
+                self.liveness.on_verdict(cx, ix, matches!(message, Message::Lost { .. }));
             }
             Message::Beat { beat, .. } => {
                 let evidence = self.liveness.on_heartbeat(cx, via, ix, epoch, beat)?;
@@ -191,7 +207,7 @@ impl Mesh {
     }
 
     fn send_request(&mut self, to: PeerIndex, ix: PeerIndex, request: Request) {
-        let handle = OriginHandle(ix.0);
+        let Some(handle) = self.cx.links.get(&to).map(|link| link.handle(ix)) else { return };
         let message = match request {
             Request::Graft => Message::Graft { handle, from: self.replication.position(&self.cx.peers, ix) },
             Request::Want => Message::Want { handle, from: self.replication.position(&self.cx.peers, ix) },
@@ -208,7 +224,9 @@ impl Mesh {
             match event {
                 LivenessEvent::Changed(ix, life) => {
                     self.cx.outputs.push_back(Output::Life { peer: self.cx.peers[ix].id, life });
-                    self.neighbours.on_liveness_changed(&mut self.cx, ix, life);
+                    if self.cx.role == Role::Member {
+                        self.neighbours.on_liveness_changed(&mut self.cx, ix, life);
+                    }
                 }
                 LivenessEvent::Expired(ix) => self.forget(ix),
             }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use super::liveness::PeerLiveness;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
-use super::{Mesh, ProtocolViolation, ReachedLimit, Time};
+use super::roles::Counterpart;
+use super::{Mesh, ProtocolViolation, ReachedLimit, Role, Time};
 use crate::{OriginId, Version};
 
 pub use crate::wire::MessageByteCounts;
@@ -110,7 +111,10 @@ impl Mesh {
     /// Number of live peers, including this one.
     #[must_use]
     pub fn live_peers(&self) -> usize {
-        self.neighbours.live_peers()
+        match self.cx.role {
+            Role::Member => self.neighbours.live_peers(),
+            _ => self.cx.peers.all().filter(|ix| self.liveness.life(*ix) == PeerLiveness::Live).count(),
+        }
     }
 
     /// The limits that were reached in the last five minutes. Peers or facts may be missing because of them.
@@ -130,12 +134,13 @@ impl Mesh {
         self.cx.peers.find(peer).map_or(now, |ix| now.saturating_sub(self.liveness.stopped_at(ix)))
     }
 
-    /// Status of all known peers, except forgotten ones. The local peer is first.
+    /// Status of all known peers, except forgotten ones. The local peer is first. A service does not list its viewers.
     #[must_use]
     pub fn peers(&self, now: Time) -> Vec<PeerStatus> {
         let me = (LOCAL_PEER, &self.cx.peers[LOCAL_PEER]);
         let status = |(ix, peer): (PeerIndex, &super::peer_table::PeerEntry)| {
-            let of = self.cx.links.values().map(|link| link.origin_state(ix).held_version).max().unwrap_or_default();
+            let sources = self.cx.links.carrying(ix).filter(|(_, link)| link.counterpart != Counterpart::Viewer);
+            let of = sources.map(|(_, link)| link.origin_state(ix).held_version).max().unwrap_or_default();
             let is_ahead = ix != LOCAL_PEER && of > peer.held_version;
             let same_run = of.epoch == peer.held_version.epoch;
             let lag = if same_run { of.version.0.saturating_sub(peer.held_version.version.0) } else { of.version.0 };

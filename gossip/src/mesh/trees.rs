@@ -295,7 +295,7 @@ impl Trees {
         let via = if cx.links.get(&ix).is_some_and(|link| fits(ix, link)) {
             Some(ix)
         } else {
-            let fitting = cx.links.iter().filter(|(via, link)| fits(**via, link));
+            let fitting = cx.links.carrying(ix).filter(|(via, link)| fits(**via, link));
             let fewest = fitting.clone().map(|(_, link)| link.faults / FAULTS_STEP).min();
             let fitting = fitting.filter(|(_, link)| Some(link.faults / FAULTS_STEP) == fewest);
             let fitting: Vec<PeerIndex> = fitting.map(|(via, _)| *via).collect();

@@ -176,6 +176,7 @@ impl Simulation {
         started.powered = true;
         started.names = names;
         let config = mesh::Config {
+            role: mesh::Role::Member,
             cluster: ClusterId([7; 16]),
             agent: "scope/simulated".to_owned(),
             addresses: vec![address(host)],

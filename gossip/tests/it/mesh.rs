@@ -34,6 +34,7 @@ fn start(key: Keypair, number: usize, epoch: u64, now: Time) -> Peer {
 
 fn start_with(limits: ReplicaLimits, key: Keypair, number: usize, epoch: u64, now: Time) -> Peer {
     let config = Config {
+        role: gossip::mesh::Role::Member,
         cluster: ClusterId::OPEN,
         agent: "scope/test".to_owned(),
         addresses: vec![address(number)],

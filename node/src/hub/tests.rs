@@ -27,6 +27,7 @@ pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hu
     let origin = OriginId { peer: Origin::try_from(key.public()).expect("an ed25519 key"), epoch: Epoch(1) };
     let addresses = vec!["192.0.2.7:4030".parse().expect("an address")];
     let config = gossip::mesh::Config {
+        role: gossip::mesh::Role::Member,
         cluster: gossip::signing::ClusterId::OPEN,
         agent: "scope/test".to_owned(),
         addresses,

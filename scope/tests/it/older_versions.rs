@@ -271,6 +271,7 @@ fn peer_id(version: &Path) -> PeerId {
 
 fn mesh(key: &Keypair, number: u8) -> Mesh {
     let config = Config {
+        role: gossip::mesh::Role::Member,
         cluster: ClusterId::OPEN,
         agent: concat!("scope/", env!("CARGO_PKG_VERSION")).to_owned(),
         addresses: vec![([10, 0, 0, number], 4030).into()],

@@ -272,6 +272,11 @@ impl FailureDetector {
         Ok(ReportOutcome::Current)
     }
 
+    /// Handles a report that needs no proof.
+    pub(super) fn on_trusted_report(&mut self, now: Time, ix: PeerIndex) {
+        self.mark_lost(now, ix, LossCause::Report);
+    }
+
     /// Whether a roll call is new, although this peer knows no loss that explains it.
     pub(super) fn is_roll_call_needless(&self, now: Time, id: u64) -> bool {
         self.roll_calls.is_new(now, id)

@@ -1,7 +1,10 @@
 //! The keep-alives of one link. Every frame counts as a keep-alive.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::mesh::peer_index::PeerIndex;
+use crate::mesh::roles::Counterpart;
 use crate::mesh::{LINK_IDLE_MAX, Time};
 
 /// Interval of the keep-alives to the watcher.
@@ -11,7 +14,7 @@ pub(in crate::mesh) const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(2);
 const TOLERANCE: Duration = Duration::from_millis(500);
 
 /// A frame of this length shows that data queues up on the way to this peer. Keep-alives on other links may then be late too.
-const CONGESTED_FRAME_BYTES: usize = 32 * 1024;
+pub(super) const CONGESTED_FRAME_BYTES: usize = 32 * 1024;
 
 /// Decides when to send a keep-alive on a link, and when the keep-alive of the neighbour is late.
 #[derive(Debug)]
@@ -25,16 +28,28 @@ pub(in crate::mesh) struct KeepAlive {
     received_at: Option<Time>,
     /// When the last large frame arrived on any link.
     congested_at: Time,
+    /// The entry of this link in [`Deadlines`].
+    listed: Option<Time>,
 }
 
 impl KeepAlive {
-    pub(in crate::mesh) fn new(now: Time) -> KeepAlive {
+    /// In a star, the service watches the publishers, and the viewers watch the service. Members choose their watchers later.
+    pub(in crate::mesh) fn for_link(now: Time, counterpart: Counterpart) -> KeepAlive {
+        KeepAlive {
+            is_watcher: matches!(counterpart, Counterpart::ServiceOfPublisher | Counterpart::Viewer),
+            is_watched: matches!(counterpart, Counterpart::Publisher | Counterpart::ServiceOfViewer),
+            ..KeepAlive::new(now)
+        }
+    }
+
+    fn new(now: Time) -> KeepAlive {
         KeepAlive {
             is_watcher: false,
             is_watched: false,
             sent_at: now,
             received_at: Some(now),
             congested_at: Time::ZERO,
+            listed: None,
         }
     }
 
@@ -76,6 +91,37 @@ impl KeepAlive {
     /// Whether the neighbour's frame is late. Returns `true` only once for each silence.
     pub(in crate::mesh) fn take_late(&mut self, now: Time) -> bool {
         self.deadline().is_some_and(|deadline| deadline <= now) && self.received_at.take().is_some()
+    }
+}
+
+/// The [deadlines](KeepAlive::deadline) of all links in order. A service watches thousands of links, so it cannot visit all of
+/// them after each frame.
+#[derive(Debug, Default)]
+pub(super) struct Deadlines(BTreeSet<(Time, PeerIndex)>);
+
+impl Deadlines {
+    /// Must be called after the deadline of a link may have changed.
+    pub(super) fn update(&mut self, ix: PeerIndex, link: &mut KeepAlive) {
+        if link.listed != link.deadline() {
+            self.remove(ix, link);
+            link.listed = link.deadline();
+            self.0.extend(link.listed.map(|at| (at, ix)));
+        }
+    }
+
+    pub(super) fn remove(&mut self, ix: PeerIndex, link: &KeepAlive) {
+        if let Some(at) = link.listed {
+            self.0.remove(&(at, ix));
+        }
+    }
+
+    pub(super) fn next(&self) -> Time {
+        self.0.first().map_or(Time::MAX, |(at, _)| *at)
+    }
+
+    /// The links whose deadline has come.
+    pub(super) fn due(&self, now: Time) -> BTreeSet<PeerIndex> {
+        self.0.iter().take_while(|(at, _)| *at <= now).map(|(_, ix)| *ix).collect()
     }
 }
 

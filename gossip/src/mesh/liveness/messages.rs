@@ -9,6 +9,7 @@ use super::failure_detector::{HeartbeatOutcome, ReportOutcome};
 use crate::mesh::context::Context;
 use crate::mesh::neighbour_link::{FAULTS_STEP, USELESS_STEP};
 use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
+use crate::mesh::roles::Counterpart;
 use crate::mesh::timers::Timer;
 use crate::mesh::{ProtocolViolation, Time};
 use crate::message::{Message, OriginHandle};
@@ -131,7 +132,7 @@ impl Liveness {
     pub(super) fn spread_heartbeat(&self, cx: &mut Context, ix: PeerIndex) {
         let now = cx.now;
         let is_roll_call = self.detector.is_roll_call_open();
-        for to in cx.neighbours() {
+        for to in cx.neighbours_for(ix) {
             let of = cx.link(to).origin_state_mut(ix);
             if std::mem::take(&mut of.awaits_heartbeat) || (of.is_child && is_roll_call) {
                 queue_heartbeat(cx, to, ix, now + URGENT_DELAY);
@@ -160,7 +161,7 @@ impl Liveness {
 /// Asks `next`, the next peer on the first ring, to watch this peer. While there is no link to it, all neighbours watch.
 pub(in crate::mesh) fn choose_watchers(cx: &mut Context, next: Option<PeerIndex>) {
     let next = next.filter(|next| cx.links.contains_key(next));
-    for (&ix, link) in &mut cx.links {
+    for (&ix, link) in cx.links.iter_mut() {
         let watch = next.is_none_or(|next| next == ix);
         if std::mem::replace(&mut link.keep_alive.is_watcher, watch) != watch {
             link.control.push(Message::KeepAlive { watch });
@@ -170,7 +171,7 @@ pub(in crate::mesh) fn choose_watchers(cx: &mut Context, next: Option<PeerIndex>
 }
 
 pub(in crate::mesh) fn send_keep_alives(cx: &mut Context) {
-    for (&ix, link) in &mut cx.links {
+    for (&ix, link) in cx.links.iter_mut() {
         if link.keep_alive.is_due(cx.now) && link.control.is_empty() {
             link.control.push(Message::KeepAlive { watch: link.keep_alive.is_watcher });
             cx.ready.insert(ix);
@@ -178,10 +179,12 @@ pub(in crate::mesh) fn send_keep_alives(cx: &mut Context) {
     }
 }
 
-/// Reports a peer as lost to all neighbours.
+/// Reports a peer as lost to all neighbours. A service sends its verdict to all viewers.
 pub(super) fn report(cx: &mut Context, ix: PeerIndex) {
-    for to in cx.neighbours() {
-        queue_heartbeat(cx, to, ix, cx.now + URGENT_DELAY);
+    for to in cx.neighbours_for(ix) {
+        if matches!(cx.link(to).counterpart, Counterpart::Member | Counterpart::Viewer) {
+            queue_heartbeat(cx, to, ix, cx.now + URGENT_DELAY);
+        }
     }
 }
 
@@ -198,7 +201,7 @@ fn on_forged_heartbeat(cx: &mut Context, via: PeerIndex, ix: PeerIndex) -> Resul
     Ok(Evidence::Forged)
 }
 
-fn queue_heartbeat(cx: &mut Context, to: PeerIndex, ix: PeerIndex, due: Time) {
+pub(super) fn queue_heartbeat(cx: &mut Context, to: PeerIndex, ix: PeerIndex, due: Time) {
     let link = cx.link(to);
     link.beats.push(ix);
     if link.send_by(due) {

@@ -11,7 +11,7 @@ use crate::limits::change_bytes;
 use crate::mesh::context::Context;
 use crate::mesh::eviction::host_bytes_max;
 use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
-use crate::mesh::peer_table::{OriginVersion, PeerTable};
+use crate::mesh::peer_table::OriginVersion;
 use crate::mesh::trees::Delivery;
 use crate::mesh::{Output, ProtocolViolation, ReachedLimit};
 use crate::signing::SignedStateHash;
@@ -170,7 +170,7 @@ impl Replication {
         whole: &mut CompleteInterval,
         was_requested: bool,
     ) -> Result<Attempt, ProtocolViolation> {
-        let bytes_max = self.bytes_max(&cx.peers, whole.ix);
+        let bytes_max = self.bytes_max(cx, whole.ix);
         let delivery = match self.replica.apply_signed_within(&whole.interval, &whole.head.state, bytes_max) {
             Ok(ApplyOutcome::Changed(_) | ApplyOutcome::Replaced) => {
                 self.hold(cx, whole);
@@ -217,14 +217,14 @@ impl Replication {
 
     /// Maximum size of the replica after a change of the peer in row `ix`. It ensures that the facts from the host of this
     /// peer stay within their share.
-    fn bytes_max(&self, peers: &PeerTable, ix: PeerIndex) -> usize {
+    fn bytes_max(&self, cx: &Context, ix: PeerIndex) -> usize {
         let ReplicaLimits { bytes_max, bytes_per_origin_max, .. } = self.limits;
-        let host_bytes_max = host_bytes_max(bytes_max);
+        let host_bytes_max = host_bytes_max(cx.role, bytes_max);
         if self.replica.bytes() + bytes_per_origin_max <= host_bytes_max {
             return bytes_max; // No host can exceed its share yet, so the exact share is not needed.
         }
-        let host = peers[ix].learned_from;
-        let from_host = peers.named().filter(|(_, peer)| peer.learned_from == host);
+        let host = cx.peers[ix].learned_from;
+        let from_host = cx.peers.named().filter(|(_, peer)| peer.learned_from == host);
         let from_host: usize = from_host.map(|(_, peer)| self.held_bytes(peer.id)).sum();
         bytes_max.min(host_bytes_max + self.replica.bytes() - from_host)
     }

@@ -17,6 +17,7 @@ impl Peer {
         let key = libp2p_identity::Keypair::generate_ed25519();
         let origin = OriginId { peer: PeerId::try_from(key.public()).unwrap(), epoch: Epoch(1) };
         let config = Config {
+            role: crate::mesh::Role::Member,
             cluster: ClusterId::OPEN,
             agent: String::new(),
             addresses: Vec::new(),

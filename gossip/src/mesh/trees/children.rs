@@ -17,7 +17,7 @@ const HAVE_DELAY: Duration = Duration::from_millis(20);
 /// get a *have*.
 pub(in crate::mesh) fn announce_version(cx: &mut Context, ix: PeerIndex, urgency: Urgency) {
     let at = cx.peers[ix].held_version;
-    for (&to, link) in &mut cx.links {
+    for (&to, link) in cx.links.carrying_mut(ix) {
         let of = link.origin_state(ix);
         if of.held_version >= at {
             continue;

@@ -92,7 +92,8 @@ impl Trees {
         let is_ahead = |(via, link): &(&PeerIndex, &NeighbourLink)| {
             link.origin_state(ix).held_version > at && self.may_request(cx, **via, ix)
         };
-        if let Some(via) = cx.links.iter().find(is_ahead).map(|(via, _)| *via) {
+        let ahead = cx.links.carrying(ix).find(is_ahead).map(|(via, _)| *via);
+        if let Some(via) = ahead {
             self.fetch_newer_version(cx, via, ix);
         }
     }

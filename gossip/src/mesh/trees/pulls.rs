@@ -8,6 +8,7 @@ use crate::mesh::Time;
 use crate::mesh::context::Context;
 use crate::mesh::neighbour_link::{FAULTS_STEP, NeighbourLink};
 use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
+use crate::mesh::roles::Counterpart;
 
 /// The time limit for the response to a request is this time plus [`PULL_RTTS`] round trip times. On a slow connection, the
 /// limit is longer, because the measured round trip time includes the wait behind other data.
@@ -66,7 +67,10 @@ impl Trees {
     /// Whether changes of an origin may be requested from a neighbour now. No request is sent without this check.
     pub(in crate::mesh) fn may_request(&self, cx: &Context, via: PeerIndex, ix: PeerIndex) -> bool {
         self.origins[ix].refused_until.is_none_or(|until| until <= cx.now)
-            && cx.links.get(&via).is_some_and(|link| !link.is_paused(cx.now, ix))
+            && cx
+                .links
+                .get(&via)
+                .is_some_and(|link| link.counterpart != Counterpart::Viewer && !link.is_paused(cx.now, ix))
     }
 
     /// Requests changes of an origin if a neighbour holds a newer version.
@@ -85,7 +89,7 @@ impl Trees {
         let at = peer.forgotten_version.unwrap_or(peer.held_version);
         let has_more = cx
             .links
-            .iter()
+            .carrying(ix)
             .filter(|(via, _)| Some(**via) != except)
             .filter(|(via, link)| link.origin_state(ix).held_version > at && self.may_request(cx, **via, ix));
         let best = has_more.min_by_key(|(via, link)| (link.faults / FAULTS_STEP, link.pulls, **via));
