@@ -59,9 +59,12 @@ pub(super) fn verify(
         TokenError::Invalid => InvitationError::Invalid,
         TokenError::OtherHost(_) => InvitationError::OtherTenant,
         TokenError::Expired(at) => InvitationError::Expired(at),
-        TokenError::OtherMesh | TokenError::NotThisHost(_) | TokenError::OtherRequest => {
-            InvitationError::NotAnInvitation
-        }
+        TokenError::OtherMesh
+        | TokenError::NotThisHost(_)
+        | TokenError::OtherRequest
+        | TokenError::NoOperator
+        | TokenError::OtherOperator
+        | TokenError::NotSigned => InvitationError::NotAnInvitation,
     })?;
     if verified.login.level > Level::View || verified.login.request.is_some() {
         return Err(InvitationError::NotAnInvitation);
