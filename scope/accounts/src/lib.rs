@@ -1,1 +1,45 @@
-//! The database of the hosted service: tenants, their tokens, and the processes of the service.
+//! The database of the hosted service: tenants, their tokens and invitations, and the processes of the service.
+//!
+//! The database is a file of SQLite or a PostgreSQL server. Both have the same tables and get the same queries. They contain no
+//! facts of hosts.
+//!
+//! ```text
+//!  scope tenant ── Accounts ──▶ database ── polls ──▶ Directory ──▶ each request to `scope serve`
+//!                                  ▲
+//!                                  └── heartbeats ──▶ ProcessList
+//! ```
+//!
+//! Requests read only the [`Directory`], a copy in memory. So the service works while the database is away.
+//!
+//! # Revisions
+//!
+//! Each change is one transaction. It first writes a new **revision** to the only row of the table `service`. This locks the row, so
+//! changes run one after another. It writes the same revision to the row of the tenant. The directory polls the revision of the
+//! service. If that differs, the directory loads each tenant whose revision differs from its copy.
+//!
+//! A revision is a random number, and is only compared for equality. A counter would repeat its values after a backup was restored.
+
+#![forbid(unsafe_code)]
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
+
+mod accounts;
+mod backup;
+mod columns;
+mod credentials;
+mod database;
+mod directory;
+mod error;
+mod pool;
+mod processes;
+mod report;
+mod schema;
+mod tenant;
+
+pub use accounts::Accounts;
+pub use credentials::{INVITATIONS_MAX, Revoked, TOKENS_MAX, TenantToken};
+pub use database::Database;
+pub use directory::Directory;
+pub use error::AccountsError;
+pub use processes::ProcessList;
+pub use report::{InvitationReport, TenantReport, TokenReport};
+pub use tenant::{Tenant, TenantLimits, TokenRecord, check_name};

@@ -1,0 +1,153 @@
+//! A tenant as the service needs it, and the queries that load it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use access::{Issuer, LoginId, LoginKey};
+use gossip_net::service::{TenantId, TokenId, TokenSecret};
+use jiff::Timestamp;
+use serde::Serialize;
+use sqlx::{AssertSqlSafe, query};
+
+use crate::columns::{to_id, to_limit, to_secret, to_time};
+use crate::error::{AccountsError, Result};
+use crate::pool::{Query, Session};
+
+/// Maximum length of a name. It is that of a DNS label.
+const NAME_BYTES_MAX: usize = 63;
+
+/// One customer of the service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tenant {
+    /// Never changes, and is never used again.
+    pub id: TenantId,
+    /// The part of the page's URL after `/t/`.
+    pub name: String,
+    /// What the tenant may use.
+    pub limits: TenantLimits,
+    /// The valid service tokens and those revoked last, the oldest first.
+    pub tokens: Vec<TokenRecord>,
+    /// The revoked invitations, each with the time at which it expires.
+    pub revoked_logins: Vec<(LoginId, Timestamp)>,
+    pub(crate) revision: i64,
+    pub(crate) created: Timestamp,
+    login_seed: LoginSeed,
+}
+
+/// A service token of a tenant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TokenRecord {
+    /// The public part of the token.
+    pub id: TokenId,
+    /// `None` if the token is revoked.
+    pub secret: Option<TokenSecret>,
+}
+
+/// What one tenant may use of the service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct TenantLimits {
+    /// Hosts on the map.
+    pub hosts: usize,
+    /// Bytes of the facts of all hosts.
+    pub bytes: usize,
+    /// Browsers that watch the map at the same time.
+    pub browsers: usize,
+    /// HTTP requests per second.
+    pub requests_per_second: u32,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct LoginSeed([u8; 32]);
+
+impl Tenant {
+    /// The key that signs the invitations of this tenant.
+    #[must_use]
+    pub fn login_key(&self) -> LoginKey {
+        LoginKey::new(&self.login_seed.0, Issuer::Host(format!("tenant {}", self.id)))
+    }
+}
+
+impl Default for TenantLimits {
+    fn default() -> Self {
+        Self { hosts: 500, bytes: 256 << 20, browsers: 32, requests_per_second: 100 }
+    }
+}
+
+impl fmt::Debug for LoginSeed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("LoginSeed(hidden)")
+    }
+}
+
+/// Checks that a tenant can have this name.
+///
+/// # Errors
+/// [`AccountsError::InvalidName`]
+pub fn check_name(name: &str) -> Result<()> {
+    let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
+    let is_valid = (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed);
+    is_valid.then_some(()).ok_or(AccountsError::InvalidName)
+}
+
+/// Loads the tenant with this name. The session must be in a transaction.
+pub(crate) async fn load_named(session: &mut Session<'_>, name: &str) -> Result<Tenant> {
+    check_name(name)?;
+    let unknown = || AccountsError::UnknownTenant(name.to_owned());
+    let ids: Vec<(String,)> = session.rows(query("SELECT id FROM tenants WHERE name = $1").bind(name)).await?;
+    let id = to_id(&ids.first().ok_or_else(unknown)?.0)?;
+    load(session, Some(id)).await?.pop().ok_or_else(unknown)
+}
+
+/// Loads the tenant `only`, or all tenants. The session must be in a transaction.
+pub(crate) async fn load(session: &mut Session<'_>, only: Option<TenantId>) -> Result<Vec<Tenant>> {
+    let mut tenants = load_rows(session, only).await?;
+
+    let tokens = select("SELECT tenant, id, secret FROM tokens WHERE {tenant} ORDER BY number", "tenant", only);
+    for (tenant, id, secret) in session.rows::<(String, String, Option<String>)>(tokens).await? {
+        let Some(tenant) = tenants.get_mut(&tenant) else { continue };
+        let secret = secret.as_deref().map(to_secret).transpose()?.map(TokenSecret);
+        tenant.tokens.push(TokenRecord { id: to_id(&id)?, secret });
+    }
+
+    let revoked = "SELECT tenant, id, expires FROM invitations WHERE {tenant} AND revoked IS NOT NULL ORDER BY id";
+    for (tenant, id, expires) in session.rows::<(String, String, i64)>(select(revoked, "tenant", only)).await? {
+        let Some(tenant) = tenants.get_mut(&tenant) else { continue };
+        tenant.revoked_logins.push((to_id(&id)?, to_time(expires)?));
+    }
+    Ok(tenants.into_values().collect())
+}
+
+/// Loads tenants without their tokens and invitations. The key is the column `id`.
+async fn load_rows(session: &mut Session<'_>, only: Option<TenantId>) -> Result<BTreeMap<String, Tenant>> {
+    type Row = (String, String, i64, i64, String, i64, i64, i64, i64);
+    let sql = "SELECT id, name, revision, created, login_seed, hosts_max, bytes_max, browsers_max, requests_per_second_max \
+               FROM tenants WHERE {tenant}";
+    let convert = |(id, name, revision, created, seed, hosts, bytes, browsers, requests): Row| {
+        let limits = TenantLimits {
+            hosts: to_limit(hosts)?,
+            bytes: to_limit(bytes)?,
+            browsers: to_limit(browsers)?,
+            requests_per_second: to_limit(requests)?,
+        };
+        let tenant = Tenant {
+            id: to_id(&id)?,
+            name,
+            limits,
+            tokens: Vec::new(),
+            revoked_logins: Vec::new(),
+            revision,
+            created: to_time(created)?,
+            login_seed: LoginSeed(to_secret(&seed)?),
+        };
+        Ok((id, tenant))
+    };
+    session.rows(select(sql, "id", only)).await?.into_iter().map(convert).collect()
+}
+
+/// Replaces `{tenant}` in `sql` by the condition that `column` has the value `only`. Without `only`, all rows match.
+fn select(sql: &'static str, column: &'static str, only: Option<TenantId>) -> Query<'static> {
+    match only {
+        Some(id) => query(AssertSqlSafe(sql.replace("{tenant}", &format!("{column} = $1")))).bind(id.to_string()),
+        None => query(AssertSqlSafe(sql.replace("{tenant}", "TRUE"))),
+    }
+}
