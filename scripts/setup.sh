@@ -102,6 +102,17 @@ need_for_test() {
     # This package has only the program. OpenSSH's package would start a server on this machine.
     need dropbear-bin "deploy/install.sh is tested with this SSH server" has dropbear
     need openssh-client "deploy/install.sh uses it" has ssh
+    need postgresql "the tests start their own database server" compgen -G '/usr/lib/postgresql/*/bin/postgres'
+}
+
+# prevent_postgresql_server [sudo]: the package of PostgreSQL would create a database and start a server on this machine.
+# A setting prevents this (pg_createcluster(1)). It is removed when this script ends.
+prevent_postgresql_server() {
+    local setting=/etc/postgresql-common/createcluster.d/scope-setup.conf
+    "$@" mkdir -p "${setting%/*}"
+    # shellcheck disable=SC2064 # The variables are local, so they must be expanded now.
+    trap "$* rm -f $setting" EXIT
+    echo 'create_main_cluster = off' | "$@" tee "$setting" >/dev/null
 }
 
 # install PACKAGE...
@@ -114,6 +125,7 @@ install() {
     has apt-get || fail "apt-get is missing; install these packages in another way: $*"
     echo "setup: installing $*"
     "${root[@]}" apt-get update --quiet=2
+    if [[ " $* " == *" postgresql "* ]]; then prevent_postgresql_server "${root[@]}"; fi
     "${root[@]}" env DEBIAN_FRONTEND=noninteractive \
         apt-get install --yes --quiet=2 --no-install-recommends "$@"
 }
