@@ -22,7 +22,7 @@
 //! A tenant does not use a libp2p swarm, because one process serves thousands of tenants. An idle connection has one task,
 //! and one timer that fires only after silence.
 
-// What a host is configured with.
+// The configuration of a host.
 mod token;
 mod url;
 
@@ -39,6 +39,9 @@ mod opener;
 // The two sides.
 mod tenant;
 mod uplink;
+
+#[cfg(test)]
+mod tests;
 
 pub use libp2p_identity::Keypair;
 

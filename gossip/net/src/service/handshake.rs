@@ -40,7 +40,7 @@ const HANDSHAKE_MESSAGE_BYTES_MAX: usize = 1024;
 /// Maximum number of characters that are shown of a text from the other side.
 const TEXT_CHARACTERS_MAX: usize = 300;
 
-/// What a peer does in the mesh of a tenant.
+/// The role of a peer in the mesh of a tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UplinkRole {
     /// A host. It sends its own facts, and accepts streams.
@@ -76,7 +76,7 @@ pub struct Authenticated {
     pub(super) socket: Box<dyn Socket>,
 }
 
-/// What a peer tells the service about itself.
+/// The first encrypted message of a peer. It describes the peer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Hello {
     pub(super) role: UplinkRole,

@@ -65,12 +65,12 @@ pub struct IncomingStream {
     pub stream: ServiceStream,
 }
 
-/// Who is at the other end of a stream to a host.
+/// The two kinds of streams to a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StreamKind {
-    /// The service.
+    /// The service is at the other end.
     Request = 1,
-    /// A viewer.
+    /// A viewer is at the other end.
     Circuit = 2,
 }
 

@@ -63,7 +63,7 @@ pub struct TenantNetwork {
 #[derive(Clone, Debug)]
 pub struct TenantAcceptor(Arc<Tenant>);
 
-/// What the connections of a tenant share.
+/// The state that the connections of a tenant share.
 #[derive(Debug)]
 pub(super) struct Tenant {
     config: TenantNetworkConfig,

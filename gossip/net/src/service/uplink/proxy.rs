@@ -34,7 +34,7 @@ pub enum ProxyError {
     Variable {
         /// Name of the variable.
         variable: String,
-        /// What is wrong with its value.
+        /// The error in its value.
         cause: Box<ProxyError>,
     },
 }
