@@ -126,10 +126,11 @@ impl PackedOrigin {
         for block in &mut self.blocks {
             block.drop_keys(|key| written.contains_key(&key));
         }
+        // The new block is not merged yet, because the next interval often writes the same keys again.
+        self.compact();
         let writes = self.newest_writes(changes);
         self.blocks.extend(Block::pack(&writes));
         self.version = until;
-        self.compact();
     }
 
     pub(crate) fn collect(&mut self, up_to: Version) {

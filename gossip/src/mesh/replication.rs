@@ -64,12 +64,14 @@ impl Replication {
         signatures: Arc<dyn SignatureScheme>,
     ) -> Replication {
         let Config { cluster, limits, .. } = *config;
+        // A service holds the facts of thousands of hosts, and reads them only for viewers.
+        let new_replica = if config.role == Role::Service { Replica::packed } else { Replica::new };
         Replication {
             cluster,
             limits,
             signatures,
             local: LocalOrigin::new(origin, limits),
-            replica: Replica::new(origin.peer, limits),
+            replica: new_replica(origin.peer, limits),
             origins: Rows::default(),
             next_digest: now + DIGEST_EVERY,
             next_collection: now + TOMBSTONES_FOR,

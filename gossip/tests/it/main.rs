@@ -4,6 +4,7 @@
 mod convergence;
 mod laws;
 mod mesh;
+mod packed;
 mod publish_queue;
 mod replica;
 mod replica_cluster;
