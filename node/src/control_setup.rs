@@ -3,20 +3,20 @@
 use std::io;
 use std::sync::Arc;
 
-use access::{Issuer, LoginKey, LoginVerifier};
+use access::{Issuer, LoginKey, LoginVerifier, TokenError};
 use gossip::Identity;
 use gossip::state_dir::{StateDir, StateDirError};
+use gossip_net::service::UplinkRole;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use topology::HostId;
-use ui::remote::IncomingStream;
+use ui::remote::{IncomingStream, PeerStreams};
 use ui::{AuditLog, CertificateError, RevokedLogins, Tls};
 
 use crate::control::Controls;
-use crate::requests::MeshStreams;
-use crate::{Config, PemCertificate};
+use crate::{Config, Membership, PemCertificate};
 
 /// Name of the socket in the state directory, for the commands of this host. Anyone who can open it can do everything on this
 /// host.
@@ -69,7 +69,7 @@ pub(crate) struct ControlSetup {
     pub(crate) verifier: Arc<LoginVerifier>,
     pub(crate) revoked: RevokedLogins,
     audit: AuditLog,
-    certificate: Tls,
+    certificate: Option<Tls>,
     local: UnixListener,
     proxy_login: Option<ui::ProxyLogin>,
 }
@@ -86,10 +86,7 @@ impl ControlSetup {
             None => peer.to_string(),
         };
         let key = LoginKey::new(&seed, Issuer::Host(issuer));
-        let secret = config.mesh.secret.as_ref();
-        let operator = secret.and_then(|secret| Some((secret.cluster_label(), secret.operator_key()?)));
-        let names = vec![peer.to_string(), crate::hostname(config)];
-        let verifier = LoginVerifier::new(&key, operator, names).map_err(|_| ControlSetupError::OperatorKey)?;
+        let verifier = verifier(config, &key, peer).map_err(|_| ControlSetupError::OperatorKey)?;
         let proxy_login = config.control.proxy_login.clone().map(|proxy| match proxy.header.parse() {
             Ok(header) => Ok(ui::ProxyLogin { header, level: proxy.level }),
             Err(_) => Err(ControlSetupError::Header(proxy.header)),
@@ -99,7 +96,8 @@ impl ControlSetup {
             verifier: Arc::new(verifier),
             revoked: revoked_logins(&config.state_dir)?,
             audit: audit_log(&config.state_dir)?,
-            certificate: certificate(config)?,
+            // A peer that uses a service has no page, or shows it only on this machine.
+            certificate: matches!(config.mesh, Membership::Peers(_)).then(|| certificate(config)).transpose()?,
             local: listen_locally(&config.state_dir)?,
             proxy_login: proxy_login.transpose()?,
         })
@@ -110,12 +108,15 @@ impl ControlSetup {
         self,
         config: &Config,
         host: Option<Arc<Controls>>,
-        peers: MeshStreams,
-        http: TcpListener,
-        from_peers: mpsc::Receiver<IncomingStream>,
+        peers: Arc<dyn PeerStreams>,
+        http: Option<TcpListener>,
+        from_peers: Option<mpsc::Receiver<IncomingStream>>,
     ) -> (ui::Listeners, ui::Controls) {
         let operator = config.control.operator.as_ref().map(|key| {
-            let mesh = key.join_secret().cluster_label();
+            let mesh = match &config.mesh {
+                Membership::Peers(_) => key.join_secret().cluster_label(),
+                Membership::Service(service) => service.token.tenant.operator_label(),
+            };
             LoginKey::new(key.seed(), Issuer::Operator { mesh })
         });
         let controls = ui::Controls {
@@ -123,23 +124,36 @@ impl ControlSetup {
                 Some(host) => host,
                 None => Arc::new(ui::NoControls),
             },
-            peers: Arc::new(peers),
+            peers,
             verifier: self.verifier,
             key: self.key,
             limit: config.control.limit,
-            view_without_login: config.control.view_without_login || config.mesh.secret.is_none(),
+            view_without_login: config.control.view_without_login || config.mesh.is_open(),
             proxy_login: self.proxy_login,
             operator,
             revoked: self.revoked,
             audit: Some(self.audit),
         };
-        let listeners = ui::Listeners {
-            http: Some(http),
-            tls: Some(self.certificate),
-            local: Some(self.local),
-            peers: Some(from_peers),
-        };
+        let listeners = ui::Listeners { http, tls: self.certificate, local: Some(self.local), peers: from_peers };
         (listeners, controls)
+    }
+}
+
+/// Decides which tokens this peer accepts. `key` is its own login key.
+fn verifier(config: &Config, key: &LoginKey, peer: &HostId) -> Result<LoginVerifier, TokenError> {
+    let names = vec![peer.to_string(), crate::hostname(config)];
+    match &config.mesh {
+        Membership::Peers(mesh) => {
+            let operator = mesh.secret.as_ref().and_then(|it| Some((it.cluster_label(), it.operator_key()?)));
+            LoginVerifier::new(key, operator, names)
+        }
+        Membership::Service(service) => match service.role {
+            UplinkRole::Publisher => {
+                LoginVerifier::behind_service(service.token.tenant.operator_label(), service.operator, peer.to_string())
+            }
+            // A viewer would pass a token of the operator on to its target host, which the service may have invented.
+            UplinkRole::Viewer => LoginVerifier::new(key, None, names),
+        },
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! [`run`] runs a peer. It loads the peer's identity and starts the network, the [hub](hub), the configured probes and
 //! the web server. The hub publishes the facts of this host and builds the cluster from the facts of all hosts.
+//!
+//! [`tenant`] runs the peer that a service has in the mesh of one customer.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 pub mod control;
@@ -10,17 +12,20 @@ mod control_setup;
 mod demo;
 pub mod doctor;
 mod hub;
+mod membership;
 mod metrics;
 mod network;
 mod probes;
 mod requests;
 pub mod services_file;
 mod shared_identity;
+pub mod tenant;
 
 pub use control_config::{ControlConfig, PemCertificate, ProxyLogin};
 pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
 pub use gossip::{secret, state_dir};
-pub use gossip_net::discovery;
+pub use gossip_net::{discovery, service};
+pub use membership::{Membership, MeshConfig, ServiceConfig};
 pub use probe;
 pub use probes::ProbeConfig;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
@@ -30,29 +35,30 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use gossip::secret::ClusterSecret;
-use gossip::signing::{ClusterId, Ed25519};
+use gossip::mesh::Mesh;
+use gossip::signing::Ed25519;
 use gossip::state_dir::StateDir;
 use gossip::{Identity, IdentityError, ReplicaLimits};
-use gossip_net::swarm::{self, SwarmStartError};
+use gossip_net::service::UplinkStartError;
+use gossip_net::swarm::SwarmStartError;
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use topology::{Cluster, HostId};
 
 use control_setup::ControlSetup;
 use demo::{DemoChannels, DemoTask};
-use hub::{Hub, HubChannels};
+use hub::{Hub, HubChannels, MapChannels};
+use membership::{Joined, Joiner};
 use metrics::PeerMetrics;
 use probe::{connections, names};
 use probes::ProbeChannels;
-use requests::MeshStreams;
 use shared_identity::SharedIdentity;
 
 /// Maximum time for the whole shutdown. A probe may have to finish its round, and browsers may close connections slowly.
@@ -74,9 +80,6 @@ const ORIGIN_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum size of the encoded facts of all hosts. Enough for a thousand hosts of ordinary size.
 const REPLICA_BYTES_MAX: usize = 512 * 1024 * 1024;
 
-/// Maximum number of streams from other peers that wait for the web server.
-const REQUEST_STREAMS_MAX: usize = 16;
-
 /// Configuration of a peer.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -90,25 +93,12 @@ pub struct Config {
     pub access: Access,
     /// The limits of what people can do on this host, and the ways to log in.
     pub control: ControlConfig,
-    /// How to find and accept other peers.
-    pub mesh: MeshConfig,
+    /// How the peer reaches other peers.
+    pub mesh: Membership,
     /// Shows a synthetic cluster with this number of containers instead of the hosts of the mesh.
     pub demo: Option<u32>,
     /// Version of this program.
     pub version: &'static str,
-}
-
-/// How a peer finds and accepts other peers.
-#[derive(Clone, Debug)]
-pub struct MeshConfig {
-    /// Addresses on which the peer listens for other peers.
-    pub listen: Vec<SocketAddr>,
-    /// Further addresses of this peer, which a router or a container runtime forwards to those in `listen`.
-    pub advertise: Vec<SocketAddr>,
-    /// The secret that all peers share. Without a secret, anyone who can reach a peer can join the mesh.
-    pub secret: Option<ClusterSecret>,
-    /// Where the peer searches for other peers.
-    pub discovery: discovery::Config,
 }
 
 /// Why a peer could not run.
@@ -120,6 +110,9 @@ pub enum RunError {
     /// The network cannot be started, for example because the port is in use.
     #[error(transparent)]
     Network(#[from] SwarmStartError),
+    /// The settings for the service cannot be used.
+    #[error(transparent)]
+    Service(#[from] UplinkStartError),
     /// Logins or controls cannot be set up.
     #[error(transparent)]
     Controls(#[from] ControlSetupError),
@@ -134,24 +127,25 @@ pub enum RunError {
     Failed(tokio::task::JoinError),
 }
 
-/// Runs a peer until `stop` is cancelled. Its web server uses `listener`. `ready` is called once, when the server
-/// listens, but before it answers the first request.
+/// Runs a peer until `stop` is cancelled. Its web server uses `listener`. Without one, it answers only on the local socket and
+/// on the streams of other peers. `ready` is called once, when the server listens, but before it answers the first request.
 ///
 /// # Errors
 /// [`RunError`] if the peer cannot start, or if an essential task fails. A missing source of facts is no error. The map then
 /// shows fewer facts, and the status of the source gives the reason.
 pub async fn run(
     config: Config,
-    listener: TcpListener,
+    listener: Option<TcpListener>,
     stop: CancellationToken,
     ready: impl FnOnce(&HostId),
 ) -> Result<(), RunError> {
     let identity = SharedIdentity::new(Identity::open(config.state_dir.clone())?);
     // The port stays open while the peer changes its key.
-    let listener = listener.into_std().map_err(RunError::Http)?;
+    let listener = listener.map(TcpListener::into_std).transpose().map_err(RunError::Http)?;
     let mut ready = Some(ready);
     loop {
-        let listener = listener.try_clone().and_then(TcpListener::from_std).map_err(RunError::Http)?;
+        let copy = listener.as_ref().map(|listener| listener.try_clone().and_then(TcpListener::from_std));
+        let listener = copy.transpose().map_err(RunError::Http)?;
         let ready = |peer: &HostId| ready.take().map_or((), |ready| ready(peer));
         run_with_key(&config, &identity, listener, &stop, ready).await?;
         if stop.is_cancelled() {
@@ -165,39 +159,29 @@ pub async fn run(
 async fn run_with_key(
     config: &Config,
     identity: &SharedIdentity,
-    listener: TcpListener,
+    listener: Option<TcpListener>,
     stopped_by_user: &CancellationToken,
     ready: impl FnOnce(&HostId),
 ) -> Result<(), RunError> {
     let stop = stopped_by_user.child_token();
-    let peer = HostId::new(&identity.lock().peer().to_string()).expect("a peer id is base58");
+    let peer = host_id(identity.lock().peer());
     let mut registry = Registry::default();
     let metrics = PeerMetrics::new(&mut registry);
-    let agent = format!("scope/{}", config.version);
-    let network = swarm::Config {
-        listen: config.mesh.listen.clone(),
-        secret: config.mesh.secret.clone(),
-        agent: agent.clone(),
-        ..swarm::Config::new(identity.lock().keypair().clone())
-    };
     let setup = ControlSetup::open(config, &identity.lock(), &peer)?;
-    let revoked_logins = hub::RevokedLoginSync::new(setup.revoked.clone(), setup.verifier.clone());
+    let joiner = Joiner {
+        keypair: identity.lock().keypair().clone(),
+        agent: agent(config.version),
+        state_dir: config.state_dir.clone(),
+        revoked_logins: hub::RevokedLoginSync::new(setup.revoked.clone(), setup.verifier.clone()),
+        stop: stop.clone(),
+    };
     let network_thread = network::NetworkThread::spawn().map_err(RunError::Thread)?;
-    let starting = network_thread.run(network::start(
-        network,
-        config.mesh.discovery.clone(),
-        config.mesh.advertise.clone(),
-        config.state_dir.clone(),
-        stop.clone(),
-    ));
-    let network::StartedNetwork { mut links, listen, request_opener, incoming_requests, tasks: network } =
-        starting.await.map_err(RunError::Failed)??;
-    let (mesh, started) = mesh(config, &identity.lock(), agent, links.addresses());
-    let mesh_status = hub::LocalMeshStatus::new(config.mesh.secret.is_none(), listen.clone());
-    let (callers_out, callers) = mpsc::channel(requests::DIAL_BACKS_MAX);
-    let dial_back = hub::DialBackSync::new(identity.lock().peer(), request_opener.dial_back_calls(), callers_out);
-    let (hub, HubChannels { updates, gauges, clock_requests, cluster, peers }) =
-        Hub::new(mesh, started, links, mesh_status, metrics, identity.copied_key(), (revoked_logins, dial_back));
+    let Joined { hub: hub_network, addresses, opener, incoming, tasks: network } =
+        network_thread.run(joiner.join(config.mesh.clone())).await.map_err(RunError::Failed)??;
+    let listen = hub_network.status.listen.clone();
+    let mesh = mesh(&config.mesh, config.version, &identity.lock(), addresses);
+    let (hub, HubChannels { updates, map }) = Hub::new(mesh, hub_network, metrics, identity.copied_key());
+    let MapChannels { gauges, clock_requests, cluster, peers } = map;
     let flows_to_mark = hub.flows_to_mark.clone();
     let mut tasks = JoinSet::new();
     // The hub has its own thread, so that a burst of facts does not delay HTTP requests. It also has its own timers. Otherwise
@@ -230,11 +214,9 @@ async fn run_with_key(
         .probes
         .as_ref()
         .map(|probes| host_controls(probes, &config.state_dir, known_containers, &stop, &mut tasks));
-    let (to_web_server, from_peers) = mpsc::channel(REQUEST_STREAMS_MAX);
-    tasks.spawn(requests::forward_incoming(incoming_requests, to_web_server).map(Ok));
-    let streams = MeshStreams::new(request_opener, peers.clone());
-    tasks.spawn(stop.clone().run_until_cancelled_owned(streams.clone().answer_calls(callers)).map(|_| Ok(())));
-    let (listeners, controls) = setup.finish(config, host_controls, streams, listener, from_peers);
+    let (streams, background) = opener.streams(peers.clone());
+    tasks.spawn(stop.clone().run_until_cancelled_owned(background).map(|_| Ok(())));
+    let (listeners, controls) = setup.finish(config, host_controls, streams, listener, incoming);
     let (cluster, peers) = match config.demo {
         Some(containers) => start_demo(containers, peers, &stop, &mut tasks),
         None => (cluster, peers),
@@ -252,37 +234,36 @@ async fn run_with_key(
     result
 }
 
-/// Creates the mesh. Also returns the instant that corresponds to [`hub::MESH_TIME_AT_START`].
-fn mesh(
-    config: &Config,
-    identity: &Identity,
-    agent: String,
-    addresses: Vec<SocketAddr>,
-) -> (gossip::mesh::Mesh, Instant) {
-    let cluster = config.mesh.secret.as_ref().map_or(ClusterId::OPEN, |secret| ClusterId(secret.cluster_label()));
-    let limits = ReplicaLimits {
+/// Creates the mesh. `addresses` are those at which other peers reach this peer.
+fn mesh(membership: &Membership, version: &str, identity: &Identity, addresses: Vec<SocketAddr>) -> Mesh {
+    let settings = gossip::mesh::Config {
+        cluster: membership.cluster(),
+        agent: agent(version),
+        addresses,
+        limits: replica_limits(),
+        forget_after: FORGET_AFTER,
+        role: membership.role(),
+    };
+    let signatures = Ed25519::try_from(identity.keypair()).expect("an identity is an ed25519 key");
+    Mesh::new(settings, identity.origin(), Arc::new(signatures), identity.run_secret(), hub::MESH_TIME_AT_START)
+}
+
+fn replica_limits() -> ReplicaLimits {
+    ReplicaLimits {
         tombstones_per_origin_max: TOMBSTONES_MAX,
         bytes_per_origin_max: ORIGIN_BYTES_MAX,
         bytes_max: REPLICA_BYTES_MAX,
         ..ReplicaLimits::default()
-    };
-    let signatures = Ed25519::try_from(identity.keypair()).expect("an identity is an ed25519 key");
-    let settings = gossip::mesh::Config {
-        role: gossip::mesh::Role::Member,
-        cluster,
-        agent,
-        addresses,
-        limits,
-        forget_after: FORGET_AFTER,
-    };
-    let mesh = gossip::mesh::Mesh::new(
-        settings,
-        identity.origin(),
-        Arc::new(signatures),
-        identity.run_secret(),
-        hub::MESH_TIME_AT_START,
-    );
-    (mesh, Instant::now())
+    }
+}
+
+/// The name and the version of this program, as other peers show them.
+fn agent(version: &str) -> String {
+    format!("scope/{version}")
+}
+
+fn host_id(peer: gossip::PeerId) -> HostId {
+    HostId::new(&peer.to_string()).expect("a peer id is base58")
 }
 
 /// Waits until `stop` is cancelled or a task fails.

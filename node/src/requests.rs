@@ -1,13 +1,15 @@
 //! Streams between the web servers of two hosts. They carry the requests that only the other host can answer.
 
 mod callers;
+mod service;
 
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossip::PeerId;
-use gossip_net::swarm::{IncomingRequestStream, RequestOpener, RequestStreamError};
+use gossip_net::swarm::{IncomingRequestStream, RequestOpener};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use topology::HostId;
@@ -16,8 +18,10 @@ use ui::MeshReport;
 use ui::peers::{LinkDirection, PeerReport};
 use ui::remote::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 
+use crate::host_id;
 use crate::network::Zones;
 pub(crate) use callers::DIAL_BACKS_MAX;
+pub(crate) use service::ServiceStreams;
 
 /// Time to wait for the addresses of a peer. The report about the mesh is updated every second.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(3);
@@ -42,7 +46,7 @@ impl MeshStreams {
 
     /// Returns whether the peer was reached.
     async fn dial_back(&self, peer: PeerId) -> bool {
-        let host = HostId::new(&peer.to_string()).expect("a peer id is base58");
+        let host = host_id(peer);
         let addresses = self.target(&host).await.map(|target| target.addresses).unwrap_or_default();
         let dialled = self.opener.dial_back(peer, addresses).await;
         dialled.inspect_err(|reason| debug!(%peer, %reason, "cannot dial back")).is_ok()
@@ -64,7 +68,7 @@ impl MeshStreams {
     async fn stream(&self, host: HostId, may_call: bool) -> Result<Box<dyn ByteStream>, PeerUnreachable> {
         let target = self.target(&host).await;
         let (Some(Target { name, addresses }), Ok(peer)) = (target, host.as_str().parse::<PeerId>()) else {
-            return Err(PeerUnreachable(format!("no host with the peer ID {host} is known")));
+            return Err(unknown(&host));
         };
         let opened = if may_call {
             self.opener.open(peer, addresses).await
@@ -89,16 +93,21 @@ impl PeerStreams for MeshStreams {
 }
 
 /// Passes the streams of other peers on to the web server. Returns when one of the two channels is closed.
-pub(crate) async fn forward_incoming(
-    mut streams: mpsc::Receiver<IncomingRequestStream>,
+pub(crate) async fn forward_incoming<S>(
+    mut streams: mpsc::Receiver<S>,
+    convert: fn(S) -> IncomingStream,
     web_server: mpsc::Sender<IncomingStream>,
 ) {
-    while let Some(IncomingRequestStream { peer, address, stream }) = streams.recv().await {
-        let peer = HostId::new(&peer.to_string()).expect("a peer id is base58");
-        if web_server.send(IncomingStream { peer, address, stream: Box::new(stream) }).await.is_err() {
+    while let Some(stream) = streams.recv().await {
+        if web_server.send(convert(stream)).await.is_err() {
             return;
         }
     }
+}
+
+/// Converts a stream that a peer has opened over a direct connection.
+pub(crate) fn of_direct_peer(IncomingRequestStream { peer, address, stream }: IncomingRequestStream) -> IncomingStream {
+    IncomingStream { peer: host_id(peer), address, stream: Box::new(stream) }
 }
 
 /// The name and the addresses of a peer.
@@ -132,7 +141,11 @@ impl Target {
     }
 }
 
-fn unreachable(host: &str, error: &RequestStreamError) -> PeerUnreachable {
+fn unknown(host: &HostId) -> PeerUnreachable {
+    PeerUnreachable(format!("no host with the peer ID {host} is known"))
+}
+
+fn unreachable(host: &str, error: &impl Display) -> PeerUnreachable {
     PeerUnreachable(format!("cannot reach {host}: {error}"))
 }
 
@@ -175,7 +188,7 @@ mod tests {
     async fn a_stream_connects_the_web_servers_of_two_hosts() {
         let (a, b) = (peer().await, peer().await);
         let (web_server, mut accepted) = mpsc::channel(1);
-        tokio::spawn(forward_incoming(b.incoming_requests, web_server));
+        tokio::spawn(forward_incoming(b.incoming_requests, of_direct_peer, web_server));
         let [known, lost] = [b.peer.to_string(), PeerId::from_bytes([7; 32]).to_string()];
         let peers = vec![report(&known, "db1", &b.listens), report(&lost, "db2", &b.listens)];
         let mesh = watch::channel(Arc::new(MeshReport { peers, ..MeshReport::default() })).1;

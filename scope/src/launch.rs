@@ -89,12 +89,12 @@ async fn run(launch: LaunchArgs) -> Result<()> {
         probes,
         access: node::Access { host_names: names, trusted_proxies: launch.access.trusted_proxy },
         control,
-        mesh: node::MeshConfig {
+        mesh: node::Membership::Peers(node::MeshConfig {
             listen: launch.mesh.mesh_addr,
             advertise: launch.mesh.advertise_addr,
             secret,
             discovery,
-        },
+        }),
         demo: launch.demo,
         version: env!("CARGO_PKG_VERSION"),
     };
@@ -127,7 +127,7 @@ where
     tokio::spawn(stop_on_signal(stop.clone())?);
     tokio::spawn(memory::return_freed());
     let mut guard = None;
-    node::run(config, listener, stop, |peer| {
+    node::run(config, Some(listener), stop, |peer| {
         info!(%peer, %address, "serving");
         let local_peer = LocalPeer::in_state_dir(state_dir.path());
         match RunFile::write(state_dir, address, arguments) {

@@ -53,12 +53,12 @@ async fn run(args: OpenArgs) -> Result<()> {
             proxy_login: None,
             operator: operator.clone(),
         },
-        mesh: node::MeshConfig {
+        mesh: node::Membership::Peers(node::MeshConfig {
             listen: Vec::new(),
             advertise: Vec::new(),
             secret: operator.map(|key| key.join_secret().clone()),
             discovery: discovery::Config { peers: args.hosts, dns: None },
-        },
+        }),
         demo: None,
         version: env!("CARGO_PKG_VERSION"),
     };

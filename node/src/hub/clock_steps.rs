@@ -28,7 +28,7 @@ impl Hub {
         info!(step_ms, "the clock of this host was set");
         // The next two summaries follow at once, and show the step to the other hosts.
         self.summaries = SummarySchedule::default();
-        self.clocks.observe_own_step(self.now());
+        self.map.clocks.observe_own_step(self.now());
         self.publish(self.now());
     }
 }

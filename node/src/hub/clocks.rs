@@ -12,8 +12,6 @@ use topology::{ClockOffset, Cluster, HostId, Timestamp};
 use tracing::warn;
 use ui::{ClockRequests, MeshReport};
 
-use super::Hub;
-
 /// Maximum number of hosts that wait for a round trip. Further ones are measured after a later summary.
 const WAITING_MAX: usize = 256;
 
@@ -56,21 +54,6 @@ struct WatchedClock {
     is_silent: bool,
 }
 
-impl Hub {
-    /// Takes the time of a summary of another host.
-    pub(super) fn observe_clock(&mut self, host: &HostId, read: Timestamp) {
-        self.clocks.observe_summary(self.now(), host, read, super::wall_clock());
-        self.writer.set_clock(host, self.clocks.offset(host));
-    }
-
-    /// Takes the result of a round trip.
-    pub(super) fn store_clock(&mut self, host: &HostId, measured: Option<ClockMeasurement>) {
-        self.clocks.observe_round_trip(self.now(), host, measured);
-        self.writer.set_clock(host, self.clocks.offset(host));
-        self.cluster_changed = true;
-    }
-}
-
 impl MeshClocks {
     /// Also returns the ends of the channels for the web server.
     pub(super) fn new() -> (Self, ClockRequests) {
@@ -88,7 +71,8 @@ impl MeshClocks {
         (clocks, ClockRequests { hosts, results: sender })
     }
 
-    fn observe_summary(&mut self, now: Time, host: &HostId, read: Timestamp, arrived: Timestamp) {
+    /// Takes the time of a summary of another host.
+    pub(super) fn observe_summary(&mut self, now: Time, host: &HostId, read: Timestamp, arrived: Timestamp) {
         let turns = u32::try_from(self.hosts.len() / HOSTS_PER_SUMMARY + 1).unwrap_or(u32::MAX);
         let wait = self.order.hash_one(host) as u32 % turns;
         if self.hosts.entry(host.clone()).or_default().clock.observe_summary(read, arrived, wait) {
@@ -96,7 +80,8 @@ impl MeshClocks {
         }
     }
 
-    fn observe_round_trip(&mut self, now: Time, host: &HostId, measured: Option<ClockMeasurement>) {
+    /// Takes the result of a round trip.
+    pub(super) fn observe_round_trip(&mut self, now: Time, host: &HostId, measured: Option<ClockMeasurement>) {
         if let (Some(WatchedClock { clock, .. }), Some(measured)) = (self.hosts.get_mut(host), measured) {
             let was_wrong = clock.was_found_wrong();
             clock.observe_round_trip(measured);
@@ -142,7 +127,7 @@ impl MeshClocks {
         self.hosts.get(host)?.clock.measurement()
     }
 
-    fn offset(&self, host: &HostId) -> ClockOffset {
+    pub(super) fn offset(&self, host: &HostId) -> ClockOffset {
         self.measurement(host).map(ClockMeasurement::offset).unwrap_or_default()
     }
 

@@ -8,16 +8,16 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip::mesh::{Input, PeerLiveness, PeerStatus, Time};
-use gossip::{EntryKey, PeerId};
+use gossip::mesh::{Input, Mesh, PeerLiveness, PeerStatus, Time};
+use gossip::{EntryChange, EntryKey, PeerId};
+use topology::Netns;
 use topology::fact::{Host, InterfaceAddress};
-use topology::{Cluster, Netns};
 use tracing::{debug, info};
 
-use super::{Hub, decode};
+use super::Hub;
 
 /// Key of the entry that a peer publishes when it is stopped. The next run does not have it.
-const GOODBYE_KEY: &[u8] = b"goodbye";
+pub(crate) const GOODBYE_KEY: &[u8] = b"goodbye";
 
 /// Time in which a peer can restart after its goodbye without leaving the map.
 const RETURN_WITHIN: Duration = Duration::from_secs(10);
@@ -32,21 +32,77 @@ const OVERLAP_MAX: Duration = Duration::from_secs(3);
 const COMPARED_MAX: usize = 16;
 
 /// The peers whose hosts are not on the map.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Departures {
     /// For each peer of the mesh, when this peer has first heard of it.
     known_since: BTreeMap<PeerId, Time>,
+    /// The peers whose entries contain a goodbye.
+    stopped: BTreeSet<PeerId>,
     departed: BTreeSet<PeerId>,
 }
 
 impl Departures {
+    pub(super) fn new(known_since: BTreeMap<PeerId, Time>) -> Self {
+        Self { known_since, stopped: BTreeSet::new(), departed: BTreeSet::new() }
+    }
+
     pub(super) fn contains(&self, peer: PeerId) -> bool {
         self.departed.contains(&peer)
     }
 
+    /// Looks for a goodbye, or its removal, in the new entries of a peer.
+    pub(super) fn observe(&mut self, peer: PeerId, changes: &[EntryChange]) {
+        match changes.iter().find(|change| change.key.as_bytes() == GOODBYE_KEY).map(|change| &change.value) {
+            Some(Some(_)) => _ = self.stopped.insert(peer),
+            Some(None) => _ = self.stopped.remove(&peer),
+            None => {}
+        }
+    }
+
+    /// Notes a new peer or a new liveness. Returns whether a departed peer has returned.
+    pub(super) fn note_life(&mut self, now: Time, peer: PeerId, life: PeerLiveness) -> bool {
+        self.known_since.entry(peer).or_insert(now);
+        life == PeerLiveness::Live && self.departed.remove(&peer)
+    }
+
     pub(super) fn forget(&mut self, peer: PeerId) {
         self.known_since.remove(&peer);
+        self.stopped.remove(&peer);
         self.departed.remove(&peer);
+    }
+
+    /// Returns the silent peers that have said goodbye or were replaced, each only once. `host_fact` reads the map.
+    pub(super) fn find_new<'a>(
+        &mut self,
+        now: Time,
+        mesh: &Mesh,
+        peers: &[PeerStatus],
+        host_fact: impl Fn(PeerId) -> Option<&'a Host>,
+    ) -> Vec<PeerId> {
+        let is_silent = |peer: &&PeerStatus| peer.life != PeerLiveness::Live;
+        let silent: Vec<_> = peers.iter().filter(is_silent).filter(|peer| !self.contains(peer.origin.peer)).collect();
+        if silent.is_empty() {
+            return Vec::new();
+        }
+        let live = LiveMachines::new(peers.iter().filter(|peer| !is_silent(peer)).filter_map(|peer| {
+            let known_since = self.known_since.get(&peer.origin.peer);
+            Some((host_fact(peer.origin.peer)?, *known_since.unwrap_or(&super::MESH_TIME_AT_START)))
+        }));
+        let mut found = Vec::new();
+        for status in silent {
+            let (peer, heard_at) = (status.origin.peer, now.saturating_sub(status.silent));
+            let reason = if self.stopped.contains(&peer) && mesh.silence(now, peer) >= RETURN_WITHIN {
+                "its peer was stopped"
+            } else if host_fact(peer).is_some_and(|host| live.replaces(host, heard_at)) {
+                "a new peer runs on the same machine"
+            } else {
+                continue;
+            };
+            info!(%peer, "host removed from the map: {reason}");
+            found.push(peer);
+        }
+        self.departed.extend(&found);
+        found
     }
 }
 
@@ -70,52 +126,6 @@ impl Hub {
             }
         })
         .await;
-    }
-
-    /// Notes a new peer. Puts a departed host back on the map if its peer is live again.
-    pub(super) fn note_arrival(&mut self, peer: PeerId, life: PeerLiveness) {
-        let now = self.now();
-        self.departures.known_since.entry(peer).or_insert(now);
-        if life == PeerLiveness::Live && self.departures.departed.remove(&peer) {
-            let facts = self.mesh.entries(peer).iter().filter_map(decode).collect();
-            let host = self.host_id(peer);
-            self.apply_remote_facts(&host, facts);
-        }
-    }
-
-    /// Removes the hosts of silent peers that have said goodbye or were replaced.
-    pub(super) fn remove_departed(&mut self, now: Time, peers: &[PeerStatus]) {
-        let is_silent = |peer: &&PeerStatus| peer.life != PeerLiveness::Live;
-        let silent: Vec<_> =
-            peers.iter().filter(is_silent).filter(|peer| !self.departures.contains(peer.origin.peer)).collect();
-        if silent.is_empty() {
-            return;
-        }
-        let cluster = self.cluster.borrow().clone();
-        let live = LiveMachines::new(peers.iter().filter(|peer| !is_silent(peer)).filter_map(|peer| {
-            let known_since = self.departures.known_since.get(&peer.origin.peer);
-            Some((self.host_fact(&cluster, peer.origin.peer)?, *known_since.unwrap_or(&super::MESH_TIME_AT_START)))
-        }));
-        for status in silent {
-            let (peer, heard_at) = (status.origin.peer, now.saturating_sub(status.silent));
-            let has_said_goodbye = self.mesh.entry(peer, GOODBYE_KEY).is_some();
-            let reason = if has_said_goodbye && self.mesh.silence(now, peer) >= RETURN_WITHIN {
-                "its peer was stopped"
-            } else if self.host_fact(&cluster, peer).is_some_and(|host| live.replaces(host, heard_at)) {
-                "a new peer runs on the same machine"
-            } else {
-                continue;
-            };
-            let host = self.host_id(peer);
-            info!(peer = %host, "host removed from the map: {reason}");
-            self.departures.departed.insert(peer);
-            self.writer.forget(&host);
-            self.cluster_changed = true;
-        }
-    }
-
-    fn host_fact<'a>(&self, cluster: &'a Cluster, peer: PeerId) -> Option<&'a Host> {
-        Some(&cluster.host(self.host_ids.get(&peer)?)?.graph.host)
     }
 }
 

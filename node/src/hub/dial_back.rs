@@ -95,8 +95,9 @@ impl Hub {
     /// Publishes the new calls of this peer, and removes those that have ended.
     pub(super) fn publish_dial_back_calls(&mut self) {
         let now = self.now();
+        let Some(member) = &mut self.member else { return };
         for (key, value, priority) in
-            self.dial_back.take_changes(now, |peer| self.mesh.life(peer) != PeerLiveness::Gone)
+            member.dial_back.take_changes(now, |peer| self.mesh.life(peer) != PeerLiveness::Gone)
         {
             self.publisher.put_entry(now, &self.mesh, (key, value), priority);
         }

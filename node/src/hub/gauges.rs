@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use gossip::mesh::Time;
 use topology::gauges::{GaugeSummary, Gauges, HostGauges};
-use ui::FetchedGauges;
 
 use super::Hub;
 
@@ -27,15 +26,8 @@ impl Hub {
                 self.local_facts.set_summary(summary);
             }
         }
-        let host = self.host_id(self.mesh.origin().peer);
-        self.writer.add_gauges(&host, blocks);
-        self.cluster_changed = true;
-    }
-
-    /// Stores the gauges of another host.
-    pub(super) fn store_fetched_gauges(&mut self, FetchedGauges { host, history }: FetchedGauges) {
-        self.writer.set_gauges(&host, history);
-        self.cluster_changed = true;
+        let host = self.map.host_id(self.mesh.origin().peer);
+        self.map.add_gauges(&host, blocks);
     }
 }
 

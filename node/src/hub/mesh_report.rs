@@ -6,10 +6,12 @@ use gossip::Backlog;
 use gossip::mesh::{LinkStatus, PeerLiveness, PeerStatus, ReachedLimit};
 use gossip_net::discovery::{DiscoveryStatus, LookupOutcome, RegistrationStatus, WeaveError};
 use topology::{Cluster, HostId, Timestamp};
-use ui::peers::{DiscoveryNameReport, LinkDirection, LocalPeerReport, PeerLinkReport, PeerReport, ReportedLiveness};
+use ui::peers::{
+    DiscoveryNameReport, LinkDirection, LocalPeerReport, PeerLinkReport, PeerReport, ReportedLiveness, ServiceReport,
+};
 
 /// The parts of the report that do not come from the mesh itself.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct LocalMeshStatus {
     /// `true` if the mesh has no secret, so that anyone who can reach this peer can join.
     pub(crate) open: bool,
@@ -17,10 +19,11 @@ pub(crate) struct LocalMeshStatus {
     pub(crate) listen: Vec<SocketAddr>,
     /// Problems that a person must solve.
     pub(crate) problems: Vec<String>,
-    /// Message about a peer that was rejected because of its secret or its version, or about peers that do not answer.
-    pub(crate) rejected_peer: Option<String>,
-    /// Message about network paths that lose large packets.
-    pub(crate) packet_loss: Option<String>,
+    /// The service that this peer uses.
+    pub(crate) service: Option<ServiceReport>,
+    pub(crate) discovery: DiscoveryStatus,
+    /// Whether the report leaves out the local peer. The peer of a service is no host of its tenant.
+    pub(crate) hides_self: bool,
     /// Limits of the mesh that were reached in the last minutes.
     pub(crate) reached_limits: Vec<ReachedLimit>,
     /// Changes of this host that are not published yet.
@@ -28,31 +31,15 @@ pub(crate) struct LocalMeshStatus {
 }
 
 impl LocalMeshStatus {
-    /// A status without problems.
-    pub(crate) fn new(open: bool, listen: Vec<SocketAddr>) -> Self {
-        Self {
-            open,
-            listen,
-            problems: Vec::new(),
-            rejected_peer: None,
-            packet_loss: None,
-            reached_limits: Vec::new(),
-            backlog: Backlog::default(),
-        }
-    }
-
     /// Builds the report. The local peer is the first of `peers`. `host_ids` has the same order as `peers`.
     pub(super) fn report(
         &self,
         now: Timestamp,
         (peers, host_ids): (&[PeerStatus], &[HostId]),
         cluster: &Cluster,
-        discovery: &DiscoveryStatus,
     ) -> ui::MeshReport {
-        let me = peers.first();
+        let (me, discovery) = (peers.first(), &self.discovery);
         let mut problems = self.problems.clone();
-        problems.extend(self.rejected_peer.clone());
-        problems.extend(self.packet_loss.clone());
         if peers.iter().skip(1).all(|peer| peer.life != PeerLiveness::Live) {
             problems.extend(unknown_peer(discovery));
         }
@@ -72,13 +59,14 @@ impl LocalMeshStatus {
                 waiting_changes: self.backlog.delayed + self.backlog.without_room,
                 waiting: self.backlog.delay,
                 problems,
-                service: None,
+                service: self.service.clone(),
             },
             discovery: discovery_names(discovery),
             peers: peers
                 .iter()
                 .zip(host_ids)
                 .enumerate()
+                .skip(self.hides_self.into())
                 .map(|(index, (peer, host_id))| row(index == 0, peer, host_id, cluster))
                 // A peer without facts only shows the map, for example `scope open`. If it is silent, somebody has closed it.
                 .filter(|peer| peer.life == ReportedLiveness::Live || cluster.host(&peer.id).is_some())

@@ -54,8 +54,8 @@ impl Hub {
         for change in &changes {
             self.publisher.put(now, uptime, &self.mesh, change);
         }
-        let host = self.host_id(self.mesh.origin().peer);
-        self.apply(&host, changes);
+        let host = self.map.host_id(self.mesh.origin().peer);
+        self.map.apply(&host, changes);
         self.publisher.publish(now, &mut self.mesh);
         if self.local_facts.set_publishing_problem(self.publisher.problem(now)) {
             self.publish(now);

@@ -68,7 +68,8 @@ fn entry_key(LoginId(login): LoginId) -> EntryKey {
 impl Hub {
     /// Publishes the withdrawn logins. Entries that are already published cost nothing.
     pub(super) fn publish_revoked_logins(&mut self) {
-        let changes = self.revoked_logins.take_changes();
+        let Some(member) = &mut self.member else { return };
+        let changes = member.revoked_logins.take_changes();
         if let Err(error) = self.mesh.publish(self.now(), changes) {
             warn!(%error, "some hosts may not learn of a withdrawn login: withdraw it there too");
         }

@@ -1,29 +1,34 @@
 //! Tests of the hub without a network.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 use access::{Issuer, LoginId, LoginKey, LoginVerifier};
 use gossip::key_conflict::RunStatements;
-use gossip::mesh::PeerStatus;
+use gossip::mesh::{PeerLiveness, PeerStatus};
 use gossip::message::{Message, OriginHandle};
 use gossip::signing::Ed25519;
-use gossip::{Epoch, OriginId, PeerId as Origin, ReplicaLimits, wire};
-use gossip_net::discovery::DiscoveryStatus;
+use gossip::{Epoch, OriginId, PeerId as Origin, ReplicaLimits, Version, wire};
 use jiff::Timestamp as LoginTime;
 use libp2p_identity::Keypair;
-use topology::ProcessId;
+use tokio::sync::watch;
+use topology::cluster::ClusterWriter;
 use topology::fact::{Fact, Host, Process, SourceState, SourceStatus};
+use topology::graph::FactChange;
+use topology::{Cluster, FactKey, HostId, ProcessId};
 
 use super::*;
 use probe::SourceId;
 use ui::RevokedLogins;
 
 fn hub(limits: ReplicaLimits) -> (Hub, watch::Receiver<Cluster>) {
-    hub_with_key(limits, &Keypair::generate_ed25519(), 7)
+    let (hub, map) = hub_with_key(limits, &Keypair::generate_ed25519(), 7);
+    (hub, map.cluster)
 }
 
 /// `run` stands for the random values of a run.
-pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hub, watch::Receiver<Cluster>) {
+pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hub, MapChannels) {
     let origin = OriginId { peer: Origin::try_from(key.public()).expect("an ed25519 key"), epoch: Epoch(1) };
     let addresses = vec!["192.0.2.7:4030".parse().expect("an address")];
     let config = gossip::mesh::Config {
@@ -38,16 +43,15 @@ pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hu
     let statements = RunStatements::new(origin.peer, signatures.clone(), run.into());
     let copied_key = CopiedKey::new(statements, Box::new(|epoch| Ok(Epoch(epoch.0 + 1))));
     let mesh = Mesh::new(config, origin, signatures, [run; 32], MESH_TIME_AT_START);
-    let mesh_status = LocalMeshStatus::new(true, Vec::new());
+    let status = LocalMeshStatus { open: true, ..LocalMeshStatus::default() };
     let links = NetworkChannels::unconnected();
     let key = LoginKey::new(&[1; 32], Issuer::Host("a".to_owned()));
     let verifier = LoginVerifier::new(&key, Some(([7; 16], operator_key().public())), Vec::new()).expect("a key");
     let revoked_logins = RevokedLoginSync::new(RevokedLogins::default(), Arc::new(verifier));
     let dial_back = DialBackSync::new(origin.peer, watch::channel(BTreeMap::new()).1, mpsc::channel(1).0);
-    let metrics = PeerMetrics::default();
-    let (hub, ends) =
-        Hub::new(mesh, Instant::now(), links, mesh_status, metrics, copied_key, (revoked_logins, dial_back));
-    (hub, ends.cluster)
+    let network = HubNetwork { links, status, member: Some(MemberEntries { revoked_logins, dial_back }) };
+    let (hub, ends) = Hub::new(mesh, network, PeerMetrics::default(), copied_key);
+    (hub, ends.map)
 }
 
 /// Signs logins for all hosts.
@@ -63,7 +67,7 @@ fn publish(hub: &mut Hub) {
         let Some(due) = hub.publisher.poll_timeout() else { break };
         now = due;
     }
-    hub.cluster.send_replace(hub.writer.cluster());
+    hub.send_cluster();
 }
 
 fn facts(facts: impl IntoIterator<Item = Fact>) -> BTreeMap<FactKey, Fact> {
@@ -81,7 +85,7 @@ fn host() -> ProbeUpdate {
 
 /// The number of processes on the own map, and in the mesh.
 fn process_counts(hub: &Hub) -> (usize, usize) {
-    let shown = hub.cluster.borrow().hosts().map(|(_, entry)| entry.graph.processes.len()).sum();
+    let shown = hub.map.cluster().hosts().map(|(_, entry)| entry.graph.processes.len()).sum();
     let origin = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("our own");
     (shown, origin.iter().filter(|(key, ..)| key.as_bytes().starts_with(b"process/")).count())
 }
@@ -127,8 +131,8 @@ fn only_a_fact_that_is_too_long_is_left_out() {
 fn a_peer_without_facts_is_no_host() {
     let (mut hub, cluster) = hub(ReplicaLimits::default());
     let [silent, other] = ["silent", "other"].map(|name| HostId::new(name).expect("a short name"));
-    hub.apply(&silent, Vec::new());
-    hub.apply(&other, vec![FactChange::put(Fact::Host(Host::default()))]);
+    hub.map.apply(&silent, Vec::new());
+    hub.map.apply(&other, vec![FactChange::put(Fact::Host(Host::default()))]);
     publish(&mut hub);
     assert_eq!(cluster.borrow().hosts().map(|(peer, _)| peer.clone()).collect::<Vec<_>>(), [other]);
 }
@@ -148,7 +152,8 @@ fn tombstones_of_ended_processes_are_removed() {
 
 #[test]
 fn a_neighbour_that_announces_too_many_peers_is_a_problem() {
-    let (mut hub, _cluster) = hub(ReplicaLimits { origins_max: 40, ..ReplicaLimits::default() });
+    let limits = ReplicaLimits { origins_max: 40, ..ReplicaLimits::default() };
+    let (mut hub, map) = hub_with_key(limits, &Keypair::generate_ed25519(), 7);
     let origin = |number| OriginId { peer: Origin::from_bytes([number; 32]), epoch: Epoch(1) };
     let neighbour = origin(100);
     let name = |number| Message::Name {
@@ -167,7 +172,7 @@ fn a_neighbour_that_announces_too_many_peers_is_a_problem() {
         hub.mesh.handle(now, Input::Up { peer: neighbour.peer, address, dialed: false });
         hub.mesh.handle(now, Input::Received { from: neighbour.peer, frame: frame.into() });
         hub.report();
-        let problems = hub.peers.borrow().mesh.problems.clone();
+        let problems = map.peers.borrow().mesh.problems.clone();
         assert_eq!(problems.iter().any(|problem| problem.contains("192.0.2.9 announces")), is_problem, "{problems:?}");
         hub.mesh.handle(now, Input::Down { peer: neighbour.peer });
     }
@@ -202,7 +207,7 @@ fn a_closed_peer_that_only_showed_the_map_is_no_silent_host() {
             writer.apply(&id, [FactChange::put(Fact::Host(Host::default()))]);
         }
         let (peers, ids) = (&[peer][..], &[id][..]);
-        let report = hub.mesh_status.report(Timestamp(0), (peers, ids), &writer.cluster(), &DiscoveryStatus::default());
+        let report = hub.mesh_status.report(Timestamp(0), (peers, ids), &writer.cluster());
         assert_eq!(report.peers.len() == 1, want, "{life:?}, {has_facts}");
     }
 }
@@ -216,7 +221,7 @@ fn withdrawn_logins_reach_other_peers_and_are_passed_on() {
         value: Some(statement.clone().into()),
     };
     let (mut hub, cluster) = hub(ReplicaLimits::default());
-    hub.revoked_logins.learn(std::slice::from_ref(&change));
+    hub.take_changes(Origin::from_bytes([8; 32]), std::slice::from_ref(&change));
     hub.publish_revoked_logins();
     let published = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("this peer");
     assert_eq!(published.get(change.key.as_bytes()).map(|value| value.to_vec()), Some(statement.into_bytes()));

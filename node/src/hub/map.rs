@@ -1,0 +1,240 @@
+//! Builds what people see of a mesh: the cluster, and the report about the peers. Both follow from the outputs of the mesh. So
+//! the hub of a host and the hub of a [tenant](crate::tenant) share this code.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use gossip::mesh::{Mesh, PeerLiveness, PeerStatus, Time};
+use gossip::{EntryChange, PeerId};
+use tokio::sync::{mpsc, watch};
+use topology::clock_offset::ClockMeasurement;
+use topology::cluster::ClusterWriter;
+use topology::fact::Fact;
+use topology::gauges::Gauges;
+use topology::graph::FactChange;
+use topology::{Cluster, FactKey, HostId, HostLiveness, Timestamp, codec};
+use tracing::debug;
+use ui::{FetchedGauges, MeshReport};
+
+use super::clocks::MeshClocks;
+use super::departures::Departures;
+use super::{LocalMeshStatus, wall_clock};
+
+/// Maximum number of fetched gauges that wait for the hub. If the queue is full, the fetching tasks wait.
+const FETCHED_MAX: usize = 64;
+
+/// Minimum time between two reports about the mesh. A change of a peer's liveness is reported at once.
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+
+/// Owns the writer of the cluster.
+pub(crate) struct MeshMap {
+    writer: ClusterWriter,
+    /// Whether the cluster has changed since it was last sent to its readers.
+    is_changed: bool,
+    /// For each peer of the mesh, its host id in the cluster.
+    host_ids: BTreeMap<PeerId, HostId>,
+    /// Peers that the mesh had before this map existed, and whose entries are not read yet.
+    unread: BTreeSet<PeerId>,
+    departures: Departures,
+    pub(super) clocks: MeshClocks,
+    /// Time of the last report about the mesh. Zero means that a new report is due.
+    reported: Time,
+    cluster: watch::Sender<Cluster>,
+    peers: watch::Sender<Arc<MeshReport>>,
+    fetched_gauges: mpsc::Receiver<FetchedGauges>,
+}
+
+/// The ends of the map's channels for the web server.
+pub(crate) struct MapChannels {
+    /// Takes the gauges of other hosts.
+    pub(crate) gauges: mpsc::Sender<FetchedGauges>,
+    /// The hosts whose clocks the web server must measure.
+    pub(crate) clock_requests: ui::ClockRequests,
+    /// The current cluster.
+    pub(crate) cluster: watch::Receiver<Cluster>,
+    /// The current report of the mesh.
+    pub(crate) peers: watch::Receiver<Arc<MeshReport>>,
+}
+
+/// What the web server has got from another host.
+pub(crate) enum Fetched {
+    Gauges(FetchedGauges),
+    /// `None` if the host has not answered.
+    Clock(HostId, Option<ClockMeasurement>),
+}
+
+impl MeshMap {
+    /// Creates an empty map. `known_since` has the peers that the mesh knows already, each with the time when it has first heard
+    /// of them. [`MeshMap::read_next`] adds their hosts.
+    pub(crate) fn new(known_since: BTreeMap<PeerId, Time>) -> (Self, MapChannels) {
+        let (gauges, fetched_gauges) = mpsc::channel(FETCHED_MAX);
+        let (cluster, published) = watch::channel(Cluster::default());
+        let (peers, reports) = watch::channel(Arc::default());
+        let (clocks, clock_requests) = MeshClocks::new();
+        let map = Self {
+            writer: ClusterWriter::default(),
+            is_changed: false,
+            host_ids: BTreeMap::new(),
+            unread: known_since.keys().copied().collect(),
+            departures: Departures::new(known_since),
+            clocks,
+            reported: Time::ZERO,
+            cluster,
+            peers,
+            fetched_gauges,
+        };
+        (map, MapChannels { gauges, clock_requests, cluster: published, peers: reports })
+    }
+
+    /// Adds one of the peers that the mesh had before this map. Returns `false` if none is left.
+    pub(crate) fn read_next(&mut self, now: Time, mesh: &Mesh) -> bool {
+        let Some(peer) = self.unread.pop_first() else { return false };
+        self.set_life(now, mesh, peer, mesh.life(peer));
+        self.take_changes(now, peer, &mesh.entries(peer));
+        true
+    }
+
+    /// Applies the new entries of another peer, and compares its clock with ours if they contain a summary.
+    pub(crate) fn take_changes(&mut self, now: Time, peer: PeerId, changes: &[EntryChange]) {
+        if self.unread.contains(&peer) {
+            return;
+        }
+        self.departures.observe(peer, changes);
+        if self.departures.contains(peer) {
+            return;
+        }
+        let (host, facts) = (self.host_id(peer), changes.iter().filter_map(decode).collect::<Vec<_>>());
+        let summary_time = facts.iter().find_map(summary_time);
+        self.apply(&host, facts);
+        if let Some(read) = summary_time {
+            self.clocks.observe_summary(now, &host, read, wall_clock());
+            self.writer.set_clock(&host, self.clocks.offset(&host));
+        }
+    }
+
+    pub(super) fn apply(&mut self, host: &HostId, changes: Vec<FactChange>) {
+        // A peer that has published no facts (`--no-probe`) is not shown as a host.
+        if changes.is_empty() {
+            return;
+        }
+        self.writer.apply(host, changes);
+        self.is_changed = true;
+    }
+
+    /// Stores the new liveness of a peer. Puts a departed host back on the map if its peer is live again.
+    pub(crate) fn set_life(&mut self, now: Time, mesh: &Mesh, peer: PeerId, life: PeerLiveness) {
+        if self.departures.note_life(now, peer, life) {
+            self.take_changes(now, peer, &mesh.entries(peer));
+        }
+        let silent = mesh.silence(now, peer).as_millis();
+        let since = Timestamp(wall_clock().0.saturating_sub(u64::try_from(silent).unwrap_or(u64::MAX)));
+        let life = match life {
+            PeerLiveness::Live => HostLiveness::Live,
+            PeerLiveness::Suspect => HostLiveness::Suspect { since },
+            PeerLiveness::Gone => HostLiveness::Gone { since },
+        };
+        let host = self.host_id(peer);
+        debug!(peer = %host, ?life, "liveness changed");
+        self.writer.set_life(&host, life);
+        self.is_changed = true;
+        self.reported = Time::ZERO; // sends a report at once
+    }
+
+    /// Removes a peer that the mesh has forgotten.
+    pub(crate) fn forget(&mut self, peer: PeerId) {
+        self.unread.remove(&peer);
+        self.departures.forget(peer);
+        if let Some(host) = self.host_ids.remove(&peer) {
+            self.writer.forget(&host);
+            self.is_changed = true;
+        }
+    }
+
+    /// Stores new gauges of this host.
+    pub(super) fn add_gauges(&mut self, host: &HostId, blocks: Vec<Gauges>) {
+        self.writer.add_gauges(host, blocks);
+        self.is_changed = true;
+    }
+
+    /// Waits for a result of the web server. `None` if no result will come. Cancel safe.
+    pub(crate) async fn fetched(&mut self) -> Option<Fetched> {
+        tokio::select! {
+            Some(gauges) = self.fetched_gauges.recv() => Some(Fetched::Gauges(gauges)),
+            Some((host, measured)) = self.clocks.results.recv() => Some(Fetched::Clock(host, measured)),
+            else => None,
+        }
+    }
+
+    /// Stores a result of the web server.
+    pub(crate) fn store(&mut self, now: Time, fetched: Fetched) {
+        match fetched {
+            Fetched::Gauges(FetchedGauges { host, history }) => self.writer.set_gauges(&host, history),
+            Fetched::Clock(host, measured) => {
+                self.clocks.observe_round_trip(now, &host, measured);
+                self.writer.set_clock(&host, self.clocks.offset(&host));
+            }
+        }
+        self.is_changed = true;
+    }
+
+    /// Sends the cluster to its readers, if it has changed. Then returns the previous cluster.
+    pub(crate) fn send_cluster(&mut self) -> Option<Cluster> {
+        std::mem::take(&mut self.is_changed).then(|| self.cluster.send_replace(self.writer.cluster()))
+    }
+
+    /// The cluster that was last sent.
+    pub(super) fn cluster(&self) -> Cluster {
+        self.cluster.borrow().clone()
+    }
+
+    pub(crate) fn is_report_due(&self, now: Time) -> bool {
+        now >= self.reported + REPORT_EVERY
+    }
+
+    /// Removes the hosts of silent peers that have said goodbye or were replaced.
+    pub(crate) fn remove_departed(&mut self, now: Time, mesh: &Mesh, peers: &[PeerStatus]) {
+        let cluster = self.cluster();
+        let host_fact = |peer| Some(&*cluster.host(self.host_ids.get(&peer)?)?.graph.host);
+        for peer in self.departures.find_new(now, mesh, peers, host_fact) {
+            let host = self.host_id(peer);
+            self.writer.forget(&host);
+            self.is_changed = true;
+        }
+    }
+
+    /// Sends the report about the mesh to its readers. `peers` is the result of [`Mesh::peers`].
+    pub(crate) fn send_report(&mut self, now: Time, peers: &[PeerStatus], status: &LocalMeshStatus) {
+        self.reported = now;
+        let host_ids: Vec<HostId> = peers.iter().map(|peer| self.host_id(peer.origin.peer)).collect();
+        let cluster = self.cluster();
+        let mut report = status.report(wall_clock(), (peers, &host_ids), &cluster);
+        self.clocks.complete_report(now, &cluster, &mut report);
+        self.peers.send_replace(Arc::new(report));
+    }
+
+    pub(super) fn host_id(&mut self, peer: PeerId) -> HostId {
+        self.host_ids.entry(peer).or_insert_with(|| crate::host_id(peer)).clone()
+    }
+}
+
+fn summary_time(change: &FactChange) -> Option<Timestamp> {
+    let FactChange::Put(fact) = change else { return None };
+    if let Fact::Summary(summary) = **fact { Some(summary.at) } else { None }
+}
+
+/// Decodes a change. `None` if this release cannot decode the change, for example because a newer release has published
+/// a new kind of fact.
+fn decode(change: &EntryChange) -> Option<FactChange> {
+    let text = std::str::from_utf8(change.key.as_bytes()).ok()?;
+    let key: FactKey = text.parse().ok()?;
+    let Some(value) = &change.value else { return Some(FactChange::Remove(key)) };
+    match codec::decode(&key, value) {
+        Ok(fact) => Some(FactChange::put(fact)),
+        Err(error) => {
+            // This is not a warning, because a newer release may send such a fact every few seconds.
+            debug!(key = text, %error, "fact skipped");
+            None
+        }
+    }
+}

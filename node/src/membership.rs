@@ -1,0 +1,217 @@
+//! How a peer belongs to a mesh: as one of equal peers, or through a service. This module starts the network for both.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use gossip::PeerId;
+use gossip::mesh::Role;
+use gossip::secret::ClusterSecret;
+use gossip::signing::ClusterId;
+use gossip_net::discovery;
+use gossip_net::service::{self, Keypair, Proxy, ServiceToken, StreamOpener, Uplink, UplinkConfig, UplinkRole};
+use gossip_net::swarm::{self, RequestOpener, SwarmHandle};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+use ui::MeshReport;
+use ui::remote::{IncomingStream, PeerStreams};
+
+use crate::hub::{DialBackSync, HubNetwork, LocalMeshStatus, MemberEntries, RevokedLoginSync};
+use crate::network::{DirectNetwork, Links, NetworkChannels, Route, UplinkWatch};
+use crate::requests::{self, MeshStreams, ServiceStreams};
+use crate::{RunError, host_id};
+
+/// Maximum number of streams from other peers that wait for the web server.
+const REQUEST_STREAMS_MAX: usize = 16;
+
+/// How a peer belongs to a mesh.
+#[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "a process has one such value")]
+pub enum Membership {
+    /// The peer connects to equal peers.
+    Peers(MeshConfig),
+    /// The peer connects only to a service. It opens no port for the mesh, and does not search for peers.
+    Service(ServiceConfig),
+}
+
+/// How a peer finds and accepts other peers.
+#[derive(Clone, Debug)]
+pub struct MeshConfig {
+    /// Addresses on which the peer listens for other peers.
+    pub listen: Vec<SocketAddr>,
+    /// Further addresses of this peer, which a router or a container runtime forwards to those in `listen`.
+    pub advertise: Vec<SocketAddr>,
+    /// The secret that all peers share. Without a secret, anyone who can reach a peer can join the mesh.
+    pub secret: Option<ClusterSecret>,
+    /// Where the peer searches for other peers.
+    pub discovery: discovery::Config,
+}
+
+/// How a peer connects to a service.
+#[derive(Clone, Debug)]
+pub struct ServiceConfig {
+    /// Names the service and the tenant, and proves that this peer belongs to the tenant.
+    pub token: ServiceToken,
+    /// Certificates in PEM format that are trusted besides those of the system.
+    pub ca: Option<String>,
+    /// The proxy that leads to the service.
+    pub proxy: Option<Proxy>,
+    /// Whether this peer publishes a host, or shows the hosts of the tenant.
+    pub role: UplinkRole,
+    /// The public half of the operator key. Without it, no other peer can control this host.
+    pub operator: Option<[u8; 32]>,
+}
+
+/// A started network.
+pub(crate) struct Joined {
+    pub(crate) hub: HubNetwork,
+    /// The addresses at which other peers reach this peer.
+    pub(crate) addresses: Vec<SocketAddr>,
+    pub(crate) opener: Opener,
+    /// Streams that other peers have opened. `None` if this peer accepts none.
+    pub(crate) incoming: Option<mpsc::Receiver<IncomingStream>>,
+    /// The tasks to wait for at shutdown.
+    pub(crate) tasks: Vec<JoinHandle<()>>,
+}
+
+/// Opens streams for requests to other peers.
+pub(crate) enum Opener {
+    /// `callers` are the peers that have asked this one to dial back.
+    Direct {
+        opener: RequestOpener,
+        callers: mpsc::Receiver<PeerId>,
+    },
+    Service(StreamOpener),
+    /// A publisher knows no other hosts.
+    Nothing,
+}
+
+/// What a peer needs to join, besides its configuration.
+pub(crate) struct Joiner {
+    pub(crate) keypair: Keypair,
+    pub(crate) agent: String,
+    pub(crate) state_dir: gossip::state_dir::StateDir,
+    pub(crate) revoked_logins: RevokedLoginSync,
+    /// Ends the search for peers. The links stay open until the hub has ended, so that it can say goodbye.
+    pub(crate) stop: CancellationToken,
+}
+
+impl Membership {
+    /// The label that all signatures in the mesh include.
+    pub(crate) fn cluster(&self) -> ClusterId {
+        match self {
+            Self::Peers(mesh) => mesh.secret.as_ref().map_or(ClusterId::OPEN, |it| ClusterId(it.cluster_label())),
+            Self::Service(service) => service.token.tenant.cluster(),
+        }
+    }
+
+    pub(crate) fn role(&self) -> Role {
+        match self {
+            Self::Peers(_) => Role::Member,
+            Self::Service(ServiceConfig { role: UplinkRole::Publisher, .. }) => Role::Publisher,
+            Self::Service(ServiceConfig { role: UplinkRole::Viewer, .. }) => Role::Viewer,
+        }
+    }
+
+    /// Whether anyone who can reach a peer can join the mesh.
+    pub(crate) fn is_open(&self) -> bool {
+        matches!(self, Self::Peers(MeshConfig { secret: None, .. }))
+    }
+}
+
+impl Joiner {
+    /// Starts the tasks of the network on the current runtime.
+    ///
+    /// # Errors
+    /// If the peer cannot listen, or if the settings for the service cannot be used.
+    pub(crate) async fn join(self, membership: Membership) -> Result<Joined, RunError> {
+        match membership {
+            Membership::Peers(config) => self.join_peers(config).await,
+            Membership::Service(config) => self.join_service(config),
+        }
+    }
+
+    async fn join_peers(self, config: MeshConfig) -> Result<Joined, RunError> {
+        let swarm = swarm::Config {
+            listen: config.listen.clone(),
+            secret: config.secret.clone(),
+            agent: self.agent,
+            ..swarm::Config::new(self.keypair)
+        };
+        let SwarmHandle {
+            peer, listens, addresses, commands, events, requests, incoming_requests, paths, task, ..
+        } = swarm::start(swarm, CancellationToken::new()).await?;
+        let (mut direct, searching) = DirectNetwork::new(&config, &self.state_dir, addresses, paths, self.stop);
+        let (callers_out, callers) = mpsc::channel(requests::DIAL_BACKS_MAX);
+        let dial_back = DialBackSync::new(peer, requests.dial_back_calls(), callers_out);
+        let (incoming, forwarding) = forward(incoming_requests, requests::of_direct_peer);
+        Ok(Joined {
+            addresses: direct.addresses(),
+            hub: HubNetwork {
+                links: NetworkChannels::new(Links::new(events, commands), Route::Direct(Box::new(direct))),
+                status: LocalMeshStatus {
+                    open: config.secret.is_none(),
+                    listen: listens,
+                    ..LocalMeshStatus::default()
+                },
+                member: Some(MemberEntries { revoked_logins: self.revoked_logins, dial_back }),
+            },
+            opener: Opener::Direct { opener: requests, callers },
+            incoming: Some(incoming),
+            tasks: vec![task, tokio::spawn(searching), forwarding],
+        })
+    }
+
+    fn join_service(self, config: ServiceConfig) -> Result<Joined, RunError> {
+        let ServiceConfig { token, ca, proxy, role, .. } = config;
+        let url = token.url.clone();
+        let Uplink { commands, events, status, opener, incoming, task } =
+            service::start_uplink(UplinkConfig { token, keypair: self.keypair, role, ca, proxy })?;
+        let mut tasks = vec![task];
+        let (opener, incoming) = match role {
+            UplinkRole::Publisher => {
+                let (incoming, forwarding) = forward(incoming, |from| IncomingStream {
+                    peer: host_id(from.peer),
+                    address: from.address,
+                    stream: Box::new(from.stream),
+                });
+                tasks.push(forwarding);
+                (Opener::Nothing, Some(incoming))
+            }
+            // A viewer has the operator key, and has nothing to show. So the service gets no access to its web server.
+            UplinkRole::Viewer => (Opener::Service(opener), None),
+        };
+        let links = NetworkChannels::new(Links::new(events, commands), Route::Service(UplinkWatch { url, status }));
+        let hub = HubNetwork { links, status: LocalMeshStatus::default(), member: None };
+        Ok(Joined { hub, addresses: Vec::new(), opener, incoming, tasks })
+    }
+}
+
+/// Starts a task that converts the streams of other peers for the web server. It ends with the driver or the web server.
+fn forward<S: Send + 'static>(
+    streams: mpsc::Receiver<S>,
+    convert: fn(S) -> IncomingStream,
+) -> (mpsc::Receiver<IncomingStream>, JoinHandle<()>) {
+    let (web_server, incoming) = mpsc::channel(REQUEST_STREAMS_MAX);
+    (incoming, tokio::spawn(requests::forward_incoming(streams, convert, web_server)))
+}
+
+impl Opener {
+    /// The streams for the web server, and the work that they need in the background. `mesh` gives the names and addresses of
+    /// the peers.
+    pub(crate) fn streams(
+        self,
+        mesh: watch::Receiver<Arc<MeshReport>>,
+    ) -> (Arc<dyn PeerStreams>, BoxFuture<'static, ()>) {
+        match self {
+            Self::Direct { opener, callers } => {
+                let streams = MeshStreams::new(opener, mesh);
+                (Arc::new(streams.clone()), streams.answer_calls(callers).boxed())
+            }
+            Self::Service(opener) => (Arc::new(ServiceStreams::new(opener, mesh)), async {}.boxed()),
+            Self::Nothing => (Arc::new(ui::NoControls), async {}.boxed()),
+        }
+    }
+}

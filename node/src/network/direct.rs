@@ -1,0 +1,211 @@
+//! The parts of the network that a peer needs if it connects directly to other peers: discovery, its own addresses, and the
+//! reasons why peers cannot join.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use gossip::mesh::{PeerLiveness, PeerStatus};
+use gossip::state_dir::StateDir;
+use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
+use gossip_net::swarm::{DialError, NetworkCommand, NetworkEvent, Paths};
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::former_neighbours::FormerNeighbours;
+use super::join_history::JoinHistory;
+use super::join_problem::JoinProblem;
+use super::own_addresses::OwnAddresses;
+use super::{Links, Zones};
+use crate::MeshConfig;
+use crate::hub::LocalMeshStatus;
+
+/// Maximum number of discovery results that wait for the hub. Each result is the list of addresses from one lookup.
+const FOUND_MAX: usize = 16;
+
+/// A rejected peer is shown as a problem for this time after its last attempt to connect.
+const REJECTED_PEER_SHOWN_FOR: Duration = Duration::from_secs(300);
+
+/// The state of discovery and of the attempts to join.
+#[derive(Debug)]
+pub(crate) struct DirectNetwork {
+    pub(super) found: mpsc::Receiver<Vec<SocketAddr>>,
+    /// `None` after the first successful dial.
+    history: Option<JoinHistory>,
+    join_problem: JoinProblem,
+    /// `None` only in tests.
+    former_neighbours: Option<FormerNeighbours>,
+    pub(super) zones: Zones,
+    listens: watch::Receiver<Vec<SocketAddr>>,
+    view: watch::Sender<MeshAddresses>,
+    status: watch::Receiver<DiscoveryStatus>,
+    rejected: Option<RejectedPeer>,
+    paths: Paths,
+    /// Updated by [`DirectNetwork::addresses`].
+    own: OwnAddresses,
+}
+
+/// The last peer that could not join.
+#[derive(Debug)]
+struct RejectedPeer {
+    address: IpAddr,
+    problem: String,
+    /// Time of its last attempt to connect.
+    at: Instant,
+}
+
+impl DirectNetwork {
+    /// `listens` and `paths` come from the driver. Also returns the search for peers, which runs until `stop` is cancelled.
+    pub(crate) fn new(
+        config: &MeshConfig,
+        state_dir: &StateDir,
+        listens: watch::Receiver<Vec<SocketAddr>>,
+        paths: Paths,
+        stop: CancellationToken,
+    ) -> (Self, impl Future<Output = ()> + use<>) {
+        let (found_out, found) = mpsc::channel(FOUND_MAX);
+        let (view, seen) = watch::channel(MeshAddresses::default());
+        let (status_out, status) = watch::channel(DiscoveryStatus::default());
+        let network = Self {
+            found,
+            history: Some(JoinHistory::read(state_dir.clone())),
+            former_neighbours: Some(FormerNeighbours::read(Instant::now(), state_dir.clone(), &config.discovery)),
+            join_problem: JoinProblem::new(Instant::now()),
+            zones: Zones::default(),
+            listens,
+            view,
+            status,
+            rejected: None,
+            paths,
+            own: OwnAddresses { advertised: config.advertise.clone(), interfaces: Vec::new() },
+        };
+        (network, discovery::run(config.discovery.clone(), found_out, seen, status_out, stop))
+    }
+
+    #[cfg(test)]
+    pub(super) fn unconnected() -> Self {
+        Self {
+            found: mpsc::channel(1).1,
+            history: None,
+            former_neighbours: None,
+            join_problem: JoinProblem::new(Instant::now()),
+            zones: Zones::default(),
+            listens: watch::channel(Vec::new()).1,
+            view: watch::channel(MeshAddresses::default()).0,
+            status: watch::channel(DiscoveryStatus::default()).1,
+            rejected: None,
+            paths: Paths::default(),
+            own: OwnAddresses::default(),
+        }
+    }
+
+    /// The addresses through which earlier runs have joined.
+    pub(super) fn worked_earlier(&self) -> Vec<SocketAddr> {
+        self.history.as_ref().map(|history| history.addresses.clone()).unwrap_or_default()
+    }
+
+    /// Follows the links and the failed attempts to connect.
+    pub(super) fn observe(&mut self, event: &NetworkEvent) {
+        self.join_problem.observe(Instant::now(), event);
+        match *event {
+            NetworkEvent::Up { address, dialed, .. } => {
+                self.rejected.take_if(|rejected| rejected.address == address.ip());
+                self.zones.learn(address);
+                if let Some(history) = self.history.take_if(|_| dialed) {
+                    tokio::task::spawn_blocking(move || history.add(address));
+                }
+            }
+            NetworkEvent::DialFailed { ref addresses, reason: DialError::Secret, .. } => {
+                if let Some(address) = addresses.first() {
+                    self.reject_secret(*address);
+                }
+            }
+            NetworkEvent::HandshakeFailed { address, .. } => self.reject_secret(address), // the driver has logged it
+            NetworkEvent::OtherVersion { address, ref agent } => {
+                let own = concat!("scope/", env!("CARGO_PKG_VERSION"));
+                let problem =
+                    format!("{address} runs {agent}, which is incompatible with {own}: upgrade the older one");
+                self.reject(address, problem);
+            }
+            _ => {}
+        }
+    }
+
+    fn reject_secret(&mut self, address: SocketAddr) {
+        let problem = format!("{address} has a different secret or none: start both peers with the same --secret-file");
+        self.reject(address, problem);
+    }
+
+    fn reject(&mut self, address: SocketAddr, problem: String) {
+        self.rejected = Some(RejectedPeer { address: address.ip(), problem, at: Instant::now() });
+    }
+
+    /// Adds the problems of the network and the state of discovery to `status`.
+    pub(super) fn describe(&self, status: &mut LocalMeshStatus) {
+        status.problems.extend(self.problem());
+        status.problems.extend(self.paths.packet_loss().map(|loss| loss.to_string()));
+        status.discovery = self.status.borrow().clone();
+    }
+
+    /// Why peers cannot connect. A rejected peer comes first, because its message names the exact cause.
+    fn problem(&self) -> Option<String> {
+        let rejected = self.rejected.as_ref().filter(|rejected| rejected.at.elapsed() < REJECTED_PEER_SHOWN_FOR);
+        rejected.map(|rejected| rejected.problem.clone()).or_else(|| self.join_problem.message(Instant::now()))
+    }
+
+    /// The addresses at which other peers reach this peer. `None` if they have not changed since the last call.
+    pub(super) fn changed_addresses(&mut self) -> Option<Vec<SocketAddr>> {
+        let has_changed = self.listens.has_changed().unwrap_or(false);
+        has_changed.then(|| self.addresses())
+    }
+
+    /// The addresses at which other peers reach this peer, in the order in which they should try them.
+    pub(crate) fn addresses(&mut self) -> Vec<SocketAddr> {
+        self.own.interfaces = probe::host::networks();
+        self.own.in_dial_order(&self.listens.borrow_and_update())
+    }
+
+    /// Gives discovery the addresses of all peers. Discovery registers the addresses of this peer in DNS, and removes
+    /// those of dead peers.
+    pub(super) fn update_discovery(&self, peers: &[PeerStatus]) {
+        let Some((me, others)) = peers.split_first() else { return };
+        let of = |gone: bool| -> BTreeSet<SocketAddr> {
+            let peers = others.iter().filter(|peer| (peer.life == PeerLiveness::Gone) == gone);
+            peers.flat_map(|peer| peer.addresses.iter().copied()).collect()
+        };
+        let live = of(false);
+        let local: BTreeSet<SocketAddr> =
+            me.addresses.iter().copied().filter(|address| self.own.is_for_other_hosts(*address)).collect();
+        let gone = of(true).into_iter().filter(|address| !live.contains(address) && !local.contains(address)).collect();
+        let view = MeshAddresses { local, live, gone };
+        self.view.send_if_modified(|old| std::mem::replace(old, view.clone()) != view);
+    }
+
+    /// Stores the neighbours for the next run, and dials those of the last run if discovery leads to no peer.
+    pub(super) fn update_former_neighbours(&mut self, peers: &[PeerStatus], links: &Links) {
+        let Some(former) = &mut self.former_neighbours else { return };
+        for (peer, addresses) in former.update(Instant::now(), peers) {
+            // If the queue is full, the next round repeats the dial.
+            links.try_send(NetworkCommand::Dial { peer: Some(peer), addresses });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gossip::PeerId;
+
+    use super::*;
+
+    #[test]
+    fn a_rejected_peer_is_a_problem_until_a_peer_at_its_address_connects() {
+        let mut network = DirectNetwork::unconnected();
+        let address = |text: &str| text.parse::<SocketAddr>().unwrap();
+        network.reject_secret(address("192.0.2.7:4030"));
+        for (other, is_problem) in [("192.0.2.8:4030", true), ("192.0.2.7:50123", false)] {
+            let peer = PeerId::from_bytes([1; 32]);
+            network.observe(&NetworkEvent::Up { peer, address: address(other), dialed: false });
+            assert_eq!(network.problem().is_some(), is_problem, "after {other} has connected");
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Describes the connection to a service for people.
+
+use gossip_net::service::{ServiceUrl, UplinkStatus};
+use tokio::sync::watch;
+use topology::clock_offset::{ADVICE, ClockMeasurement};
+use ui::peers::ServiceReport;
+
+use crate::hub::LocalMeshStatus;
+
+/// The state of the connection to a service.
+#[derive(Debug)]
+pub(crate) struct UplinkWatch {
+    pub(crate) url: ServiceUrl,
+    pub(crate) status: watch::Receiver<UplinkStatus>,
+}
+
+impl UplinkWatch {
+    /// Adds the service and the problems of the connection to `status`.
+    pub(super) fn describe(&self, status: &mut LocalMeshStatus) {
+        let uplink = self.status.borrow();
+        let connected = matches!(*uplink, UplinkStatus::Connected { .. });
+        status.service = Some(ServiceReport { url: self.url.to_string(), connected });
+        status.problems.extend(problem(&uplink));
+    }
+}
+
+fn problem(status: &UplinkStatus) -> Option<String> {
+    match status {
+        UplinkStatus::Connecting | UplinkStatus::Connected { clock_ahead: None } => None,
+        UplinkStatus::Connected { clock_ahead: Some(seconds) } => {
+            let offset = ClockMeasurement { ahead_ms: seconds.saturating_mul(1000), error_ms: 0 };
+            Some(format!("the clock of this host is {offset}, compared with the clock of the service: {ADVICE}"))
+        }
+        UplinkStatus::Failed(reason) => Some(reason.clone()),
+    }
+}

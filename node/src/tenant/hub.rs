@@ -1,0 +1,233 @@
+//! The task that owns the mesh of a tenant. Unlike the [hub of a host](crate::hub), it publishes nothing, and has a map only on demand.
+//!
+//! All tenants share the threads of one runtime. So the task works in short turns, and lets other tasks run between them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use gossip::PeerId;
+use gossip::mesh::{Input, Mesh, Output, PeerLiveness, Time};
+use gossip_net::service::TenantAcceptor;
+use gossip_net::swarm::NetworkEvent;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::yield_now;
+use topology::FactKey;
+use tracing::debug;
+
+use crate::hub::{Fetched, GOODBYE_KEY, LocalMeshStatus, MapChannels, MeshMap, MeshTime};
+use crate::network::Links;
+
+/// A turn takes no further event or host after this time.
+const TURN: Duration = Duration::from_millis(2);
+
+/// A request to open the map.
+pub(super) struct MapRequest {
+    /// Takes the channels of the complete map.
+    pub(super) answer: oneshot::Sender<MapChannels>,
+    /// The map is needed until the receiver of this channel is dropped.
+    pub(super) open: oneshot::Sender<()>,
+}
+
+/// Owns the mesh of a tenant.
+pub(super) struct TenantHub {
+    time: MeshTime,
+    mesh: Mesh,
+    links: Links,
+    acceptor: TenantAcceptor,
+    /// For each peer of the mesh, when this peer has first heard of it. A later map needs this to find replaced hosts.
+    known_since: BTreeMap<PeerId, Time>,
+    /// The live peers, and the silent hosts that have not said goodbye.
+    present: BTreeSet<PeerId>,
+    /// Tells the [`TenantPeer`](super::TenantPeer) whether `present` has a peer.
+    has_peers: Arc<AtomicBool>,
+    requests: mpsc::Receiver<MapRequest>,
+    map: Option<Box<OpenMap>>,
+}
+
+struct OpenMap {
+    map: MeshMap,
+    /// The channels of the map and their receiver, until the map is complete.
+    unanswered: Option<(MapChannels, oneshot::Sender<MapChannels>)>,
+    open: oneshot::Sender<()>,
+}
+
+enum WakeReason {
+    Network(NetworkEvent),
+    Timer,
+    OpenMap(MapRequest),
+    /// The map needs another turn to read the hosts.
+    MapIncomplete,
+    Fetched(Fetched),
+    CloseMap,
+}
+
+impl TenantHub {
+    /// The result is boxed, because a future that takes a value by move has room for two copies of it.
+    pub(super) fn new(
+        mesh: Mesh,
+        links: Links,
+        acceptor: TenantAcceptor,
+        requests: mpsc::Receiver<MapRequest>,
+        has_peers: Arc<AtomicBool>,
+    ) -> Box<Self> {
+        let (time, known_since, present) = (MeshTime::start(), BTreeMap::new(), BTreeSet::new());
+        Box::new(Self { time, mesh, links, acceptor, known_since, present, has_peers, requests, map: None })
+    }
+
+    /// Runs until the network ends.
+    pub(super) async fn run(mut self: Box<Self>) {
+        while let Some(woken) = self.wait().await {
+            let turn_end = self.time.now() + TURN;
+            match woken {
+                WakeReason::Network(event) => self.take_events(event, turn_end).await,
+                WakeReason::Timer => self.handle(Input::Tick).await,
+                WakeReason::OpenMap(MapRequest { answer, open }) => {
+                    let (map, channels) = MeshMap::new(self.known_since.clone());
+                    self.map = Some(Box::new(OpenMap { map, unanswered: Some((channels, answer)), open }));
+                }
+                WakeReason::MapIncomplete => {}
+                WakeReason::Fetched(fetched) => {
+                    if let Some(open) = &mut self.map {
+                        open.map.store(self.time.now(), fetched);
+                    }
+                }
+                WakeReason::CloseMap => self.map = None,
+            }
+            self.update_map();
+            if self.time.now() >= turn_end {
+                yield_now().await;
+            }
+        }
+    }
+
+    /// `None` if the network has ended.
+    async fn wait(&mut self) -> Option<WakeReason> {
+        let map = async {
+            let Some(open) = self.map.as_deref_mut() else { return pending().await };
+            if open.unanswered.is_some() && !open.open.is_closed() {
+                return WakeReason::MapIncomplete;
+            }
+            tokio::select! {
+                () = open.open.closed() => WakeReason::CloseMap,
+                Some(fetched) = open.map.fetched() => WakeReason::Fetched(fetched),
+            }
+        };
+        tokio::select! {
+            event = self.links.event() => event.map(WakeReason::Network),
+            () = self.time.sleep_until(self.mesh.poll_timeout()) => Some(WakeReason::Timer),
+            Some(request) = self.requests.recv() => Some(WakeReason::OpenMap(request)),
+            reason = map => Some(reason),
+        }
+    }
+
+    /// Handles `first`, and further waiting events until the turn ends.
+    async fn take_events(&mut self, first: NetworkEvent, turn_end: Time) {
+        let mut next = Some(first);
+        while let Some(event) = next {
+            log_link(&event);
+            if let Some(input) = self.links.input(event) {
+                self.handle(input).await;
+            }
+            next = if self.time.now() < turn_end { self.links.try_event() } else { None };
+        }
+    }
+
+    /// Gives an input to the mesh, and carries out its outputs.
+    async fn handle(&mut self, input: Input) {
+        self.mesh.handle(self.time.now(), input);
+        while let Some(output) = self.mesh.poll_output() {
+            self.observe(&output);
+            if let Some(command) = self.links.command(output) {
+                self.links.send(command).await;
+            }
+        }
+    }
+
+    /// Follows the peers of the mesh, and passes changes on to the map.
+    fn observe(&mut self, output: &Output) {
+        let (now, map) = (self.time.now(), self.map.as_mut().map(|open| &mut open.map));
+        match *output {
+            Output::Changed { ref interval, held, ref differences } => {
+                if let Some(map) = map {
+                    let changes = differences.as_deref().unwrap_or_else(|| interval.changes_after(held));
+                    map.take_changes(now, interval.origin().peer, changes);
+                }
+            }
+            Output::Life { peer, life } => {
+                if let Some(map) = map {
+                    map.set_life(now, &self.mesh, peer, life);
+                }
+                self.known_since.entry(peer).or_insert(now);
+                self.set_present(peer, life == PeerLiveness::Live || self.may_return(peer));
+            }
+            Output::Forgotten { peer } => {
+                debug!(%peer, "peer forgotten");
+                if let Some(map) = map {
+                    map.forget(peer);
+                }
+                self.known_since.remove(&peer);
+                self.set_present(peer, false);
+            }
+            // No other run has the key of this peer, so nothing supersedes it.
+            Output::Superseded { .. } | Output::Dial { .. } | Output::Send { .. } | Output::Disconnect { .. } => {}
+        }
+    }
+
+    /// Whether a silent peer is a host that has not said goodbye.
+    fn may_return(&self, peer: PeerId) -> bool {
+        let has = |key: &[u8]| self.mesh.entry(peer, key).is_some();
+        has(FactKey::Host.to_string().as_bytes()) && !has(GOODBYE_KEY)
+    }
+
+    fn set_present(&mut self, peer: PeerId, is_present: bool) {
+        if is_present {
+            self.present.insert(peer);
+        } else {
+            self.present.remove(&peer);
+        }
+        self.has_peers.store(!self.present.is_empty(), Ordering::Relaxed);
+    }
+
+    /// Reads further hosts into a new map, and sends the changes of the map to its readers.
+    fn update_map(&mut self) {
+        let Some(OpenMap { map, unanswered, .. }) = self.map.as_deref_mut() else { return };
+        let turn_end = self.time.now() + TURN;
+        let mut is_complete = false;
+        while !is_complete && self.time.now() < turn_end {
+            is_complete = !map.read_next(self.time.now(), &self.mesh);
+        }
+        // For an incomplete map, this spreads the resolution of the flows over the turns.
+        map.send_cluster();
+        let now = self.time.now();
+        if !is_complete || !map.is_report_due(now) {
+            return;
+        }
+        let peers = self.mesh.peers(now);
+        map.remove_departed(now, &self.mesh, &peers);
+        map.send_cluster();
+        let status = LocalMeshStatus {
+            hides_self: true,
+            problems: Vec::from_iter(self.acceptor.problem()),
+            reached_limits: self.mesh.reached_limits().collect(),
+            ..LocalMeshStatus::default()
+        };
+        map.send_report(now, &peers, &status);
+        if let Some((channels, answer)) = unanswered.take() {
+            // If the caller has left, it has dropped the guard too.
+            _ = answer.send(channels);
+        }
+    }
+}
+
+/// A service has thousands of links, so these lines are only for debugging.
+fn log_link(event: &NetworkEvent) {
+    match event {
+        NetworkEvent::PublisherUp { peer, address } => debug!(%peer, %address, "host connected"),
+        NetworkEvent::Up { peer, address, .. } => debug!(%peer, %address, "viewer connected"),
+        NetworkEvent::Down { peer, reason } => debug!(%peer, %reason, "disconnected"),
+        _ => {}
+    }
+}
