@@ -10,9 +10,11 @@
 //! ```text
 //!  operator.key   private key, shared secret        is on no host, creates logins
 //!  join.secret    public key,  shared secret        is on every host, verifies logins
+//!  operator.pub   public key                        is on every host of a hosted service, verifies logins
 //! ```
 
 mod operator_key;
+mod operator_public_key;
 pub mod text_form;
 
 use std::fmt;
@@ -24,6 +26,7 @@ use rand::rngs::SysRng;
 use sha2::Sha256;
 
 pub use operator_key::{OperatorKey, OperatorKeyError};
+pub use operator_public_key::{OperatorPublicKey, OperatorPublicKeyError};
 pub use text_form::TextFormError;
 
 /// Length of the shared part of a secret: 256 bits of entropy. One failed handshake gives a stranger enough data to

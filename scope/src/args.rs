@@ -157,15 +157,22 @@ pub(crate) enum CliCommand {
 pub(crate) enum SecretCommand {
     /// Print a new secret, or write a secret and an operator key to files
     ///
-    /// With DIR, this creates two files. `join.secret` is for every host: `sudo scope launch --secret-file
+    /// With DIR, this creates three files. `join.secret` is for every host: `sudo scope launch --secret-file
     /// join.secret`. `operator.key` stays with people, who can control all hosts with it: `scope open HOST --key
-    /// operator.key`.
+    /// operator.key`. `operator.pub` is its public half, which hosts of a hosted service get instead of `join.secret`:
+    /// `sudo scope launch --service-token-file FILE --operator operator.pub`.
     ///
     /// Without DIR, it prints a secret that has no operator key. You can then control a host only with commands on the
     /// host itself, or with a login that `sudo scope login` has created there.
     ///
     /// Example: `scope secret new ~/scope-keys`.
     New(NewSecretArgs),
+    /// Print the public half of an operator key, for `scope launch --operator`
+    ///
+    /// The public half is not secret. It is the same text as in the file `operator.pub`.
+    ///
+    /// Example: `scope secret public operator.key`.
+    Public(PublicKeyArgs),
 }
 
 #[derive(Debug, Args)]
@@ -177,9 +184,16 @@ pub(crate) struct ManualArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct NewSecretArgs {
-    /// Directory for the two files. It is created if it does not exist
+    /// Directory for the files. It is created if it does not exist
     #[arg(value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PublicKeyArgs {
+    /// File operator.key from `scope secret new DIR`
+    #[arg(value_name = "FILE")]
+    pub(crate) key: PathBuf,
 }
 
 #[derive(Debug, Args)]

@@ -80,6 +80,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Exec(command) => return exec::exec(&command).map(ExitCode::from),
         CliCommand::Container(command) => container::container(command)?,
         CliCommand::Secret(SecretCommand::New(wanted)) => secret::new(&wanted)?,
+        CliCommand::Secret(SecretCommand::Public(wanted)) => secret::public(&wanted)?,
         CliCommand::Install(wanted) => systemd::install(&wanted)?,
         CliCommand::Uninstall(wanted) => systemd::uninstall(&wanted)?,
         CliCommand::Version => version::version()?,

@@ -8,7 +8,8 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use node::secret::{ClusterSecret, OperatorKey};
 
-use crate::args::NewSecretArgs;
+use crate::args::{NewSecretArgs, PublicKeyArgs};
+use crate::secret_file;
 use crate::stdout::print_line;
 
 /// The file for every host.
@@ -16,6 +17,15 @@ const JOIN_FILE: &str = "join.secret";
 
 /// The file for people.
 const OPERATOR_FILE: &str = "operator.key";
+
+/// The file for the hosts of a hosted service.
+const PUBLIC_FILE: &str = "operator.pub";
+
+/// Mode of a file that only its owner can read.
+const PRIVATE: u32 = 0o600;
+
+/// Mode of a file that everybody can read.
+const PUBLIC: u32 = 0o644;
 
 /// Creates a secret.
 pub(crate) fn new(args: &NewSecretArgs) -> Result<()> {
@@ -26,17 +36,22 @@ pub(crate) fn new(args: &NewSecretArgs) -> Result<()> {
     }
 }
 
+/// Prints the public half of an operator key.
+pub(crate) fn public(args: &PublicKeyArgs) -> Result<()> {
+    let key = secret_file::operator_key(&args.key).with_context(|| secret_file::shown(&args.key))?;
+    print_line(key.public())
+}
+
 fn new_files(dir: &Path) -> Result<()> {
     let key = OperatorKey::generate()?;
     let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
     created.with_context(|| format!("cannot create the directory {}", dir.display()))?;
-    let [join, operator] = [JOIN_FILE, OPERATOR_FILE].map(|name| dir.join(name));
-    write_new(&join, &key.join_secret().reveal())?;
-    if let Err(error) = write_new(&operator, &key.reveal()) {
-        // The join secret alone would look complete, but nobody could control its hosts.
-        let _ = std::fs::remove_file(&join);
-        return Err(error);
-    }
+    let [join, operator, public] = [JOIN_FILE, OPERATOR_FILE, PUBLIC_FILE].map(|name| dir.join(name));
+    write_all_or_none(&[
+        (&join, key.join_secret().reveal(), PRIVATE),
+        (&operator, key.reveal(), PRIVATE),
+        (&public, key.public().to_string(), PUBLIC),
+    ])?;
     print_line(format_args!(
         "Created {} for the hosts. Copy it to each of them, and start their peers with it:",
         join.display()
@@ -46,15 +61,30 @@ fn new_files(dir: &Path) -> Result<()> {
         "Created {} for people. It can control all hosts. Keep it on your own machine, and open the map there:",
         operator.display()
     ))?;
-    print_line(format_args!("  scope open HOST --key {OPERATOR_FILE}"))
+    print_line(format_args!("  scope open HOST --key {OPERATOR_FILE}"))?;
+    print_line(format_args!(
+        "Created {}, the public half of that key. Only the hosts of a hosted service need it:",
+        public.display()
+    ))?;
+    print_line(format_args!("  sudo scope launch --service-token-file FILE --operator {PUBLIC_FILE}"))
 }
 
-/// Writes a file that only its owner can read.
-///
+/// Writes new files, each with its text and mode. After an error, none of them is left. The join secret alone would look complete, but
+/// nobody could control its hosts.
+fn write_all_or_none(files: &[(&Path, String, u32)]) -> Result<()> {
+    for (written, (path, text, mode)) in files.iter().enumerate() {
+        if let Err(error) = write_new(path, text, *mode) {
+            files[..written].iter().for_each(|(path, ..)| drop(std::fs::remove_file(path)));
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
 /// # Errors
 /// If the file exists, or cannot be written.
-fn write_new(path: &Path, text: &str) -> Result<()> {
-    let mut file = match File::options().write(true).create_new(true).mode(0o600).open(path) {
+fn write_new(path: &Path, text: &str, mode: u32) -> Result<()> {
+    let mut file = match File::options().write(true).create_new(true).mode(mode).open(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
             bail!(
                 "{} exists: remove it if no host uses this secret any more, or choose another directory",
@@ -76,15 +106,15 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
-    use crate::secret_file;
 
     #[test]
-    fn the_two_files_belong_together_and_only_their_owner_can_read_them() {
+    fn the_files_belong_together_and_only_their_owner_can_read_the_secrets() {
         let parent = tempfile::tempdir().expect("a directory");
         let dir = parent.path().join("new/keys");
         new_files(&dir).expect("new files");
         let key = secret_file::operator_key(&dir.join(OPERATOR_FILE)).expect("an operator key");
         assert_eq!(&secret_file::join_secret(&dir.join(JOIN_FILE)).expect("a secret"), key.join_secret());
+        assert_eq!(fs::read_to_string(dir.join(PUBLIC_FILE)).expect("the file").parse(), Ok(key.public()));
         for name in [JOIN_FILE, OPERATOR_FILE] {
             let mode = fs::metadata(dir.join(name)).expect("the file").permissions().mode();
             assert_eq!(mode & 0o777, 0o600, "{name}");
@@ -98,7 +128,7 @@ mod tests {
 
     #[test]
     fn existing_files_are_never_replaced() {
-        for name in [JOIN_FILE, OPERATOR_FILE] {
+        for name in [JOIN_FILE, OPERATOR_FILE, PUBLIC_FILE] {
             let dir = tempfile::tempdir().expect("a directory");
             fs::write(dir.path().join(name), "precious").expect("a new file");
             let error = new_files(dir.path()).expect_err("the file exists");

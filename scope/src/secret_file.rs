@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
+use node::probe::secrets::masked;
 use node::secret::{ClusterSecret, OperatorKey};
 use tracing::warn;
 
@@ -34,6 +35,11 @@ pub(crate) fn operator_key(path: &Path) -> Result<OperatorKey> {
         path.display()
     );
     Ok(key)
+}
+
+/// A path for an error message. People sometimes give a secret where a path is expected, so secrets are masked.
+pub(crate) fn shown(path: &Path) -> String {
+    masked(&path.to_string_lossy()).into_owned()
 }
 
 fn is_readable_by_others(mode: u32) -> bool {

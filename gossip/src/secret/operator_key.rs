@@ -6,7 +6,7 @@ use std::str::FromStr;
 use libp2p_identity::ed25519;
 
 use super::text_form::{self, TextFormError};
-use super::{ClusterSecret, KEY_BYTES, NoEntropy, SECRET_BYTES, random};
+use super::{ClusterSecret, KEY_BYTES, NoEntropy, OperatorPublicKey, SECRET_BYTES, random};
 
 /// Start of an operator key's text. The operator key contains the join secret, so the digit is the same as in the text
 /// of the join secret.
@@ -39,6 +39,9 @@ pub enum OperatorKeyError {
          new join.secret"
     )]
     NoOperator,
+    /// The text is the public half of a key.
+    #[error("this is the public half of the operator key, for hosts: people need the file operator.key")]
+    PublicKey,
     /// The prefix is missing.
     #[error("this is no operator key: `scope secret new DIR` creates one in the file operator.key")]
     Prefix,
@@ -74,6 +77,12 @@ impl OperatorKey {
         &self.join
     }
 
+    /// The public half, for the hosts of a hosted service.
+    #[must_use]
+    pub fn public(&self) -> OperatorPublicKey {
+        OperatorPublicKey(self.join.operator.expect("`new` stores the public half"))
+    }
+
     /// The seed of the ed25519 key pair (RFC 8032, section 5.1.5). It is secret.
     #[must_use]
     pub fn seed(&self) -> &[u8; KEY_BYTES] {
@@ -91,6 +100,7 @@ impl FromStr for OperatorKey {
             return Err(match text.parse::<ClusterSecret>() {
                 Ok(secret) if secret.operator.is_none() => OperatorKeyError::NoOperator,
                 Ok(_) => OperatorKeyError::JoinSecret,
+                Err(_) if text.parse::<OperatorPublicKey>().is_ok() => OperatorKeyError::PublicKey,
                 Err(_) => OperatorKeyError::Prefix,
             });
         };
