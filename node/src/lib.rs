@@ -16,6 +16,7 @@ mod membership;
 mod metrics;
 mod network;
 mod probes;
+mod redaction;
 mod requests;
 pub mod services_file;
 mod shared_identity;
@@ -28,6 +29,7 @@ pub use gossip_net::{discovery, service};
 pub use membership::{Membership, MeshConfig, ServiceConfig};
 pub use probe;
 pub use probes::ProbeConfig;
+pub use redaction::Redaction;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
 pub use ui::{Access, RevokedLogins, has_page, peers};
 

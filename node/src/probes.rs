@@ -14,6 +14,8 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use topology::fact::{SourceState, SourceStatus};
 
+use crate::Redaction;
+
 /// Which sources of facts a peer reads, and where it finds them.
 #[derive(Clone, Debug)]
 pub struct ProbeConfig {
@@ -31,6 +33,8 @@ pub struct ProbeConfig {
     pub names: bool,
     /// Names that the operator gave to services outside the cluster.
     pub services: Vec<topology::services::ServiceRule>,
+    /// The texts that are removed from the facts before the hub gets them.
+    pub redaction: Redaction,
 }
 
 /// The channels between the probes and the rest of the program.
@@ -53,6 +57,13 @@ pub(crate) fn start(
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> io::Result<Vec<thread::JoinHandle<()>>> {
+    let updates = if config.redaction == Redaction::default() {
+        updates
+    } else {
+        let (updates, redacting) = config.redaction.in_front_of(updates);
+        tasks.spawn(stop.clone().run_until_cancelled_owned(redacting).map(|_| Ok(())));
+        updates
+    };
     let (unmeasured, unreadable) = watch::channel(Arc::default());
     let (table, processes) = watch::channel(Arc::default());
     let (remotes, wanted) = watch::channel(Arc::default());

@@ -178,6 +178,7 @@ impl LaunchArgs {
             sources: ConnectionSources { ebpf: !self.no_ebpf, conntrack: !self.no_conntrack },
             names: !self.no_names,
             services: services.unwrap_or_default(),
+            redaction: node::Redaction::default(),
         }))
     }
 }

@@ -105,6 +105,7 @@ fn mesh_secrets_are_masked_everywhere_in_a_word() {
         ("scope1-", without_operator),
         ("scope2-", operator.join_secret().reveal()),
         ("scope-operator2-", operator.reveal()),
+        ("scope-service1-", format!("scope-service1-{}", "abcdefgh".repeat(16))),
     ];
     for (prefix, secret) in secrets {
         for (before, after) in [("", ""), ("x", "x"), ("--join=", ",db1"), (prefix, ""), ("", secret.as_str())] {

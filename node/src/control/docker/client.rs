@@ -77,7 +77,9 @@ impl DockerClient {
         let answer = self.send(request).await?.into_body();
         let bytes = timeout(ANSWER_TIMEOUT, Limited::new(answer, ANSWER_BYTES_MAX).collect()).await;
         let bytes = bytes.map_err(|_| self.silent(ANSWER_TIMEOUT))?.map_err(|error| self.failed(&error))?;
-        serde_json::from_slice(&bytes.to_bytes()).map_err(|error| self.failed(&error))
+        // The text of the error can quote the answer, which contains the arguments and variables of a container.
+        serde_json::from_slice(&bytes.to_bytes())
+            .map_err(|error| self.failed(&format_args!("its answer is invalid at column {}", error.column())))
     }
 
     /// Sends a request after which the connection carries the input and output of a program.
