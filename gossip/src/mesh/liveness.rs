@@ -154,6 +154,9 @@ impl Liveness {
 
     pub(super) fn forget(&mut self, cx: &mut Context, ix: PeerIndex) {
         self.detector.forget(ix);
+        if cx.role == Role::Service {
+            verdicts::send_last_verdict(cx, ix);
+        }
         for (_, link) in cx.links.carrying_mut(ix) {
             // If the peer returns, send `Message::Name` again, because this message contains the time since the last sign of
             // life.

@@ -8,6 +8,7 @@ mod packed;
 mod publish_queue;
 mod replica;
 mod replica_cluster;
+mod service;
 mod signed;
 mod sim;
 mod strangers;

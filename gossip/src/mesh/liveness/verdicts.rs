@@ -14,11 +14,14 @@ use crate::mesh::peer_index::PeerIndex;
 use crate::message::{Message, OriginHandle};
 use crate::signing::Heartbeat;
 
+/// Stands in a verdict if the service knows no heartbeat.
+const NO_HEARTBEAT: Heartbeat = Heartbeat { chain: 0, count: 0, proof: [0; 8] };
+
 impl Liveness {
     /// The verdict of the service about a publisher.
     pub(in crate::mesh) fn verdict(&self, ix: PeerIndex) -> Message {
         let handle = OriginHandle(ix.0);
-        let beat = self.last_heartbeat(ix).unwrap_or(Heartbeat { chain: 0, count: 0, proof: [0; 8] });
+        let beat = self.last_heartbeat(ix).unwrap_or(NO_HEARTBEAT);
         if self.is_lost(ix) { Message::Lost { handle, beat } } else { Message::Beat { handle, beat } }
     }
 
@@ -54,6 +57,16 @@ impl Liveness {
     pub(super) fn on_service_lost(&mut self, cx: &Context) {
         for (ix, _) in cx.peers.others() {
             self.detector.on_trusted_report(cx.now, ix);
+        }
+    }
+}
+
+/// Tells the viewers that a forgotten publisher is lost. Its usual verdict may still be queued, and its row will soon stand for
+/// another peer.
+pub(super) fn send_last_verdict(cx: &mut Context, ix: PeerIndex) {
+    for to in cx.neighbours_for(ix) {
+        if cx.link(to).origin_state(ix).named_epoch.is_some() {
+            cx.queue_message(to, Message::Lost { handle: OriginHandle(ix.0), beat: NO_HEARTBEAT });
         }
     }
 }
