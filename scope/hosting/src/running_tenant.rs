@@ -1,0 +1,179 @@
+//! One tenant that has hosts or viewers. It always has a peer, which holds the encoded facts. It has a site, with the decoded facts and
+//! the rendered views, only while somebody looks.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use accounts::{Tenant, TenantLimits};
+use axum::extract::Request;
+use axum::response::Response;
+use gossip_net::service::{Keypair, TokenId, TokenSecret, authenticate};
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use node::tenant::{MapGuard, TenantConfig, TenantMap, TenantPeer};
+use tokio::sync::{Mutex, watch};
+use tokio_util::sync::CancellationToken;
+use tracing::debug;
+use ui::hosted::{TenantSite, TenantSiteConfig};
+
+use crate::rate_limit::RateLimit;
+use crate::refusal::Refusal;
+
+/// Time for which a site stays after its last use. So a reload of the page does not decode all facts again.
+const SITE_KEPT_FOR: Duration = Duration::from_secs(30);
+
+/// After a quiet time, a tenant may send the requests of this many seconds at once.
+const BURST_SECONDS: u32 = 2;
+
+/// New connections of hosts and operators per second. After a quiet time, all of them may connect at once.
+const CONNECTIONS_PER_SECOND: u32 = 50;
+
+/// Delay of the answer if a tenant has reached a limit. Without it, a client that tries again at once would take time from all tenants.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+
+/// The settings of this process that each tenant needs.
+#[derive(Clone, Debug)]
+pub(crate) struct Settings {
+    pub(crate) access: ui::Access,
+    pub(crate) version: &'static str,
+}
+
+/// A tenant that has hosts or viewers.
+pub(crate) struct RunningTenant {
+    account: watch::Sender<Arc<Tenant>>,
+    settings: Settings,
+    /// Each run has a new key. So a process can take over a tenant without knowing the epoch of the last owner.
+    keypair: Keypair,
+    peer: TenantPeer,
+    site: Mutex<Option<OpenSite>>,
+    requests: RateLimit,
+    connections: RateLimit,
+    stop: CancellationToken,
+}
+
+struct OpenSite {
+    site: Arc<TenantSite>,
+    used_at: Instant,
+    _decoded_facts: MapGuard,
+}
+
+impl RunningTenant {
+    pub(crate) fn start(account: Arc<Tenant>, settings: Settings, stop: &CancellationToken) -> Self {
+        debug!(tenant = %account.id, name = account.name, "tenant starts");
+        let (keypair, now) = (Keypair::generate_ed25519(), Instant::now());
+        let TenantLimits { hosts, bytes, browsers, requests_per_second } = account.limits;
+        let peer = TenantPeer::start(TenantConfig {
+            id: account.id,
+            keypair: keypair.clone(),
+            hosts_max: hosts,
+            viewers_max: browsers,
+            fact_bytes_max: bytes,
+            version: settings.version,
+        });
+        let peers = u32::try_from(hosts.saturating_add(browsers)).unwrap_or(u32::MAX);
+        Self {
+            account: watch::Sender::new(account),
+            settings,
+            keypair,
+            peer,
+            site: Mutex::new(None),
+            requests: RateLimit::new(now, requests_per_second, requests_per_second.saturating_mul(BURST_SECONDS)),
+            connections: RateLimit::new(now, CONNECTIONS_PER_SECOND, peers.saturating_add(CONNECTIONS_PER_SECOND)),
+            stop: stop.child_token(),
+        }
+    }
+
+    /// Serves a host or an operator in a new task, as soon as its connection is upgraded. The task ends if the token is revoked.
+    pub(crate) async fn connect(
+        self: Arc<Self>,
+        upgrade: OnUpgrade,
+        (token, secret): (TokenId, TokenSecret),
+        address: IpAddr,
+    ) -> Result<(), Refusal> {
+        within_limit(&self.connections, Refusal::TooManyConnections).await?;
+        tokio::spawn(async move {
+            let mut account = self.account.subscribe();
+            // A missing token is not revoked. It may be newer than the last update of this tenant.
+            let is_revoked =
+                |account: &Arc<Tenant>| account.tokens.iter().any(|it| it.id == token && it.secret.is_none());
+            tokio::select! {
+                () = self.serve_peer(upgrade, &secret, address) => {}
+                _ = account.wait_for(is_revoked) => {}
+                () = self.stop.cancelled() => {}
+            }
+        });
+        Ok(())
+    }
+
+    async fn serve_peer(&self, upgrade: OnUpgrade, secret: &TokenSecret, address: IpAddr) {
+        let Ok(upgraded) = upgrade.await else { return };
+        // The box frees the memory of the handshake. The task lives as long as the connection.
+        match Box::pin(authenticate(TokioIo::new(upgraded), &self.keypair, secret)).await {
+            Ok(connection) => self.peer.acceptor().serve(connection, SocketAddr::new(address, 0)).await,
+            Err(error) => debug!(tenant = %self.account.borrow().id, %address, %error, "handshake failed"),
+        }
+    }
+
+    /// Answers a request that has a valid invitation.
+    pub(crate) async fn answer(&self, request: Request) -> Result<Response, Refusal> {
+        within_limit(&self.requests, Refusal::TooManyRequests(self.limits().requests_per_second)).await?;
+        let answer = self.stop.run_until_cancelled(async { Some(self.site().await?.answer(request).await) });
+        answer.await.flatten().ok_or(Refusal::Moving)
+    }
+
+    /// The site. Opens it if necessary. `None` if the peer has ended.
+    async fn site(&self) -> Option<Arc<TenantSite>> {
+        let mut open = self.site.lock().await;
+        if open.is_none() {
+            let account = self.account.borrow().clone();
+            let TenantMap { app, streams, guard } =
+                self.peer.open_map(account.name.clone(), self.settings.access.clone()).await?;
+            let config =
+                TenantSiteConfig { key: account.login_key(), hosts: streams, browsers_max: account.limits.browsers };
+            let site = Arc::new(TenantSite::start(app, config, &self.stop));
+            *open = Some(OpenSite { site, used_at: Instant::now(), _decoded_facts: guard });
+        }
+        let open = open.as_mut()?;
+        open.used_at = Instant::now();
+        Some(open.site.clone())
+    }
+
+    pub(crate) fn limits(&self) -> TenantLimits {
+        self.account.borrow().limits
+    }
+
+    /// Applies the current account, and closes the site if nobody has used it for some time.
+    pub(crate) fn update(&self, account: Arc<Tenant>) {
+        // If the site is being opened, the next update reaches it.
+        if let Ok(mut open) = self.site.try_lock()
+            && let Some(OpenSite { site, used_at, .. }) = &mut *open
+        {
+            site.revoke(&account.revoked_logins);
+            if site.has_viewers() || Arc::strong_count(site) > 1 {
+                *used_at = Instant::now();
+            } else if used_at.elapsed() > SITE_KEPT_FOR {
+                *open = None;
+            }
+        }
+        self.account.send_if_modified(|known| !Arc::ptr_eq(&std::mem::replace(known, account), known));
+    }
+
+    /// Whether the tenant has neither hosts nor a site.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.peer.is_empty() && self.site.try_lock().is_ok_and(|open| open.is_none())
+    }
+
+    /// Closes all connections of hosts and browsers.
+    pub(crate) fn stop(&self) {
+        self.stop.cancel();
+    }
+}
+
+async fn within_limit(limit: &RateLimit, refusal: Refusal) -> Result<(), Refusal> {
+    if limit.take(Instant::now()) {
+        return Ok(());
+    }
+    tokio::time::sleep(REFUSAL_PAUSE).await;
+    Err(refusal)
+}
