@@ -31,7 +31,7 @@ pub struct TenantToken {
     pub secret: TokenSecret,
 }
 
-/// What [`Accounts::revoke`] has ended.
+/// The credential that [`Accounts::revoke`] has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Revoked {
     /// A service token.

@@ -13,7 +13,7 @@ pub enum AccountsError {
     Away {
         /// Description of the database.
         database: String,
-        /// What happened.
+        /// The error of the driver or of the server.
         cause: String,
     },
     /// The database stopped answering at the end of a change.
@@ -24,7 +24,7 @@ pub enum AccountsError {
     Refused {
         /// Description of the database.
         database: String,
-        /// What happened.
+        /// The error of the driver or of the server.
         cause: String,
     },
     /// The URL is not one of PostgreSQL.

@@ -19,7 +19,7 @@ pub struct TenantReport {
     pub name: String,
     /// When the tenant was added.
     pub created: Timestamp,
-    /// What the tenant may use.
+    /// The limits of the tenant.
     pub limits: TenantLimits,
     /// The service tokens, the oldest first.
     pub tokens: Vec<TokenReport>,
@@ -43,7 +43,7 @@ pub struct TokenReport {
 pub struct InvitationReport {
     /// The ID, in hexadecimal digits.
     pub id: String,
-    /// Who got the invitation. Can be empty.
+    /// The recipient of the invitation. Can be empty.
     pub note: String,
     /// When the invitation was created.
     pub created: Timestamp,

@@ -23,7 +23,7 @@ pub struct Tenant {
     pub id: TenantId,
     /// The part of the page's URL after `/t/`.
     pub name: String,
-    /// What the tenant may use.
+    /// The limits of the tenant.
     pub limits: TenantLimits,
     /// The valid service tokens and those revoked last, the oldest first.
     pub tokens: Vec<TokenRecord>,
@@ -43,7 +43,7 @@ pub struct TokenRecord {
     pub secret: Option<TokenSecret>,
 }
 
-/// What one tenant may use of the service.
+/// The limits of one tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct TenantLimits {
     /// Hosts on the map.

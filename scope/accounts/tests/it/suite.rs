@@ -1,4 +1,4 @@
-//! What both databases must do.
+//! Tests that run with both databases.
 
 use std::net::SocketAddr;
 
