@@ -2,6 +2,7 @@
 
 mod container;
 mod control;
+mod database;
 mod given;
 mod key;
 mod launch;
@@ -11,6 +12,7 @@ mod login;
 mod mesh;
 mod running_peer;
 mod systemd;
+mod tenant;
 mod time;
 mod web_page;
 
@@ -27,6 +29,7 @@ pub(crate) use login::{
 };
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
 pub(crate) use systemd::{InstallArgs, UninstallArgs};
+pub(crate) use tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 
 /// A live map of your containers, processes and hosts, and of the connections between them
 ///
@@ -137,6 +140,14 @@ pub(crate) enum CliCommand {
     /// Without a secret, everyone who can reach port 4030 of a peer can join and see all hosts.
     #[command(subcommand)]
     Secret(SecretCommand),
+    /// Manage the tenants of a hosted service, their service tokens and their invitations
+    ///
+    /// A tenant is one customer of `scope serve`, with its own hosts and its own map. These commands change the database of
+    /// the service. A running service follows within a second. While the database is away, they wait for up to three minutes.
+    ///
+    /// Example: `sudo scope tenant add acme`, then `sudo scope tenant token acme` for its hosts and `sudo scope tenant invite
+    /// acme` for a person.
+    Tenant(TenantArgs),
     /// Start scope at each boot, as a systemd service
     ///
     /// Shows the service and asks before it creates it. Settings belong into /etc/default/scope: each flag of `scope

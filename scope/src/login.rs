@@ -111,6 +111,7 @@ fn revoke(args: &RevokeArgs) -> Result<()> {
     print_line(format_args!("Login {} is no longer valid on {place}.", args.id))
 }
 
-fn end_of_login(valid: Duration) -> Result<Timestamp> {
+/// The time at which a login ends that is valid from now on.
+pub(crate) fn end_of_login(valid: Duration) -> Result<Timestamp> {
     Timestamp::now().checked_add(valid).context("the clock of this machine is wrong")
 }

@@ -18,12 +18,14 @@ mod logs;
 mod manual;
 mod map_address;
 mod memory;
+mod name_service;
 mod nodes;
 mod open;
 mod peer_container;
 mod percent;
 mod printable;
 mod ps;
+mod question;
 mod raw_terminal;
 mod run_file;
 mod secret;
@@ -35,6 +37,7 @@ mod stop;
 mod systemd;
 mod table;
 mod target;
+mod tenant;
 mod terminal_messages;
 mod version;
 
@@ -48,6 +51,7 @@ use args::{Cli, CliCommand, SecretCommand};
 use printable::escaped_lines;
 
 fn main() -> ExitCode {
+    name_service::use_only_built_in_sources();
     let command = Cli::parse().command;
     // `scope exec` returns the exit code of its command, which is often 1. So errors of scope itself have another exit
     // code.
@@ -81,6 +85,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Container(command) => container::container(command)?,
         CliCommand::Secret(SecretCommand::New(wanted)) => secret::new(&wanted)?,
         CliCommand::Secret(SecretCommand::Public(wanted)) => secret::public(&wanted)?,
+        CliCommand::Tenant(wanted) => tenant::tenant(&wanted)?,
         CliCommand::Install(wanted) => systemd::install(&wanted)?,
         CliCommand::Uninstall(wanted) => systemd::uninstall(&wanted)?,
         CliCommand::Version => version::version()?,

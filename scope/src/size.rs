@@ -15,9 +15,29 @@ pub(crate) fn size(bytes: f64) -> String {
     format!("{value:.decimals$} {}", UNITS[unit])
 }
 
+/// Parses a positive size such as `64MB`, `64MiB`, `64m` or `65536`. The units are those of [`size`].
+pub(crate) fn parse_size(text: &str) -> Result<usize, &'static str> {
+    let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit()).unwrap_or(text.len()));
+    let unit = unit.trim_start().to_uppercase().replace("IB", "B");
+    let power = UNITS.iter().position(|known| [*known, known.trim_end_matches('B')].contains(&unit.as_str()));
+    let bytes =
+        power.and_then(|power| number.parse::<usize>().ok()?.checked_mul(1024_usize.checked_pow(power as u32)?));
+    bytes.filter(|bytes| *bytes > 0).ok_or("give a whole number and a unit, as in `64MB` or `1GB`")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_size_is_a_whole_number_with_or_without_a_unit() {
+        for text in ["64MB", "64 MB", "64MiB", "64m", "65536KB", "67108864"] {
+            assert_eq!(parse_size(text), Ok(64 << 20), "{text}");
+        }
+        for text in ["", "MB", "0", "-1", "1.5GB", "1XB", "99999999999TB"] {
+            assert!(parse_size(text).is_err(), "{text}");
+        }
+    }
 
     #[test]
     fn a_size_has_at_least_two_digits() {

@@ -2,7 +2,7 @@
 //! `scope launch` that talks to systemd.
 
 use std::fs;
-use std::io::{self, BufRead as _, ErrorKind, IsTerminal as _};
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
@@ -11,6 +11,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::args::{InstallArgs, SYSTEM_STATE_DIR, UninstallArgs};
+use crate::question::agrees;
 use crate::run_file::RunFile;
 use crate::stdout::print_line;
 
@@ -128,15 +129,6 @@ fn only_root_can_change(path: &Path) -> io::Result<bool> {
         }
     }
     Ok(true)
-}
-
-/// Asks a question in the terminal. Everything except `y` and `yes` means no.
-fn agrees(question: &str) -> Result<bool> {
-    ensure!(io::stdin().is_terminal(), "nobody can answer, because standard input is no terminal: use --yes");
-    print_line(format_args!("{question} [y/N]"))?;
-    let mut answer = String::new();
-    io::stdin().lock().read_line(&mut answer).context("cannot read the answer")?;
-    Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
 }
 
 /// Whether systemd runs the service.

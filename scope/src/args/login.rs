@@ -111,7 +111,7 @@ fn login_host(text: &str) -> Result<String, String> {
     host_name(text)
 }
 
-fn login_duration(text: &str) -> Result<Duration, String> {
+pub(super) fn login_duration(text: &str) -> Result<Duration, String> {
     let duration = duration(text)?;
     if duration > LOGIN_DURATION_MAX {
         return Err("a login can last at most 366 days".to_owned());

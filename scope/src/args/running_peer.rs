@@ -106,9 +106,14 @@ fn default_state_dir() -> Option<PathBuf> {
         let is_volatile = is_read_only(system) && !is_read_only(volatile);
         return Some(if is_volatile { volatile } else { system }.into());
     }
+    user_state_dir("scope")
+}
+
+/// The directory `name` in the place for the state of this user's programs. `None` if the user has no home directory.
+pub(super) fn user_state_dir(name: &str) -> Option<PathBuf> {
     let state = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from);
     let home = || std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".local/state"));
-    state.or_else(home).map(|state| state.join("scope"))
+    state.or_else(home).map(|state| state.join(name))
 }
 
 /// Whether the file system of `path` is read-only. If `path` does not exist, this checks the closest existing directory above it.

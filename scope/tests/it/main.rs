@@ -14,4 +14,5 @@ mod open;
 mod peer_container;
 mod standard_error;
 mod state_dir;
+mod tenant;
 mod terminal;
