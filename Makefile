@@ -58,7 +58,8 @@ run: build ## build scope and start it as root; then open http://localhost:4040/
 
 .PHONY: build
 build: setup-run $(PAGE) ## build the web page and the release binary
-	SCOPE_COMMIT=$(COMMIT) cargo build --release --locked --package scope
+	SCOPE_COMMIT=$(COMMIT) LIBSQLITE3_FLAGS="$$(grep '^-' scripts/sqlite-flags.txt)" \
+		cargo build --release --locked --package scope
 
 .PHONY: dist
 dist: $(PAGE) ## build a static program and a Debian package for other machines, in target/dist

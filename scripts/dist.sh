@@ -15,8 +15,9 @@ umask 022
 BYTES_MAX=25000000
 
 # Functions of the C library that load plugins to look up names (nsswitch.conf(5)). In a static program, they fail or
-# crash.
-LOOK_UPS='getaddrinfo|getnameinfo|gethostby[a-z0-9_]+|getservby[a-z_]+|get(pw|gr)(nam|uid|gid)[a-z_]*|getgrouplist|initgroups'
+# crash. Look-ups of hosts, ports and users are allowed, because scope/src/name_service.rs restricts them to the sources
+# that are built into the C library.
+LOOK_UPS='getgr(nam|gid|ent)[a-z_]*|getgrouplist|initgroups|getsp(nam|ent)[a-z_]*|get(net|proto)by[a-z_]+'
 
 export SCOPE_COMMIT=${SCOPE_COMMIT:-$(git describe --always --abbrev=12 --exclude='*' --dirty=-modified)}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
@@ -44,6 +45,8 @@ build_program() {
     CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}")
     export CARGO_ENCODED_RUSTFLAGS
     export CFLAGS="-ffile-prefix-map=$PWD=/scope -ffile-prefix-map=$cargo_home=/cargo"
+    LIBSQLITE3_FLAGS=$(grep '^-' scripts/sqlite-flags.txt)
+    export LIBSQLITE3_FLAGS
     # Packs the addresses that a static program adjusts when it starts. They would need a megabyte.
     local link=(-Clink-arg=-Wl,-z,pack-relative-relocs)
     # Stores identical functions only once. Only LLD can do this, and Rust uses it only for this target.
@@ -56,6 +59,8 @@ build_program() {
     local program=$target/$triple/release/scope found bytes
     found=$(nm "$program" | grep -oE " ($LOOK_UPS)\$" | sort -u | tr -d '\n') || true
     [ -z "$found" ] || fail "the program uses look-ups that do not work in a static program:$found"
+    found=$(nm "$program" | grep -cE ' _nss_(dns|files)_gethostbyname4_r$') || true
+    [ "$found" -eq 2 ] || fail "this C library needs plugins to look up hosts: build with glibc 2.34 or newer"
     mkdir -p "$dist"
     strip --strip-all -o "$dist/scope" "$program"
     bytes=$(stat --format=%s "$dist/scope")
