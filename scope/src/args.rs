@@ -11,6 +11,7 @@ mod list;
 mod login;
 mod mesh;
 mod running_peer;
+mod serve;
 mod systemd;
 mod tenant;
 mod time;
@@ -21,6 +22,7 @@ use std::path::PathBuf;
 use clap::{Args, Parser, Subcommand};
 
 pub(crate) use container::{ContainerArgs, ContainerCommand, ExecArgs, LogsArgs, ReachArgs};
+pub(crate) use control::read_certificate;
 pub(crate) use given::GivenFlags;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{EdgesArgs, Listed, PsArgs};
@@ -28,6 +30,7 @@ pub(crate) use login::{
     LOGIN_DURATION, LOGIN_DURATION_MAX, LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs,
 };
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
+pub(crate) use serve::ServeArgs;
 pub(crate) use systemd::{InstallArgs, UninstallArgs};
 pub(crate) use tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 
@@ -148,6 +151,14 @@ pub(crate) enum CliCommand {
     /// Example: `sudo scope tenant add acme`, then `sudo scope tenant token acme` for its hosts and `sudo scope tenant invite
     /// acme` for a person.
     Tenant(TenantArgs),
+    /// Run a hosted service: show the maps of other people's hosts
+    ///
+    /// Each customer is a tenant with its own map at /t/NAME/. Its hosts connect to this port, and need no open port
+    /// themselves. The service observes nothing, and cannot control the hosts. `scope tenant` creates tenants, tokens
+    /// for their hosts, and invitations for people. docs/service.md explains how to run it.
+    ///
+    /// Example: `scope serve --url https://scope.example.com --http-addr :443 --tls-cert cert.pem --tls-key key.pem`.
+    Serve(Box<ServeArgs>),
     /// Start scope at each boot, as a systemd service
     ///
     /// Shows the service and asks before it creates it. Settings belong into /etc/default/scope: each flag of `scope

@@ -36,12 +36,26 @@ pub(crate) fn launch(launch: LaunchArgs) -> Result<()> {
     block_on_peer(run(launch))
 }
 
+/// What a long-running command needs from the system.
+#[derive(Clone, Copy)]
+pub(crate) struct Resources {
+    /// Number of threads of the runtime.
+    pub(crate) workers: usize,
+    /// Number of files that may be open.
+    pub(crate) files: u64,
+}
+
 /// Runs `work` to its end, with the threads and the limits that a peer needs.
 pub(crate) fn block_on_peer(work: impl Future<Output = Result<()>>) -> Result<()> {
+    block_on(Resources { workers: WORKERS, files: FILES_MAX }, work)
+}
+
+/// Runs `work` to its end.
+pub(crate) fn block_on(resources: Resources, work: impl Future<Output = Result<()>>) -> Result<()> {
     memory::configure();
-    raise_file_limit();
+    raise_file_limit(resources.files);
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(WORKERS)
+        .worker_threads(resources.workers)
         .thread_name("scope-worker")
         .enable_all()
         .build()
@@ -150,10 +164,10 @@ where
     Ok(())
 }
 
-/// Allows this process to open [`FILES_MAX`] files, if the system permits it.
-fn raise_file_limit() {
+/// Allows this process to open this number of files, if the system permits it.
+fn raise_file_limit(files: u64) {
     let limit = getrlimit(Resource::Nofile);
-    let wanted = limit.maximum.map_or(FILES_MAX, |maximum| maximum.min(FILES_MAX));
+    let wanted = limit.maximum.map_or(files, |maximum| maximum.min(files));
     if limit.current.is_some_and(|current| current < wanted) {
         // If this fails, the peer works with the old limit, but accepts fewer clients.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit });
@@ -189,7 +203,8 @@ pub(crate) async fn listen(address: SocketAddr) -> Result<TcpListener> {
     })
 }
 
-fn stop_on_signal(stop: CancellationToken) -> Result<impl Future<Output = ()>> {
+/// Returns a task that cancels `stop` at SIGINT or SIGTERM.
+pub(crate) fn stop_on_signal(stop: CancellationToken) -> Result<impl Future<Output = ()>> {
     let mut interrupt = signal(SignalKind::interrupt()).context("cannot wait for SIGINT")?;
     let mut terminate = signal(SignalKind::terminate()).context("cannot wait for SIGTERM")?;
     Ok(async move {
@@ -210,7 +225,7 @@ mod tests {
     fn a_peer_may_open_more_files_than_programs_usually_may() {
         let before = getrlimit(Resource::Nofile);
         setrlimit(Resource::Nofile, Rlimit { current: Some(1024), ..before }).expect("everybody may lower this limit");
-        raise_file_limit();
+        raise_file_limit(FILES_MAX);
         let limit = getrlimit(Resource::Nofile);
         assert_eq!(limit.current, Some(limit.maximum.unwrap_or(FILES_MAX).min(FILES_MAX)));
         assert_eq!(limit.maximum, before.maximum);

@@ -30,6 +30,7 @@ mod raw_terminal;
 mod run_file;
 mod secret;
 mod secret_file;
+mod serve;
 mod size;
 mod status;
 mod stdout;
@@ -86,6 +87,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Secret(SecretCommand::New(wanted)) => secret::new(&wanted)?,
         CliCommand::Secret(SecretCommand::Public(wanted)) => secret::public(&wanted)?,
         CliCommand::Tenant(wanted) => tenant::tenant(&wanted)?,
+        CliCommand::Serve(service) => serve::serve(*service)?,
         CliCommand::Install(wanted) => systemd::install(&wanted)?,
         CliCommand::Uninstall(wanted) => systemd::uninstall(&wanted)?,
         CliCommand::Version => version::version()?,

@@ -38,7 +38,7 @@ fn host_in_url(ip: IpAddr) -> String {
 
 /// The address with which this machine reaches other networks. This sends nothing: connecting a UDP socket only selects
 /// a route.
-fn main_address() -> Option<IpAddr> {
+pub(crate) fn main_address() -> Option<IpAddr> {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok();
     let routed = socket.and_then(|socket| socket.connect(ANYWHERE).and_then(|()| socket.local_addr()).ok());
     // Without a default route, any address of this machine is better than none.

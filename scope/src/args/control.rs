@@ -55,15 +55,7 @@ impl ControlArgs {
     /// # Errors
     /// If the certificate or its key cannot be read.
     pub(crate) fn config(&self) -> Result<ControlConfig> {
-        let read = |path: &Path, flag| {
-            std::fs::read_to_string(path).with_context(|| format!("cannot read {flag} {}", path.display()))
-        };
-        let certificate = match (&self.tls_cert, &self.tls_key) {
-            (Some(certificate), Some(key)) => {
-                Some(PemCertificate { certificate: read(certificate, "--tls-cert")?, key: read(key, "--tls-key")? })
-            }
-            _ => None,
-        };
+        let certificate = read_certificate(self.tls_cert.as_deref(), self.tls_key.as_deref())?;
         let proxy_login = self.proxy_user_header.clone().map(|header| ProxyLogin { header, level: self.proxy_level });
         Ok(ControlConfig {
             limit: self.controls,
@@ -73,6 +65,15 @@ impl ControlArgs {
             operator: None,
         })
     }
+}
+
+/// Reads the files of `--tls-cert` and `--tls-key`. `None` without these flags.
+pub(crate) fn read_certificate(certificate: Option<&Path>, key: Option<&Path>) -> Result<Option<PemCertificate>> {
+    let Some((certificate, key)) = certificate.zip(key) else { return Ok(None) };
+    let read = |path: &Path, flag| {
+        std::fs::read_to_string(path).with_context(|| format!("cannot read {flag} {}", path.display()))
+    };
+    Ok(Some(PemCertificate { certificate: read(certificate, "--tls-cert")?, key: read(key, "--tls-key")? }))
 }
 
 /// Longest name of a header, in bytes.

@@ -214,7 +214,7 @@ pub(crate) enum LogFormat {
 }
 
 /// Parses an address with a port. `localhost:PORT` and `:PORT` (all IPv4 addresses) are accepted too.
-fn http_addr(text: &str) -> std::result::Result<SocketAddr, String> {
+pub(super) fn http_addr(text: &str) -> std::result::Result<SocketAddr, String> {
     let numeric = match text.rsplit_once(':') {
         Some(("localhost", port)) => format!("127.0.0.1:{port}"),
         Some(("", port)) => format!("0.0.0.0:{port}"),

@@ -29,7 +29,7 @@ pub(crate) struct AccessArgs {
 }
 
 /// Parses a network. An address alone is a network with one address.
-fn network(text: &str) -> std::result::Result<IpNet, String> {
+pub(super) fn network(text: &str) -> std::result::Result<IpNet, String> {
     let alone = || text.parse::<IpAddr>().map(IpNet::from);
     text.parse().or_else(|_| alone()).map_err(|_| "give a network, as in `10.0.0.0/24`, or an address".to_owned())
 }

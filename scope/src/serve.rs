@@ -1,0 +1,121 @@
+//! `scope serve`: runs one process of the hosted service until a signal stops it.
+
+use std::fs::{File, TryLockError};
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use accounts::{Accounts, Database};
+use anyhow::{Context, Result, bail, ensure};
+use hosting::{ProcessPort, Tls};
+use node::PemCertificate;
+use node::service::ServiceUrl;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+use tracing::level_filters::LevelFilter;
+use tracing::{info, warn};
+
+use crate::args::{ServeArgs, read_certificate};
+use crate::launch::{Resources, block_on, listen, stop_on_signal};
+use crate::map_address::main_address;
+use crate::stdout::print_line;
+use crate::{log, memory, systemd};
+
+/// Number of files that the service may open. Each host and each browser needs one, or two if another process owns its tenant.
+const FILES_MAX: u64 = 1 << 20;
+
+/// Locked in the state directory while a service uses its SQLite database.
+const LOCK_FILE: &str = "serve.lock";
+
+/// Runs the service until SIGINT or SIGTERM.
+pub(crate) fn serve(args: ServeArgs) -> Result<()> {
+    log::start(args.log_format, LevelFilter::INFO);
+    // With two threads, one busy tenant cannot delay all others.
+    let workers = std::thread::available_parallelism().map_or(2, |cores| cores.get().max(2));
+    block_on(Resources { workers, files: FILES_MAX }, run(args))
+}
+
+async fn run(args: ServeArgs) -> Result<()> {
+    let certificate = read_certificate(args.tls_cert.as_deref(), args.tls_key.as_deref())?;
+    let tls = certificate.map(|PemCertificate { certificate, key }| Tls { certificate, key });
+    let database = args.database.database()?;
+    let (process_port, _lock) = match database {
+        Database::Postgres(_) => (Some(process_port(&args).await?), None),
+        Database::Sqlite(_) => (None, Some(lock_state_dir(&args)?)),
+    };
+    let listener = listen(args.http_addr).await?;
+    let address = listener.local_addr().context("cannot read the address of the HTTP listener")?;
+    let accounts = Accounts::open(&database).await?;
+    // The processes of a service share one address, so only the first one may guess it.
+    let stored = if process_port.is_some() { accounts.url().await? } else { None };
+    let url = match args.url.or(stored) {
+        Some(url) => url,
+        None => default_url(address, tls.is_some())?,
+    };
+    accounts.set_url(&url).await?;
+    if !url.is_tls() {
+        warn!("without TLS, others on the network can read the maps and the invitations; see --tls-cert and --url");
+    }
+    let stop = CancellationToken::new();
+    tokio::spawn(stop_on_signal(stop.clone())?);
+    tokio::spawn(memory::return_freed());
+    let process = process_port.as_ref().map(|port| tracing::field::display(port.address));
+    let (trusted_proxies, version) = (args.trusted_proxy, env!("CARGO_PKG_VERSION"));
+    let config = hosting::Config { listener, url: url.clone(), tls, trusted_proxies, process_port, version };
+    hosting::run(config, accounts, stop, || {
+        info!(%address, process, %database, "serving");
+        if let Err(error) = print_line(format_args!("The service is at {url}")) {
+            warn!(error = format!("{error:#}"), "cannot print the address of the service");
+        }
+        if let Err(error) = systemd::report_ready() {
+            warn!(%error, "cannot tell systemd that the service works, so systemd will stop it");
+        }
+    })
+    .await?;
+    info!("ended");
+    Ok(())
+}
+
+/// Ensures that only one process uses a SQLite database. Two processes would each show a part of the hosts.
+fn lock_state_dir(args: &ServeArgs) -> Result<File> {
+    ensure!(
+        args.process_addr.is_none(),
+        "--process-addr is for several processes, and they need --database postgres://…"
+    );
+    let state_dir = args.database.state_dir()?;
+    let file = state_dir.append(LOCK_FILE)?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => bail!(
+            "another `scope serve` uses {}: stop it; several processes need --database postgres://…",
+            state_dir.path().display()
+        ),
+        Err(TryLockError::Error(error)) => Err(error).context("cannot lock the state directory"),
+    }
+}
+
+/// Opens the port for the other processes.
+async fn process_port(args: &ServeArgs) -> Result<ProcessPort> {
+    let wanted = args.process_addr.unwrap_or(SocketAddr::new(args.http_addr.ip(), 0));
+    let ip = reachable_at(wanted.ip());
+    let listener = match TcpListener::bind((ip, wanted.port())).await {
+        Err(error) if error.kind() == ErrorKind::AddrNotAvailable => {
+            let all = if ip.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
+            TcpListener::bind((all, wanted.port())).await
+        }
+        bound => bound,
+    };
+    let listener = listener.with_context(|| format!("cannot listen on {wanted} (--process-addr)"))?;
+    let port = listener.local_addr().context("cannot read the address of the port for processes")?.port();
+    Ok(ProcessPort { listener, address: SocketAddr::new(ip, port) })
+}
+
+fn default_url(address: SocketAddr, has_tls: bool) -> Result<ServiceUrl> {
+    let scheme = if has_tls { "https" } else { "http" };
+    let url = format!("{scheme}://{}", SocketAddr::new(reachable_at(address.ip()), address.port()));
+    url.parse().with_context(|| format!("{url} cannot be the address of the service; give one with --url"))
+}
+
+/// The address at which other machines reach a port that is open on `ip`.
+fn reachable_at(ip: IpAddr) -> IpAddr {
+    if ip.is_unspecified() { main_address().unwrap_or(Ipv4Addr::LOCALHOST.into()) } else { ip }
+}
