@@ -170,8 +170,10 @@ async fn run_with_key(
     let mut registry = Registry::default();
     let metrics = PeerMetrics::new(&mut registry);
     let setup = ControlSetup::open(config, &identity.lock(), &peer)?;
+    let keypair = identity.lock().keypair().clone();
     let joiner = Joiner {
-        keypair: identity.lock().keypair().clone(),
+        keypair,
+        has_new_key: identity.has_new_key(),
         agent: agent(config.version),
         state_dir: config.state_dir.clone(),
         revoked_logins: hub::RevokedLoginSync::new(setup.revoked.clone(), setup.verifier.clone()),

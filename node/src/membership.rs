@@ -9,6 +9,7 @@ use gossip::PeerId;
 use gossip::mesh::Role;
 use gossip::secret::ClusterSecret;
 use gossip::signing::ClusterId;
+use gossip::state_dir::StateDir;
 use gossip_net::discovery;
 use gossip_net::service::{self, Keypair, Proxy, ServiceToken, StreamOpener, Uplink, UplinkConfig, UplinkRole};
 use gossip_net::swarm::{self, RequestOpener, SwarmHandle};
@@ -88,11 +89,13 @@ pub(crate) enum Opener {
     Nothing,
 }
 
-/// What a peer needs to join, besides its configuration.
+/// The parts of a peer that it needs to join a mesh, besides its [`Membership`].
 pub(crate) struct Joiner {
     pub(crate) keypair: Keypair,
+    /// Whether this process has replaced its key.
+    pub(crate) has_new_key: bool,
     pub(crate) agent: String,
-    pub(crate) state_dir: gossip::state_dir::StateDir,
+    pub(crate) state_dir: StateDir,
     pub(crate) revoked_logins: RevokedLoginSync,
     /// Ends the search for peers. The links stay open until the hub has ended, so that it can say goodbye.
     pub(crate) stop: CancellationToken,
@@ -183,7 +186,8 @@ impl Joiner {
             // A viewer has the operator key, and has nothing to show. So the service gets no access to its web server.
             UplinkRole::Viewer => (Opener::Service(opener), None),
         };
-        let links = NetworkChannels::new(Links::new(events, commands), Route::Service(UplinkWatch { url, status }));
+        let route = Route::Service(UplinkWatch { url, status, has_new_key: self.has_new_key });
+        let links = NetworkChannels::new(Links::new(events, commands), route);
         let hub = HubNetwork { links, status: LocalMeshStatus::default(), member: None };
         Ok(Joined { hub, addresses: Vec::new(), opener, incoming, tasks })
     }

@@ -115,6 +115,7 @@ impl NetworkChannels {
             NetworkEvent::Up { peer, address, .. } => info!(%peer, %address, "connected"),
             NetworkEvent::Down { peer, reason } => info!(%peer, %reason, "disconnected"),
             NetworkEvent::DialFailed { peer, addresses, reason } => debug!(?peer, ?addresses, %reason, "dial failed"),
+            NetworkEvent::SameKey { .. } if matches!(&self.route, Route::Service(it) if it.has_new_key) => {}
             NetworkEvent::SameKey { address, conflict } => self.key_conflict = Some((*conflict, address.ip())),
             _ => {}
         }
@@ -165,6 +166,30 @@ impl Route {
         match self {
             Self::Direct(direct) => direct.found.recv().await,
             Self::Service(_) => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use gossip::key_conflict::RunAge;
+    use gossip_net::service::UplinkStatus;
+    use tokio::sync::{mpsc, watch};
+
+    use super::*;
+
+    #[test]
+    fn a_service_can_make_a_peer_take_a_new_key_only_once() {
+        for has_new_key in [false, true] {
+            let (url, status) = ("http://192.0.2.1".parse().unwrap(), watch::channel(UplinkStatus::Connecting).1);
+            let links = Links::new(mpsc::channel(1).1, mpsc::channel(1).0);
+            let mut network = NetworkChannels::new(links, Route::Service(UplinkWatch { url, status, has_new_key }));
+            let conflict =
+                KeyConflict { own: RunAge::new(1, Duration::ZERO), other: RunAge::new(2, Duration::from_secs(90)) };
+            network.input(NetworkEvent::SameKey { address: "192.0.2.7:50000".parse().unwrap(), conflict });
+            assert_eq!(network.key_conflict.is_none(), has_new_key);
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Instant;
 use gossip::key_conflict::RunStatements;
 use gossip::signing::Ed25519;
 use gossip::state_dir::StateDir;
-use gossip::{Identity, IdentityError};
+use gossip::{Identity, IdentityError, PeerId};
 use tracing::warn;
 
 use crate::control_setup::remove_certificate;
@@ -15,15 +15,24 @@ use crate::hub::CopiedKey;
 
 /// An [`Identity`] that several threads use. It keeps the state directory locked while the peer changes its key.
 #[derive(Clone)]
-pub(crate) struct SharedIdentity(Arc<Mutex<Identity>>);
+pub(crate) struct SharedIdentity {
+    identity: Arc<Mutex<Identity>>,
+    /// The peer ID at the start of this process.
+    first_peer: PeerId,
+}
 
 impl SharedIdentity {
     pub(crate) fn new(identity: Identity) -> Self {
-        Self(Arc::new(Mutex::new(identity)))
+        Self { first_peer: identity.peer(), identity: Arc::new(Mutex::new(identity)) }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Identity> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.identity.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether this process has replaced its key.
+    pub(crate) fn has_new_key(&self) -> bool {
+        self.lock().peer() != self.first_peer
     }
 
     /// Creates the part of the hub that finds other runs with the current key.

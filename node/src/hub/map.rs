@@ -57,7 +57,7 @@ pub(crate) struct MapChannels {
     pub(crate) peers: watch::Receiver<Arc<MeshReport>>,
 }
 
-/// What the web server has got from another host.
+/// A result that the web server has got from another host.
 pub(crate) enum Fetched {
     Gauges(FetchedGauges),
     /// `None` if the host has not answered.

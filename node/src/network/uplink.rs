@@ -12,6 +12,9 @@ use crate::hub::LocalMeshStatus;
 pub(crate) struct UplinkWatch {
     pub(crate) url: ServiceUrl,
     pub(crate) status: watch::Receiver<UplinkStatus>,
+    /// Whether this process has replaced its key. The peer then ignores the service's reports of another run with this key. They
+    /// have no proof, so a hostile service could otherwise restart the peer and its probes again and again.
+    pub(crate) has_new_key: bool,
 }
 
 impl UplinkWatch {

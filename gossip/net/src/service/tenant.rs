@@ -10,7 +10,7 @@ use std::time::Duration;
 use libp2p_identity::Keypair;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use tracing::debug;
+use tracing::{Instrument as _, Span, debug};
 
 use super::handshake::{Refusal, send_verdict};
 use super::links::{Connection, Links, Registration};
@@ -73,6 +73,8 @@ pub(super) struct Tenant {
     /// Streams are throttled one by one, so a busy stream does not delay the other streams of its connection.
     stream_throttle: Arc<Throttle>,
     socket_throttle: Arc<Throttle>,
+    /// The span in which the tenant was started. The tasks of its connections log in it.
+    span: Span,
     /// The last refusal, and its time.
     problem: Mutex<Option<(String, Instant)>>,
 }
@@ -89,6 +91,7 @@ pub fn start_tenant(config: TenantNetworkConfig) -> TenantNetwork {
         frame_blocks: NetworkLimit::new(FRAME_BLOCKS_MAX),
         stream_throttle: Throttle::new(config.bytes_per_second_max),
         socket_throttle: Throttle::new(config.bytes_per_second_max.saturating_mul(SOCKET_RATE_FACTOR)),
+        span: Span::current(),
         problem: Mutex::default(),
         config,
     });
@@ -105,7 +108,7 @@ impl TenantAcceptor {
         let (connection, calls) = Connection::new(peer, address, hello);
         let _guard = EndOnDrop(connection.clone());
         // A task of its own can still report the end of the link after this future is dropped.
-        let _ = tokio::spawn(self.0.clone().serve(connection, socket, calls)).await;
+        let _ = tokio::spawn(self.0.clone().serve(connection, socket, calls).instrument(self.0.span.clone())).await;
     }
 
     /// Number of connected hosts and viewers.

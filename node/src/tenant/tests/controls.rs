@@ -1,4 +1,4 @@
-//! Who may control a host that uses a service. The peers are complete, but have no probes.
+//! Tests of the controls of hosts that use a service. The peers are complete, but have no probes.
 
 use access::{Issuer, Level, Login, LoginId, LoginKey};
 use gossip::secret::OperatorKey;
@@ -145,7 +145,8 @@ async fn the_service_cannot_control_a_host_even_with_stolen_logins() {
 async fn a_viewer_passes_no_lasting_token_on_to_a_host() {
     let (service, key) = (Service::start(3).await, OperatorKey::generate().unwrap());
     let viewer = RunningPeer::start(service.membership(UplinkRole::Viewer, None), Some(key.clone())).await;
-    let host = RunningPeer::start(service.membership(UplinkRole::Publisher, None), None).await;
+    let public = Some(login_key(&key).public());
+    let host = RunningPeer::start(service.membership(UplinkRole::Publisher, public), None).await;
     // The host would answer with the status 403.
     let (status, answer) = viewer.ask(&host.stop_request(), Some(&lasting_token(&key)), Value::Null).await;
     assert_eq!(status, StatusCode::UNAUTHORIZED, "{answer}");

@@ -38,7 +38,8 @@ impl TestPeer {
         let verifier = LoginVerifier::new(&LoginKey::new(&[1; 32], Issuer::Host("a".into())), None, Vec::new());
         let revoked_logins = RevokedLoginSync::new(ui::RevokedLogins::default(), Arc::new(verifier.unwrap()));
         let keypair = identity.lock().keypair().clone();
-        let joiner = Joiner { keypair, agent: String::new(), state_dir, revoked_logins, stop: stop.clone() };
+        let joiner =
+            Joiner { keypair, has_new_key: false, agent: String::new(), state_dir, revoked_logins, stop: stop.clone() };
         let membership = service.membership(role, None);
         let joined = joiner.join(membership.clone()).await.unwrap();
         let mesh = crate::mesh(&membership, "test", &identity.lock(), Vec::new());
