@@ -5,10 +5,12 @@
 
 mod own_port;
 mod peers;
+mod service;
 mod sources;
 
 pub use own_port::OwnPort;
 pub use peers::{check_addresses, check_names};
+pub use service::check_service;
 pub use sources::{check_source, check_sources};
 
 /// The result of one check.

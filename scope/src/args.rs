@@ -10,8 +10,10 @@ mod level;
 mod list;
 mod login;
 mod mesh;
+mod parse;
 mod running_peer;
 mod serve;
+mod service;
 mod systemd;
 mod tenant;
 mod time;
@@ -31,6 +33,7 @@ pub(crate) use login::{
 };
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
 pub(crate) use serve::ServeArgs;
+pub(crate) use service::ServiceArgs;
 pub(crate) use systemd::{InstallArgs, UninstallArgs};
 pub(crate) use tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 
@@ -68,6 +71,9 @@ pub(crate) enum CliCommand {
     ///
     /// Example: `sudo scope launch db1` shows this host, the host db1 and all hosts that db1 knows. Each of them must
     /// run scope, and port 4030 must be open between them.
+    ///
+    /// With a service token, this host only sends its observations to a hosted service, and opens no port: `sudo scope
+    /// launch --service-token-file FILE`.
     Launch(Box<LaunchArgs>),
     /// Print the commands with which `scope launch --container` could be replaced
     ///
@@ -92,7 +98,7 @@ pub(crate) enum CliCommand {
     /// if a check fails.
     ///
     /// This takes the flags of `scope launch`, and changes nothing. If a peer runs on this host, its flags apply. Only a PEER and a
-    /// secret replace those of the peer.
+    /// secret replace those of the peer. With a service token, this connects to the hosted service once, and checks no ports.
     ///
     /// Examples: `sudo scope doctor`; `sudo scope doctor --secret-file join.secret db1`.
     Doctor(Box<LaunchArgs>),
@@ -110,8 +116,9 @@ pub(crate) enum CliCommand {
     /// Starts a peer that does not observe this machine. Ctrl-C ends the peer. All traffic to the other hosts is
     /// encrypted.
     ///
-    /// Example: `scope open db1 --key operator.key`.
-    Open(OpenArgs),
+    /// Examples: `scope open db1 --key operator.key`; `scope open --service-token-file FILE --key operator.key` for the
+    /// hosts of a hosted service.
+    Open(Box<OpenArgs>),
     /// List containers, hosts, processes or images of all hosts
     ///
     /// Examples: `scope ps`; `scope ps --all nginx`; `scope ps processes port:5432`.
@@ -164,8 +171,8 @@ pub(crate) enum CliCommand {
     /// Shows the service and asks before it creates it. Settings belong into /etc/default/scope: each flag of `scope
     /// launch` has a variable, for example SCOPE_CONTROLS=lifecycle.
     ///
-    /// Example: `sudo scope install db1`.
-    Install(InstallArgs),
+    /// Examples: `sudo scope install db1`; `sudo scope install --service-token-file /etc/scope/token`.
+    Install(Box<InstallArgs>),
     /// Stop and remove the service that `scope install` has created
     Uninstall(UninstallArgs),
     /// Print the version, the commit, and what this program contains

@@ -1,4 +1,4 @@
-//! `scope launch --detach`: starts a peer in the background and waits until it serves the map.
+//! `scope launch --detach`: starts a peer in the background and waits until it works.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -16,7 +16,7 @@ use crate::local_peer::{LocalPeer, block_on};
 use crate::run_file::RunFile;
 use crate::stdout::print_line;
 
-/// Maximum time until the peer serves the map.
+/// Maximum time until the peer works.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Interval at which the run file is checked.
@@ -46,10 +46,8 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
         if let Ok(Some(run)) = RunFile::read(&state_dir)
             && run.pid == pid
         {
-            let announcement = Announcement::new(launch);
-            announcement.print_urls(run.http_addr)?;
             let peer = LocalPeer::in_state_dir(state_dir.path());
-            block_on(announcement.print_logins(&peer, run.http_addr))?;
+            block_on(Announcement::new(launch).print(&peer, run.http_addr))?;
             return print_line(format_args!("The log is {}. Stop the peer with `{stop}`.", log_path.display()));
         }
         if let Some(status) = child.try_wait().context("cannot wait for the peer")? {
@@ -58,7 +56,7 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
             bail!("the peer ended at once ({status}):\n{lines}");
         }
         if Instant::now() > deadline {
-            bail!("the peer does not serve the map yet; see {}", log_path.display());
+            bail!("the peer does not work yet; see {}", log_path.display());
         }
         thread::sleep(LOOK_EVERY);
     }

@@ -18,6 +18,7 @@ use crate::args::LaunchArgs;
 use crate::launch::{block_on_peer, listen};
 use crate::local_peer::LocalPeer;
 use crate::printable::fitted;
+use crate::service_connection::ServiceConnection;
 use crate::status::{TEXT_COLUMNS_MAX, count};
 use crate::stdout::print_line;
 use crate::{log, run_file::RunFile};
@@ -37,33 +38,71 @@ pub(crate) fn doctor(launch: &LaunchArgs) -> Result<ExitCode> {
 async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
     let state_dir = launch.running.state_dir()?;
     let running = RunningPeer::ask(&state_dir).await;
+    print_line("This host")?;
+    match &running {
+        Some(running) => report.print(running.checks())?,
+        None => check_host(launch, &state_dir, report).await?,
+    }
+    let connection = running.as_ref().and_then(|running| ServiceConnection::of(&running.mesh.mesh));
+    match (launch.service.config()?, connection.filter(|_| launch.peers.is_empty())) {
+        (Some(service), _) => {
+            print_line("Hosted service")?;
+            report.print(doctor::check_service(service).await)
+        }
+        // The token and the proxy of the running peer are unknown here. But it tries all the time, and has reported its problems.
+        (None, Some(connection)) => {
+            print_line("Hosted service")?;
+            report.print([check_connection(&connection)])
+        }
+        (None, None) => check_mesh(launch, running.as_ref(), &state_dir, report).await,
+    }
+}
+
+/// Checks whether a peer could start.
+async fn check_host(launch: &LaunchArgs, state_dir: &Path, report: &mut Report) -> Result<()> {
+    let probes = launch.probes()?;
+    report.print([Verdict::Unused.of("peer", "does not run: `scope launch` starts it")])?;
+    report.print(probes.is_some().then(check_user))?;
+    report.print([check_state_dir(state_dir)])?;
+    if let Some(address) = launch.page() {
+        report.print([check_http_port(address).await])?;
+    }
+    if let Some(probes) = &probes {
+        report.print(doctor::check_sources(probes).await.context("cannot start the probes")?)?;
+    }
+    Ok(())
+}
+
+fn check_connection(ServiceConnection { url, is_connected, .. }: &ServiceConnection) -> Check {
+    if *is_connected {
+        Verdict::Ok.of("service", format!("the peer is connected to {url}"))
+    } else {
+        Verdict::Failed.of("service", format!("the peer is not connected to {url}"))
+    }
+}
+
+/// Checks the mesh port of this host, and the other hosts.
+async fn check_mesh(
+    launch: &LaunchArgs,
+    running: Option<&RunningPeer>,
+    state_dir: &Path,
+    report: &mut Report,
+) -> Result<()> {
     // A running peer can have other flags and permissions than this command. The checks must be about that peer.
-    let flags = running.as_ref().and_then(|running| running.flags.as_ref()).unwrap_or(launch);
+    let flags = running.and_then(|running| running.flags.as_ref()).unwrap_or(launch);
     let secret = if launch.mesh.has_secret() { launch.mesh.secret()? } else { flags.mesh.secret()? };
     let peers = if launch.peers.is_empty() { &flags.peers } else { &launch.peers };
     let discovery = flags.mesh.discovery(peers.clone(), "scope-doctor".to_owned())?;
 
-    print_line("This host")?;
-    if let Some(running) = &running {
-        report.print(running.checks())?;
-    } else {
-        let probes = launch.probes()?;
-        report.print([Verdict::Unused.of("peer", "does not run: `scope launch` starts it")])?;
-        report.print(probes.is_some().then(check_user))?;
-        report.print([check_state_dir(&state_dir), check_http_port(launch.http_addr).await])?;
-        if let Some(probes) = &probes {
-            report.print(doctor::check_sources(probes).await.context("cannot start the probes")?)?;
-        }
-    }
-    let listen = running.as_ref().map_or(&flags.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
+    let listen = running.map_or(&flags.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
     let (own, check) = OwnPort::open(listen, secret.as_ref()).await;
-    let own = own.map(|own| own.with_settings(&flags.mesh.advertise_addr, &state_dir));
+    let own = own.map(|own| own.with_settings(&flags.mesh.advertise_addr, state_dir));
     report.print([check])?;
 
     print_line("Other hosts")?;
     let (checks, mut targets) = doctor::check_names(&discovery).await;
     report.print(checks)?;
-    if let Some(running) = running.as_ref().filter(|_| launch.peers.is_empty()) {
+    if let Some(running) = running.filter(|_| launch.peers.is_empty()) {
         targets.extend(running.other_peers());
     }
     // Several names can have the same address.

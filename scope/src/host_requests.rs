@@ -1,5 +1,6 @@
 //! Requests that act on one host of the mesh. The socket of the peer allows everything on this host. For another host,
-//! each request is signed with the operator key.
+//! each request is signed with the operator key. Behind a hosted service, only the peer of `scope open` signs, because it refuses to
+//! pass tokens on to hosts that the service may have invented.
 
 use access::{Issuer, Level, Login, LoginId, LoginKey, SignedRequest};
 use anyhow::{Context, Error, Result, anyhow};
@@ -18,6 +19,7 @@ use crate::local_peer::{ApiRequest, LocalPeer, RefusedRequest};
 pub(crate) struct HostRequests {
     pub(crate) peer: LocalPeer,
     about: About,
+    uses_service: bool,
     signer: Option<RequestSigner>,
 }
 
@@ -46,10 +48,12 @@ struct Nonce {
 impl HostRequests {
     /// Finds the peer on this host, and reads the operator key if one is given.
     pub(crate) async fn new(args: &ReachArgs) -> Result<Self> {
-        let signer = args.key.read()?.map(|key| RequestSigner::new(&key)).transpose()?;
-        let peer = LocalPeer::find(&args.running)?;
+        let key = args.key.read()?;
+        let uses_service = args.running.find()?.uses_service;
+        let signer = key.filter(|_| !uses_service).map(|key| RequestSigner::new(&key)).transpose()?;
+        let peer = LocalPeer::in_state_dir(&args.running.state_dir()?);
         let about = peer.get("/api").await?;
-        Ok(Self { peer, about, signer })
+        Ok(Self { peer, about, uses_service, signer })
     }
 
     /// Creates a request for `/api/hosts/{host}/{path}`. `host` is a peer ID.
@@ -73,7 +77,9 @@ impl HostRequests {
         if !needs_key || refused.is_none_or(|refused| refused.status != StatusCode::UNAUTHORIZED) {
             return error;
         }
-        if self.about.open_mesh {
+        if self.uses_service {
+            error.context("the host has refused this: `scope open` needs --key, and the host needs --operator with its public half")
+        } else if self.about.open_mesh {
             anyhow!(
                 "a mesh without a secret has no key for controls of other hosts: run this command on the host itself"
             )

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use futures_util::future::OptionFuture;
+use node::Membership;
 use node::probe::host::{is_in_container, join_host_cgroups};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::TcpListener;
@@ -28,6 +30,9 @@ const WORKERS: usize = 2;
 /// Number of files that a peer may open. The limits of the web page and of the mesh allow about 2,000 connections. Most
 /// systems start programs with a limit of 1,024, which clients could use up.
 const FILES_MAX: u64 = 4096;
+
+/// Flags whose values can contain a secret. The run file omits them.
+const SECRET_FLAGS: [&str; 3] = ["secret", "service_token", "service_proxy"];
 
 /// Runs a peer until SIGINT or SIGTERM.
 pub(crate) fn launch(launch: LaunchArgs) -> Result<()> {
@@ -77,13 +82,46 @@ async fn run(launch: LaunchArgs) -> Result<()> {
         );
     }
     let probes = launch.probes()?;
-    let listener = listen(launch.http_addr).await?;
-    let address = listener.local_addr().context("cannot read the address of the HTTP listener")?;
+    let listener = OptionFuture::from(launch.page().map(listen)).await.transpose()?;
     if !launch.no_probe && !rustix::process::geteuid().is_root() {
         warn!("not root: connections of other users' processes are missing; `sudo scope launch` shows all");
     }
+    let hostname = launch.hostname.clone().unwrap_or_else(node::own_hostname);
+    let config = node::Config {
+        state_dir,
+        hostname: launch.hostname.clone(),
+        probes,
+        access: access(&launch, &hostname),
+        control: launch.control.config()?,
+        mesh: match launch.service.config()? {
+            Some(service) => Membership::Service(service),
+            None => Membership::Peers(mesh(&launch, &hostname)?),
+        },
+        demo: launch.demo,
+        version: env!("CARGO_PKG_VERSION"),
+    };
+    // Only `scope doctor` reads the arguments, and it works without them too.
+    let arguments = GivenFlags::read(std::env::args_os(), &SECRET_FLAGS).unwrap_or_default().arguments;
     let announcement = Announcement::new(&launch);
-    let control = launch.control.config()?;
+    serve(config, listener, arguments, |peer, page| async move {
+        if let Err(error) = announcement.print(&peer, page).await {
+            warn!(error = format!("{error:#}"), "cannot print how to open the map");
+        }
+    })
+    .await
+}
+
+/// The names under which the web page answers, and its proxies.
+fn access(launch: &LaunchArgs, hostname: &str) -> node::Access {
+    let resolv_conf = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
+    let mut names = host_names::likely(hostname, &launch.peers, &launch.mesh.dns_name().to_string(), &resolv_conf);
+    names.extend(host_names::likely(&node::own_hostname(), &[], "localhost", &resolv_conf));
+    names.extend_from_slice(&launch.access.allow_host);
+    node::Access { host_names: names, trusted_proxies: launch.access.trusted_proxy.clone() }
+}
+
+/// How the peer finds and accepts other peers.
+fn mesh(launch: &LaunchArgs, hostname: &str) -> Result<node::MeshConfig> {
     let secret = launch.mesh.secret()?;
     if secret.is_none() && !launch.mesh.mesh_addr.is_empty() {
         info!(
@@ -91,60 +129,37 @@ async fn run(launch: LaunchArgs) -> Result<()> {
              secret, --secret-file gives it to a peer"
         );
     }
-    let hostname = launch.hostname.clone().unwrap_or_else(node::own_hostname);
-    let resolv_conf = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
-    let mut names = host_names::likely(&hostname, &launch.peers, &launch.mesh.dns_name().to_string(), &resolv_conf);
-    names.extend(host_names::likely(&node::own_hostname(), &[], "localhost", &resolv_conf));
-    names.extend(launch.access.allow_host);
-    let discovery = launch.mesh.discovery(launch.peers, format!("scope-{hostname}"))?;
-    let config = node::Config {
-        state_dir: state_dir.clone(),
-        hostname: launch.hostname,
-        probes,
-        access: node::Access { host_names: names, trusted_proxies: launch.access.trusted_proxy },
-        control,
-        mesh: node::Membership::Peers(node::MeshConfig {
-            listen: launch.mesh.mesh_addr,
-            advertise: launch.mesh.advertise_addr,
-            secret,
-            discovery,
-        }),
-        demo: launch.demo,
-        version: env!("CARGO_PKG_VERSION"),
-    };
-    // Only `scope doctor` reads the arguments, and it works without them too.
-    let arguments = GivenFlags::read(std::env::args_os(), &["secret"]).unwrap_or_default().arguments;
-    serve(config, listener, arguments, |peer| async move {
-        if let Err(error) = announcement.print_urls(address) {
-            warn!(error = format!("{error:#}"), "cannot print the address of the map");
-        }
-        if let Err(error) = announcement.print_logins(&peer, address).await {
-            warn!(error = format!("{error:#}"), "cannot create a login link");
-        }
+    Ok(node::MeshConfig {
+        listen: launch.mesh.mesh_addr.clone(),
+        advertise: launch.mesh.advertise_addr.clone(),
+        secret,
+        discovery: launch.mesh.discovery(launch.peers.clone(), format!("scope-{hostname}"))?,
     })
-    .await
 }
 
-/// Runs a peer until SIGINT or SIGTERM. Calls `greet` when the peer serves the map. `arguments` go into the [`RunFile`].
+/// Runs a peer until SIGINT or SIGTERM. When the peer works, calls `greet` with the address of its page, if it has one.
+/// `arguments` go into the [`RunFile`].
 pub(crate) async fn serve<Greeting>(
     config: node::Config,
-    listener: TcpListener,
+    listener: Option<TcpListener>,
     arguments: Vec<String>,
-    greet: impl FnOnce(LocalPeer) -> Greeting,
+    greet: impl FnOnce(LocalPeer, Option<SocketAddr>) -> Greeting,
 ) -> Result<()>
 where
     Greeting: Future<Output = ()> + Send + 'static,
 {
-    let address = listener.local_addr().context("cannot read the address of the HTTP listener")?;
+    let address = listener.as_ref().map(TcpListener::local_addr).transpose();
+    let address = address.context("cannot read the address of the HTTP listener")?;
+    let uses_service = matches!(config.mesh, Membership::Service(_));
     let state_dir = config.state_dir.clone();
     let stop = CancellationToken::new();
     tokio::spawn(stop_on_signal(stop.clone())?);
     tokio::spawn(memory::return_freed());
     let mut guard = None;
-    node::run(config, Some(listener), stop, |peer| {
-        info!(%peer, %address, "serving");
+    node::run(config, listener, stop, |peer| {
+        info!(%peer, address = address.map(display), "serving");
         let local_peer = LocalPeer::in_state_dir(state_dir.path());
-        match RunFile::write(state_dir, address, arguments) {
+        match RunFile::write(state_dir, address, uses_service, arguments) {
             Ok(written) => guard = Some(written),
             Err(error) => warn!(
                 error = format!("{error:#}"),
@@ -153,7 +168,7 @@ where
         }
         // The greeting follows the run file, because people and scripts may run the next command as soon as they see it. The task ends
         // with the peer at the latest.
-        drop(tokio::spawn(greet(local_peer)));
+        drop(tokio::spawn(greet(local_peer, address)));
         if let Err(error) = systemd::report_ready() {
             warn!(%error, "cannot tell systemd that this peer works, so systemd will stop it");
         }

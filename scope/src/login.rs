@@ -33,17 +33,20 @@ pub(crate) fn login(args: &LoginArgs) -> Result<()> {
 }
 
 fn new(args: &NewLoginArgs) -> Result<()> {
-    match args.key.read()? {
-        Some(key) => signed_by_operator(args, &key),
-        None if args.token => token_of_this_host(args),
-        None => {
-            let run = args.running.find()?;
-            let peer = LocalPeer::in_state_dir(&args.running.state_dir()?);
-            let lines = block_on(login_links(&peer, run.http_addr, args.level, args.expires))?;
-            print_line("Open one of these links in a browser to log in. Each works once, within 24 hours:")?;
-            lines.iter().try_for_each(print_line)
-        }
+    if let Some(key) = args.key.read()? {
+        return signed_by_operator(args, &key);
     }
+    let address = args.running.find()?.http_addr.context(
+        "this host has no web page, because it reports to a hosted service: `scope tenant invite` on the service creates a link \
+         to the map, and `scope open` controls hosts",
+    )?;
+    let peer = LocalPeer::in_state_dir(&args.running.state_dir()?);
+    if args.token {
+        return token_of_this_host(args, &peer);
+    }
+    let lines = block_on(login_links(&peer, address, args.level, args.expires))?;
+    print_line("Open one of these links in a browser to log in. Each works once, within 24 hours:")?;
+    lines.iter().try_for_each(print_line)
 }
 
 /// Prints a login that the operator key signs. This needs no peer.
@@ -78,14 +81,13 @@ fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
 }
 
 /// Prints a token that only this host accepts.
-fn token_of_this_host(args: &NewLoginArgs) -> Result<()> {
+fn token_of_this_host(args: &NewLoginArgs, peer: &LocalPeer) -> Result<()> {
     #[derive(Deserialize)]
     struct Answer {
         token: String,
     }
-    let peer = LocalPeer::find(&args.running)?;
     let (id, Answer { token }) = block_on(async {
-        let LoginCode { code, id, .. } = LoginCode::create(&peer, args.level, args.expires).await?;
+        let LoginCode { code, id, .. } = LoginCode::create(peer, args.level, args.expires).await?;
         Ok((id, peer.post("/api/login", json!({ "code": code })).await?))
     })?;
     print_id(id);

@@ -31,6 +31,7 @@ mod run_file;
 mod secret;
 mod secret_file;
 mod serve;
+mod service_connection;
 mod size;
 mod status;
 mod stdout;
@@ -46,14 +47,13 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use anyhow::Result;
-use clap::Parser;
 
 use args::{Cli, CliCommand, SecretCommand};
 use printable::escaped_lines;
 
 fn main() -> ExitCode {
     name_service::use_only_built_in_sources();
-    let command = Cli::parse().command;
+    let command = Cli::read(std::env::args_os()).unwrap_or_else(|error| error.exit()).command;
     // `scope exec` returns the exit code of its command, which is often 1. So errors of scope itself have another exit
     // code.
     let failed = if matches!(command, CliCommand::Exec(_)) { ExitCode::from(exec::FAILED) } else { ExitCode::FAILURE };
@@ -78,7 +78,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Status(wanted) => status::status(&wanted)?,
         CliCommand::Doctor(launch) => return doctor::doctor(&launch),
         CliCommand::Login(login) => login::login(&login)?,
-        CliCommand::Open(open) => open::open(open)?,
+        CliCommand::Open(open) => open::open(*open)?,
         CliCommand::Ps(wanted) => ps::ps(&wanted)?,
         CliCommand::Edges(wanted) => edges::edges(&wanted)?,
         CliCommand::Logs(wanted) => logs::logs(&wanted)?,

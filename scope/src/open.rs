@@ -2,6 +2,8 @@
 //!
 //! This starts a peer that does not observe this machine and accepts no connections from others. It has the operator
 //! key, and signs each request of the browser for its target host. So the key does not leave this machine.
+//!
+//! With a service token, the peer gets the map from a hosted service. The service relays the requests to the hosts, but cannot read them.
 
 mod browser;
 
@@ -10,7 +12,8 @@ use std::time::Duration;
 
 use access::Level;
 use anyhow::{Context, Result};
-use node::{ControlConfig, discovery};
+use node::service::UplinkRole;
+use node::{ControlConfig, Membership, discovery};
 use tokio::net::TcpListener;
 use tracing::level_filters::LevelFilter;
 use tracing::warn;
@@ -22,6 +25,7 @@ use crate::log;
 use crate::login::LoginCode;
 use crate::map_address::local_url;
 use crate::run_file::RunFile;
+use crate::service_connection::ServiceConnection;
 use crate::stdout::print_line;
 
 /// Time until the login of the browser ends. The peer usually ends earlier.
@@ -35,6 +39,8 @@ pub(crate) fn open(args: OpenArgs) -> Result<()> {
 
 async fn run(args: OpenArgs) -> Result<()> {
     let operator = args.key.read()?;
+    let service = args.service.config(UplinkRole::Viewer)?;
+    let uses_service = service.is_some();
     let running = unused(args.running)?;
     let state_dir = running.create_state_dir()?;
     let listener = listen().await.context("cannot listen on this machine")?;
@@ -53,18 +59,27 @@ async fn run(args: OpenArgs) -> Result<()> {
             proxy_login: None,
             operator: operator.clone(),
         },
-        mesh: node::Membership::Peers(node::MeshConfig {
-            listen: Vec::new(),
-            advertise: Vec::new(),
-            secret: operator.map(|key| key.join_secret().clone()),
-            discovery: discovery::Config { peers: args.hosts, dns: None },
-        }),
+        mesh: match service {
+            Some(service) => Membership::Service(service),
+            None => Membership::Peers(node::MeshConfig {
+                listen: Vec::new(),
+                advertise: Vec::new(),
+                secret: operator.map(|key| key.join_secret().clone()),
+                discovery: discovery::Config { peers: args.hosts, dns: None },
+            }),
+        },
         demo: None,
         version: env!("CARGO_PKG_VERSION"),
     };
     let opens_browser = !args.no_browser;
-    serve(config, listener, Vec::new(), move |peer| async move {
-        if let Err(error) = greet(&peer, address, opens_browser, &running.command("login")).await {
+    serve(config, Some(listener), Vec::new(), move |peer, _| async move {
+        let greeting = async {
+            if uses_service {
+                ServiceConnection::after_first_attempt(&peer).await?.print()?;
+            }
+            greet(&peer, address, opens_browser, &running.command("login")).await
+        };
+        if let Err(error) = greeting.await {
             warn!(error = format!("{error:#}"), "cannot open the map");
         }
     })

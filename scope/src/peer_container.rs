@@ -3,6 +3,8 @@
 //! - `image.rs`: the image, which contains only this program.
 //! - `options.rs`: the options of the container. `scope command` prints them.
 //! - `daemon.rs`: the daemon of the container runtime. `scope stop` uses it too.
+//! - `readiness.rs`: the test whether the new peer works.
+//! - `service.rs`: the proxy and the certificates for a hosted service.
 //! - `upgrade.rs`: the replacement of an older container.
 //!
 //! All paths are the same in the container and on the host, and the container has the pids of the host. So the other commands
@@ -11,25 +13,19 @@
 mod daemon;
 mod image;
 mod options;
+mod readiness;
+mod service;
 mod upgrade;
 
 use std::borrow::Cow;
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
-use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use http_body_util::Empty;
-use hyper::Request;
-use hyper::body::Bytes;
-use hyper::client::conn::http1;
-use hyper::header::HOST;
-use hyper_util::rt::TokioIo;
 use node::state_dir::StateDir;
-use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::announcement::Announcement;
 use crate::args::{GivenFlags, LaunchArgs};
@@ -37,11 +33,13 @@ use crate::launch::listen;
 use crate::local_peer::{LocalPeer, block_on};
 use crate::printable::escaped_lines;
 use crate::run_file::RunFile;
+use crate::secret_file::shown;
 use crate::stdout::print_line;
 
 use daemon::{ContainerDaemon, FoundContainer, RuntimeSocket};
 use image::PeerImage;
 use options::{ContainerOptions, RESERVED_PORTS};
+use readiness::PeerEndpoint;
 use upgrade::{ContainerUpgrade, secret_file};
 
 pub(crate) use daemon::{container_of, container_without_map};
@@ -49,37 +47,43 @@ pub(crate) use daemon::{container_of, container_without_map};
 /// Name of the container. Weave Scope used the same name, and the map recognises it as a system container.
 const NAME: &str = "weavescope";
 
-/// Maximum time until the peer serves the map.
+/// Maximum time until the peer works.
 const READY_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Maximum time of one attempt to reach the peer.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Interval between two attempts to reach the peer.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Flags that the container does not get, or gets with another value.
-const OMITTED: [&str; 4] = ["container", "detach", "secret", "state_dir"];
+const OMITTED: [&str; 7] = ["container", "detach", "operator", "secret", "service_proxy", "service_token", "state_dir"];
 
-/// Starts the container, and returns when its peer serves the map.
+/// Starts the container, and returns when its peer works.
 pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
     ensure!(launch.http_addr.port() != 0, "a container needs a fixed port: choose one with --http-addr");
     let socket = RuntimeSocket::find(launch.docker_host.as_deref())?;
     let daemon = ContainerDaemon::at(&socket.path)?;
     let image = PeerImage::of_this_program()?;
     let state_dir = std::path::absolute(launch.running.state_dir_of_root())?;
-    let (mut flags, secret_file) = (flags()?, secret_file(image.name()));
-    if launch.mesh.secret_text().is_some() {
-        flags.arguments.insert(0, format!("--secret-file={}", state_dir.join(&secret_file).display()));
+    let (mut flags, secret_file) = (flags(launch)?, secret_file(image.name()));
+    let secret = secret_text(launch);
+    if let Some((file_flag, _)) = secret {
+        flags.arguments.insert(0, format!("{file_flag}={}", state_dir.join(&secret_file).display()));
     }
+    let peer = LocalPeer::in_state_dir(&state_dir);
+    let endpoint = if let Some(address) = launch.page() {
+        PeerEndpoint::Page(address)
+    } else {
+        StateDir::create(&state_dir)
+            .context("a host of a service answers only in its state directory: use `sudo scope`")?;
+        PeerEndpoint::Socket(peer.clone())
+    };
     let options = ContainerOptions::new(launch, flags, &socket, image.name())?;
     block_on(async {
         daemon.refuse_rootless().await?;
         let upgrade = ContainerUpgrade { daemon: &daemon, socket: &socket, state_dir: &state_dir, image: image.name() };
-        let old = upgrade.settle(launch.http_addr).await?;
+        let old = upgrade.settle(&endpoint).await?;
         check_not_running(launch, &image, old.as_ref()).await?;
         let started = async {
-            prepare_state_dir(&state_dir, &secret_file, launch.mesh.secret_text())?;
+            prepare_state_dir(&state_dir, &secret_file, secret.map(|(_, text)| text))?;
             if !daemon.has_image(image.name()).await? {
                 progress(&format!("Creating the image {} from this program", image.name()));
                 daemon.create_image(&image).await?;
@@ -89,17 +93,14 @@ pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
             }
             progress(&format!("Starting the container {NAME}"));
             daemon.start(NAME, options.into_request()).await?;
-            wait_until_serving(&daemon, launch.http_addr).await
+            wait_until_serving(&daemon, &endpoint).await
         };
         match started.await {
             Ok(()) => upgrade.complete().await,
             Err(reason) => Err(upgrade.undo(reason).await),
         }
     })?;
-    let announcement = Announcement::new(launch);
-    announcement.print_urls(launch.http_addr)?;
-    let peer = LocalPeer::in_state_dir(&state_dir);
-    block_on(announcement.print_logins(&peer, launch.http_addr))?;
+    block_on(Announcement::new(launch).print(&peer, launch.page()))?;
     print_line(format_args!(
         "`{} logs {NAME}` prints the log. Stop the peer with `sudo {}`.",
         socket.program(),
@@ -109,10 +110,16 @@ pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
 
 /// Prints the commands that create the image and start the container.
 pub(crate) fn print_commands(launch: &LaunchArgs) -> Result<()> {
-    ensure!(launch.mesh.secret_text().is_none(), "this command prints no secrets: use --secret-file");
+    if let Some((file_flag, _)) = secret_text(launch) {
+        bail!("this command prints no secrets: use {file_flag}");
+    }
     let socket = RuntimeSocket::find(launch.docker_host.as_deref())?;
     let image = PeerImage::of_this_program()?;
-    let options = ContainerOptions::new(launch, flags()?, &socket, image.name())?;
+    let options = ContainerOptions::new(launch, flags(launch)?, &socket, image.name())?;
+    ensure!(
+        !options.has_proxy_password(),
+        "this command prints no secrets: give the proxy without its password, and add the password to the printed command"
+    );
     let program = socket.program();
     let quoted = |words: Vec<String>| words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
     print_line(format_args!("{} | {program} import - {}", quoted(image.tar_command()?), image.name()))?;
@@ -129,13 +136,21 @@ fn quoted(word: &str) -> Cow<'_, str> {
     format!("'{}'", word.replace('\'', r"'\''")).into()
 }
 
+/// The secret or the service token, if it is given as a text, and the flag that reads it from a file instead.
+fn secret_text(launch: &LaunchArgs) -> Option<(&'static str, &str)> {
+    let secret = launch.mesh.secret_text().map(|text| ("--secret-file", text));
+    secret.or_else(|| Some(("--service-token-file", launch.service.connection.token_text()?)))
+}
+
 /// The flags for the peer in the container.
-fn flags() -> Result<GivenFlags> {
-    let flags = GivenFlags::read(std::env::args_os(), &OMITTED)?;
+fn flags(launch: &LaunchArgs) -> Result<GivenFlags> {
+    let mut flags = GivenFlags::read(std::env::args_os(), &OMITTED)?;
+    // The container gets the text of the public key, so that it needs no file.
+    flags.arguments.extend(launch.service.operator()?.map(|key| format!("--operator={key}")));
     for path in &flags.paths {
         // A user with access to the container runtime may have no permission to see the file. Then the runtime checks it.
         let is_missing = fs::metadata(path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
-        ensure!(!is_missing, "{} does not exist", path.display());
+        ensure!(!is_missing, "{} does not exist", shown(path));
     }
     Ok(flags)
 }
@@ -151,7 +166,7 @@ fn prepare_state_dir(path: &Path, secret_file: &str, secret: Option<&str>) -> Re
     let state_dir = StateDir::create(path)?;
     let Some(secret) = secret else { return Ok(state_dir.remove(secret_file)?) };
     let stored = state_dir.write(secret_file, 0o600, secret.as_bytes());
-    stored.context("cannot store the secret for the container: use --secret-file")
+    stored.context("cannot store the secret for the container: use --secret-file or --service-token-file")
 }
 
 /// # Errors
@@ -171,9 +186,10 @@ async fn check_not_running(launch: &LaunchArgs, image: &PeerImage, old: Option<&
     if let Ok(Some(run)) = RunFile::find(&launch.running.state_dir_of_root()) {
         bail!("already running, process {}: stop it with `sudo {}`", run.pid, launch.running.command("stop"));
     }
-    match listen(launch.http_addr).await {
+    let Some(address) = launch.page() else { return Ok(()) };
+    match listen(address).await {
         // Only root may use this port, and the peer in the container is root.
-        Err(_) if RESERVED_PORTS.contains(&launch.http_addr.port()) && !rustix::process::geteuid().is_root() => Ok(()),
+        Err(_) if RESERVED_PORTS.contains(&address.port()) && !rustix::process::geteuid().is_root() => Ok(()),
         listener => listener.map(drop),
     }
 }
@@ -182,36 +198,21 @@ async fn check_not_running(launch: &LaunchArgs, image: &PeerImage, old: Option<&
 ///
 /// # Errors
 /// If the peer has ended or needs too long. The error contains the end of its log.
-async fn wait_until_serving(daemon: &ContainerDaemon, address: SocketAddr) -> Result<()> {
+async fn wait_until_serving(daemon: &ContainerDaemon, endpoint: &PeerEndpoint) -> Result<()> {
     let deadline = Instant::now() + READY_TIMEOUT;
     loop {
         let container = daemon.find(NAME).await?.context("somebody has removed the container")?;
         let has_ended = !container.is_running || container.restarts > 0;
-        if !has_ended && answers(address).await {
+        if !has_ended && endpoint.answers().await {
             return Ok(());
         }
         if has_ended || Instant::now() > deadline {
-            let problem = if has_ended { "ended at once" } else { "does not serve the map" };
+            let problem = if has_ended { "ended at once" } else { "does not answer" };
             let log = daemon.last_log_lines(NAME).await.unwrap_or_else(|error| format!("{error:#}"));
             bail!("the peer in the container {problem}:\n{}", escaped_lines(&log));
         }
         sleep(LOOK_EVERY).await;
     }
-}
-
-/// Whether a peer serves the map at this address, and answers soon.
-async fn answers(address: SocketAddr) -> bool {
-    matches!(timeout(ATTEMPT_TIMEOUT, is_serving(address)).await, Ok(Ok(true)))
-}
-
-/// Whether a peer serves the map at this address. The kernel connects an unspecified address to this machine.
-async fn is_serving(address: SocketAddr) -> Result<bool> {
-    let stream = TcpStream::connect(address).await?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    // The task ends with the connection. If the connection fails, so does the request.
-    tokio::spawn(connection);
-    let request = Request::get("/healthz").header(HOST, "localhost").body(Empty::<Bytes>::new())?;
-    Ok(sender.send_request(request).await?.status().is_success())
 }
 
 /// Prints the next step to standard error, because standard output contains only the result.

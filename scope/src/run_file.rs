@@ -1,4 +1,4 @@
-//! The run file, which tells `scope stop` and `scope status` which peer runs. It exists while the peer serves the map.
+//! The run file, which tells `scope stop` and `scope status` which peer runs. It exists while the peer works.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -22,9 +22,13 @@ pub(crate) struct RunFile {
     /// Start time of the process in clock ticks since boot. The kernel reuses pids, so the pid alone does not identify the
     /// process.
     pub(crate) start: u64,
-    /// Address of the map.
-    pub(crate) http_addr: SocketAddr,
-    /// The arguments of `scope launch`, including those from the environment. The text of a secret is left out.
+    /// Address of the map. A host of a service has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) http_addr: Option<SocketAddr>,
+    /// Whether the peer is connected to a hosted service instead of other peers.
+    #[serde(default)]
+    pub(crate) uses_service: bool,
+    /// The arguments of `scope launch`, including those from the environment. Texts that can contain a secret are left out.
     #[serde(default)]
     pub(crate) arguments: Vec<String>,
 }
@@ -40,11 +44,12 @@ impl RunFile {
     /// Writes the run file of this process, which serves the map on `http_addr`. Dropping the guard removes the file.
     pub(crate) fn write(
         state_dir: StateDir,
-        http_addr: SocketAddr,
+        http_addr: Option<SocketAddr>,
+        uses_service: bool,
         arguments: Vec<String>,
     ) -> Result<RunFileGuard, StateDirError> {
         let pid = rustix::process::getpid().as_raw_nonzero().get();
-        let run = Self { pid, start: start_time(pid).unwrap_or(0), http_addr, arguments };
+        let run = Self { pid, start: start_time(pid).unwrap_or(0), http_addr, uses_service, arguments };
         state_dir.write(FILE, 0o600, &serde_json::to_vec(&run).expect("plain data"))?;
         Ok(RunFileGuard(state_dir))
     }
@@ -94,9 +99,9 @@ mod tests {
     fn a_run_file_counts_only_while_its_process_runs() {
         let dir = tempfile::tempdir().expect("a directory");
         assert_eq!(RunFile::find(dir.path()).expect("no file is no error"), None);
-        let address = SocketAddr::from(([127, 0, 0, 1], 4040));
+        let address = Some(SocketAddr::from(([127, 0, 0, 1], 4040)));
         let state_dir = StateDir::create(dir.path()).expect("a directory of this user");
-        let guard = RunFile::write(state_dir, address, Vec::new()).expect("writes");
+        let guard = RunFile::write(state_dir, address, false, Vec::new()).expect("writes");
         let run = RunFile::find(dir.path()).expect("reads").expect("this process runs");
         assert_eq!((run.http_addr, run.process().is_some()), (address, true));
 
@@ -116,7 +121,7 @@ mod tests {
     fn a_run_file_that_another_user_may_have_written_is_an_error() {
         let dir = tempfile::tempdir().expect("a directory");
         let state_dir = StateDir::create(dir.path()).expect("a directory of this user");
-        let _guard = RunFile::write(state_dir, SocketAddr::from(([127, 0, 0, 1], 4040)), Vec::new()).expect("writes");
+        let _guard = RunFile::write(state_dir, None, true, Vec::new()).expect("writes");
         fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).expect("the owner may change the mode");
         let error = RunFile::find(dir.path()).expect_err("others can write to the directory");
         assert!(error.to_string().contains("chmod go-w"), "{error}");

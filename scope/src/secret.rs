@@ -113,7 +113,10 @@ mod tests {
         let dir = parent.path().join("new/keys");
         new_files(&dir).expect("new files");
         let key = secret_file::operator_key(&dir.join(OPERATOR_FILE)).expect("an operator key");
-        assert_eq!(&secret_file::join_secret(&dir.join(JOIN_FILE)).expect("a secret"), key.join_secret());
+        assert_eq!(
+            &secret_file::shared_secret::<ClusterSecret>(&dir.join(JOIN_FILE)).expect("a secret"),
+            key.join_secret()
+        );
         assert_eq!(fs::read_to_string(dir.join(PUBLIC_FILE)).expect("the file").parse(), Ok(key.public()));
         for name in [JOIN_FILE, OPERATOR_FILE] {
             let mode = fs::metadata(dir.join(name)).expect("the file").permissions().mode();

@@ -4,17 +4,21 @@ use std::fs::File;
 use std::io::Read as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::str::FromStr;
 
 use anyhow::{Result, ensure};
 use node::probe::secrets::masked;
-use node::secret::{ClusterSecret, OperatorKey};
+use node::secret::{OperatorKey, OperatorPublicKey};
 use tracing::warn;
 
 /// Maximum number of bytes that are read from a file.
 const BYTES_MAX: u64 = 4096;
 
-/// Reads the secret of a mesh. Logs a warning if other users can read the file.
-pub(crate) fn join_secret(path: &Path) -> Result<ClusterSecret> {
+/// Reads a secret that all hosts have: the secret of a mesh, or a service token. Logs a warning if other users can read the file.
+pub(crate) fn shared_secret<Secret>(path: &Path) -> Result<Secret>
+where
+    Secret: FromStr<Err: std::error::Error + Send + Sync + 'static>,
+{
     let (text, mode) = read(path)?;
     if is_readable_by_others(mode) {
         warn!(file = %path.display(), mode = format!("{mode:04o}"), "others can read the secret: run chmod 600");
@@ -35,6 +39,11 @@ pub(crate) fn operator_key(path: &Path) -> Result<OperatorKey> {
         path.display()
     );
     Ok(key)
+}
+
+/// Reads the public half of an operator key.
+pub(crate) fn public_key(path: &Path) -> Result<OperatorPublicKey> {
+    Ok(read(path)?.0.parse()?)
 }
 
 /// A path for an error message. People sometimes give a secret where a path is expected, so secrets are masked.

@@ -38,7 +38,10 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
     }
     print_line(format_args!("scope {} on {}, process {}", text(&about, "version"), text(&about, "hostname"), run.pid))?;
     print_line(format_args!("peer   {}", text(&about, "id")))?;
-    print_line(format_args!("map    {}", urls(run.http_addr).join(" ")))?;
+    match run.http_addr {
+        Some(address) => print_line(format_args!("map    {}", urls(address).join(" ")))?,
+        None => print_line("map    on the service; this host has no page")?,
+    }
     let mesh = match serde_json::from_value::<MeshReport>(peers) {
         Ok(peers) => mesh::lines(&peers),
         Err(_) => vec!["mesh   unknown: the running peer has another version than this program; restart it".to_owned()],

@@ -1,6 +1,7 @@
 //! `scope install` and `scope uninstall`: a systemd service that runs `scope launch` at each boot. [`report_ready`] is the part of
 //! `scope launch` that talks to systemd.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
@@ -11,8 +12,11 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::args::{InstallArgs, SYSTEM_STATE_DIR, UninstallArgs};
+use crate::local_peer::{LocalPeer, block_on};
 use crate::question::agrees;
 use crate::run_file::RunFile;
+use crate::secret_file::shown;
+use crate::service_connection::ServiceConnection;
 use crate::stdout::print_line;
 
 /// The service of the Debian package. `scope install` changes only the command.
@@ -54,9 +58,14 @@ pub(crate) fn install(args: &InstallArgs) -> Result<()> {
         return print_line("Nothing has changed.");
     }
     fs::write(SERVICE_FILE, service).with_context(|| format!("cannot write {SERVICE_FILE}"))?;
-    // `restart` returns when the peer serves the map.
+    // `restart` returns when the peer works.
     for arguments in [&["daemon-reload"][..], &["enable", NAME], &["restart", NAME]] {
         systemctl(arguments)?;
+    }
+    if args.service.connection.has_token() {
+        let peer = LocalPeer::in_state_dir(Path::new(SYSTEM_STATE_DIR));
+        block_on(ServiceConnection::after_first_attempt(&peer))?.print()?;
+        return print_line("Started scope. `sudo scope status` prints its state, `journalctl -u scope` the log.");
     }
     print_line("Started scope. `sudo scope status` prints the address of the map, `journalctl -u scope` the log.")
 }
@@ -79,7 +88,7 @@ pub(crate) fn uninstall(args: &UninstallArgs) -> Result<()> {
     ))
 }
 
-/// Tells systemd that this peer serves the map (sd_notify(3)). Does nothing if systemd has not started it.
+/// Tells systemd that this peer works (sd_notify(3)). Does nothing if systemd has not started it.
 pub(crate) fn report_ready() -> io::Result<()> {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return Ok(()) };
     UnixDatagram::unbound()?.send_to(b"READY=1", socket).map(drop)
@@ -88,21 +97,47 @@ pub(crate) fn report_ready() -> io::Result<()> {
 /// The command of the service.
 fn command(program: &Path, args: &InstallArgs) -> Result<String> {
     let mut words = vec![quoted(program)?, "launch".to_owned()];
-    if let Some(file) = &args.secret_file {
+    let connection = &args.service.connection;
+    ensure!(
+        connection.token_text().is_none(),
+        "every user can read {SERVICE_FILE}: put the token into a file, and use --service-token-file"
+    );
+    ensure!(
+        !connection.service_proxy.as_ref().is_some_and(|proxy| proxy.contains('@')),
+        "every user can read {SERVICE_FILE}: put a proxy with a password into /etc/default/scope, as SCOPE_SERVICE_PROXY=URL, \
+         and run `chmod 600 /etc/default/scope`"
+    );
+    let files = [
+        ("--secret-file", &args.secret_file),
+        ("--service-token-file", &connection.service_token_file),
+        ("--service-ca", &connection.service_ca),
+    ];
+    for (flag, file) in files {
+        let Some(file) = file else { continue };
         // The service starts in another directory.
-        let file = fs::canonicalize(file).with_context(|| format!("--secret-file {}", file.display()))?;
-        words.extend(["--secret-file".to_owned(), quoted(&file)?]);
+        let file = fs::canonicalize(file).with_context(|| format!("{flag} {}", shown(file)))?;
+        words.extend([flag.to_owned(), quoted(&file)?]);
+    }
+    let texts = [
+        ("--service-proxy", connection.service_proxy.clone()),
+        ("--operator", args.service.operator()?.map(|key| key.to_string())),
+        ("--service-redact", args.service.redacted()),
+    ];
+    for (flag, text) in texts {
+        let Some(text) = text else { continue };
+        words.extend([flag.to_owned(), quoted(&text)?]);
     }
     // systemd would replace the `%e` in `fe80::1%eth0`.
     words.extend(args.peers.iter().map(|peer| peer.to_string().replace('%', "%%")));
     Ok(words.join(" "))
 }
 
-/// A path as one word of a command in a service (systemd.service(5), "Command lines").
-fn quoted(path: &Path) -> Result<String> {
-    let text = path.to_str().filter(|text| !text.contains(char::is_control));
-    let text = text.with_context(|| format!("a service cannot use the path {}: rename it", path.display()))?;
-    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-+".contains(&byte)) {
+/// A path or another text as one word of a command in a service (systemd.service(5), "Command lines").
+fn quoted(word: impl AsRef<OsStr>) -> Result<String> {
+    let word = word.as_ref();
+    let text = word.to_str().filter(|text| !text.contains(char::is_control));
+    let text = text.with_context(|| format!("a service cannot use {}: rename it", word.display()))?;
+    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-+,:".contains(&byte)) {
         return Ok(text.to_owned());
     }
     let escaped = text.replace('\\', r"\\").replace('"', "\\\"").replace('%', "%%").replace('$', "$$");
@@ -149,17 +184,19 @@ fn systemctl(arguments: &[&str]) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::args::{Cli, CliCommand};
 
-    fn args(peers: &[&str], secret_file: Option<PathBuf>) -> InstallArgs {
-        let peers = peers.iter().map(|peer| peer.parse().expect("a peer")).collect();
-        InstallArgs { peers, secret_file, print: false, yes: false }
+    fn args(arguments: &[&str]) -> InstallArgs {
+        match Cli::read([&["scope", "install"], arguments].concat()).expect("valid arguments").command {
+            CliCommand::Install(args) => *args,
+            _ => panic!("not an install"),
+        }
     }
 
     #[test]
     fn the_service_runs_this_program_with_the_given_peers() {
         assert_eq!(SERVICE.matches(COMMAND).count(), 1);
-        let command =
-            |peers: &[&str]| command(Path::new("/usr/local/bin/scope"), &args(peers, None)).expect("a command");
+        let command = |peers: &[&str]| command(Path::new("/usr/local/bin/scope"), &args(peers)).expect("a command");
         assert_eq!(command(&[]), "/usr/local/bin/scope launch");
         assert_eq!(command(&["db1", "2001:db8::1"]), "/usr/local/bin/scope launch db1:4030 [2001:db8::1]:4030");
         assert_eq!(command(&["fe80::1%eth0"]), "/usr/local/bin/scope launch [fe80::1%%eth0]:4030");
@@ -170,7 +207,8 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("100% $secret \"key\"");
         fs::write(&file, "").expect("a new file");
-        let command = command(Path::new("/usr/bin/scope"), &args(&[], Some(file))).expect("a command");
+        let args = args(&["--secret-file", file.to_str().expect("UTF-8")]);
+        let command = command(Path::new("/usr/bin/scope"), &args).expect("a command");
         assert!(command.ends_with(r#"/100%% $$secret \"key\"""#), "{command}");
         assert!(command.starts_with("/usr/bin/scope launch --secret-file \"/"), "{command}");
         quoted(Path::new("/a\nExecStart=/b")).expect_err("a line break would start another setting");

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, CommandFactory as _};
 
-use super::Cli;
+use super::{Cli, parse};
 
 /// The flags and other arguments that were set on the command line or by environment variables.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl GivenFlags {
     /// If the command line is invalid, or if a value is not UTF-8.
     pub(crate) fn read(command_line: impl IntoIterator<Item = OsString>, omitted: &[&str]) -> Result<Self> {
         let command = Cli::command();
-        let matches = command.clone().try_get_matches_from(command_line)?;
+        let matches = parse::matches(command_line)?;
         let (subcommand, matches) = matches.subcommand().context("a subcommand is missing")?;
         let subcommand = command.find_subcommand(subcommand).expect("clap knows the subcommand that it has found");
         Self::of(subcommand, matches, omitted)

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use access::Level;
 use anyhow::{Context, Result, ensure};
 use clap::builder::FalseyValueParser;
-use clap::{Args, Parser as _, ValueEnum};
+use clap::{Args, ValueEnum};
 use node::discovery::PeerAddress;
 use node::probe::connections::ConnectionSources;
 use node::probe::cri;
@@ -16,6 +16,7 @@ use node::{DEMO_CONTAINERS_MAX, ProbeConfig, services_file};
 use super::control::ControlArgs;
 use super::mesh::MeshArgs;
 use super::running_peer::RunningPeerArgs;
+use super::service::ServiceHostArgs;
 use super::web_page::AccessArgs;
 use super::{Cli, CliCommand};
 
@@ -50,6 +51,10 @@ pub(crate) struct LaunchArgs {
     pub(crate) mesh: MeshArgs,
 
     #[command(flatten)]
+    pub(crate) service: ServiceHostArgs,
+
+    // The heading applies to all further flags.
+    #[command(flatten, next_help_heading = "This host")]
     pub(crate) running: RunningPeerArgs,
 
     /// Name of this host on the map [default: the host name of this machine]
@@ -120,7 +125,7 @@ pub(crate) struct LaunchArgs {
 
     /// Run in the background; the log is scope.log in the state directory
     ///
-    /// The command returns when the map can be opened. `scope stop` stops the peer.
+    /// The command returns when the peer works. `scope stop` stops the peer.
     // `--detach` has no environment variable, because the background peer would inherit it and start yet another peer.
     #[arg(long)]
     pub(crate) detach: bool,
@@ -138,7 +143,7 @@ impl LaunchArgs {
     /// Parses the arguments of an earlier `scope launch`. `None` if this version does not accept them.
     pub(crate) fn from_arguments(arguments: &[String]) -> Option<Self> {
         let command_line = ["scope", "launch"].into_iter().chain(arguments.iter().map(String::as_str));
-        match Cli::try_parse_from(command_line).ok()?.command {
+        match Cli::read(command_line).ok()?.command {
             CliCommand::Launch(launch) => Some(launch.adapted_to_demo()),
             _ => None,
         }
@@ -152,6 +157,11 @@ impl LaunchArgs {
             self.mesh.isolate();
         }
         self
+    }
+
+    /// The address of the web page. A host of a service has none.
+    pub(crate) fn page(&self) -> Option<SocketAddr> {
+        (!self.service.connection.has_token()).then_some(self.http_addr)
     }
 
     /// The configuration of the probes. `None` if this host is not observed.
@@ -178,7 +188,7 @@ impl LaunchArgs {
             sources: ConnectionSources { ebpf: !self.no_ebpf, conntrack: !self.no_conntrack },
             names: !self.no_names,
             services: services.unwrap_or_default(),
-            redaction: node::Redaction::default(),
+            redaction: self.service.redaction(),
         }))
     }
 }

@@ -11,6 +11,7 @@ use super::key::KeyArgs;
 use super::launch::host_name;
 use super::level::level;
 use super::running_peer::RunningPeerArgs;
+use super::service::{self, ServiceArgs};
 use super::time::duration;
 
 /// Flags of `scope login`.
@@ -83,7 +84,7 @@ pub(crate) struct RevokeArgs {
 #[derive(Debug, Args)]
 pub(crate) struct OpenArgs {
     /// A host of the mesh: name or address, with or without a port [default port: 4030]
-    #[arg(value_name = "HOST", required = true)]
+    #[arg(value_name = "HOST", required_unless_present = service::TOKEN)]
     pub(crate) hosts: Vec<PeerAddress>,
 
     /// Do not open a browser, only print the link
@@ -95,6 +96,9 @@ pub(crate) struct OpenArgs {
 
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
+
+    #[command(flatten)]
+    pub(crate) service: ServiceArgs,
 }
 
 /// Default time until a login expires, as in `--expires`.

@@ -92,7 +92,7 @@ impl MeshArgs {
         let Some(path) = &self.secret_file else {
             return self.secret.as_deref().map(str::parse).transpose().context("--secret or $SCOPE_SECRET");
         };
-        secret_file::join_secret(path).with_context(|| format!("--secret-file {}", path.display())).map(Some)
+        secret_file::shared_secret(path).with_context(|| format!("--secret-file {}", path.display())).map(Some)
     }
 
     /// The configuration of discovery: the addresses in `peers`, and the settings for DNS unless `--no-dns` is given.

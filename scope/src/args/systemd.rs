@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 use node::discovery::PeerAddress;
 
+use super::service::ServiceHostArgs;
+
 /// Flags of `scope install`.
 #[derive(Debug, Args)]
 pub(crate) struct InstallArgs {
@@ -25,6 +27,9 @@ pub(crate) struct InstallArgs {
     /// Do not ask
     #[arg(long)]
     pub(crate) yes: bool,
+
+    #[command(flatten)]
+    pub(crate) service: ServiceHostArgs,
 }
 
 /// Flags of `scope uninstall`.

@@ -12,6 +12,7 @@ use bollard::models::{
 use super::NAME;
 use super::daemon::RuntimeSocket;
 use super::image::PROGRAM;
+use super::service;
 use crate::args::{GivenFlags, LaunchArgs};
 
 /// Capabilities that the sources of the map need, without the prefix `CAP_` (capabilities(7)). docs/operating.md explains each
@@ -43,6 +44,8 @@ pub(super) struct ContainerOptions {
     command: Vec<String>,
     /// `NAME=value`
     variables: Vec<String>,
+    /// Further variables, which choose the proxy for a hosted service.
+    proxy_variables: Vec<String>,
     /// Directories of the host, as `PATH:PATH`, with `:ro` if they are read-only.
     directories: Vec<String>,
     /// Files of the host, at the same path in the container. They are read-only, but the peer can still connect to a socket.
@@ -70,14 +73,24 @@ impl ContainerOptions {
         }
         // podman would not copy the host's `/etc/hosts`, although the container has the network of the host.
         files.extend(Path::new(HOSTS_FILE).exists().then(|| HOSTS_FILE.to_owned()));
+        let variable = |name| Some(format!("{name}={}", std::env::var(name).ok()?));
+        let mut variables: Vec<String> = VARIABLES.into_iter().filter_map(variable).collect();
+        let mut proxy_variables = Vec::new();
+        if launch.service.connection.has_token() {
+            proxy_variables = service::proxy_variables(&launch.service.connection);
+            if let Some(file) = service::authorities_file() {
+                variables.push(format!("{}={}", service::AUTHORITIES_VARIABLE, text(&file)?));
+                files.push(text(&file)?);
+            }
+        }
         // A certificate and its key can be in one file.
         files.sort();
         files.dedup();
-        let variables = VARIABLES.into_iter().filter_map(|name| Some(format!("{name}={}", std::env::var(name).ok()?)));
         Ok(Self {
             image: image.to_owned(),
             command,
-            variables: variables.collect(),
+            variables,
+            proxy_variables,
             directories: vec![format!("{state_dir}:{state_dir}"), CGROUPS.to_owned()],
             files,
             restart_policy: if socket.is_podman() {
@@ -88,6 +101,11 @@ impl ContainerOptions {
             is_privileged: launch.control.controls == Level::Host && !launch.no_probe,
             capabilities: capabilities(launch),
         })
+    }
+
+    /// Whether the options contain the login of a proxy.
+    pub(super) fn has_proxy_password(&self) -> bool {
+        self.proxy_variables.iter().any(|variable| variable.contains('@'))
     }
 
     /// The request that creates the container.
@@ -121,7 +139,7 @@ impl ContainerOptions {
         ContainerCreateBody {
             image: Some(self.image),
             cmd: Some(self.command),
-            env: Some(self.variables),
+            env: Some([self.variables, self.proxy_variables].concat()),
             host_config: Some(host_config),
             ..ContainerCreateBody::default()
         }
@@ -143,7 +161,8 @@ impl ContainerOptions {
         arguments.extend(self.directories.iter().map(|directory| format!("--volume={directory}")));
         arguments
             .extend(self.files.iter().map(|file| format!("--mount=type=bind,source={file},target={file},readonly")));
-        arguments.extend(self.variables.iter().map(|variable| format!("--env={variable}")));
+        arguments
+            .extend(self.variables.iter().chain(&self.proxy_variables).map(|variable| format!("--env={variable}")));
         arguments.push(self.image);
         arguments.extend(self.command);
         arguments

@@ -5,7 +5,6 @@
 //! moment. So a container with this name shows that an upgrade was interrupted. The next `scope launch --container`
 //! completes or undoes it.
 
-use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Result, anyhow, ensure};
@@ -13,7 +12,8 @@ use node::state_dir::StateDir;
 
 use super::daemon::{ContainerDaemon, FoundContainer, RuntimeSocket};
 use super::image::PeerImage;
-use super::{NAME, answers, progress};
+use super::readiness::PeerEndpoint;
+use super::{NAME, progress};
 
 /// Name of the old container while the new peer starts.
 const SET_ASIDE: &str = "weavescope-replaced";
@@ -30,17 +30,17 @@ pub(super) struct ContainerUpgrade<'a> {
 
 impl ContainerUpgrade<'_> {
     /// Completes or undoes an upgrade that was interrupted. Returns the container of the current peer, if there is one.
-    /// `address` is the address of the map.
+    /// The new peer answers at `endpoint`.
     ///
     /// A stopped container with the name [`SET_ASIDE`] is kept. Its peer runs again if the next new peer does not work.
     ///
     /// # Errors
     /// If a container with one of the names belongs to another program.
-    pub(super) async fn settle(&self, address: SocketAddr) -> Result<Option<FoundContainer>> {
+    pub(super) async fn settle(&self, endpoint: &PeerEndpoint) -> Result<Option<FoundContainer>> {
         let current = self.find(NAME).await?;
         let Some(old) = self.set_aside().await? else { return Ok(current) };
         if let Some(new) = current {
-            if new.is_running && answers(address).await {
+            if new.is_running && endpoint.answers().await {
                 self.remove(&old, Some(self.image)).await?;
                 return Ok(Some(new));
             }
@@ -125,7 +125,7 @@ impl ContainerUpgrade<'_> {
     }
 }
 
-/// Name of the file in the state directory with the secret of the command line. The container gets only the path of the file, because
+/// Name of the file in the state directory with the secret or token of the command line. The container gets only the path of the file, because
 /// everyone who may use the container runtime can read the arguments and variables of a container.
 ///
 /// Each image has its own file, so that an old peer still finds its secret when it runs again.

@@ -6,6 +6,7 @@ use node::peers::{LinkDirection, MeshReport, PeerReport, ReportedLiveness};
 
 use super::{printable_name, printable_text};
 use crate::age::age;
+use crate::service_connection::ServiceConnection;
 use crate::table::indented;
 
 /// Number of characters that are shown of a peer's id. They are taken from its end, because all ids begin with the same
@@ -18,6 +19,9 @@ type PeerTableRow = [String; 6];
 /// Formats the answer of `/api/peers`. Empty if the peer has no mesh.
 pub(super) fn lines(report: &MeshReport) -> Vec<String> {
     let mesh = &report.mesh;
+    if let Some(connection) = ServiceConnection::of(mesh) {
+        return service_lines(&connection);
+    }
     if mesh.listen.is_empty() {
         return Vec::new();
     }
@@ -34,6 +38,12 @@ pub(super) fn lines(report: &MeshReport) -> Vec<String> {
         lines.push(format!("  look-up of {}: {}", printable_text(&lookup.name), printable_text(&lookup.state)));
     }
     lines
+}
+
+fn service_lines(ServiceConnection { url, is_connected, problems }: &ServiceConnection) -> Vec<String> {
+    let state = if *is_connected { "connected" } else { "not connected" };
+    let problems = problems.iter().map(|problem| format!("    {problem}"));
+    [format!("mesh   {state} to the service at {url}")].into_iter().chain(problems).collect()
 }
 
 /// Counts the peers in each state, for example `3 peers live, 1 gone`. The peer that sent the report is counted too.

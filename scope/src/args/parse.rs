@@ -1,0 +1,117 @@
+//! Parses the command line and the environment. This adds two rules for a hosted service that clap cannot express.
+//!
+//! - One file of settings often serves all kinds of hosts, and leaves the unused variables empty. So an empty variable of the service
+//!   counts as unset. With a token, all empty variables do. Without a token, an empty `$SCOPE_SECRET` must stay an error, because the
+//!   mesh would be open by mistake.
+//! - A token excludes the flags of the page and of the mesh. clap would also refuse a switch that is off, and would not name the
+//!   variable that has set a flag.
+
+use std::ffi::OsString;
+
+use clap::error::{Error, ErrorKind};
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
+
+use super::{Cli, service};
+
+/// Arguments that a token excludes, each list with the reason.
+const EXCLUDED_BY_TOKEN: [(&[&str], &str); 3] = [
+    (
+        &[
+            "peers",
+            "hosts",
+            "mesh_addr",
+            "advertise_addr",
+            "secret",
+            "secret_file",
+            "dns_name",
+            "dns_server",
+            "dns_update_key_file",
+        ],
+        "the peer connects only to the service",
+    ),
+    (
+        &[
+            "http_addr",
+            "allow_host",
+            "trusted_proxy",
+            "view_without_login",
+            "tls_cert",
+            "tls_key",
+            "proxy_user_header",
+            "proxy_level",
+        ],
+        "this host has no web page, because the service shows the map",
+    ),
+    (&["demo", "no_probe"], "a host of a service only reports what it observes; `scope open` shows the map"),
+];
+
+impl Cli {
+    /// Parses a command line that begins with the name of the program.
+    ///
+    /// # Errors
+    /// If the command line is invalid, or asks for the help.
+    pub(crate) fn read(command_line: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Self, Error> {
+        Self::from_arg_matches(&matches(command_line)?)
+    }
+}
+
+/// Like [`Cli::read`], but returns the values with their sources.
+pub(super) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>>) -> Result<ArgMatches, Error> {
+    let command_line: Vec<OsString> = command_line.into_iter().map(Into::into).collect();
+    let mut command = ignoring_empty_variables(|_| true);
+    if let Ok(matches) = command.try_get_matches_from_mut(&command_line)
+        && let Some((name, given)) = matches.subcommand()
+        && given.ids().any(|id| id == service::TOKEN)
+    {
+        refuse_excluded(command.find_subcommand_mut(name).expect("clap has found this subcommand"), given)?;
+        return Ok(matches);
+    }
+    ignoring_empty_variables(|flag| flag.get_help_heading() == Some(service::HEADING))
+        .try_get_matches_from(command_line)
+}
+
+/// The command line, in which the `selected` flags ignore their variable if it is empty.
+fn ignoring_empty_variables(selected: fn(&Arg) -> bool) -> Command {
+    let is_empty = |flag: &Arg| flag.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
+    let adapt = |flag: Arg| if selected(&flag) && is_empty(&flag) { flag.env(None) } else { flag };
+    Cli::command().mut_subcommands(|subcommand| subcommand.mut_args(adapt))
+}
+
+fn refuse_excluded(command: &mut Command, given: &ArgMatches) -> Result<(), Error> {
+    let conflict = command.get_arguments().find_map(|argument| {
+        let (_, reason) = EXCLUDED_BY_TOKEN.iter().find(|(ids, _)| ids.contains(&argument.get_id().as_str()))?;
+        Some(format!("{} cannot be used with a service token: {reason}", given_as(argument, given)?))
+    });
+    conflict.map_or(Ok(()), |message| Err(command.error(ErrorKind::ArgumentConflict, message)))
+}
+
+/// The flag or the variable that has set an argument. `None` if it is not set, or if it is a switch that is off.
+fn given_as(argument: &Arg, given: &ArgMatches) -> Option<String> {
+    let id = argument.get_id().as_str();
+    if !argument.get_action().takes_values() && !given.get_flag(id) {
+        return None;
+    }
+    match (given.value_source(id)?, argument.get_long()) {
+        (ValueSource::EnvVariable, _) => Some(format!("${}", argument.get_env()?.display())),
+        (ValueSource::CommandLine, Some(long)) => Some(format!("--{long}")),
+        (ValueSource::CommandLine, None) => Some(argument.get_value_names()?.first()?.to_string()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_excludes_every_flag_of_the_page_and_of_the_mesh() {
+        let command = Cli::command();
+        let launch = command.find_subcommand("launch").expect("a subcommand");
+        let headings = ["Mesh", "Access to the web page", "Controls and logins"].map(Some);
+        let flags = launch.get_arguments().filter(|flag| headings.contains(&flag.get_help_heading()));
+        let is_excluded = |id: &&str| EXCLUDED_BY_TOKEN.iter().any(|(ids, _)| ids.contains(id));
+        let allowed: Vec<_> = flags.map(|flag| flag.get_id().as_str()).filter(|id| !is_excluded(id)).collect();
+        assert_eq!(allowed, ["controls", "no_dns"]);
+    }
+}
