@@ -19,7 +19,7 @@ pub struct Redaction {
     pub env: bool,
     /// Command lines of processes and containers. A process keeps only the name of its program.
     pub args: bool,
-    /// Labels of containers and images, including those with the names of pods and of Compose projects.
+    /// Labels of containers and images. The name of a container can still show its pod or its Compose project.
     pub labels: bool,
 }
 

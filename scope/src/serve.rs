@@ -29,8 +29,7 @@ const LOCK_FILE: &str = "serve.lock";
 /// Runs the service until SIGINT or SIGTERM.
 pub(crate) fn serve(args: ServeArgs) -> Result<()> {
     log::start(args.log_format, LevelFilter::INFO);
-    // With two threads, one busy tenant cannot delay all others.
-    let workers = std::thread::available_parallelism().map_or(2, |cores| cores.get().max(2));
+    let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
     block_on(Resources { workers, files: FILES_MAX }, run(args))
 }
 
@@ -62,7 +61,7 @@ async fn run(args: ServeArgs) -> Result<()> {
     let (trusted_proxies, version) = (args.trusted_proxy, env!("CARGO_PKG_VERSION"));
     let config = hosting::Config { listener, url: url.clone(), tls, trusted_proxies, process_port, version };
     hosting::run(config, accounts, stop, || {
-        info!(%address, process, %database, "serving");
+        info!(%address, process, "serving");
         if let Err(error) = print_line(format_args!("The service is at {url}")) {
             warn!(error = format!("{error:#}"), "cannot print the address of the service");
         }

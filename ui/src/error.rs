@@ -62,6 +62,8 @@ pub(crate) enum ApiError {
     TooManyViews(usize),
     #[error("{0} WebSockets are open, which is the limit; close one or try again later")]
     TooManySockets(usize),
+    #[error("too many requests from your address are in progress; try again later")]
+    TooManyRequests,
     #[error("too many large answers are being sent; try again later")]
     TooManyAnswers,
     #[error("{0} peers get the metrics of this host, which is the limit")]
@@ -142,6 +144,7 @@ impl ApiError {
             Self::NeedsWebSocket(_) => StatusCode::UPGRADE_REQUIRED,
             Self::TooManyViews(_)
             | Self::TooManySockets(_)
+            | Self::TooManyRequests
             | Self::TooManyAnswers
             | Self::TooManyGaugeReaders(_)
             | Self::TooManyLogs(_)

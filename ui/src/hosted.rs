@@ -9,6 +9,7 @@
 //! cluster. So no handler can reach the data of a second tenant.
 
 mod invitation;
+mod request_limit;
 mod tenant_site;
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -20,7 +21,7 @@ use access::{LoginId, LoginKey};
 use axum::Router;
 use axum::extract::Request;
 use axum::http::Extensions;
-use axum::middleware::map_response;
+use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::{IntoResponse as _, Response};
 use hyper::service::Service as _;
 use hyper::upgrade::OnUpgrade;
@@ -32,11 +33,14 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use invitation::InvitationError;
+pub use request_limit::RequestPlace;
+use request_limit::{RequestLimit, limit_requests};
 pub use tenant_site::{TenantSite, TenantSiteConfig};
 
 use crate::client::Client;
 use crate::connection::{Connections, RequestConnection};
 use crate::error::ApiError;
+use crate::fair_limit::FairLimit;
 use crate::logins::credentials;
 use crate::remote::ByteStream;
 use crate::server_state::ServerState;
@@ -46,7 +50,8 @@ use crate::{Access, App, CertificateError, PeerAbout, Registry, Tls, router, ser
 /// Maximum number of open connections of all tenants, without WebSockets.
 const CONNECTIONS_MAX: usize = 8192;
 
-/// Delay of the answer to a client that keeps sending refused logins. Each check of a signature takes time from all tenants.
+/// Delay of the answer to a client that keeps sending refused logins. Together with the limit of requests in progress, it limits the
+/// signatures that are checked for this client.
 const GUESSING_PAUSE: Duration = Duration::from_secs(1);
 
 /// Accepts the connections of all tenants, and answers everything that needs no tenant.
@@ -55,6 +60,7 @@ pub struct Front {
     public: Arc<ServerState>,
     public_routes: Router,
     tls: Option<TlsAcceptor>,
+    requests: RequestLimit,
 }
 
 /// The sender of a request, after the headers of trusted proxies were considered.
@@ -86,7 +92,8 @@ impl Front {
         app.limits.connections = CONNECTIONS_MAX;
         let public = Arc::new(ServerState::new(app, None, stop));
         let tls = tls.map(server::acceptor).transpose()?;
-        Ok(Self { public_routes: router::public_router(public.clone()), public, tls })
+        let (public_routes, requests) = (router::public_router(public.clone()), RequestLimit::new(public.clone()));
+        Ok(Self { public, public_routes, tls, requests })
     }
 
     /// Passes all requests to `routes` until the front is stopped. `from_processes` are authenticated connections of other processes
@@ -97,14 +104,16 @@ impl Front {
         mut from_processes: mpsc::Receiver<Box<dyn ByteStream>>,
         routes: Router,
     ) {
+        let routes = routes.layer(from_fn_with_state(self.requests.clone(), limit_requests));
         let connections =
             Connections::new(self.public.clone(), routes.layer(map_response(router::add_security_headers)));
         let accept_processes = async {
-            let address = IpAddr::from(Ipv4Addr::LOCALHOST);
-            while let Some(stream) = from_processes.recv().await {
-                if let Some(place) = connections.place(Client::at(address)) {
-                    connections.serve(stream, Source::Network { address, is_encrypted: false }, place);
-                }
+            // The other processes limit their own clients. So no client can use up the connections between processes.
+            let (address, unlimited) = (IpAddr::from(Ipv4Addr::LOCALHOST), FairLimit::new(usize::MAX));
+            while let Some(stream) = from_processes.recv().await
+                && let Some(place) = unlimited.take(Client::at(address))
+            {
+                connections.serve(stream, Source::Network { address, is_encrypted: false }, place);
             }
             std::future::pending::<()>().await;
         };
@@ -115,6 +124,12 @@ impl Front {
         }
         drop(listener);
         server::finish(&self.public).await;
+    }
+
+    /// A place for work that a stranger at this address has started without a request. `None` if the limit is reached.
+    #[must_use]
+    pub fn place(&self, address: IpAddr) -> Option<RequestPlace> {
+        self.requests.take(Client::at(address))
     }
 
     /// The sender of a request that [`Front::serve`] has accepted.

@@ -36,6 +36,7 @@
 //! limit. Clients share the compressed text of an answer (`shared_json`), so a client that does not read costs little memory.
 #![forbid(unsafe_code)]
 
+mod accept_encoding;
 mod answer_limit;
 mod api;
 mod assets;

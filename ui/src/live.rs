@@ -31,6 +31,7 @@ use crate::error::ApiError;
 use crate::fair_limit::{FairLimit, Place};
 use crate::live::view_task::LiveViewTask;
 use crate::metrics::HttpMetrics;
+use crate::render_limiter::RenderLimiter;
 use crate::view_cache::lock;
 
 /// Maximum number of live views whose options are not the default ones. Views with default options need no limit, because
@@ -88,12 +89,20 @@ pub(crate) struct LiveViews {
     tasks: TaskTracker,
     metrics: Arc<HttpMetrics>,
     custom_views: Arc<FairLimit>,
+    renders: Arc<RenderLimiter>,
 }
 
 impl LiveViews {
-    /// Creates an empty set of live views. `tasks` will track the task of each view.
-    pub(crate) fn new(cluster: watch::Receiver<Cluster>, tasks: TaskTracker, metrics: Arc<HttpMetrics>) -> Self {
-        Self { cluster, owners: Arc::default(), tasks, metrics, custom_views: FairLimit::new(CUSTOM_VIEWS_MAX) }
+    /// Creates an empty set of live views. `tasks` will track the task of each view. At most `renders_max` views render at the same
+    /// time.
+    pub(crate) fn new(
+        cluster: watch::Receiver<Cluster>,
+        tasks: TaskTracker,
+        metrics: Arc<HttpMetrics>,
+        renders_max: usize,
+    ) -> Self {
+        let (custom_views, renders) = (FairLimit::new(CUSTOM_VIEWS_MAX), Arc::new(RenderLimiter::new(renders_max)));
+        Self { cluster, owners: Arc::default(), tasks, metrics, custom_views, renders }
     }
 
     /// Subscribes to a view and starts its task if necessary. `since` is the state that the client has from an earlier subscription.
@@ -145,7 +154,7 @@ impl LiveViews {
         asks.try_send(first).expect("a new queue has room");
         let owner =
             LiveViewTask::new(key, place, self.cluster.clone(), inbox, self.owners.clone(), self.metrics.clone());
-        self.tasks.spawn(owner.run());
+        self.tasks.spawn(owner.run(self.renders.clone()));
         asks
     }
 

@@ -5,8 +5,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
 
-/// Limits the number of requests that render at the same time. Further requests wait for a permit, and fail if they time out before
-/// they get one.
+/// Limits the number of requests, or of live views, that render at the same time. Further ones wait for a permit.
 #[derive(Debug)]
 pub(crate) struct RenderLimiter(Semaphore);
 

@@ -95,7 +95,6 @@ pub(crate) fn tenant_router(server: Arc<ServerState>) -> Router {
 pub(crate) fn public_router(server: Arc<ServerState>) -> Router {
     let routes = Router::new().route("/", get(assets::page)).route("/{*path}", get(assets::asset));
     let closed = ["/api", "/api/{*path}", "/metrics", "/healthz"];
-    let routes = routes.route_layer(CompressionLayer::new());
     let routes = closed.into_iter().fold(routes, |routes, path| routes.route(path, any(needs_invitation)));
     routes
         .route("/api/login", get(login_api::hosted_status))
@@ -134,9 +133,9 @@ fn map_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
         .route("/api/live", get(api::live))
         .route("/metrics", get(api::metrics))
         .route_layer(from_fn_with_state(RequiredLevel::new(server, Level::View), require))
+        .route_layer(CompressionLayer::new())
         .route("/", get(assets::page))
         .route("/{*path}", get(assets::asset))
-        .route_layer(CompressionLayer::new())
 }
 
 /// Everything that concerns one host. The peer of this host answers. The answers are not compressed, because compression would delay the

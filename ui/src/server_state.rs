@@ -63,11 +63,13 @@ pub(crate) struct ServerLimits {
     pub(crate) sockets: usize,
     /// Requests that render at the same time.
     pub(crate) renders: usize,
+    /// Live views that render at the same time.
+    pub(crate) live_renders: usize,
 }
 
 impl Default for ServerLimits {
     fn default() -> Self {
-        Self { connections: CONNECTIONS_MAX, sockets: SOCKETS_MAX, renders: RENDERS_MAX }
+        Self { connections: CONNECTIONS_MAX, sockets: SOCKETS_MAX, renders: RENDERS_MAX, live_renders: SOCKETS_MAX }
     }
 }
 
@@ -164,7 +166,7 @@ impl ServerState {
             about,
             started: now(),
             views: ViewCache::new(cluster.clone(), metrics.clone()),
-            live: Arc::new(LiveViews::new(cluster.clone(), tasks.clone(), metrics.clone())),
+            live: Arc::new(LiveViews::new(cluster.clone(), tasks.clone(), metrics.clone(), limits.live_renders)),
             summed_addresses: SummedAddressLists::new(summed_addresses),
             cluster,
             peers,

@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::split;
 use ui::hosted::Sender;
 
-use crate::processes::OtherProcess;
+use crate::processes::{NoAnswer, OtherProcess};
 use crate::refusal::Refusal;
 
 /// Counts the processes that have passed a request on. It ends a circle, which is possible if two addresses lead to one process.
@@ -50,17 +50,21 @@ impl ForwardedRequest {
         Ok(Self { method: request.method().clone(), uri, headers })
     }
 
-    /// The answer of `owner`. `None` if it does not answer. If the answer is an upgrade, it takes over the connection of `original`.
-    pub(crate) async fn send_to(&self, owner: &Arc<OtherProcess>, original: &mut Request) -> Option<Response> {
-        let reachable = owner.while_reachable()?;
+    /// The answer of `owner`. If the answer is an upgrade, it takes over the connection of `original`.
+    pub(crate) async fn send_to(
+        &self,
+        owner: &Arc<OtherProcess>,
+        original: &mut Request,
+    ) -> Result<Response, NoAnswer> {
+        let reachable = owner.while_reachable().ok_or(NoAnswer::Gone)?;
         let mut answer = owner.send(|| self.request()).await?;
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
-            // The limits of the owner also limit the number of these tasks.
+            // The task ends when the owner closes the connection. So the limits of the owner apply to these tasks too.
             tokio::spawn(reachable.run_until_cancelled_owned(copy(upgrade::on(original), upgrade::on(&mut answer))));
         } else {
             answer.headers_mut().remove(CONNECTION);
         }
-        Some(answer)
+        Ok(answer)
     }
 
     fn request(&self) -> Request {

@@ -93,15 +93,16 @@ pub async fn run(
     let Config { listener, url, tls, trusted_proxies, process_port, version } = config;
     let stop = stop.child_token();
     let _stops_tasks = stop.clone().drop_guard();
-    let front = Front::new(tls.as_ref(), trusted_proxies.clone(), stop.clone())?;
+    let front = Arc::new(Front::new(tls.as_ref(), trusted_proxies.clone(), stop.clone())?);
     let directory = Directory::follow(accounts.clone(), stop.clone()).await?;
-    let (accepted, from_processes) = mpsc::channel(process_port::HANDSHAKES_MAX);
+    let (accepted, from_processes) = mpsc::channel(process_port::ACCEPTED_MAX);
     let (processes, own_row) = match process_port {
         Some(ProcessPort { listener, address }) => {
             let secret = accounts.process_secret().await?;
             tokio::spawn(stop.clone().run_until_cancelled_owned(process_port::accept(
                 listener,
                 secret.clone(),
+                front.clone(),
                 accepted,
             )));
             let ProcessList { addresses, task } = ProcessList::join(accounts, address, stop.clone()).await?;

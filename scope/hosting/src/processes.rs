@@ -20,7 +20,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub(crate) use other_process::OtherProcess;
+pub(crate) use other_process::{NoAnswer, OtherProcess};
 
 use crate::lock;
 

@@ -26,8 +26,8 @@ pub(crate) enum Refusal {
         "this tenant sends more than {0} requests a second, which is its limit; send fewer, or ask for a higher limit"
     )]
     TooManyRequests(u32),
-    #[error("the hosts of this tenant connect too often; the next attempt may work")]
-    TooManyConnections,
+    #[error("the process of the service that owns this tenant did not answer; try again")]
+    NoAnswer,
     #[error("this tenant is moving to another process of the service; try again")]
     Moving,
     #[error("the processes of the service pass this request around; each must have its own --process-addr")]
@@ -40,8 +40,8 @@ impl Refusal {
             Self::NoRoute | Self::UnknownName | Self::UnknownToken => StatusCode::NOT_FOUND,
             Self::RevokedToken | Self::NeedsHttps(_) => StatusCode::FORBIDDEN,
             Self::NeedsWebSocket => StatusCode::UPGRADE_REQUIRED,
-            Self::TooManyRequests(_) | Self::TooManyConnections => StatusCode::TOO_MANY_REQUESTS,
-            Self::Moving => StatusCode::SERVICE_UNAVAILABLE,
+            Self::TooManyRequests(_) => StatusCode::TOO_MANY_REQUESTS,
+            Self::NoAnswer | Self::Moving => StatusCode::SERVICE_UNAVAILABLE,
             Self::Loop => StatusCode::LOOP_DETECTED,
         }
     }

@@ -14,11 +14,12 @@ use axum::routing::{any, get};
 use axum::{Json, Router};
 use gossip_net::service::{ServiceUrl, TenantId, TokenId, websocket_accept};
 use serde_json::{Value, json};
-use ui::hosted::Front;
+use ui::hosted::{Front, RequestPlace};
 
 use crate::forward::ForwardedRequest;
-use crate::processes::Processes;
+use crate::processes::{NoAnswer, Processes};
 use crate::refusal::Refusal;
+use crate::running_tenant::NewPeer;
 use crate::tenants::Tenants;
 
 /// The route for load balancers. The processes of the service also use it to check each other.
@@ -31,7 +32,7 @@ const WELCOME: &str = "This is a hosted service of scope. Open the link of your 
 
 /// Everything that the routes need.
 pub(crate) struct Routes {
-    pub(crate) front: Front,
+    pub(crate) front: Arc<Front>,
     pub(crate) directory: Directory,
     pub(crate) processes: Processes,
     pub(crate) tenants: Tenants,
@@ -73,8 +74,10 @@ impl Routes {
             Err(refusal) => return Some(Err(refusal)),
         };
         for owner in owners {
-            if let Some(answer) = forwarded.send_to(&owner, request).await {
-                return Some(Ok(answer));
+            match forwarded.send_to(&owner, request).await {
+                Ok(answer) => return Some(Ok(answer)),
+                Err(NoAnswer::Gone) => {}
+                Err(NoAnswer::Failed) => return Some(Err(Refusal::NoAnswer)),
             }
         }
         None
@@ -97,7 +100,9 @@ impl Routes {
             return answer;
         }
         let address = self.front.sender(&request).address;
-        self.tenants.get(&tenant).connect(hyper::upgrade::on(request), (token, secret), address).await?;
+        let place = request.extensions_mut().remove::<RequestPlace>().expect("the front adds it to each request");
+        let peer = NewPeer { upgrade: hyper::upgrade::on(request), place, address, token, secret };
+        tokio::spawn(self.tenants.get(&tenant).serve_peer(peer));
         let upgrade = [(CONNECTION, "upgrade"), (UPGRADE, "websocket")];
         Ok((StatusCode::SWITCHING_PROTOCOLS, upgrade, [(SEC_WEBSOCKET_ACCEPT, accept)]).into_response())
     }

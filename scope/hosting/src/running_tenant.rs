@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 use accounts::{Tenant, TenantLimits};
 use axum::extract::Request;
 use axum::response::Response;
-use gossip_net::service::{Keypair, TokenId, TokenSecret, authenticate};
+use gossip_net::service::{Authenticated, Keypair, TokenId, TokenSecret, authenticate};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use node::tenant::{MapGuard, TenantConfig, TenantMap, TenantPeer};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
-use ui::hosted::{TenantSite, TenantSiteConfig};
+use ui::hosted::{RequestPlace, TenantSite, TenantSiteConfig};
 
 use crate::rate_limit::RateLimit;
 use crate::refusal::Refusal;
@@ -52,6 +52,16 @@ pub(crate) struct RunningTenant {
     stop: CancellationToken,
 }
 
+/// A host or an operator that has asked for a WebSocket with the id of a valid token.
+pub(crate) struct NewPeer {
+    pub(crate) upgrade: OnUpgrade,
+    /// The handshake counts as a request in progress.
+    pub(crate) place: RequestPlace,
+    pub(crate) address: IpAddr,
+    pub(crate) token: TokenId,
+    pub(crate) secret: TokenSecret,
+}
+
 struct OpenSite {
     site: Arc<TenantSite>,
     used_at: Instant,
@@ -84,40 +94,50 @@ impl RunningTenant {
         }
     }
 
-    /// Serves a host or an operator in a new task, as soon as its connection is upgraded. The task ends if the token is revoked.
-    pub(crate) async fn connect(
-        self: Arc<Self>,
-        upgrade: OnUpgrade,
-        (token, secret): (TokenId, TokenSecret),
-        address: IpAddr,
-    ) -> Result<(), Refusal> {
-        within_limit(&self.connections, Refusal::TooManyConnections).await?;
-        tokio::spawn(async move {
-            let mut account = self.account.subscribe();
-            // A missing token is not revoked. It may be newer than the last update of this tenant.
-            let is_revoked =
-                |account: &Arc<Tenant>| account.tokens.iter().any(|it| it.id == token && it.secret.is_none());
-            tokio::select! {
-                () = self.serve_peer(upgrade, &secret, address) => {}
-                _ = account.wait_for(is_revoked) => {}
-                () = self.stop.cancelled() => {}
+    /// Serves a host or an operator until its connection ends, or until its token is no longer valid.
+    pub(crate) async fn serve_peer(self: Arc<Self>, peer: NewPeer) {
+        let (token, address) = (peer.token, SocketAddr::new(peer.address, 0));
+        let served = async {
+            // The box frees the memory of the handshake. This task lives as long as the connection.
+            if let Some(connection) = Box::pin(self.handshake(peer)).await {
+                self.peer.acceptor().serve(connection, address).await;
             }
-        });
-        Ok(())
+        };
+        tokio::select! {
+            () = served => {}
+            () = self.until_invalid(token) => {}
+            () = self.stop.cancelled() => {}
+        }
     }
 
-    async fn serve_peer(&self, upgrade: OnUpgrade, secret: &TokenSecret, address: IpAddr) {
-        let Ok(upgraded) = upgrade.await else { return };
-        // The box frees the memory of the handshake. The task lives as long as the connection.
-        match Box::pin(authenticate(TokioIo::new(upgraded), &self.keypair, secret)).await {
-            Ok(connection) => self.peer.acceptor().serve(connection, SocketAddr::new(address, 0)).await,
-            Err(error) => debug!(tenant = %self.account.borrow().id, %address, %error, "handshake failed"),
-        }
+    /// Only peers that know the secret count for the limit of the tenant, because proxies log the address of the WebSocket.
+    async fn handshake(&self, NewPeer { upgrade, place, address, secret, .. }: NewPeer) -> Option<Authenticated> {
+        let steps = async {
+            let socket = TokioIo::new(upgrade.await.ok()?);
+            let connection = authenticate(socket, &self.keypair, &secret).await;
+            let tenant = self.account.borrow().id;
+            let connection =
+                connection.inspect_err(|error| debug!(%tenant, %address, %error, "handshake failed")).ok()?;
+            is_allowed(&self.connections).await.then_some(connection)
+        };
+        place.hold(steps).await?
+    }
+
+    /// Waits until a token is revoked, or is gone because a backup was restored.
+    async fn until_invalid(&self, token: TokenId) {
+        let find =
+            |account: &Arc<Tenant>| account.tokens.iter().find(|it| it.id == token).map(|it| it.secret.is_some());
+        let mut account = self.account.subscribe();
+        // The token can be newer than the last update of this tenant.
+        _ = account.wait_for(|account| find(account).is_some()).await;
+        _ = account.wait_for(|account| find(account) != Some(true)).await;
     }
 
     /// Answers a request that has a valid invitation.
     pub(crate) async fn answer(&self, request: Request) -> Result<Response, Refusal> {
-        within_limit(&self.requests, Refusal::TooManyRequests(self.limits().requests_per_second)).await?;
+        if !is_allowed(&self.requests).await {
+            return Err(Refusal::TooManyRequests(self.limits().requests_per_second));
+        }
         let answer = self.stop.run_until_cancelled(async { Some(self.site().await?.answer(request).await) });
         answer.await.flatten().ok_or(Refusal::Moving)
     }
@@ -156,7 +176,10 @@ impl RunningTenant {
                 *open = None;
             }
         }
-        self.account.send_if_modified(|known| !Arc::ptr_eq(&std::mem::replace(known, account), known));
+        let is_new = !Arc::ptr_eq(&self.account.borrow(), &account);
+        if is_new {
+            self.account.send_replace(account);
+        }
     }
 
     /// Whether the tenant has neither hosts nor a site.
@@ -170,10 +193,11 @@ impl RunningTenant {
     }
 }
 
-async fn within_limit(limit: &RateLimit, refusal: Refusal) -> Result<(), Refusal> {
-    if limit.take(Instant::now()) {
-        return Ok(());
+/// Takes a token. If there is none, returns `false` after a pause.
+async fn is_allowed(limit: &RateLimit) -> bool {
+    let has_token = limit.take(Instant::now());
+    if !has_token {
+        tokio::time::sleep(REFUSAL_PAUSE).await;
     }
-    tokio::time::sleep(REFUSAL_PAUSE).await;
-    Err(refusal)
+    has_token
 }

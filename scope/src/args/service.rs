@@ -76,7 +76,7 @@ enum Redacted {
     Env,
     /// Command lines of processes and containers
     Args,
-    /// Labels of containers and images, which include the names of pods and Compose projects
+    /// Labels of containers and images; the map then cannot group containers by pod or Compose project
     Labels,
 }
 

@@ -13,10 +13,11 @@ use tracing::{Instrument as _, warn};
 use super::invitation;
 use crate::clock::login_time;
 use crate::remote::PeerStreams;
-use crate::server_state::ServerState;
+use crate::server_state::{ServerLimits, ServerState};
 use crate::{App, Controls, RevokedLogin, router, server};
 
-/// Renders of one tenant at the same time. So its requests use at most one core.
+/// Number of requests of a tenant that render at the same time, and number of live views that do. So a tenant renders on at most two
+/// threads.
 const RENDERS_MAX: usize = 1;
 
 /// What a [`TenantSite`] needs besides its [`App`].
@@ -49,7 +50,8 @@ impl TenantSite {
             view_without_login: false,
             ..Controls::none(&app.about)
         };
-        (app.limits.sockets, app.limits.renders) = (browsers_max, RENDERS_MAX);
+        app.limits =
+            ServerLimits { sockets: browsers_max, renders: RENDERS_MAX, live_renders: RENDERS_MAX, ..app.limits };
         let (clock_requests, stop) = (app.clock_requests.take(), stop.child_token());
         let server = Arc::new(ServerState::new(app, None, stop.clone()));
         let maintained = server.clone();

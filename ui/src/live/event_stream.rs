@@ -7,7 +7,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
-use axum::http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue, VARY};
+use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue, VARY};
 use axum::response::Response;
 use futures_util::stream;
 use tokio::sync::mpsc;
@@ -18,6 +18,7 @@ use super::deflated_json::{GZIP_HEADER, stored_block};
 use super::format::NumberedMessage;
 use super::subscriber::ViewSubscriber;
 use super::{LiveMessage, PART_BYTES};
+use crate::accept_encoding::accepts_gzip;
 
 /// Interval of comments without content. Many proxies close connections that are silent for a minute.
 const COMMENT: Duration = Duration::from_secs(30);
@@ -35,13 +36,7 @@ type EventSender = mpsc::Sender<Result<Bytes, Infallible>>;
 impl Encoding {
     /// The best encoding that a client accepts.
     fn accepted(headers: &HeaderMap) -> Self {
-        let lists = headers.get_all(ACCEPT_ENCODING).into_iter().filter_map(|value| value.to_str().ok());
-        let accepts_gzip = lists.flat_map(|list| list.split(',')).any(|entry| {
-            let (name, quality) = entry.split_once(';').unwrap_or((entry, ""));
-            let quality = quality.trim().strip_prefix("q=").map_or(Ok(1.0), str::parse::<f32>);
-            name.trim().eq_ignore_ascii_case("gzip") && quality.is_ok_and(|quality| quality > 0.0)
-        });
-        if accepts_gzip { Self::Gzip } else { Self::Plain }
+        if accepts_gzip(headers) { Self::Gzip } else { Self::Plain }
     }
 
     /// The text of an event without its message, or of a comment.
@@ -128,6 +123,8 @@ impl ViewSubscriber {
 
 #[cfg(test)]
 mod tests {
+    use axum::http::header::ACCEPT_ENCODING;
+
     use super::*;
 
     #[test]

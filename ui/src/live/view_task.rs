@@ -15,7 +15,7 @@ use super::format::{self, LiveFormat, LiveMessage, ViewMessages};
 use super::{LiveViewKey, LiveViewTasks, SubscribeRequest, ViewSubscription};
 use crate::fair_limit::Place;
 use crate::metrics::{HttpMetrics, MessageTrigger};
-use crate::render_limiter::blocking;
+use crate::render_limiter::RenderLimiter;
 use crate::view_cache::lock;
 
 /// Number of messages kept for slow subscribers. A subscriber that falls further behind gets a new snapshot. Together with
@@ -83,15 +83,15 @@ impl LiveViewTask {
     }
 
     /// Serves subscribers until the last one has left, another client needs the place of this view, or this peer shuts down.
-    pub(super) async fn run(mut self) {
-        blocking(|| self.update(MessageTrigger::MetricsInterval));
+    pub(super) async fn run(mut self, renders: Arc<RenderLimiter>) {
+        renders.run(|| self.update(MessageTrigger::MetricsInterval)).await;
         loop {
             let (quiet_until, unused_until) = (self.quiet_until, self.unused_until);
             let is_used = unused_until.is_none();
             tokio::select! {
                 biased;
                 ask = self.inbox.recv() => match ask {
-                    Some(ask) => self.add_subscriber(ask),
+                    Some(ask) => renders.run(|| self.add_subscriber(ask)).await,
                     None => break,
                 },
                 () = self.diffs.closed(), if is_used => self.unused_until = Some(Instant::now() + self.resume_time()),
@@ -101,9 +101,9 @@ impl LiveViewTask {
                     break;
                 }
                 // Checked before changes, so that frequent changes do not delay the metrics.
-                _ = self.beat.tick(), if is_used => self.follow(MessageTrigger::MetricsInterval),
+                _ = self.beat.tick(), if is_used => renders.run(|| self.follow(MessageTrigger::MetricsInterval)).await,
                 changed = self.cluster.changed(), if quiet_until.is_none() => match changed {
-                    Ok(()) if is_used => self.follow(MessageTrigger::Structure),
+                    Ok(()) if is_used => renders.run(|| self.follow(MessageTrigger::Structure)).await,
                     Ok(()) => {} // the view is updated when a subscriber comes
                     Err(_) => break, // the peer is shutting down
                 },
@@ -129,10 +129,10 @@ impl LiveViewTask {
         }
         let reset = match (&self.reset, ask.since) {
             (Some(reset), None) => reset.clone(),
-            (_, since) => blocking(|| {
+            (_, since) => {
                 self.metrics.message(MessageTrigger::Reset);
                 self.messages.all_since(since)
-            }),
+            }
         };
         if ask.since.is_none() {
             self.reset = Some(reset.clone());
@@ -154,18 +154,16 @@ impl LiveViewTask {
     /// Updates the view to the newest cluster and sends the changes. If only the metrics of a node changed, they are sent at the
     /// end of the metrics interval.
     fn follow(&mut self, made: MessageTrigger) {
-        blocking(|| {
-            let differs = self.update(made);
-            if differs || made == MessageTrigger::MetricsInterval {
-                self.reset = None; // the snapshot contains ages, which are out of date after a metrics interval
-            }
-            if differs && self.diffs.receiver_count() > 0 {
-                self.metrics.message(made);
-                self.quiet_until = Some(Instant::now() + BATCH_INTERVAL);
-                // Fails only if the last subscriber has just left.
-                drop(self.diffs.send(self.messages.changes()));
-            }
-        });
+        let differs = self.update(made);
+        if differs || made == MessageTrigger::MetricsInterval {
+            self.reset = None; // the snapshot contains ages, which are out of date after a metrics interval
+        }
+        if differs && self.diffs.receiver_count() > 0 {
+            self.metrics.message(made);
+            self.quiet_until = Some(Instant::now() + BATCH_INTERVAL);
+            // Fails only if the last subscriber has just left.
+            drop(self.diffs.send(self.messages.changes()));
+        }
     }
 
     /// Updates the view to the newest cluster. Returns whether there is something to send.

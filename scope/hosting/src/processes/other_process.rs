@@ -1,5 +1,6 @@
 //! HTTP connections to another process of the service, and the checks of whether it answers.
 
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -15,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
 use crate::lock;
 use crate::routes::HEALTH;
@@ -32,13 +33,26 @@ const IDLE_MAX: usize = 32;
 /// An unused connection is not used again after this time. The other process closes it after ten seconds.
 const IDLE_FOR: Duration = Duration::from_secs(5);
 
+/// Maximum size of the answer to a check.
+const HEALTH_BYTES_MAX: usize = 1024;
+
+type Connection = SendRequest<Body>;
+
+/// Why a request got no answer.
+pub(crate) enum NoAnswer {
+    /// The process is unreachable, so the next one owns its tenants.
+    Gone,
+    /// Only this request has failed.
+    Failed,
+}
+
 /// Another process of the service.
 pub(crate) struct OtherProcess {
     address: SocketAddr,
     secret: TokenSecret,
     state: watch::Sender<Reachability>,
     /// Unused connections, each with the end of its last request. The newest is the last.
-    idle: Mutex<Vec<(Instant, SendRequest<Body>)>>,
+    idle: Mutex<Vec<(Instant, Connection)>>,
     /// Cancelled if the process is no longer listed, or if this process stops.
     end: CancellationToken,
 }
@@ -50,7 +64,7 @@ enum Reachability {
     Unreachable,
 }
 
-/// Why another process did not answer.
+/// The cause of a failed request or check.
 #[derive(Debug, thiserror::Error)]
 enum SendError {
     #[error(transparent)]
@@ -89,23 +103,37 @@ impl OtherProcess {
         }
     }
 
-    /// Sends a request that may be sent twice. `None` if the process does not answer. It then counts as unreachable until a check works.
-    pub(crate) async fn send(self: &Arc<Self>, request: impl Fn() -> Request) -> Option<Response> {
-        let reachable = self.while_reachable()?;
-        let answer = reachable.run_until_cancelled(self.exchange(request, &reachable)).await?;
-        answer.inspect_err(|error| self.set_unreachable(error)).ok()
+    /// Sends a request that may be sent twice.
+    pub(crate) async fn send(self: &Arc<Self>, request: impl Fn() -> Request) -> Result<Response, NoAnswer> {
+        let reachable = self.while_reachable().ok_or(NoAnswer::Gone)?;
+        let exchange = self.exchange(self.take_idle(), request, &reachable);
+        match reachable.run_until_cancelled(exchange).await.ok_or(NoAnswer::Gone)? {
+            Ok((answer, sender)) => {
+                tokio::spawn(self.clone().keep_idle(sender));
+                Ok(answer)
+            }
+            Err(SendError::Connect(error)) if error.kind() == ErrorKind::ConnectionRefused => {
+                self.set_unreachable(&error.into());
+                Err(NoAnswer::Gone)
+            }
+            // A client can cause other failures, for example with too many requests. They must not affect other tenants.
+            Err(error) => {
+                debug!(process = %self.address, %error, "forwarded request failed");
+                Err(NoAnswer::Failed)
+            }
+        }
     }
 
+    /// The checks have a connection of their own. So they work even if no further connection can be opened.
     async fn check_for_ever(self: Arc<Self>) {
-        let request = || Request::get(HEALTH).header(HOST, "localhost").body(Body::empty()).expect("a valid request");
+        let mut connection = None;
         loop {
             let reachable = self.while_reachable().unwrap_or_else(|| self.end.child_token());
-            let answer = timeout(CHECK_DEADLINE, self.exchange(request, &reachable)).await;
-            match answer.unwrap_or(Err(SendError::Timeout)) {
-                Ok(answer) => {
+            let checked = timeout(CHECK_DEADLINE, self.check(connection.take(), &reachable)).await;
+            match checked.unwrap_or(Err(SendError::Timeout)) {
+                Ok(sender) => {
+                    connection = Some(sender);
                     self.set_reachable(reachable);
-                    // Only a connection whose answer was read can be used again.
-                    _ = timeout(CHECK_DEADLINE, axum::body::to_bytes(answer.into_body(), 1024)).await;
                 }
                 Err(error) => {
                     reachable.cancel();
@@ -114,6 +142,19 @@ impl OtherProcess {
             }
             sleep(CHECK_EVERY).await;
         }
+    }
+
+    /// Any answer shows that the process is alive.
+    async fn check(
+        &self,
+        connection: Option<Connection>,
+        reachable: &CancellationToken,
+    ) -> Result<Connection, SendError> {
+        let request = || Request::get(HEALTH).header(HOST, "localhost").body(Body::empty()).expect("a valid request");
+        let (answer, connection) = self.exchange(connection, request, reachable).await?;
+        // Only a connection whose answer was read can be used again.
+        _ = axum::body::to_bytes(answer.into_body(), HEALTH_BYTES_MAX).await;
+        Ok(connection)
     }
 
     fn set_reachable(&self, token: CancellationToken) {
@@ -133,40 +174,37 @@ impl OtherProcess {
         warn!(process = %self.address, %error, "another process of the service does not answer; the others take its tenants");
     }
 
-    /// Sends the request on an unused connection, or on a new one if that fails. `reachable` ends a new connection.
+    /// Sends the request on the `open` connection, or on a new one if that fails. `reachable` ends a new connection.
     async fn exchange(
-        self: &Arc<Self>,
+        &self,
+        open: Option<Connection>,
         request: impl Fn() -> Request,
         reachable: &CancellationToken,
-    ) -> Result<Response, SendError> {
-        if let Some(sender) = self.take_idle()
-            && let Ok(answer) = self.send_on(sender, request()).await
+    ) -> Result<(Response, Connection), SendError> {
+        if let Some(mut sender) = open
+            && let Ok(answer) = sender.send_request(request()).await
         {
-            return Ok(answer);
+            return Ok((answer.map(Body::new), sender));
         }
         let socket = TcpStream::connect(self.address).await?;
         socket.set_nodelay(true)?;
-        let (sender, connection) = http1::handshake(TokioIo::new(secure_outgoing(socket, &self.secret).await?)).await?;
+        let (mut sender, connection) =
+            http1::handshake(TokioIo::new(secure_outgoing(socket, &self.secret).await?)).await?;
         tokio::spawn(reachable.clone().run_until_cancelled_owned(connection.with_upgrades()));
-        Ok(self.send_on(sender, request()).await?)
+        Ok((sender.send_request(request()).await?.map(Body::new), sender))
     }
 
-    async fn send_on(self: &Arc<Self>, mut sender: SendRequest<Body>, request: Request) -> hyper::Result<Response> {
-        let answer = sender.send_request(request).await?;
-        let this = self.clone();
-        // The connection is ready after the answer was read. An upgraded connection never is.
-        tokio::spawn(async move {
-            if sender.ready().await.is_ok() {
-                let mut idle = lock(&this.idle);
-                if idle.len() < IDLE_MAX {
-                    idle.push((Instant::now(), sender));
-                }
+    /// Keeps a connection for later requests, after its answer was read. An upgraded connection never gets ready.
+    async fn keep_idle(self: Arc<Self>, mut sender: Connection) {
+        if sender.ready().await.is_ok() {
+            let mut idle = lock(&self.idle);
+            if idle.len() < IDLE_MAX {
+                idle.push((Instant::now(), sender));
             }
-        });
-        Ok(answer.map(Body::new))
+        }
     }
 
-    fn take_idle(&self) -> Option<SendRequest<Body>> {
+    fn take_idle(&self) -> Option<Connection> {
         let mut idle = lock(&self.idle);
         idle.retain(|(since, sender)| since.elapsed() < IDLE_FOR && sender.is_ready());
         idle.pop().map(|(_, sender)| sender)

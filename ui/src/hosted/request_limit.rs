@@ -1,0 +1,68 @@
+//! Shares the requests in progress between the clients of the service.
+//!
+//! The limit of connections cannot do this behind a load balancer, because all connections have its address. Only a request names its
+//! client.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::Response;
+
+use crate::client::Client;
+use crate::error::ApiError;
+use crate::fair_limit::{FairLimit, Place};
+use crate::server_state::ServerState;
+use crate::source::Source;
+
+/// Requests in progress may use this fraction of the connections. So there are always connections for further clients.
+const CONNECTIONS_PER_REQUEST: usize = 4;
+
+/// Maximum number of requests in progress from one address. The hosts of a site may share an address, and connect at the same time.
+const PER_CLIENT_MAX: usize = 256;
+
+/// The requests in progress of all tenants.
+#[derive(Clone)]
+pub(super) struct RequestLimit {
+    front: Arc<ServerState>,
+    places: Arc<FairLimit>,
+}
+
+/// The place of a request in the limit. Each request has one in its extensions. Work that continues after the answer keeps a clone.
+#[derive(Clone, Debug)]
+pub struct RequestPlace(Arc<Place>);
+
+impl RequestLimit {
+    pub(super) fn new(front: Arc<ServerState>) -> Self {
+        Self { places: FairLimit::new(front.connections.max() / CONNECTIONS_PER_REQUEST), front }
+    }
+
+    pub(super) fn take(&self, client: Client) -> Option<RequestPlace> {
+        if self.places.taken_by(client) >= PER_CLIENT_MAX {
+            return None;
+        }
+        self.places.take(client).map(|place| RequestPlace(Arc::new(place)))
+    }
+}
+
+impl RequestPlace {
+    /// Does `work`. `None` if another client needs the place before the work is done.
+    pub async fn hold<T>(self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            result = work => Some(result),
+            () = self.0.lost() => None,
+        }
+    }
+}
+
+/// Answers a request if its client gets a place.
+pub(super) async fn limit_requests(
+    State(limit): State<RequestLimit>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    let client = Source::of(request.extensions()).client(&limit.front.proxies, request.headers());
+    let place = limit.take(client).ok_or(ApiError::TooManyRequests)?;
+    request.extensions_mut().insert(place.clone());
+    place.hold(next.run(request)).await.ok_or(ApiError::TooManyRequests)
+}
