@@ -73,13 +73,12 @@ impl HostRequests {
     /// which does not help this command.
     pub(crate) fn explain(&self, host: &str, error: Error) -> Error {
         let refused = error.downcast_ref::<RefusedRequest>();
-        let needs_key = self.signer.is_none() && host != self.about.id;
+        // A host of a service explains by itself what is missing.
+        let needs_key = !self.uses_service && self.signer.is_none() && host != self.about.id;
         if !needs_key || refused.is_none_or(|refused| refused.status != StatusCode::UNAUTHORIZED) {
             return error;
         }
-        if self.uses_service {
-            error.context("the host has refused this: `scope open` needs --key, and the host needs --operator with its public half")
-        } else if self.about.open_mesh {
+        if self.about.open_mesh {
             anyhow!(
                 "a mesh without a secret has no key for controls of other hosts: run this command on the host itself"
             )
