@@ -8,7 +8,7 @@ use crate::local_peer::LocalPeer;
 use crate::service_connection::ServiceConnection;
 use crate::stdout::print_line;
 
-/// What leaves this host, and who can control it.
+/// The settings for redaction and for controls.
 #[derive(Clone, Debug)]
 pub(super) struct ServiceAnnouncement {
     /// The value of `--service-redact`.

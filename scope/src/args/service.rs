@@ -61,7 +61,7 @@ pub(crate) struct ServiceHostArgs {
     #[arg(long, value_name = "KEY|FILE", env = "SCOPE_OPERATOR", hide_env_values = true, requires = TOKEN)]
     operator: Option<String>,
 
-    /// What must not leave this host, for example `env,args,labels`
+    /// Texts that must not leave this host, for example `env,args,labels`
     ///
     /// Names of containers, images, programs, users and hosts stay on the map, and so do addresses and the paths of
     /// mounts. Operators can still inspect a container, because the service cannot read their connections.

@@ -1,4 +1,4 @@
-//! What the container needs from this machine to reach a hosted service.
+//! The proxy and the trusted authorities, which the container needs to reach a hosted service.
 
 use std::path::{Path, PathBuf};
 
