@@ -87,7 +87,7 @@ test("the page of a tenant offers no controls, and requests nothing outside of i
   await select("web");
   await panel("web").getByText("nginx:latest").waitFor();
   await page.getByRole("button", { name: "1 host" }).click();
-  await page.getByText("this service").waitFor();
+  await page.locator("[data-peer=tokyo]").waitFor();
   await page.getByRole("button", { name: "view", exact: true }).click();
   await page.getByText("Invitation ID").waitFor();
   await page.getByText("This service only shows the map.").waitFor();
@@ -113,8 +113,11 @@ test("the login screen asks for an invitation, also without encryption", async (
 test("a tenant without hosts shows the command that connects one", async () => {
   acme.view = () => [];
   acme.probes = [];
+  acme.peers = [];
   await page.goto(address(acme) + invitation(acme));
   await page.getByRole("heading", { name: "No host is connected" }).waitFor();
   await page.getByText("sudo scope launch --service-token=…").waitFor();
+  await page.getByRole("button", { name: "0 hosts" }).click();
+  await page.getByText("No host is connected to the service.").waitFor();
   await assertAccessible();
 });

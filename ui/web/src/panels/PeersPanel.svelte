@@ -9,7 +9,7 @@
 
   interface Props {
     session: Session;
-    /** Whether a service hosts the page. */
+    /** Whether a service hosts the page. A service does not list its own peer. */
     isHosted: boolean;
     /** The current time by the peer's clock. */
     nowMs: number;
@@ -35,7 +35,7 @@
   }
 
   function way(peer: MeshPeer): string {
-    if (peer.isSelf) return isHosted ? panelStrings.thisService : panelStrings.thisPeer;
+    if (peer.isSelf) return panelStrings.thisPeer;
     if (!peer.link) return peer.liveness === "live" ? panelStrings.relayed : "";
     return peer.link.incoming ? panelStrings.incoming : panelStrings.outgoing;
   }
@@ -69,7 +69,7 @@
       {/each}
       {#if mesh.open}<p class="note">{panelStrings.peersOpen}</p>{/if}
       {#if mesh.peers.length === 0}
-        <p class="note">{panelStrings.peersNone}</p>
+        <p class="note">{isHosted ? panelStrings.peersNoHost : panelStrings.peersNone}</p>
       {:else}
         <table>
           <thead>

@@ -103,6 +103,7 @@ export const panelStrings = {
   peersLabel: "Peers of this mesh",
   peersLoading: "Loading the peers…",
   peersNone: "This peer is not part of a mesh.",
+  peersNoHost: "No host is connected to the service.",
   peersOpen:
     "Open mesh: anyone who can reach the mesh port can join and see everything. " +
     "To prevent this, create a secret with `scope secret new` and start scope on every host with --secret-file.",
@@ -120,7 +121,6 @@ export const panelStrings = {
   liveness: { live: "live", suspect: "suspect", gone: "gone" },
   lastContact: (age: string): string => `last contact ${age} ago`,
   thisPeer: "this peer",
-  thisService: "this service",
   relayed: "via other peers",
   incoming: "incoming",
   outgoing: "outgoing",
