@@ -45,6 +45,8 @@ test("peers are parsed with the time of the last contact and their link", () => 
     ["", "gone", 120_000, 3, [true, null, 10], false],
     ["", "suspect", 0, 0, null, false],
   ]);
+  const ofService = parseMesh({ peers: [{ id: "d", link: { address: "192.0.2.7:0" } }] });
+  expect(ofService?.peers[0]?.link?.address).toBe("192.0.2.7");
   expect(parseMesh("x")).toBeNull();
   expect(parseMesh({})).toMatchObject({ open: false, listen: [], problems: [], names: [], peers: [] });
 });

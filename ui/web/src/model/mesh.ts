@@ -52,7 +52,8 @@ function parseLink(raw: unknown): MeshLink | null {
   const f = fields(raw);
   return (
     f && {
-      address: text(f["address"]),
+      // A service knows only the IP address of a host, because a proxy may be in between. It reports port 0.
+      address: text(f["address"]).replace(/:0$/, ""),
       incoming: f["direction"] === "incoming",
       rttMs: typeof f["rttMs"] === "number" ? f["rttMs"] : null,
       bytesIn: number(f["bytesIn"]),

@@ -11,6 +11,7 @@
 </script>
 
 {#if account.isLoggedIn}
+  {#if account.isHosted}<p class="note"><Prose text={viewStrings.invitationNote} /></p>{/if}
   <dl>
     <dt>{viewStrings.loginMay}</dt>
     <dd>{level ? viewStrings.loginLevels[level] : viewStrings.loginMayNothing}</dd>
@@ -23,7 +24,6 @@
       <dd><code>{status.id}</code></dd>
     {/if}
   </dl>
-  {#if account.isHosted}<p><Prose text={viewStrings.invitationNote} /></p>{/if}
   {#if status.id !== ""}
     <button type="button" class="button" onclick={() => account.logOut()}>{viewStrings.logout}</button>
   {:else}
@@ -49,6 +49,10 @@
   dd,
   p {
     margin: 0;
+  }
+
+  .note {
+    margin-block-end: 12px;
   }
 
   code {
