@@ -10,7 +10,7 @@ use crate::harness::api::Api;
 use crate::harness::host::Host;
 use crate::harness::lab::{Lab, lab};
 use crate::harness::mesh::{MEET_BOUND, Mesh, lives, stale};
-use crate::harness::peer::{Peer, STATE_DIR, program};
+use crate::harness::peer::{self, Peer};
 use crate::harness::wait::{ensure, wait_for};
 
 /// An hour in seconds.
@@ -22,9 +22,6 @@ const AGE_TOLERANCE: Duration = Duration::from_secs(60);
 
 /// Time limit for a report. If a round trip fails, the next one follows after a summary, which comes every 30 s.
 const REPORT_BOUND: Duration = Duration::from_secs(100);
-
-/// The library that changes the clock. The dynamic linker replaces `$LIB` by the machine's library directory.
-const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 
 #[test]
 fn a_host_whose_clock_is_an_hour_ahead_is_live_with_correct_metrics_and_ages() {
@@ -154,11 +151,8 @@ pub(crate) fn launch_skewed(host: &Host, ahead: i64, seed: &str) -> Peer {
 /// Starts a peer with these variables for [`FAKETIME`].
 #[track_caller]
 fn launch_faked(host: &Host, variables: &[&str], seed: &str) -> Peer {
-    let mut command = host.namespaces().command("env");
-    command.arg(format!("LD_PRELOAD={FAKETIME}")).args(variables);
-    // File times and the monotonic clock stay correct.
-    command.args(["NO_FAKE_STAT=1", "FAKETIME_DONT_FAKE_MONOTONIC=1"]);
-    command.args([&program(), "launch", "--state-dir", STATE_DIR, "--no-docker", seed]);
+    let mut command = peer::launch_with_fake_clock(host, variables);
+    command.args(["--no-docker", seed]);
     let mut peer = Peer::start(host, command);
     peer.wait_serving();
     peer

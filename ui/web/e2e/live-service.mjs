@@ -44,7 +44,7 @@ async function invited(link, emptyLink, directory) {
   const details = page.getByRole("complementary", { name: "Details of web" });
   await details.getByRole("img", { name: /^Memory, last two minutes/ }).waitFor();
   await page.getByRole("button", { name: "2 hosts" }).click();
-  await page.getByText("this service").waitFor();
+  await page.locator("[data-peer=beta]").waitFor();
   await page.getByText("Live", { exact: true }).waitFor();
   await screenshot("map");
   assert.equal(await details.getByRole("button", { name: /^(Logs|Terminal|Stop)$/ }).count(), 0);

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 use ureq::Agent;
+use ureq::http::{Request, Response};
 
+use super::tls::CertificateAuthority;
 use super::wait::wait_for;
 
 /// Timeout of one request, long enough for a busy machine.
@@ -18,20 +20,31 @@ const BODY_BYTES_MAX: u64 = 64 << 20;
 /// Longest wait for a change to appear on the map. Weave Scope's tests waited a minute too.
 pub(crate) const MAP_BOUND: Duration = Duration::from_secs(60);
 
-/// One peer's API.
+/// The API of one peer, or of one tenant of a service.
 #[derive(Clone)]
 pub(crate) struct Api {
     agent: Agent,
     address: Ipv4Addr,
-    /// Token of a login with the level `view`. On a connection without encryption, the peer refuses higher levels.
+    /// URL of the web page, without a slash at its end.
+    url: String,
+    timeout: Duration,
+    /// Token of a login. On a connection without encryption, the peer refuses levels above `view`.
     token: Option<String>,
 }
 
 impl Api {
     pub(crate) fn at(address: Ipv4Addr) -> Self {
-        let config =
-            Agent::config_builder().timeout_global(Some(TIMEOUT)).http_status_as_error(false).proxy(None).build();
-        Self { agent: config.into(), address, token: None }
+        Self::below(format!("http://{address}:4040"), address, None)
+    }
+
+    /// The API below `url`, on the machine with `address`. HTTPS needs the `authority` of the server's certificate.
+    pub(crate) fn below(url: String, address: Ipv4Addr, authority: Option<&CertificateAuthority>) -> Self {
+        let config = Agent::config_builder().http_status_as_error(false).proxy(None).build();
+        let agent = match authority {
+            Some(authority) => authority.agent(config),
+            None => config.into(),
+        };
+        Self { agent, address, url, timeout: TIMEOUT, token: None }
     }
 
     /// Adds a login to all requests, if there is one.
@@ -39,30 +52,41 @@ impl Api {
         Self { token, ..self }
     }
 
+    /// Changes the timeout of each request.
+    pub(crate) fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
     /// URL of the web page.
     pub(crate) fn url(&self) -> String {
-        format!("http://{}:4040", self.address)
+        self.url.clone()
     }
 
     pub(crate) fn address(&self) -> Ipv4Addr {
         self.address
     }
 
+    /// The value of the header `Authorization`. `None` without a login.
+    pub(crate) fn authorization(&self) -> Option<String> {
+        self.token.as_ref().map(|token| format!("Bearer {token}"))
+    }
+
+    /// Sends a request with an empty body, and reads the whole answer.
+    pub(crate) fn send(&self, method: &str, path: &str) -> Result<Response<String>, String> {
+        let mut request = Request::builder().method(method).uri(format!("{}{path}", self.url));
+        if let Some(authorization) = self.authorization() {
+            request = request.header("Authorization", authorization);
+        }
+        let request = request.body(()).map_err(|error| error.to_string())?;
+        let request = self.agent.configure_request(request).timeout_global(Some(self.timeout)).build();
+        let (head, mut body) = self.agent.run(request).map_err(|error| error.to_string())?.into_parts();
+        let body = body.with_config().limit(BODY_BYTES_MAX).read_to_string().map_err(|error| error.to_string())?;
+        Ok(Response::from_parts(head, body))
+    }
+
     /// Sends a GET request; returns status and body.
     pub(crate) fn get(&self, path: &str) -> Result<(u16, String), String> {
-        let url = format!("{}{path}", self.url());
-        let mut request = self.agent.get(&url);
-        if let Some(token) = &self.token {
-            request = request.header("Authorization", format!("Bearer {token}"));
-        }
-        let mut response = request.call().map_err(|error| error.to_string())?;
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(BODY_BYTES_MAX)
-            .read_to_string()
-            .map_err(|error| error.to_string())?;
-        Ok((response.status().as_u16(), body))
+        self.send("GET", path).map(|answer| (answer.status().as_u16(), answer.into_body()))
     }
 
     /// Sends a GET request; returns the JSON body. Any other status than 200 is an error.

@@ -151,9 +151,8 @@ impl Drop for Host {
 
 /// Whether an environment variable is a developer's setting, which must not affect a test host.
 fn is_personal(variable: &OsStr) -> bool {
-    variable
-        .to_str()
-        .is_some_and(|name| name.starts_with("SCOPE_") || name.starts_with("DOCKER_") || name == "RUST_LOG")
+    let name = variable.to_string_lossy().to_ascii_uppercase();
+    name.starts_with("SCOPE_") || name.starts_with("DOCKER_") || name.ends_with("_PROXY") || name == "RUST_LOG"
 }
 
 /// The pid of the only child of a process such as `unshare` or `nsenter`. `None` if it has no child.

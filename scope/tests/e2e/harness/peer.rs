@@ -19,6 +19,9 @@ pub(crate) const STATE_DIR: &str = "/run/scope";
 /// Longest wait for a peer to answer, on a busy machine.
 const BOUND: Duration = Duration::from_secs(20);
 
+/// The library that changes the clock. The dynamic linker replaces `$LIB` by the machine's library directory.
+const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
+
 /// The program that peers run. `MEASURED_PROGRAM` names another build, so that measurements can compare two.
 pub(crate) fn program() -> String {
     std::env::var("MEASURED_PROGRAM").unwrap_or_else(|_| BINARY.to_owned())
@@ -101,6 +104,16 @@ impl Peer {
 pub(crate) fn command(host: &Host, subcommand: &str) -> Command {
     let mut command = host.namespaces().command(&program());
     command.args([subcommand, "--state-dir", STATE_DIR]);
+    command
+}
+
+/// The command `scope launch` with a wrong clock, not started yet. `variables` are settings of libfaketime, such as `FAKETIME=+1d`.
+pub(crate) fn launch_with_fake_clock(host: &Host, variables: &[&str]) -> Command {
+    let mut command = host.namespaces().command("env");
+    command.arg(format!("LD_PRELOAD={FAKETIME}")).args(variables);
+    // File times and the monotonic clock stay correct.
+    command.args(["NO_FAKE_STAT=1", "FAKETIME_DONT_FAKE_MONOTONIC=1"]);
+    command.args([&program(), "launch", "--state-dir", STATE_DIR]);
     command
 }
 

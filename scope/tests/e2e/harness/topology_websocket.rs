@@ -11,6 +11,7 @@ use tungstenite::client::IntoClientRequest;
 use tungstenite::{Error, Message, WebSocket};
 
 use super::api::{Api, View, label};
+use super::wait::wait_for;
 
 /// Timeout of one read. After each read, the caller's time limit is checked.
 const READ_TIMEOUT: Duration = Duration::from_millis(50);
@@ -35,10 +36,13 @@ impl TopologyWebSocket {
     /// reads the first diff, which contains the whole view.
     #[track_caller]
     pub(crate) fn open(api: &Api, topology: &str, query: &str) -> Self {
-        let url = format!("ws://{}:4040/api/topology/{topology}/ws?{query}", api.address());
+        let url = format!("{}/api/topology/{topology}/ws?{query}", api.url().replacen("http", "ws", 1));
         let stream = TcpStream::connect((api.address(), 4040)).expect("the peer serves");
         stream.set_nodelay(true).expect("a connected socket");
-        let request = url.into_client_request().expect("the address is well-formed");
+        let mut request = url.into_client_request().expect("the address is well-formed");
+        if let Some(authorization) = api.authorization() {
+            request.headers_mut().insert("Authorization", authorization.parse().expect("a token is ASCII"));
+        }
         let (socket, _) = tungstenite::client::client(request, stream)
             .unwrap_or_else(|error| panic!("WebSocket of {topology}: {error}"));
         socket.get_ref().set_read_timeout(Some(READ_TIMEOUT)).expect("a timeout above zero");
@@ -109,6 +113,16 @@ impl TopologyWebSocket {
             }
         }
         None
+    }
+
+    /// Reads and ignores all messages until the connection ends.
+    #[track_caller]
+    pub(crate) fn wait_end(&mut self, bound: Duration) {
+        wait_for("the end of the WebSocket", bound, || match self.socket.read() {
+            Err(Error::Io(error)) if is_timeout(&error) => Err("still open".to_owned()),
+            Ok(Message::Close(_)) | Err(_) => Ok(()),
+            Ok(message) => Err(format!("received {message}")),
+        });
     }
 
     fn apply(&mut self, diff: &Value) {
