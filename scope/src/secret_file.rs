@@ -9,6 +9,7 @@ use std::str::FromStr;
 use anyhow::{Result, ensure};
 use node::probe::secrets::masked;
 use node::secret::{OperatorKey, OperatorPublicKey};
+use node::service::ServiceToken;
 use tracing::warn;
 
 /// Maximum number of bytes that are read from a file.
@@ -24,6 +25,11 @@ where
         warn!(file = %path.display(), mode = format!("{mode:04o}"), "others can read the secret: run chmod 600");
     }
     Ok(text.parse()?)
+}
+
+/// Whether this is a regular file with a service token. Other files, such as pipes, can be read only once.
+pub(crate) fn has_service_token(path: &Path) -> bool {
+    path.is_file() && read(path).is_ok_and(|(text, _)| text.parse::<ServiceToken>().is_ok())
 }
 
 /// Reads an operator key.

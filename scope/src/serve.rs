@@ -44,16 +44,15 @@ async fn run(args: ServeArgs) -> Result<()> {
     let listener = listen(args.http_addr).await?;
     let address = listener.local_addr().context("cannot read the address of the HTTP listener")?;
     let accounts = Accounts::open(&database).await?;
+    let stored = accounts.url().await?;
     // The processes of a service share one address, so only the first one may guess it.
-    let stored = if process_port.is_some() { accounts.url().await? } else { None };
-    let url = match args.url.or(stored) {
+    let url = match args.url.or(stored.clone().filter(|_| process_port.is_some())) {
         Some(url) => url,
         None => default_url(address, tls.is_some())?,
     };
+    ensure!(url.is_tls() || tls.is_none(), "the service has a certificate, so its address must begin with https: see --url");
     accounts.set_url(&url).await?;
-    if !url.is_tls() {
-        warn!("without TLS, others on the network can read the maps and the invitations; see --tls-cert and --url");
-    }
+    report_surprises(&url, stored.as_ref(), address, tls.is_some());
     let stop = CancellationToken::new();
     tokio::spawn(stop_on_signal(stop.clone())?);
     tokio::spawn(memory::return_freed());
@@ -72,6 +71,23 @@ async fn run(args: ServeArgs) -> Result<()> {
     .await?;
     info!("ended");
     Ok(())
+}
+
+/// Logs the consequences of `url` that people may not expect. `before` is the address of the last run.
+fn report_surprises(url: &ServiceUrl, before: Option<&ServiceUrl>, address: SocketAddr, has_certificate: bool) {
+    if let Some(before) = before.filter(|before| *before != url) {
+        warn!(
+            %before,
+            "the address of the service has changed, but tokens and links contain the old one; if it no longer leads here, \
+             give the hosts the output of `scope tenant token NAME` again"
+        );
+    }
+    if !url.is_tls() {
+        warn!("without TLS, others on the network can read the maps and the invitations; see --tls-cert and --url");
+    }
+    if url.port() != address.port() || url.is_tls() != has_certificate {
+        info!(%url, %address, "--url and --http-addr differ, so a proxy or a router must lead from one to the other");
+    }
 }
 
 /// Ensures that only one process uses a SQLite database. Two processes would each show a part of the hosts.

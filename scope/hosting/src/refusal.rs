@@ -13,14 +13,15 @@ pub(crate) enum Refusal {
     #[error("this service has no tenant with this name; it may have been renamed or removed")]
     UnknownName,
     #[error(
-        "the service does not know this token: its tenant was removed, or it belongs to another service; ask for a new token"
+        "the service does not know this token: its tenant was removed, it is newer than a restored backup, or it belongs to another \
+         service; ask for a new token"
     )]
     UnknownToken,
     #[error("this token was revoked; ask for a new one, from `scope tenant token NAME`")]
     RevokedToken,
     #[error("this address is a WebSocket; a proxy in between must pass on the headers Upgrade and Connection")]
     NeedsWebSocket,
-    #[error("this service accepts only encrypted connections, at {0}")]
+    #[error("this service accepts only encrypted connections, at {0}; hosts need a token with this address")]
     NeedsHttps(ServiceUrl),
     #[error(
         "this tenant sends more than {0} requests a second, which is its limit; send fewer, or ask for a higher limit"

@@ -30,7 +30,7 @@ impl ServiceAnnouncement {
         match &self.redacted {
             Some(redacted) => print_line(format_args!("These texts do not leave this host: {redacted}."))?,
             None => print_line(
-                "The reports include command lines and labels, with secrets masked; --service-redact removes them.",
+                "The reports include variables, command lines and labels, with secrets masked; --service-redact removes them.",
             )?,
         }
         match (self.has_operator, self.limit) {

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 use clap::builder::FalseyValueParser;
 use node::discovery::dns::{self, MeshName};
@@ -92,6 +92,7 @@ impl MeshArgs {
         let Some(path) = &self.secret_file else {
             return self.secret.as_deref().map(str::parse).transpose().context("--secret or $SCOPE_SECRET");
         };
+        ensure!(!secret_file::has_service_token(path), "{} contains a service token: use --service-token-file", path.display());
         secret_file::shared_secret(path).with_context(|| format!("--secret-file {}", path.display())).map(Some)
     }
 

@@ -87,7 +87,7 @@ impl RunningPeerArgs {
                 bail!("you have not started scope; if root has started it, use `sudo scope`")
             }
             Ok(None) => bail!(
-                "no peer runs with state directory {}: use `scope launch`, or set another --state-dir",
+                "no peer runs with state directory {}: use `scope launch` or `scope open`, or set another --state-dir",
                 state_dir.display()
             ),
             Err(error) => match error.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind) {

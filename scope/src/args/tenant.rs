@@ -156,7 +156,7 @@ pub(crate) struct LimitArgs {
     max_hosts: Option<usize>,
 
     /// Maximum size of the facts of all hosts, for example `64MB` or `1GB`
-    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(long, value_name = "SIZE", value_parser = fact_bytes)]
     max_bytes: Option<usize>,
 
     /// Maximum number of browsers that watch the map at the same time
@@ -224,6 +224,11 @@ impl LimitArgs {
 
 fn count<Count: TryFrom<u64>>() -> RangedU64ValueParser<Count> {
     RangedU64ValueParser::new().range(1..=COUNT_MAX)
+}
+
+fn fact_bytes(text: &str) -> Result<usize, &'static str> {
+    let is_enough = |bytes: &usize| *bytes >= 1 << 20;
+    Some(parse_size(text)?).filter(is_enough).ok_or("give at least `1MB`; a busy host needs about 220 KB")
 }
 
 fn new_name(text: &str) -> Result<String, String> {

@@ -73,18 +73,18 @@ pub enum TokenError {
     OtherRequest,
     /// This host uses a service, and has no operator key.
     #[error(
-        "this host was started without --operator, so nobody can control it through the service; restart it with \
+        "the target host was started without --operator, so nobody can control it through the service; restart it with \
          `--operator operator.pub`"
     )]
     NoOperator,
     /// This host uses a service, and another key has signed the token.
     #[error(
-        "this host has another operator key; run `scope open` with the key whose public half the host got with --operator"
+        "the target host has another operator key; run `scope open` with the key whose public half the host got with --operator"
     )]
     OtherOperator,
     /// This host uses a service, and the caller has not signed this request with the operator key.
     #[error(
-        "this host accepts only requests that the operator key has signed; run `scope open` with the service token and --key"
+        "the target host accepts only requests that the operator key has signed; run `scope open` with the service token and --key"
     )]
     NotSigned,
 }
