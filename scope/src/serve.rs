@@ -50,7 +50,10 @@ async fn run(args: ServeArgs) -> Result<()> {
         Some(url) => url,
         None => default_url(address, tls.is_some())?,
     };
-    ensure!(url.is_tls() || tls.is_none(), "the service has a certificate, so its address must begin with https: see --url");
+    ensure!(
+        url.is_tls() || tls.is_none(),
+        "the service has a certificate, so its address must begin with https: see --url"
+    );
     accounts.set_url(&url).await?;
     report_surprises(&url, stored.as_ref(), address, tls.is_some());
     let stop = CancellationToken::new();

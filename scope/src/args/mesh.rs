@@ -92,7 +92,11 @@ impl MeshArgs {
         let Some(path) = &self.secret_file else {
             return self.secret.as_deref().map(str::parse).transpose().context("--secret or $SCOPE_SECRET");
         };
-        ensure!(!secret_file::has_service_token(path), "{} contains a service token: use --service-token-file", path.display());
+        ensure!(
+            !secret_file::has_service_token(path),
+            "{} contains a service token: use --service-token-file",
+            path.display()
+        );
         secret_file::shared_secret(path).with_context(|| format!("--secret-file {}", path.display())).map(Some)
     }
 

@@ -1,8 +1,8 @@
 //! Parses the command line and the environment. This adds two rules for a hosted service that clap cannot express.
 //!
-//! - One file of settings often serves all kinds of hosts, and leaves the unused variables empty. So an empty variable of the service
-//!   counts as unset. With a token, all empty variables do. Without a token, an empty `$SCOPE_SECRET` must stay an error, because the
-//!   mesh would be open by mistake.
+//! - One file of settings often serves all kinds of hosts, and leaves the unused variables empty. So with a token, all empty variables
+//!   count as unset. Without one, an empty `$SCOPE_SERVICE_TOKEN` or `$SCOPE_SECRET` is an error. Otherwise the host would show its map
+//!   to everybody by mistake.
 //! - A token excludes the flags of the page and of the mesh. clap would also refuse a switch that is off, and would not name the
 //!   variable that has set a flag.
 
@@ -67,8 +67,10 @@ pub(super) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>
         refuse_excluded(command.find_subcommand_mut(name).expect("clap has found this subcommand"), given)?;
         return Ok(matches);
     }
-    ignoring_empty_variables(|flag| flag.get_help_heading() == Some(service::HEADING))
-        .try_get_matches_from(command_line)
+    let needs_token = |flag: &Arg| {
+        flag.get_help_heading() == Some(service::HEADING) && !flag.get_id().as_str().starts_with("service_token")
+    };
+    ignoring_empty_variables(needs_token).try_get_matches_from(command_line)
 }
 
 /// The command line, in which the `selected` flags ignore their variable if it is empty.

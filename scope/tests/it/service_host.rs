@@ -213,8 +213,9 @@ fn wrong_flags_are_refused_with_the_reason_and_without_the_secret() {
     let private_file = write(directory.path(), "operator.key", &private);
     let with_token = ("SCOPE_SERVICE_TOKEN", token.as_str());
     let empty_token = ("SCOPE_SERVICE_TOKEN", "");
+    let no_token = ("SCOPE_SERVICE_CA", "");
     // Columns: the command line, a variable, a part of the error.
-    let cases: [(&[&str], (&str, &str), &str); 17] = [
+    let cases: [(&[&str], (&str, &str), &str); 18] = [
         (&["launch", "db1"], with_token, "PEER cannot be used with a service token"),
         (&["launch", "--http-addr", ":4040"], with_token, "--http-addr cannot be used with a service token"),
         (&["launch", "--demo", "5"], with_token, "--demo cannot be used with a service token"),
@@ -223,13 +224,14 @@ fn wrong_flags_are_refused_with_the_reason_and_without_the_secret() {
         (&["launch", "--service-token", "x"], ("SCOPE_NO_PROBE", "0"), "--service-token or $SCOPE_SERVICE_TOKEN"),
         (&["launch", "--service-token", ""], empty_token, "--service-token or $SCOPE_SERVICE_TOKEN"),
         (&["launch", "--service-token-file", &token], empty_token, "--service-token-file scope-service1-***"),
-        (&["launch", "--operator", "operator.pub"], empty_token, "required arguments were not provided"),
-        (&["launch", "--service-redact", "env"], empty_token, "required arguments were not provided"),
-        (&["launch", "--service-ca", "ca.pem"], empty_token, "required arguments were not provided"),
+        (&["launch", "--operator", "operator.pub"], no_token, "required arguments were not provided"),
+        (&["launch", "--service-redact", "env"], no_token, "required arguments were not provided"),
+        (&["launch", "--service-ca", "ca.pem"], no_token, "required arguments were not provided"),
         (&["launch", "--operator", &private], with_token, "must never be on a host"),
         (&["launch", "--operator", &private_file], with_token, "must never be on a host"),
         (&["open", "db1"], with_token, "HOST cannot be used with a service token"),
-        (&["open"], empty_token, "<HOST>"),
+        (&["open"], no_token, "<HOST>"),
+        (&["launch"], empty_token, "--service-token or $SCOPE_SERVICE_TOKEN"),
         (&["command"], with_token, "use --service-token-file"),
         (&["doctor"], ("SCOPE_SECRET", ""), "the secret is empty"),
     ];
