@@ -217,7 +217,11 @@ impl Hub {
             let has_link_ended = matches!(input, Input::Down { .. });
             self.mesh.handle(self.now(), input);
             if let Some((conflict, address)) = self.links.key_conflict.take() {
-                self.copied_key.on_conflict(self.now(), conflict, Some(address));
+                match self.member {
+                    // No login belongs to the key of a peer that uses a service. So it loses nothing by a new key, however old its run is.
+                    None if !conflict.keeps_key() => self.copied_key.needs_new_key = true,
+                    _ => self.copied_key.on_conflict(self.now(), conflict, Some(address)),
+                }
             }
             // Frames for this link may still wait. The hub sends them first, so that the next link does not get them.
             if has_link_ended {

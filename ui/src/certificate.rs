@@ -35,7 +35,7 @@ pub enum CertificateError {
         reason: String,
     },
     /// Certificate and key do not fit together, or use an unknown algorithm.
-    #[error("the certificate cannot be used: {0}")]
+    #[error("the certificate cannot be used: {0}; the key must belong to the first certificate in the file")]
     Unusable(String),
     /// No certificate could be created.
     #[error("cannot create a certificate: {0}")]

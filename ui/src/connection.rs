@@ -30,7 +30,7 @@ use crate::source::Source;
 use crate::write_deadline::{WriteDeadline, WriteLimit};
 
 /// Time limit for the first byte, for the handshake of TLS, and for the headers of each request.
-const HEADERS_DEADLINE: Duration = Duration::from_secs(10);
+pub(crate) const HEADERS_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Maximum size of the headers of a request. Also the maximum size of the part of an answer that waits in memory for the client.
 /// Proxies accept up to 32 KB of headers (nginx: `large_client_header_buffers`).
@@ -126,7 +126,7 @@ impl Connections {
         });
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
-            .header_read_timeout(HEADERS_DEADLINE)
+            .header_read_timeout(self.server.headers_deadline)
             .max_buf_size(BUFFER_BYTES_MAX)
             .serve_connection(TokioIo::new(stream), service)
             .with_upgrades();

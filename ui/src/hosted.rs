@@ -50,6 +50,10 @@ use crate::{Access, App, CertificateError, PeerAbout, Registry, Tls, router, ser
 /// Maximum number of open connections of all tenants, without WebSockets.
 const CONNECTIONS_MAX: usize = 8192;
 
+/// Time after which an idle connection is closed. Load balancers use idle connections for up to a minute, and answer 502 if the server
+/// closes one at the wrong moment.
+const IDLE_MAX: Duration = Duration::from_secs(75);
+
 /// Delay of the answer to a client that keeps sending refused logins. Together with the limit of requests in progress, it limits the
 /// signatures that are checked for this client.
 const GUESSING_PAUSE: Duration = Duration::from_secs(1);
@@ -89,7 +93,7 @@ impl Front {
         let access = Access { host_names: Vec::new(), trusted_proxies };
         let mut app = App::new(about, cluster, peers, Registry::default(), access);
         app.controls.view_without_login = false;
-        app.limits.connections = CONNECTIONS_MAX;
+        (app.limits.connections, app.limits.headers_deadline) = (CONNECTIONS_MAX, IDLE_MAX);
         let public = Arc::new(ServerState::new(app, None, stop));
         let tls = tls.map(server::acceptor).transpose()?;
         let (public_routes, requests) = (router::public_router(public.clone()), RequestLimit::new(public.clone()));

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::LoginKey;
 use rustix::process::{Resource, getrlimit};
@@ -14,6 +15,7 @@ use crate::audit::AuditLog;
 use crate::client::TrustedProxies;
 use crate::clock::now;
 use crate::config::Controls;
+use crate::connection::HEADERS_DEADLINE;
 use crate::control::HostControls;
 use crate::fair_limit::FairLimit;
 use crate::gauges::GaugeDemand;
@@ -59,6 +61,8 @@ const GAUGE_READERS_MAX: usize = 32;
 pub(crate) struct ServerLimits {
     /// Open connections, without WebSockets.
     pub(crate) connections: usize,
+    /// Time until the headers of the next request must have arrived. It also closes idle connections.
+    pub(crate) headers_deadline: Duration,
     /// Open WebSockets and event streams.
     pub(crate) sockets: usize,
     /// Requests that render at the same time.
@@ -69,7 +73,13 @@ pub(crate) struct ServerLimits {
 
 impl Default for ServerLimits {
     fn default() -> Self {
-        Self { connections: CONNECTIONS_MAX, sockets: SOCKETS_MAX, renders: RENDERS_MAX, live_renders: SOCKETS_MAX }
+        Self {
+            connections: CONNECTIONS_MAX,
+            headers_deadline: HEADERS_DEADLINE,
+            sockets: SOCKETS_MAX,
+            renders: RENDERS_MAX,
+            live_renders: SOCKETS_MAX,
+        }
     }
 }
 
@@ -88,6 +98,8 @@ pub(crate) struct ServerState {
     pub(crate) sockets: Arc<FairLimit>,
     /// Open connections without WebSockets.
     pub(crate) connections: Arc<FairLimit>,
+    /// See [`ServerLimits::headers_deadline`].
+    pub(crate) headers_deadline: Duration,
     /// API requests that are being answered (`answer_limit`).
     pub(crate) answers: Arc<FairLimit>,
     /// Logs that clients are reading.
@@ -174,6 +186,7 @@ impl ServerState {
             renders: RenderLimiter::new(limits.renders),
             sockets: FairLimit::new(limits.sockets),
             connections: FairLimit::new(within_file_limit(limits.connections)),
+            headers_deadline: limits.headers_deadline,
             answers: FairLimit::new(ANSWERS_MAX),
             logs: FairLimit::new(LOGS_MAX),
             gauge_readers: FairLimit::new(GAUGE_READERS_MAX),

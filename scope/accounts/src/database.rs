@@ -104,6 +104,9 @@ impl Database {
             }
             // A proxy without a server closes the connection in the middle of the handshake.
             sqlx::Error::Protocol(cause) => (cause.clone(), true),
+            sqlx::Error::Database(error) if is_from_pooler(&**error) => {
+                (format!("{}; {POOLER_ADVICE}", error.message()), false)
+            }
             sqlx::Error::Database(error) => {
                 (error.message().to_owned(), error.code().is_some_and(|code| self.is_temporary(&code)))
             }
@@ -124,6 +127,14 @@ impl Database {
             }
         }
     }
+}
+
+const POOLER_ADVICE: &str = "connect to PostgreSQL directly, or give PgBouncer `pool_mode = session` and `ignore_startup_parameters = extra_float_digits`";
+
+/// Whether the error is typical of PgBouncer: a prepared statement exists twice or is missing, or a parameter of sqlx is refused.
+fn is_from_pooler(error: &dyn sqlx::error::DatabaseError) -> bool {
+    matches!(error.code().as_deref(), Some("42P05" | "26000"))
+        || error.message().contains("unsupported startup parameter")
 }
 
 /// Creates a file that only its owner can read. Fails if it exists.

@@ -29,7 +29,7 @@ pub enum AccountsError {
     },
     /// The URL is not one of PostgreSQL.
     #[error(
-        "the URL of the database is invalid: write postgres://USER:PASSWORD@HOST/DATABASE, and percent-encode special \
+        "the URL of the database is invalid: write postgres://USER:PASSWORD@HOST/DATABASE with one host, and percent-encode special \
          characters in the password"
     )]
     InvalidUrl,

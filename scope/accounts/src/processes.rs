@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
-use tracing::{debug, info};
+use tracing::{info, warn};
 
 use crate::accounts::Accounts;
 use crate::columns::random_number;
@@ -66,6 +66,7 @@ impl ProcessList {
 
 impl Member {
     async fn run(mut self, stop: CancellationToken) {
+        let mut is_failing = false;
         while stop.run_until_cancelled(sleep(PAUSE)).await.is_some() {
             // The database could carry out a cancelled heartbeat after the deletion of the row. So the round gets time to finish.
             let stopped = async {
@@ -76,9 +77,12 @@ impl Member {
                 round = self.round() => round,
                 () = stopped => break,
             };
+            let was_failing = std::mem::replace(&mut is_failing, round.is_err());
             if let Err(error) = round {
-                // The directory warns about the database.
-                debug!(%error, "cannot write the heartbeat");
+                // The directory only reads, so it does not notice a database that is read-only.
+                if !was_failing {
+                    warn!(%error, "cannot write the heartbeat of this process; changes of accounts may have to wait");
+                }
                 // The other processes may have had the same problem.
                 self.heartbeats = Heartbeats::default();
             }

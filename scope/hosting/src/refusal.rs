@@ -17,7 +17,7 @@ pub(crate) enum Refusal {
          service; ask for a new token"
     )]
     UnknownToken,
-    #[error("this token was revoked; ask for a new one, from `scope tenant token NAME`")]
+    #[error("this token was revoked; ask for a new one, from `scope tenant token NAME`, and restart scope with it")]
     RevokedToken,
     #[error("this address is a WebSocket; a proxy in between must pass on the headers Upgrade and Connection")]
     NeedsWebSocket,

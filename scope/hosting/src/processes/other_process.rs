@@ -30,8 +30,8 @@ const CHECK_DEADLINE: Duration = Duration::from_millis(2500);
 /// Maximum number of unused connections that stay open for later requests.
 const IDLE_MAX: usize = 32;
 
-/// An unused connection is not used again after this time. The other process closes it after ten seconds.
-const IDLE_FOR: Duration = Duration::from_secs(5);
+/// An unused connection is not used again after this time. The other process closes it after 75 s.
+const IDLE_FOR: Duration = Duration::from_secs(30);
 
 /// Maximum size of the answer to a check.
 const HEALTH_BYTES_MAX: usize = 1024;

@@ -38,8 +38,8 @@ pub(super) fn problem(refused: &Connection, refusal: &Refusal) -> String {
     match refusal {
         Refusal::Text(text) => format!("{ip} cannot connect: {text}"),
         Refusal::SameKey { address, .. } => format!(
-            "{ip} cannot connect: it has the same key as {}, because a state directory was copied. Restart scope on the \
-             refused machine, and it takes a new key",
+            "{ip} was refused: it had the same key as {}, because a state directory was copied. If it stays missing, restart \
+             scope there",
             address.ip()
         ),
     }

@@ -13,14 +13,14 @@ use crate::service::HandshakeError;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Failure {
     #[error(
-        "{0}. Check that the service runs and that this host may connect to it. If it needs a proxy, set HTTPS_PROXY"
+        "{0}. Check that the service runs and that this host may connect to it. If it needs a proxy, give --service-proxy URL"
     )]
     Unreachable(TcpError),
     #[error(
-        "the proxy cannot be reached: {0}. Check HTTPS_PROXY, HTTP_PROXY and ALL_PROXY, or add the service to NO_PROXY"
+        "the proxy cannot be reached: {0}. Check --service-proxy, HTTPS_PROXY, HTTP_PROXY and ALL_PROXY, or add the service to NO_PROXY"
     )]
     ProxyUnreachable(TcpError),
-    #[error("the proxy needs a valid user and password (407). Give them in its URL: http://USER:PASSWORD@HOST:PORT")]
+    #[error("the proxy needs a valid user and password. Give them in its URL: http://USER:PASSWORD@HOST:PORT")]
     ProxyLogin,
     #[error(
         "the proxy does not allow the connection ({0}). Ask its administrator to allow CONNECT to this host and port, or \
@@ -37,8 +37,8 @@ pub(super) enum Failure {
     #[error("the server does not use TLS, but the token says https. Correct the service's --url, and use a new token")]
     NoTls,
     #[error(
-        "its certificate is not trusted. Give the certificate of its authority, or its own certificate, with \
-         --service-ca FILE"
+        "its certificate is not trusted. Restart scope with --service-ca FILE, the certificate of the authority or of the \
+         service. If the authority is public, the service may lack the chain of its certificate (fullchain.pem)"
     )]
     Untrusted,
     #[error(

@@ -42,7 +42,8 @@ pub(super) async fn tunnel(
     let (answer, _connection) = send(socket, request).await.map_err(Failure::ProxyFailed)?;
     match answer.status() {
         status if status.is_success() => take_socket(answer).await.map_err(Failure::ProxyFailed),
-        StatusCode::PROXY_AUTHENTICATION_REQUIRED => Err(Failure::ProxyLogin),
+        // tinyproxy answers a wrong password with 401.
+        StatusCode::PROXY_AUTHENTICATION_REQUIRED | StatusCode::UNAUTHORIZED => Err(Failure::ProxyLogin),
         status if status.is_client_error() => Err(Failure::ProxyForbids(status)),
         status => Err(Failure::ProxyFailed(status.to_string())),
     }
@@ -96,7 +97,7 @@ async fn refusal(answer: Response<Incoming>) -> Failure {
     }
     match answer.headers().get(LOCATION) {
         Some(location) if status.is_redirection() => Failure::Redirected(printable(location.as_bytes())),
-        _ if status.is_server_error() => Failure::GatewayFailed(status),
+        _ if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => Failure::GatewayFailed(status),
         _ => Failure::NoUpgrade(status),
     }
 }
