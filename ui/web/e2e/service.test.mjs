@@ -2,16 +2,17 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { afterEach, beforeEach, test } from "node:test";
+import { after, beforeEach, test } from "node:test";
 import { assertAccessible, mock, open, page, panel, select, url } from "./fixture.mjs";
 import { MockPeer } from "./mock.mjs";
 
 let acme;
 let globex;
-let front;
 let origin;
 /** The paths of all requests to the service, each with its token. */
 let requests;
+/** The servers of all tests. They end after the last test, because a failed check of the fixture would skip an `afterEach`. */
+const services = [];
 
 beforeEach(async () => {
   const tenants = ["acme", "globex"].map((name) => new MockPeer({ prefix: `/t/${name}/` }));
@@ -21,7 +22,8 @@ beforeEach(async () => {
   }
   [acme, globex] = tenants;
   requests = [];
-  front = createServer();
+  const front = createServer();
+  services.push({ front, tenants });
   for (const event of ["request", "upgrade"])
     front.on(event, (request, ...rest) => {
       requests.push({ path: request.url, token: request.headers["x-scope-token"] });
@@ -32,10 +34,12 @@ beforeEach(async () => {
   origin = `http://127.0.0.1:${front.address().port}`;
 });
 
-afterEach(async () => {
-  for (const tenant of [acme, globex]) await tenant.stop();
-  front.closeAllConnections();
-  front.close();
+after(async () => {
+  for (const { front, tenants } of services) {
+    for (const tenant of tenants) await tenant.stop();
+    front.closeAllConnections();
+    front.close();
+  }
 });
 
 const address = (tenant) => origin + tenant.prefix;
