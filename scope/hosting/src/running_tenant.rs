@@ -64,6 +64,8 @@ pub(crate) struct NewPeer {
 
 struct OpenSite {
     site: Arc<TenantSite>,
+    /// The name of the tenant that the site shows.
+    name: String,
     used_at: Instant,
     _decoded_facts: MapGuard,
 }
@@ -152,7 +154,7 @@ impl RunningTenant {
             let config =
                 TenantSiteConfig { key: account.login_key(), hosts: streams, browsers_max: account.limits.browsers };
             let site = Arc::new(TenantSite::start(app, config, &self.stop));
-            *open = Some(OpenSite { site, used_at: Instant::now(), _decoded_facts: guard });
+            *open = Some(OpenSite { site, name: account.name.clone(), used_at: Instant::now(), _decoded_facts: guard });
         }
         let open = open.as_mut()?;
         open.used_at = Instant::now();
@@ -163,16 +165,17 @@ impl RunningTenant {
         self.account.borrow().limits
     }
 
-    /// Applies the current account, and closes the site if nobody has used it for some time.
+    /// Applies the current account, and closes the site if the tenant was renamed, or if nobody has used it for some time.
     pub(crate) fn update(&self, account: Arc<Tenant>) {
         // If the site is being opened, the next update reaches it.
         if let Ok(mut open) = self.site.try_lock()
-            && let Some(OpenSite { site, used_at, .. }) = &mut *open
+            && let Some(OpenSite { site, name, used_at, .. }) = &mut *open
         {
             site.revoke(&account.revoked_logins);
             if site.has_viewers() || Arc::strong_count(site) > 1 {
                 *used_at = Instant::now();
-            } else if used_at.elapsed() > SITE_KEPT_FOR {
+            }
+            if *name != account.name || used_at.elapsed() > SITE_KEPT_FOR {
                 *open = None;
             }
         }
