@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use gossip::PeerId;
-use gossip::mesh::{Input, Mesh, Output, PeerLiveness, Time};
+use gossip::mesh::{Input, Mesh, Output, PeerLiveness, ReachedLimit, Time};
 use gossip_net::service::TenantAcceptor;
 use gossip_net::swarm::NetworkEvent;
 use tokio::sync::{mpsc, oneshot};
@@ -208,18 +208,27 @@ impl TenantHub {
         let peers = self.mesh.peers(now);
         map.remove_departed(now, &self.mesh, &peers);
         map.send_cluster();
-        let status = LocalMeshStatus {
-            hides_self: true,
-            problems: Vec::from_iter(self.acceptor.problem()),
-            reached_limits: self.mesh.reached_limits().collect(),
-            ..LocalMeshStatus::default()
-        };
-        map.send_report(now, &peers, &status);
+        map.send_report(now, &peers, &status(&self.mesh, &self.acceptor));
         if let Some((channels, answer)) = unanswered.take() {
             // If the caller has left, it has dropped the guard too.
             _ = answer.send(channels);
         }
     }
+}
+
+/// The limits that the tenant has reached. The mesh's own texts about memory would blame one host, but this limit is for all of them.
+fn status(mesh: &Mesh, acceptor: &TenantAcceptor) -> LocalMeshStatus {
+    let is_memory = |limit: &_| matches!(limit, ReachedLimit::Memory { .. } | ReachedLimit::HostMemory { .. });
+    let (of_memory, reached_limits): (Vec<_>, Vec<_>) = mesh.reached_limits().partition(is_memory);
+    let memory_problem = (!of_memory.is_empty()).then(|| {
+        format!(
+            "the tenant is full (limit of bytes: {}), so facts are missing: stop scope on some hosts, or raise the limit with \
+             `scope tenant limit NAME --max-bytes SIZE` on the service",
+            mesh.limits().bytes_max
+        )
+    });
+    let problems = acceptor.problem().into_iter().chain(memory_problem).collect();
+    LocalMeshStatus { hides_self: true, problems, reached_limits, ..LocalMeshStatus::default() }
 }
 
 /// A service has thousands of links, so these lines are only for debugging.
