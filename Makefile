@@ -116,12 +116,12 @@ check-page: $(MODULES)
 compile: $(PAGE)
 	@echo "== compile, with lints"
 	cargo build --locked --workspace --all-targets
-	cargo build --locked --workspace --test e2e --test probe-cost --test mesh-cost
+	cargo build --locked --workspace --test e2e --test probe-cost --test mesh-cost --test service-cost
 
 .PHONY: lint
 lint: $(PAGE) ## check the lints without compiling
 	cargo clippy --locked --workspace --all-targets -- --deny warnings
-	cargo clippy --locked --workspace --test e2e --test probe-cost --test mesh-cost -- --deny warnings
+	cargo clippy --locked --workspace --test e2e --test probe-cost --test mesh-cost --test service-cost -- --deny warnings
 
 .PHONY: unit
 unit: $(PAGE) ## run the unit, property and simulation tests; needs neither root nor Docker
@@ -188,6 +188,10 @@ access: ## regenerate the table in docs/security.md from the tests of the web se
 .PHONY: soak
 soak: ## check for 45 minutes whether a peer returns the memory that it needed for containers, a spike and clients
 	@scripts/probe-cost.sh soak
+
+.PHONY: service-cost
+service-cost: ## measure what 1,000 tenants cost the hosted service; takes three minutes
+	@scripts/service-cost.sh
 
 .PHONY: bench
 bench: ## run the benchmarks

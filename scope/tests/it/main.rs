@@ -12,6 +12,7 @@ mod login;
 mod older_versions;
 mod open;
 mod peer_container;
+mod service;
 mod service_host;
 mod standard_error;
 mod state_dir;

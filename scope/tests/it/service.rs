@@ -1,0 +1,8 @@
+//! Tests `scope serve` with synthetic hosts.
+
+#[expect(dead_code, reason = "some parts are only for the measurement")]
+mod harness;
+
+mod isolation;
+mod limits;
+mod tokens;
