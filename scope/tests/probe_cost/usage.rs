@@ -49,7 +49,7 @@ fn ticks(stat: &str) -> u64 {
 }
 
 /// Reads a value of `/proc/PID/status`, which is in KiB, and converts it to bytes.
-fn bytes(status: &str, name: &str) -> u64 {
+pub(crate) fn bytes(status: &str, name: &str) -> u64 {
     let line = status.lines().find_map(|line| line.strip_prefix(name));
     let kibibytes = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
     kibibytes.unwrap_or_default() * 1024

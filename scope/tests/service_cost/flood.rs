@@ -42,6 +42,7 @@ pub(crate) async fn measure(service: &Service, quiet: &ConnectedTenant) {
     let during_flood = latency(service, quiet).await;
     let [answered, refused] =
         counters.each_ref().map(|it| it.load(Ordering::Relaxed) as f64 / started.elapsed().as_secs_f64());
+    requests.shutdown().await;
     row("the same, while another tenant floods with requests and facts", &during_flood, "");
     row("requests of that tenant", &format!("{answered:.0}/s answered, {refused:.0}/s refused"), "");
 }

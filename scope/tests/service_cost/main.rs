@@ -45,11 +45,11 @@ async fn main() {
     let tenants = add_tenants(&service).await;
     let tenants = connect_hosts(&service, tenants).await;
     let (viewed, others) = tenants.split_at(setting("VIEWERS", 100).min(tenants.len()));
-    let without_viewers = resident_bytes(&service);
+    let without_viewers = data_bytes(&service);
     watch_maps(&service, viewed).await;
     // The traffic has a service of its own, so it can be measured while this one frees its memory.
     let ((), traffic) = tokio::join!(sleep(MAP_CLOSES + MEMORY_SETTLES), traffic::measure());
-    let left = (resident_bytes(&service) - without_viewers) / viewed.len() as f64;
+    let left = (data_bytes(&service) - without_viewers) / viewed.len() as f64;
     row("memory that stays after the viewer has left, per tenant", &kilobytes(left), "");
     traffic.iter().for_each(traffic::HostTraffic::print);
     flood::measure(&service, others.first().unwrap_or(&viewed[0])).await;
@@ -61,20 +61,20 @@ async fn start_service() -> Service {
 }
 
 async fn add_tenants(service: &Service) -> Vec<TestTenant> {
-    let empty = resident_bytes(service);
-    row("memory of the empty service", &megabytes(empty), "");
+    let empty = data_bytes(service);
+    row("memory of the empty service", &megabytes(Usage::of(service.pid()).resident_bytes as f64), "");
     let mut tenants = Vec::new();
     for number in 0..setting("TENANTS", 1000) {
         tenants.push(service.add_tenant(&format!("tenant-{number}"), TenantLimits::default()).await);
     }
     // The service reads changes of the accounts twice a second.
     sleep(Duration::from_secs(2)).await;
-    row("memory per tenant without hosts", &kilobytes((resident_bytes(service) - empty) / tenants.len() as f64), "");
+    row("memory per tenant without hosts", &kilobytes((data_bytes(service) - empty) / tenants.len() as f64), "");
     tenants
 }
 
 async fn connect_hosts(service: &Service, tenants: Vec<TestTenant>) -> Vec<ConnectedTenant> {
-    let (without_hosts, hosts, busy_percent) = (resident_bytes(service), setting("HOSTS", 3), setting("BUSY", 0));
+    let (without_hosts, hosts, busy_percent) = (data_bytes(service), setting("HOSTS", 3), setting("BUSY", 0));
     let started = Instant::now();
     let mut connected = Vec::new();
     for tenant in tenants {
@@ -88,7 +88,7 @@ async fn connect_hosts(service: &Service, tenants: Vec<TestTenant>) -> Vec<Conne
     let before = Usage::of(service.pid());
     sleep(PERIOD).await;
     let after = Usage::of(service.pid());
-    let per_tenant = (after.resident_bytes as f64 - without_hosts) / connected.len() as f64;
+    let per_tenant = (data_bytes(service) - without_hosts) / connected.len() as f64;
     row("memory per connected tenant without viewers", &kilobytes(per_tenant), "300 KB");
     row("memory of the service without viewers", &megabytes(after.resident_bytes as f64), "");
     let cpu = (after.cpu - before.cpu).as_secs_f64() / PERIOD.as_secs_f64() * 100.0;
@@ -98,7 +98,7 @@ async fn connect_hosts(service: &Service, tenants: Vec<TestTenant>) -> Vec<Conne
 
 /// Opens one live stream for each tenant, as the page does. Closes all of them in the end.
 async fn watch_maps(service: &Service, tenants: &[ConnectedTenant]) {
-    let without_viewers = resident_bytes(service);
+    let without_viewers = data_bytes(service);
     let (mut times, mut viewers) = (Vec::new(), JoinSet::new());
     for tenant in tenants {
         let started = Instant::now();
@@ -111,14 +111,16 @@ async fn watch_maps(service: &Service, tenants: &[ConnectedTenant]) {
     sleep(MEMORY_SETTLES).await;
     let after = Usage::of(service.pid());
     assert!(viewers.try_join_next().is_none(), "the service has closed a live stream");
-    let added = (after.resident_bytes as f64 - without_viewers) / tenants.len() as f64;
+    let added = (data_bytes(service) - without_viewers) / tenants.len() as f64;
     row("further memory per tenant with one viewer", &kilobytes(added), "");
     let cpu = (after.cpu - before.cpu).as_secs_f64() / MEMORY_SETTLES.as_secs_f64() * 100.0;
     row(&format!("CPU with {} viewers", tenants.len()), &format!("{cpu:.1} % of a core"), "");
 }
 
-fn resident_bytes(service: &Service) -> f64 {
-    Usage::of(service.pid()).resident_bytes as f64
+/// The resident memory without the pages of files. The code of the program is loaded when it first runs, and all tenants share it.
+fn data_bytes(service: &Service) -> f64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", service.pid())).expect("the service runs");
+    usage::bytes(&status, "RssAnon:") as f64
 }
 
 /// Reads a number from an environment variable.

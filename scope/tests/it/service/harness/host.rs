@@ -30,7 +30,7 @@ const GAUGE_INTERVAL_MS: u64 = 2000;
 /// The mesh also stores times before its start, so its clock does not start at zero.
 const TIME_AT_START: Time = Duration::from_secs(24 * 3600);
 
-/// What a host tells the service.
+/// The facts and gauges of a host.
 pub(crate) struct HostContent {
     /// The source of its gauges.
     pub(crate) shape: SyntheticHost,
