@@ -41,7 +41,7 @@ pub(crate) fn launch(launch: LaunchArgs) -> Result<()> {
     block_on_peer(run(launch))
 }
 
-/// What a long-running command needs from the system.
+/// The threads and files of a long-running command.
 #[derive(Clone, Copy)]
 pub(crate) struct Resources {
     /// Number of threads of the runtime.

@@ -20,7 +20,7 @@ use crate::{App, Controls, RevokedLogin, router, server};
 /// threads.
 const RENDERS_MAX: usize = 1;
 
-/// What a [`TenantSite`] needs besides its [`App`].
+/// The settings of a [`TenantSite`] that are not in its [`App`].
 pub struct TenantSiteConfig {
     /// The key that has signed the invitations.
     pub key: LoginKey,
