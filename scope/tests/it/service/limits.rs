@@ -6,7 +6,7 @@ use topology::ProcessId;
 use topology::fact::{Fact, Process};
 use topology::synthetic::SyntheticHost;
 
-use super::harness::client::get;
+use super::harness::client::{get, websocket};
 use super::harness::host::{HostContent, TestHost};
 use super::harness::process::{Service, TestTenant};
 use super::harness::{random, wait_for};
@@ -136,4 +136,23 @@ async fn requests_above_the_limit_are_refused() {
     }
     assert_eq!(client.send(other.get("/api")).await.status, 200);
     wait_for("the tenant is served again", async || client.send(full.get("/api")).await.json()).await;
+}
+
+/// Proxies log the address of the WebSocket, so strangers may know it.
+#[tokio::test]
+async fn a_stranger_who_knows_the_address_of_the_websocket_keeps_out_neither_hosts_nor_browsers() {
+    let (service, attacked, other) = start(TenantLimits { hosts: 1, browsers: 1, ..TenantLimits::default() }).await;
+    let path = format!("/mesh/{}/{}", attacked.token.tenant, attacked.token.id);
+    let mut silent = Vec::new();
+    let refusal = loop {
+        let answer = service.client().send(websocket(get(&path, "")).header("x-forwarded-for", "192.0.2.6")).await;
+        if answer.status != 101 {
+            break answer;
+        }
+        silent.push(answer);
+        assert!(silent.len() < 600, "one address has no limit");
+    };
+    assert!(refusal.status == 503 && refusal.body.contains("from your address"), "{}", refusal.body);
+    assert_is_served(&service, &attacked).await;
+    assert_is_served(&service, &other).await;
 }
