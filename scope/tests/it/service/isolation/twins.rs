@@ -41,6 +41,12 @@ impl Twin {
         // The service may still know a removed tenant with this name.
         wait_for("the new tenant", async || service.client().send(twin.tenant.get("/api")).await.json()).await;
         twin.tenant.watch_containers(containers).await;
+        // The report about the peers follows the map with a delay.
+        let has_names = async || {
+            let report = service.client().send(twin.tenant.get("/api/peers")).await.body;
+            if report.contains(&twin.marker()) { Ok(()) } else { Err(report) }
+        };
+        wait_for("the names of the hosts in the report", has_names).await;
         twin
     }
 
