@@ -33,7 +33,7 @@ impl Role {
     }
 }
 
-/// What the neighbour at the other end of a link is for the local peer.
+/// The kind of neighbour at the other end of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Counterpart {
     Member,
