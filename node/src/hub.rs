@@ -218,7 +218,7 @@ impl Hub {
             self.mesh.handle(self.now(), input);
             if let Some((conflict, address)) = self.links.key_conflict.take() {
                 match self.member {
-                    // No login belongs to the key of a peer that uses a service. So it loses nothing by a new key, however old its run is.
+                    // A new key makes the logins of a peer invalid. A host of a service has none, so it can take a new key at any age.
                     None if !conflict.keeps_key() => self.copied_key.needs_new_key = true,
                     _ => self.copied_key.on_conflict(self.now(), conflict, Some(address)),
                 }

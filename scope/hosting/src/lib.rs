@@ -9,7 +9,7 @@
 //!                                   Directory ◀── database
 //! ```
 //!
-//! Only `routes` and `tenants` know that there are several tenants. A `RunningTenant` has no reference to another one, and shares no
+//! Only `routes`, `tenants` and the `Directory` hold several tenants. A `RunningTenant` has no reference to another one, and shares no
 //! data with it. A tenant without hosts and viewers is not running.
 //!
 //! Several processes can share one PostgreSQL database. Each tenant belongs to one of them (`processes`). Facts are never stored: if a
