@@ -17,6 +17,8 @@ PREFIX ?= /usr/local
 DESTDIR ?=
 # For `make e2e`: runs only the tests whose names contain this text.
 NAME ?=
+# For `make bench-merge`: another checkout of this project, to compare with.
+OLD ?=
 
 WEB := ui/web
 FUZZ := gossip/fuzz
@@ -192,6 +194,11 @@ soak: ## check for 45 minutes whether a peer returns the memory that it needed f
 .PHONY: service-cost
 service-cost: ## measure what 1,000 tenants cost the hosted service; takes three minutes
 	@scripts/service-cost.sh
+
+.PHONY: bench-merge
+bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR compares with another checkout
+	$(if $(OLD),cd $(OLD) && cargo build --locked --release --package benches --bin bench-merge --target-dir target)
+	cargo run --locked --release --package benches --bin bench-merge -- $(if $(OLD),--against $(OLD)/target/release/bench-merge)
 
 .PHONY: bench
 bench: ## run the benchmarks

@@ -2,6 +2,7 @@
 
 pub mod origins;
 pub mod randomized_facts;
+pub mod throughput;
 pub mod whole_state;
 
 use topology::cluster::ClusterWriter;

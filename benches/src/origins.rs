@@ -95,8 +95,13 @@ impl HostOrigin {
     /// Host `number` of `hosts`. It has published all its facts.
     #[must_use]
     pub fn new(number: u32, hosts: u32) -> HostOrigin {
+        HostOrigin::with_id(number, hosts, origin_id(number))
+    }
+
+    /// Like [`HostOrigin::new`], with another id. Only the id of a real key can have a valid signature.
+    #[must_use]
+    pub fn with_id(number: u32, hosts: u32, id: OriginId) -> HostOrigin {
         let host = SyntheticHost::new(number, hosts);
-        let id = origin_id(number);
         let local = LocalOrigin::new(id, limits());
         let replica = Replica::new(id.peer, limits());
         let mut origin = HostOrigin { host, peer: host.peer(), local, replica };
@@ -109,7 +114,14 @@ impl HostOrigin {
     /// # Panics
     /// If nothing changes.
     pub fn publish(&mut self, changes: Vec<FactChange>) -> Interval {
-        let changes = changes.into_iter().map(encode);
+        self.write(changes.into_iter().map(encode))
+    }
+
+    /// Like [`HostOrigin::publish`], for encoded changes.
+    ///
+    /// # Panics
+    /// If nothing changes.
+    pub fn write(&mut self, changes: impl IntoIterator<Item = (EntryKey, Option<Bytes>)>) -> Interval {
         let interval = self.local.publish(changes).expect("a host keeps within the limits").expect("something changes");
         self.replica.record(&interval).expect("our own interval is the next one");
         interval
@@ -156,12 +168,7 @@ pub fn encode(change: FactChange) -> (EntryKey, Option<Bytes>) {
 /// If the change does not contain a valid fact.
 #[must_use]
 pub fn decode(change: &EntryChange) -> FactChange {
-    let key = std::str::from_utf8(change.key.as_bytes()).expect("keys of facts are text");
-    let key: topology::FactKey = key.parse().expect("a key of a fact");
-    match &change.value {
-        Some(value) => FactChange::put(codec::decode(&key, value).expect("a fact")),
-        None => FactChange::Remove(key),
-    }
+    codec::decode_change(change.key.as_bytes(), change.value.as_deref()).expect("a fact")
 }
 
 /// Applies an interval and returns the changes. For a snapshot, these are the differences from the previous state.

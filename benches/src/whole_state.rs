@@ -14,7 +14,9 @@ pub struct OrderedMapState(BTreeMap<PeerId, BTreeMap<EntryKey, (u64, Option<Byte
 
 /// The same data as in [`OrderedMapState`], stored in a `Map` of the `crdts` crate.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct CrdtMapState(Map<(PeerId, EntryKey), MVReg<Bytes, PeerId>, PeerId>);
+pub struct CrdtMapState(Map<PeerKey, MVReg<Vec<u8>, PeerId>, PeerId>);
+
+type PeerKey = (PeerId, Vec<u8>);
 
 impl OrderedMapState {
     /// Applies an interval.
@@ -44,9 +46,9 @@ impl CrdtMapState {
         let actor = interval.origin().peer;
         for change in interval.changes() {
             let dot = Dot::new(actor, change.version.0);
-            let val = change.value.clone().unwrap_or_default();
+            let val = change.value.as_deref().unwrap_or_default().to_vec();
             let op = RegOp::Put { clock: dot.into(), val };
-            self.0.apply(MapOp::Up { dot, key: (actor, change.key.clone()), op });
+            self.0.apply(MapOp::Up { dot, key: (actor, change.key.as_bytes().to_vec()), op });
         }
     }
 

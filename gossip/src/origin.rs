@@ -57,12 +57,14 @@ pub(crate) struct HashedChanges<'a> {
 
 impl<'a> HashedChanges<'a> {
     pub(crate) fn new(changes: &'a [EntryChange]) -> HashedChanges<'a> {
+        let _stage = tracing::trace_span!("hash").entered();
         HashedChanges { changes, hashes: changes.iter().map(EntryHash::of).collect() }
     }
 
     /// Reuses the hashes of entries that `before` already contains. `before` is an older state of the same run.
     fn after(before: Option<&OriginState>, changes: &'a [EntryChange]) -> HashedChanges<'a> {
         let Some(before) = before else { return HashedChanges::new(changes) };
+        let _stage = tracing::trace_span!("hash").entered();
         let hash = |change| before.entry_hash(change).or_else(|| EntryHash::of(change));
         HashedChanges { changes, hashes: changes.iter().map(hash).collect() }
     }

@@ -70,6 +70,7 @@ impl SignedStateHash {
     /// Whether `origin` signed this state in this cluster.
     #[must_use]
     pub fn verify(&self, signatures: &dyn SignatureScheme, cluster: ClusterId, origin: OriginId) -> bool {
+        let _stage = tracing::trace_span!("verify").entered();
         let SignedStateHash { version, state, signature } = self;
         signatures.verify(origin.peer, &signed_bytes(cluster, origin, *version, state), signature)
     }

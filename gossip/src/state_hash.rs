@@ -53,6 +53,7 @@ impl EntryHash {
 impl StateHash {
     /// The hash of a state. `entries` are the hashes of its live entries, oldest write first.
     pub(crate) fn of(origin: OriginId, version: Version, entries: impl Iterator<Item = EntryHash>) -> StateHash {
+        let _stage = tracing::trace_span!("hash").entered();
         let mut hash = Sha256::new();
         hash.update(STATE_DOMAIN);
         hash.update(origin.peer.as_bytes());

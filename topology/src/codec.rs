@@ -17,6 +17,7 @@ use serde::de::DeserializeOwned;
 
 use crate::fact::Fact;
 use crate::gauges::{Gauges, TopGauges};
+use crate::graph::FactChange;
 use crate::key::FactKey;
 
 /// Maximum length of an encoded fact, in bytes. Even a container with all labels and environment variables that the
@@ -29,6 +30,9 @@ const DEPTH_MAX: usize = 16;
 /// Why bytes could not be decoded as the expected fact.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
+    /// The key is not that of a known kind of fact. An origin also has entries that are no facts.
+    #[error("the key is not that of a fact")]
+    UnknownKey,
     /// Longer than [`VALUE_BYTES_MAX`].
     #[error("fact has {0} bytes, the limit is {VALUE_BYTES_MAX}")]
     TooLong(usize),
@@ -59,6 +63,18 @@ pub fn decode(key: &FactKey, bytes: &[u8]) -> Result<Fact, DecodeError> {
     let fact: Fact = from_cbor(bytes)?;
     let own = fact.key();
     if own == *key { Ok(fact) } else { Err(DecodeError::WrongKey { key: key.to_string(), value: own.to_string() }) }
+}
+
+/// Decodes a change of an origin: a key with its new value, or with `None` for a removal.
+///
+/// # Errors
+/// [`DecodeError`] if the key is not that of a fact, or if [`decode`] refuses the value.
+pub fn decode_change(key: &[u8], value: Option<&[u8]>) -> Result<FactChange, DecodeError> {
+    let key = std::str::from_utf8(key).ok().and_then(|text| text.parse().ok()).ok_or(DecodeError::UnknownKey)?;
+    match value {
+        Some(value) => decode(&key, value).map(FactChange::put),
+        None => Ok(FactChange::Remove(key)),
+    }
 }
 
 /// Encodes a block of gauges as CBOR.

@@ -12,6 +12,7 @@ use std::convert::Infallible;
 use bytes::Bytes;
 use minicbor::Decoder;
 use minicbor::encode::{self, Encoder};
+use tracing::trace_span;
 use zstd::bulk::{Compressor, Decompressor};
 use zstd::zstd_safe::DCtx;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall;
@@ -123,6 +124,7 @@ thread_local! {
 fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, WireError> {
     const TOO_SMALL: usize = 0_usize.wrapping_sub(ZSTD_error_dstSize_tooSmall as usize);
 
+    let _stage = trace_span!("decompress").entered();
     let declared = Decompressor::upper_bound(compressed).ok_or(WireError::Decompress)?;
     if declared > PAYLOAD_BYTES_MAX {
         return Err(WireError::PayloadTooLong);
@@ -147,6 +149,7 @@ fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, WireError>
 }
 
 fn read(plain: &[u8], bytes_max: usize) -> Result<Vec<EntryChange>, WireError> {
+    let _stage = trace_span!("decode").entered();
     let mut decoder = Decoder::new(plain);
     let mut fields = CborFields::open(&mut decoder)?;
     let count = fields.left() / FIELDS_PER_CHANGE;

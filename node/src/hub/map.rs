@@ -10,10 +10,11 @@ use gossip::{EntryChange, PeerId};
 use tokio::sync::{mpsc, watch};
 use topology::clock_offset::ClockMeasurement;
 use topology::cluster::ClusterWriter;
+use topology::codec::{self, DecodeError};
 use topology::fact::Fact;
 use topology::gauges::Gauges;
 use topology::graph::FactChange;
-use topology::{Cluster, FactKey, HostId, HostLiveness, Timestamp, codec};
+use topology::{Cluster, HostId, HostLiveness, Timestamp};
 use tracing::debug;
 use ui::{FetchedGauges, MeshReport};
 
@@ -226,14 +227,12 @@ fn summary_time(change: &FactChange) -> Option<Timestamp> {
 /// Decodes a change. `None` if this release cannot decode the change, for example because a newer release has published
 /// a new kind of fact.
 fn decode(change: &EntryChange) -> Option<FactChange> {
-    let text = std::str::from_utf8(change.key.as_bytes()).ok()?;
-    let key: FactKey = text.parse().ok()?;
-    let Some(value) = &change.value else { return Some(FactChange::Remove(key)) };
-    match codec::decode(&key, value) {
-        Ok(fact) => Some(FactChange::put(fact)),
+    match codec::decode_change(change.key.as_bytes(), change.value.as_deref()) {
+        Ok(change) => Some(change),
+        Err(DecodeError::UnknownKey) => None,
         Err(error) => {
             // This is not a warning, because a newer release may send such a fact every few seconds.
-            debug!(key = text, %error, "fact skipped");
+            debug!(key = %change.key, %error, "fact skipped");
             None
         }
     }

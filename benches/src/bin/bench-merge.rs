@@ -1,0 +1,153 @@
+//! Prints the table of `make bench-merge`, or compares this build with another one.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, ExitCode, Stdio};
+use std::time::{Duration, Instant};
+
+use benches::HOSTS;
+use benches::throughput::{
+    Alternative, Measurement, Receiver, Scenario, Workload, configure_allocator, median_of, report,
+};
+use topology::{Cluster, View, ViewKind, ViewOptions};
+
+const USAGE: &str = "usage: bench-merge                    print the table
+       bench-merge --against PROGRAM  compare with the bench-merge of another build
+       bench-merge --row NAME         measure one row for each line of input, and print plain numbers:
+                                      bytes per host, then nanoseconds in total and of each stage";
+
+/// Name of the row that renders all views from scratch.
+const VIEWS: &str = "six views, 50 hosts";
+
+/// A comparison measures each row for this long, but at least [`TURNS_MIN`] times with each build.
+const COMPARE_FOR: Duration = Duration::from_secs(20);
+
+const TURNS_MIN: usize = 5;
+
+fn main() -> ExitCode {
+    configure_allocator();
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let result = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        [] => {
+            print_table();
+            Ok(())
+        }
+        ["--against", program] => compare_with(Path::new(program)),
+        ["--row", name] => serve_row(name),
+        _ => Err(USAGE.to_owned()),
+    };
+    result.inspect_err(|error| eprintln!("{error}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+}
+
+fn print_table() {
+    println!("{}\n\n{}", report::machine(), report::header());
+    for scenario in Scenario::ALL {
+        let workload = Workload::of(scenario);
+        println!("{}", report::row(&scenario.name(), &workload, &median_of(|| Receiver::measure(&workload))));
+        for alternative in Alternative::ALL {
+            let name = format!("  {}", alternative.name());
+            println!("{}", report::row(&name, &workload, &median_of(|| alternative.measure(&workload))));
+        }
+    }
+    let cluster = cluster_of_views();
+    println!("{}", report::line(VIEWS, [report::time(median_of(|| measure_views(&cluster)).time)]));
+    println!("\n\"bytes\" are compressed for a peer, and plain for the others. \"per host\" is heap memory.");
+    println!("docs/benchmarks.md explains the rows.");
+}
+
+fn cluster_of_views() -> Cluster {
+    Receiver::before(&Workload::of(Scenario::Burst { hosts: HOSTS })).cluster().clone()
+}
+
+/// Renders all views from scratch, and counts their nodes and edges.
+fn measure_views(cluster: &Cluster) -> Measurement {
+    let start = Instant::now();
+    let views = ViewKind::ALL.map(|kind| View::of(cluster, kind, ViewOptions::defaults(kind)));
+    assert!(views.iter().all(|view| view.stats().edges > 0), "each view has edges");
+    Measurement { time: start.elapsed(), ..Measurement::default() }
+}
+
+fn serve_row(name: &str) -> Result<(), String> {
+    let serve = |measure: &dyn Fn() -> Measurement| {
+        for _ in std::io::stdin().lines().map_while(Result::ok) {
+            let Measurement { time, stages, bytes_per_host } = measure();
+            let times = [time].into_iter().chain(stages.into_iter().flatten()).map(|time| time.as_nanos().to_string());
+            println!("{} {}", bytes_per_host.unwrap_or(0), times.collect::<Vec<_>>().join(" "));
+        }
+        Ok(())
+    };
+    if name == VIEWS {
+        let cluster = cluster_of_views();
+        return serve(&|| measure_views(&cluster));
+    }
+    let scenario = Scenario::ALL.into_iter().find(|scenario| scenario.name() == name);
+    let workload = Workload::of(scenario.ok_or_else(|| format!("the table has no row {name:?}"))?);
+    serve(&|| Receiver::measure(&workload))
+}
+
+fn compare_with(old_program: &Path) -> Result<(), String> {
+    let new_program = std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
+    let header = ["old", "new", "faster", "old memory", "new memory", "share"].map(str::to_owned);
+    println!("{}\n\n{}", report::machine(), report::line("", header));
+    for name in Scenario::ALL.map(Scenario::name).into_iter().chain([VIEWS.to_owned()]) {
+        let (old, new) = median_turn(Build::start(old_program, &name)?, Build::start(&new_program, &name)?)?;
+        let faster = format!("{:.2} ×", old.time.div_duration_f64(new.time));
+        let memory = old
+            .bytes_per_host
+            .zip(new.bytes_per_host)
+            .map(|(old, new)| [report::bytes(old), report::bytes(new), format!("{:.2} ×", new as f64 / old as f64)]);
+        let cells = [report::time(old.time), report::time(new.time), faster].into_iter();
+        println!("{}", report::line(&name, cells.chain(memory.into_iter().flatten())));
+    }
+    Ok(())
+}
+
+/// Measures both builds in turns, and returns the turn with the median ratio. The speed of a shared machine changes from second
+/// to second, so only measurements that follow each other can be compared.
+fn median_turn(mut old: Build, mut new: Build) -> Result<(Measurement, Measurement), String> {
+    let mut turn = || Ok::<_, String>((old.measure()?, new.measure()?));
+    turn()?; // The builds still create their input during the first turn.
+    let (start, mut turns) = (Instant::now(), Vec::new());
+    while turns.len() < TURNS_MIN || start.elapsed() < COMPARE_FOR {
+        turns.push(turn()?);
+    }
+    let ratio = |(old, new): &(Measurement, Measurement)| old.time.div_duration_f64(new.time);
+    turns.sort_by(|a, b| ratio(a).total_cmp(&ratio(b)));
+    Ok(turns[turns.len() / 2])
+}
+
+/// A running `bench-merge --row`.
+struct Build {
+    name: String,
+    process: Child,
+    results: BufReader<ChildStdout>,
+}
+
+impl Build {
+    fn start(program: &Path, row: &str) -> Result<Build, String> {
+        let name = program.display().to_string();
+        let started = Command::new(program).args(["--row", row]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let mut process = started.map_err(|error| format!("cannot run {name}: {error}"))?;
+        let results = BufReader::new(process.stdout.take().expect("the output is a pipe"));
+        Ok(Build { name, process, results })
+    }
+
+    fn measure(&mut self) -> Result<Measurement, String> {
+        let mut line = String::new();
+        let requests = self.process.stdin.as_mut().expect("the input is a pipe");
+        let answered = writeln!(requests).and_then(|()| self.results.read_line(&mut line));
+        let mut numbers = line.split_whitespace().map_while(|number| number.parse::<u64>().ok());
+        let (Ok(_), Some(bytes), Some(nanos)) = (answered, numbers.next(), numbers.next()) else {
+            return Err(format!("{} has printed no result. Is it a bench-merge with the same rows?", self.name));
+        };
+        let bytes_per_host = (bytes > 0).then_some(bytes as usize);
+        Ok(Measurement { time: Duration::from_nanos(nanos), stages: None, bytes_per_host })
+    }
+}
+
+impl Drop for Build {
+    /// `wait` closes the input of the process, which ends it.
+    fn drop(&mut self) {
+        drop(self.process.wait());
+    }
+}

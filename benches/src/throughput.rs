@@ -1,0 +1,79 @@
+//! Merge throughput: how fast a peer takes in what other hosts send. `make bench-merge` prints the results, and
+//! `docs/benchmarks.md` explains them.
+//!
+//! ```text
+//!  Workload ── frames ──▶ Receiver: Mesh ─▶ decode facts ─▶ ClusterWriter ─▶ Cluster
+//!     │
+//!     └── the same keys and values ──▶ Alternative: crdts::Map, HashMap, SHA-256, BLAKE3, memcpy
+//! ```
+//!
+//! The receiver runs the mesh and the cluster of a real peer, with real signatures. It has no network, no probes and no timers.
+
+mod alternatives;
+mod heap;
+mod receiver;
+mod stages;
+mod workload;
+
+pub mod report;
+
+pub use alternatives::Alternative;
+pub use heap::configure_allocator;
+pub use receiver::Receiver;
+pub use stages::{Stage, StageTimes, time_stages};
+pub use workload::{Scenario, Workload};
+
+use std::time::{Duration, Instant};
+
+/// A measurement repeats its workload for this long, but at least [`PASSES_MIN`] times.
+const MEASURE_FOR: Duration = Duration::from_millis(1500);
+
+const PASSES_MIN: usize = 3;
+
+/// The cost of one round of a workload.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Measurement {
+    /// Mean time of a round.
+    pub time: Duration,
+    /// The parts of `time`. Only a peer has them.
+    pub stages: Option<StageTimes>,
+    /// Heap memory per host after the last round. `None` if nothing is stored.
+    pub bytes_per_host: Option<usize>,
+}
+
+/// Repeats a measurement, and returns the one with the median time.
+pub fn median_of(mut pass: impl FnMut() -> Measurement) -> Measurement {
+    let start = Instant::now();
+    let mut passes = Vec::new();
+    while passes.len() < PASSES_MIN || start.elapsed() < MEASURE_FOR {
+        passes.push(pass());
+    }
+    passes.sort_by_key(|pass| pass.time);
+    passes[passes.len() / 2]
+}
+
+#[cfg(test)]
+mod tests {
+    use topology::synthetic::SyntheticHost;
+
+    use super::*;
+
+    #[test]
+    fn the_receiver_gets_all_facts_and_spends_time_in_each_stage() {
+        let scenarios =
+            [Scenario::Change { hosts: 3 }, Scenario::Burst { hosts: 3 }, Scenario::Join { hosts: 3, reports: 2 }];
+        for scenario in scenarios {
+            let workload = Workload::of(scenario);
+            let mut receiver = Receiver::before(&workload);
+            let stages = time_stages(|| receiver.receive(&workload));
+            assert!(!stages.contains(&Duration::ZERO), "{scenario:?}: {stages:?}");
+
+            // The last change has started six processes.
+            let facts = SyntheticHost::new(0, 3).facts();
+            let processes = facts.iter().filter(|fact| matches!(fact, topology::fact::Fact::Process(_))).count() + 6;
+            let hosts =
+                receiver.cluster().hosts().map(|(_, host)| (host.graph.processes.len(), host.edges.iter().len() > 300));
+            assert_eq!(hosts.collect::<Vec<_>>(), [(processes, true); 3], "{scenario:?}");
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Simpler things that a program could do with the same keys and values. They get the bytes after decompression, check no
+//! signature, decode no fact and find no edge.
+
+use std::collections::HashMap;
+use std::hint::black_box;
+use std::time::Instant;
+
+use gossip::{EntryChange, Interval, PeerId};
+use sha2::{Digest as _, Sha256};
+
+use super::workload::{Round, keys_and_values};
+use super::{Measurement, Workload, heap};
+use crate::whole_state::CrdtMapState;
+
+/// A row of the table to compare a peer with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Alternative {
+    /// Applies each change as an operation to a `Map` of the `crdts` crate. It resolves conflicts with vector clocks.
+    CrdtsMap,
+    /// Stores each change in the standard library's `HashMap`. The last change wins, whatever its version is.
+    HashMap,
+    /// Hashes the bytes once with the usual function.
+    Sha256,
+    /// Hashes the bytes once with the function of a peer. This is the limit for a peer that checks all that it receives.
+    Blake3,
+    /// Copies the bytes once. This is the limit for any program.
+    Memcpy,
+}
+
+impl Alternative {
+    /// All alternatives, in the order of the table.
+    pub const ALL: [Alternative; 5] = [Self::CrdtsMap, Self::HashMap, Self::Sha256, Self::Blake3, Self::Memcpy];
+
+    /// The name in the table.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        ["crdts::Map", "HashMap", "SHA-256", "BLAKE3", "memcpy"][self as usize]
+    }
+
+    /// Measures one pass through a workload.
+    #[must_use]
+    pub fn measure(self, workload: &Workload) -> Measurement {
+        match self {
+            Alternative::CrdtsMap => measure_store(workload, CrdtMapState::write),
+            Alternative::HashMap => measure_store(workload, write_to_hash_map),
+            Alternative::Sha256 => measure_bytes(workload, |bytes, _| _ = black_box(Sha256::digest(bytes))),
+            Alternative::Blake3 => measure_bytes(workload, |bytes, _| _ = black_box(blake3::hash(bytes))),
+            Alternative::Memcpy => measure_bytes(workload, |bytes, copy| black_box(copy).copy_from_slice(bytes)),
+        }
+    }
+}
+
+type PlainMaps = HashMap<PeerId, HashMap<Box<[u8]>, Box<[u8]>>>;
+
+fn write_to_hash_map(maps: &mut PlainMaps, interval: &Interval) {
+    let map = maps.entry(interval.origin().peer).or_default();
+    for EntryChange { key, value, .. } in interval.changes() {
+        match value {
+            Some(value) => map.insert(key.as_bytes().into(), value[..].into()),
+            None => map.remove(key.as_bytes()),
+        };
+    }
+}
+
+fn measure_store<S: Default>(workload: &Workload, write: impl Fn(&mut S, &Interval)) -> Measurement {
+    let mut store = S::default();
+    let mut write_all = |rounds: &[Round]| intervals(rounds).for_each(|interval| write(&mut store, interval));
+    write_all(&workload.before);
+    let start = Instant::now();
+    write_all(&workload.measured);
+    let time = start.elapsed() / workload.rounds();
+    Measurement { time, stages: None, bytes_per_host: heap::bytes_per_host(store, workload.hosts) }
+}
+
+/// Calls `read` with the keys and values of each interval, and with a buffer of the same length.
+fn measure_bytes(workload: &Workload, read: impl Fn(&[u8], &mut [u8])) -> Measurement {
+    let bytes_of = |interval| keys_and_values(interval).collect::<Vec<_>>().concat();
+    let plain: Vec<Vec<u8>> = intervals(&workload.measured).map(bytes_of).collect();
+    let mut buffers = plain.clone();
+    let start = Instant::now();
+    plain.iter().zip(&mut buffers).for_each(|(bytes, buffer)| read(bytes, buffer));
+    Measurement { time: start.elapsed() / workload.rounds(), ..Measurement::default() }
+}
+
+fn intervals(rounds: &[Round]) -> impl Iterator<Item = &Interval> {
+    rounds.iter().flat_map(|round| &round.intervals)
+}

@@ -1,0 +1,220 @@
+//! The frames that a neighbour sends in each scenario. They are encoded, compressed and signed before the measurement.
+
+use bytes::Bytes;
+use gossip::message::{Message, OriginHandle};
+use gossip::peer_record::{PEER_RECORD_KEY, PeerRecord};
+use gossip::signing::{ClusterId, Ed25519, SignedStateHash};
+use gossip::{EntryKey, Epoch, Interval, OriginId, PeerId, wire};
+use libp2p_identity::Keypair;
+
+use crate::HOSTS;
+use crate::origins::HostOrigin;
+
+/// A peer adds no more messages to a frame of this length.
+const FRAME_BYTES: usize = 64 * 1024;
+
+/// Number of changes of each host that are measured.
+const CHANGES_PER_HOST: u32 = 10;
+
+/// The kind of input that a peer receives before it publishes the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scenario {
+    /// One host changes 26 keys. The hosts take turns, so their facts are not in the processor's fastest caches.
+    Change {
+        /// Size of the cluster.
+        hosts: u32,
+    },
+    /// All hosts change 26 keys at once.
+    Burst {
+        /// Size of the cluster.
+        hosts: u32,
+    },
+    /// An empty peer gets all facts of all hosts.
+    Join {
+        /// Size of the cluster.
+        hosts: u32,
+        /// Full reports of each host. 26 keys differ between two reports. A real peer gets one report.
+        reports: u32,
+    },
+}
+
+impl Scenario {
+    /// The rows of the table. Weave Scope's benchmark merges five reports from each of 50 hosts.
+    pub const ALL: [Scenario; 6] = [
+        Scenario::Change { hosts: HOSTS },
+        Scenario::Change { hosts: 1000 },
+        Scenario::Burst { hosts: HOSTS },
+        Scenario::Join { hosts: HOSTS, reports: 1 },
+        Scenario::Join { hosts: HOSTS, reports: 5 },
+        Scenario::Join { hosts: 1000, reports: 1 },
+    ];
+
+    /// The name in the table.
+    #[must_use]
+    pub fn name(self) -> String {
+        match self {
+            Scenario::Change { hosts } => format!("one change, {hosts} hosts"),
+            Scenario::Burst { hosts } => format!("burst, {hosts} hosts"),
+            Scenario::Join { hosts, reports: 1 } => format!("join, {hosts} hosts"),
+            Scenario::Join { hosts, reports } => format!("join, {hosts} hosts × {reports} reports"),
+        }
+    }
+}
+
+/// The input of a scenario.
+#[derive(Debug)]
+pub struct Workload {
+    /// Size of the cluster.
+    pub hosts: u32,
+    /// The peer that sends all frames.
+    pub(super) neighbour: PeerId,
+    /// The rounds that bring the receiver into its initial state.
+    pub(super) before: Vec<Round>,
+    /// The rounds that are measured.
+    pub(super) measured: Vec<Round>,
+}
+
+/// The input of a peer between two publications of the cluster.
+#[derive(Debug, Default)]
+pub(super) struct Round {
+    pub(super) frames: Vec<Bytes>,
+    /// The content of the frames.
+    pub(super) intervals: Vec<Interval>,
+}
+
+/// The mean size of a measured round.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RoundSize {
+    pub(super) keys: usize,
+    pub(super) hosts: usize,
+    pub(super) received_bytes: usize,
+    /// Length of the keys and values after decompression.
+    pub(super) plain_bytes: usize,
+}
+
+impl Workload {
+    /// Creates the frames of a scenario. Equal scenarios give equal frames.
+    #[must_use]
+    pub fn of(scenario: Scenario) -> Workload {
+        let (Scenario::Change { hosts } | Scenario::Burst { hosts } | Scenario::Join { hosts, .. }) = scenario;
+        let mut senders: Vec<Sender> = (0..hosts).map(|number| Sender::new(number, hosts)).collect();
+        let neighbour = OriginId { peer: key_of(hosts).1, epoch: Epoch(1) };
+        let hello = Message::Hello { origin: neighbour, keep: true };
+        let mut before = vec![Round { frames: frames([hello]), ..Round::default() }];
+        let names: Vec<Message> = senders.iter().map(Sender::name).collect();
+        let mut reports: Vec<Push> = senders.iter().map(Sender::report).collect();
+        let measured = match scenario {
+            Scenario::Join { reports: count, .. } => {
+                for step in 1..count {
+                    for sender in &mut senders {
+                        sender.change(step);
+                        reports.push(sender.report());
+                    }
+                }
+                vec![Round::of(names, reports)]
+            }
+            Scenario::Change { .. } | Scenario::Burst { .. } => {
+                before.push(Round::of(names, reports));
+                senders.truncate(HOSTS as usize);
+                let mut burst = |step| senders.iter_mut().map(|sender| sender.change(step)).collect::<Vec<_>>();
+                let bursts = (1..=CHANGES_PER_HOST).map(&mut burst);
+                match scenario {
+                    Scenario::Change { .. } => bursts.flatten().map(|push| Round::of([], vec![push])).collect(),
+                    _ => bursts.map(|pushes| Round::of([], pushes)).collect(),
+                }
+            }
+        };
+        Workload { hosts, neighbour: neighbour.peer, before, measured }
+    }
+
+    /// Number of measured rounds.
+    pub(super) fn rounds(&self) -> u32 {
+        u32::try_from(self.measured.len()).expect("a few hundred rounds")
+    }
+
+    pub(super) fn round_size(&self) -> RoundSize {
+        let mean = |of: fn(&Round) -> usize| self.measured.iter().map(of).sum::<usize>() / self.measured.len();
+        RoundSize {
+            keys: mean(|round| round.intervals.iter().map(|interval| interval.changes().len()).sum()),
+            hosts: mean(|round| round.intervals.len()).min(self.hosts as usize),
+            plain_bytes: mean(|round| round.intervals.iter().flat_map(keys_and_values).map(<[u8]>::len).sum()),
+            received_bytes: mean(|round| round.frames.iter().map(Bytes::len).sum()),
+        }
+    }
+}
+
+impl Round {
+    fn of(names: impl IntoIterator<Item = Message>, pushes: Vec<Push>) -> Round {
+        let (messages, intervals): (Vec<Message>, _) = pushes.into_iter().unzip();
+        Round { frames: frames(names.into_iter().chain(messages)), intervals }
+    }
+}
+
+pub(super) fn keys_and_values(interval: &Interval) -> impl Iterator<Item = &[u8]> {
+    interval.changes().iter().flat_map(|change| [change.key.as_bytes(), change.value.as_deref().unwrap_or_default()])
+}
+
+fn frames(messages: impl IntoIterator<Item = Message>) -> Vec<Bytes> {
+    let mut frames: Vec<Vec<u8>> = Vec::new();
+    for message in messages {
+        if frames.last().is_none_or(|frame| frame.len() >= FRAME_BYTES) {
+            frames.push(Vec::new());
+        }
+        wire::encode(&message, frames.last_mut().expect("a frame was just added"));
+    }
+    frames.into_iter().map(Bytes::from).collect()
+}
+
+/// A [`Message::Push`] and its content.
+type Push = (Message, Interval);
+
+/// A synthetic host with its key.
+struct Sender {
+    handle: OriginHandle,
+    id: OriginId,
+    key: Ed25519,
+    origin: HostOrigin,
+}
+
+impl Sender {
+    /// The host has published its facts and its peer record, and it has taken the step 0 of its changes.
+    fn new(number: u32, hosts: u32) -> Sender {
+        let (key, peer) = key_of(number);
+        let id = OriginId { peer, epoch: Epoch(1) };
+        let mut origin = HostOrigin::with_id(number, hosts, id);
+        let addresses = vec![(std::net::Ipv4Addr::from(0x0a00_0001 + number), 4030).into()];
+        let record = PeerRecord { agent: "scope/bench".into(), addresses, chain: 0, anchor: [0; 8], beat_ms: 30_000 };
+        origin.write([(EntryKey::new(PEER_RECORD_KEY).expect("a short key"), Some(record.encode()))]);
+        origin.publish(origin.host.churn(0));
+        Sender { handle: OriginHandle(number + 1), id, key, origin }
+    }
+
+    fn name(&self) -> Message {
+        let version = self.origin.snapshot().span().until;
+        Message::Name { handle: self.handle, origin: self.id, version, silent_ms: 0 }
+    }
+
+    fn report(&self) -> Push {
+        self.push(self.origin.snapshot())
+    }
+
+    fn change(&mut self, step: u32) -> Push {
+        let interval = self.origin.publish(self.origin.host.churn(step));
+        self.push(interval)
+    }
+
+    fn push(&self, interval: Interval) -> Push {
+        let (span, payload) = (interval.span(), wire::encode_payload(interval.changes()));
+        let head = SignedStateHash::sign(&self.key, ClusterId::OPEN, self.id, span.until, self.origin.state_hash());
+        (Message::Push { handle: self.handle, head, span, payload }, interval)
+    }
+}
+
+/// The private key and the id of the peer with this number.
+pub(super) fn key_of(number: u32) -> (Ed25519, PeerId) {
+    let mut secret = [7; 32];
+    secret[..4].copy_from_slice(&number.to_be_bytes());
+    let keypair = Keypair::ed25519_from_bytes(secret).expect("any 32 bytes are a private key");
+    let peer = PeerId::try_from(keypair.public()).expect("an ed25519 key");
+    (Ed25519::try_from(&keypair).expect("an ed25519 key"), peer)
+}
