@@ -11,6 +11,7 @@ mod differences;
 mod from_facts;
 mod listening_processes;
 mod party;
+mod port_table;
 mod published_ports;
 
 use std::collections::BTreeSet;
@@ -26,6 +27,7 @@ use crate::id::{HostId, Netns, ProcessId};
 pub(crate) use differences::ClaimDifferences;
 use listening_processes::Holder;
 pub use party::Party;
+use port_table::PortTable;
 use published_ports::{PublishedPort, TranslatedPort};
 
 /// Returns whether a server can see the client of a flow at this address.
@@ -135,15 +137,17 @@ pub(crate) struct AddressClaims {
     pub(crate) masquerade_addresses: BTreeSet<IpAddr>,
     /// Destination addresses that this host's address translation replaces, and that no interface on this host has.
     pub(crate) translated_addresses: BTreeSet<IpAddr>,
-    offers: HashMap<NamespacePort, Vec<ListenerClaim>>,
+    offers: PortTable<NamespacePort, ListenerClaim>,
     /// Accepted connections by the port where they end.
-    accepted: HashMap<NamespacePort, Vec<AcceptedFlow>>,
+    accepted: PortTable<NamespacePort, AcceptedFlow>,
     /// Namespace ports where connections were accepted, by port number. Each namespace port is listed under its own
     /// number and under the number of the port that clients connected to.
-    accepted_ports: HashMap<(Protocol, u16), BTreeSet<NamespacePort>>,
-    published: HashMap<(Protocol, u16), Vec<PublishedPort>>,
+    accepted_ports: PortTable<(Protocol, u16), NamespacePort>,
+    published: PortTable<(Protocol, u16), PublishedPort>,
     /// Published ports, learned from accepted connections. These entries are used if Docker does not report the port.
-    translated: HashMap<(Protocol, u16), Vec<TranslatedPort>>,
+    translated: PortTable<(Protocol, u16), TranslatedPort>,
+    /// The docker-proxies.
+    pub(crate) proxies: HashSet<ProcessId>,
     /// Ports to which a docker-proxy forwards connections.
     pub(crate) proxied: HashSet<NamespacePort>,
     /// Owner of each network namespace: the host, or the only container in it.
@@ -217,14 +221,14 @@ impl AddressClaims {
         to: IpAddr,
         from: &ClientAddressFilter<'_>,
     ) -> Option<Party> {
-        let accepted = self.accepted.get(&door).into_iter().flatten();
+        let accepted = self.accepted.get(door);
         let mut holders = accepted.filter(|it| from(it.remote)).map(|it| &it.party);
         if let Some(first) = holders.next()
             && holders.all(|holder| holder == first)
         {
             return Some(first.clone());
         }
-        let offers = self.offers.get(&door).into_iter().flatten();
+        let offers = self.offers.get(door);
         let best = offers.filter_map(|offer| Some((offer.fit(to)?, &offer.party))).min_by_key(|(fit, _)| *fit);
         best.map(|(_, party)| party.clone())
     }
@@ -263,7 +267,7 @@ impl AddressClaims {
         (netns, port): (Option<Netns>, u16),
         protocol: Protocol,
     ) -> impl Iterator<Item = &AcceptedFlow> {
-        netns.and_then(|netns| self.accepted.get(&(netns, protocol, port))).into_iter().flatten()
+        netns.into_iter().flat_map(move |netns| self.accepted.get((netns, protocol, port)))
     }
 
     /// The server behind `to:port`, where `to` is an address of this host or of one of its namespaces.
@@ -309,10 +313,10 @@ impl AddressClaims {
     }
 
     fn publication(&self, protocol: Protocol, to: IpAddr, port: u16) -> Option<&PublishedPort> {
-        let published = self.published.get(&(protocol, port))?;
+        let published = self.published.get((protocol, port));
         // A published port must lead to an address of a container. The lookup at the address of a container ignores
         // published ports, so there is no loop.
-        published.iter().filter(|it| self.namespace_addresses.contains_key(&it.container)).find(|it| it.fits(to))
+        published.filter(|it| self.namespace_addresses.contains_key(&it.container)).find(|it| it.fits(to))
     }
 
     /// The place where connections to `to:port` ended. If some of them came from the client (see `from`), only these
@@ -324,10 +328,9 @@ impl AddressClaims {
         port: u16,
         from: &ClientAddressFilter<'_>,
     ) -> Option<&TranslatedPort> {
-        let all = self.translated.get(&(protocol, port))?;
-        let all = || all.iter().filter(|it| it.address == to);
-        let is_known = all().any(|it| from(it.remote));
-        let mut some = all().filter(|it| !is_known || from(it.remote));
+        let all = self.translated.get((protocol, port)).filter(|it| it.address == to);
+        let is_known = all.clone().any(|it| from(it.remote));
+        let mut some = all.filter(|it| !is_known || from(it.remote));
         let first = some.next()?;
         some.all(|it| (it.netns, it.port) == (first.netns, first.port)).then_some(first)
     }
@@ -349,16 +352,12 @@ impl AddressClaims {
             Some(via) => via.port() == port,
             None => door.2 == port && self.is_host_netns(door.0),
         };
-        let at = |port| {
-            self.accepted_ports.get(&(protocol, port)).into_iter().flatten().copied().collect::<Vec<NamespacePort>>()
-        };
+        let at = |port| self.accepted_ports.get((protocol, port)).copied();
         match place {
             _ if to.is_loopback() => Box::default(),
             Some(ResolvedServer { party: Party::Process { .. }, .. }) => Box::default(),
             Some(ResolvedServer { netns: Some(netns), port: inside, .. }) => {
-                self.holders(vec![(*netns, protocol, *inside)], from, |_, it| {
-                    it.via.is_none_or(|via| names(via.port()))
-                })
+                self.holders([(*netns, protocol, *inside)], from, |_, it| it.via.is_none_or(|via| names(via.port())))
             }
             Some(ResolvedServer { party, port, .. }) => {
                 self.holders(at(*port), from, |_, it| it.party.container() == party.container())
@@ -369,13 +368,13 @@ impl AddressClaims {
 
     fn holders(
         &self,
-        doors: Vec<NamespacePort>,
+        doors: impl IntoIterator<Item = NamespacePort>,
         from: &ClientAddressFilter<'_>,
         is_meant: impl Fn(&NamespacePort, &AcceptedFlow) -> bool,
     ) -> Box<[Party]> {
         let mut holders: Vec<Party> = Vec::new();
         for door in doors {
-            let accepted = self.accepted.get(&door).into_iter().flatten();
+            let accepted = self.accepted.get(door);
             for it in accepted.filter(|it| !it.remote.is_loopback() && from(it.remote) && is_meant(&door, it)) {
                 if holders.len() >= SERVERS_MAX {
                     return holders.into();
@@ -389,10 +388,10 @@ impl AddressClaims {
     }
 
     /// Whether the server behind an address is searched by port alone. This is the case for the host's own addresses,
-    /// and for addresses whose namespace is unknown.
+    /// and for addresses whose namespace or container is unknown.
     pub(crate) fn is_by_port(&self, address: IpAddr) -> bool {
         self.addresses.contains(&address)
-            || self.namespace_addresses.get(&address).is_some_and(|home| home.netns.is_none())
+            || self.namespace_addresses.get(&address).is_some_and(|home| home.netns.is_none() || home.party.is_none())
     }
 
     /// Whether this is the host's own namespace.

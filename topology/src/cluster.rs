@@ -5,6 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
+use foldhash::HashMap;
+
 use crate::claims::{AddressClaims, ClaimDifferences};
 use crate::clock_offset::ClockOffset;
 use crate::fact::Fact;
@@ -14,7 +16,8 @@ use crate::id::{HostId, Timestamp};
 use crate::key::FactKey;
 use crate::liveness::HostLiveness;
 use crate::resolve::{
-    self, AddressIndex, ClusterLookup, DependentHosts, Edge, HostEdges, Relation, Resolution, ResolutionDependencies,
+    self, AddressIndex, ClusterLookup, DependentHosts, Edge, EdgeList, HostEdges, OutdatedEdges, Relation, Resolution,
+    ResolutionDependencies, ResolvedFacts, ReusableEdges,
 };
 use crate::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
 use crate::sums::InternetAddresses;
@@ -29,7 +32,7 @@ pub struct HostEntry {
     /// Its main metric values, which are up to half a minute old.
     pub summary: Option<GaugeSummary>,
     /// Edges that follow from the host's flows.
-    pub edges: Arc<Vec<Edge>>,
+    pub edges: Arc<EdgeList>,
     /// Whether the host still reports.
     pub life: HostLiveness,
     /// Offset of its clock from the clock of this peer.
@@ -40,7 +43,6 @@ pub struct HostEntry {
     pub(crate) claims: Arc<AddressClaims>,
     /// See [`Resolution::confirming_edges`].
     pub(crate) confirming_edges: Arc<Vec<Edge>>,
-    resolution_dependencies: Arc<ResolutionDependencies>,
 }
 
 impl HostEntry {
@@ -56,7 +58,6 @@ impl HostEntry {
             version: 0,
             claims: Arc::default(),
             confirming_edges: Arc::default(),
-            resolution_dependencies: Arc::default(),
         }
     }
 
@@ -84,19 +85,19 @@ impl HostEntry {
 
     /// Applies changes. Returns whether they can change claims, edges or views.
     fn take(&mut self, changes: impl IntoIterator<Item = FactChange>) -> bool {
-        let mut differs = false;
-        for change in changes {
-            match change {
-                FactChange::Put(fact) => match *fact {
-                    Fact::Summary(summary) => self.summary = Some(summary),
-                    fact => differs |= Arc::make_mut(&mut self.graph).put(fact),
-                },
-                FactChange::Remove(FactKey::Summary) => self.summary = None,
-                FactChange::Remove(key) => differs |= Arc::make_mut(&mut self.graph).remove(&key),
-            }
-        }
-        differs
+        let mut of_graph = changes.into_iter().filter(|change| !take_summary(&mut self.summary, change)).peekable();
+        of_graph.peek().is_some() && Arc::make_mut(&mut self.graph).apply(of_graph)
     }
+}
+
+/// Applies a change if it is about the summary, and returns whether it is.
+fn take_summary(summary: &mut Option<GaugeSummary>, change: &FactChange) -> bool {
+    *summary = match change {
+        FactChange::Put(fact) if let Fact::Summary(new) = **fact => Some(new),
+        FactChange::Remove(FactKey::Summary) => None,
+        _ => return false,
+    };
+    true
 }
 
 /// The merged state at one moment. A clone copies no facts.
@@ -158,6 +159,18 @@ impl Cluster {
     }
 }
 
+/// The input and the lookups of the last resolution of a host's flows.
+#[derive(Debug, Default)]
+struct LastResolution {
+    /// `None` if the next resolution must not reuse any edge.
+    facts: Option<ResolvedFacts>,
+    /// The lookups of all edges. They include those of removed flows, until all flows are resolved again.
+    dependencies: ResolutionDependencies,
+    /// The number of flows when all were resolved, plus the lookups that were added since then. If this is more than twice the
+    /// current number of flows, all are resolved again. So the lookups of removed flows take limited memory.
+    lookups: usize,
+}
+
 /// Applies changes and publishes clusters. A writer has a single owner, and readers never wait for the writer.
 ///
 /// Facts are stored immediately. Claims and edges are updated only when [`Self::cluster`] is called. So the flows of a
@@ -166,6 +179,7 @@ impl Cluster {
 pub struct ClusterWriter {
     cluster: Cluster,
     index: AddressIndex,
+    resolutions: HashMap<HostId, LastResolution>,
     dependent_hosts: DependentHosts,
     /// Service rules by host. `rules_in_use` is a selection from these rules. The cluster has the compiled selection.
     rules: BTreeMap<HostId, Arc<Vec<ServiceRule>>>,
@@ -176,8 +190,8 @@ pub struct ClusterWriter {
     are_rules_outdated: bool,
     /// Hosts whose claims must be rebuilt.
     outdated_claims: BTreeSet<HostId>,
-    /// Hosts whose flows must be resolved again.
-    outdated_edges: BTreeSet<HostId>,
+    /// Hosts with flows that must be resolved again.
+    outdated_edges: BTreeMap<HostId, OutdatedEdges>,
     /// Liveness of all silent hosts, including hosts without facts.
     lives: BTreeMap<HostId, HostLiveness>,
     last_version: u64,
@@ -195,14 +209,14 @@ impl ClusterWriter {
         if std::mem::take(&mut self.are_rules_outdated) {
             self.rebuild_services();
         }
-        for peer in std::mem::take(&mut self.outdated_edges) {
-            self.resolve(&peer);
+        for (peer, outdated) in std::mem::take(&mut self.outdated_edges) {
+            self.resolve(&peer, &outdated);
         }
         self.cluster.clone()
     }
 
-    /// Applies changes of one origin. The first call for a host after [`Self::cluster`] also copies the host's maps,
-    /// because the published cluster shares them.
+    /// Applies changes of one origin. The first change of a map after [`Self::cluster`] copies this map, because the published
+    /// cluster shares it. Each call that changes flows copies the host's list of flows, so pass many changes at once.
     pub fn apply(&mut self, peer: &HostId, changes: impl IntoIterator<Item = FactChange>) {
         let is_new = !self.cluster.hosts.contains_key(peer);
         let differs = self.entry(peer).take(changes);
@@ -241,9 +255,8 @@ impl ClusterWriter {
         let Some(entry) = self.cluster.hosts.get(peer).filter(|entry| entry.life != life) else { return };
         if is_news {
             let contested = self.index.contested(&entry.claims);
-            let others =
-                self.cluster.hosts.iter().filter(|(_, other)| other.resolution_dependencies.has_any(&contested));
-            self.outdated_edges.extend(others.map(|(other, _)| other.clone()));
+            let others = self.resolutions.iter().filter(|(_, last)| last.dependencies.has_any(&contested));
+            outdate_all(&mut self.outdated_edges, others.map(|(other, _)| other));
         }
         let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
         entry.life = life;
@@ -272,7 +285,8 @@ impl ClusterWriter {
         self.cluster.relations = Arc::default();
         self.outdated_claims.remove(peer);
         self.outdated_edges.remove(peer);
-        self.dependent_hosts.update(peer, &entry.resolution_dependencies, &ResolutionDependencies::default());
+        let mut last = self.resolutions.remove(peer).unwrap_or_default();
+        self.dependent_hosts.replace(peer, &mut last.dependencies, ResolutionDependencies::default());
         self.replace_claims(peer, &entry.claims, &AddressClaims::default());
         self.take_rules(peer);
     }
@@ -300,8 +314,8 @@ impl ClusterWriter {
         let Some(entry) = self.cluster.hosts.get_mut(peer) else { return };
         let new = Arc::new(AddressClaims::of(&entry.graph));
         let old = std::mem::replace(&mut Arc::make_mut(entry).claims, new.clone());
-        self.outdated_edges.insert(peer.clone());
-        self.replace_claims(peer, &old, &new);
+        let differences = self.replace_claims(peer, &old, &new);
+        self.outdated_edges.entry(peer.clone()).or_default().own = differences;
     }
 
     /// Copies the service rules of a host to `rules`.
@@ -327,50 +341,71 @@ impl ClusterWriter {
             Arc::make_mut(&mut self.cluster.internet).services = Arc::new(services);
             self.problems = problems;
             self.rules_in_use = rules.iter().map(|rule| (*rule).clone()).collect();
-            self.outdated_edges.extend(self.cluster.hosts.keys().cloned());
+            outdate_all(&mut self.outdated_edges, self.cluster.hosts.keys());
         }
         let verdicts = RuleCheckResults::new(&rules, &self.problems);
         let refused = self.rules.iter().filter_map(|(peer, own)| Some((peer.clone(), verdicts.refused(own)?)));
         self.cluster.refused = Arc::new(refused.collect());
     }
 
-    /// Replaces the claims of a host in the indexes, and marks the hosts whose edges can change.
-    fn replace_claims(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) {
+    /// Replaces the claims of a host in the indexes, and marks the edges of other hosts that can change.
+    fn replace_claims(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) -> ClaimDifferences {
         let differences = ClaimDifferences::between(old, new);
-        if differences.is_empty() {
-            return;
+        if differences.layout {
+            InternetAddresses::replace_claims(&mut self.cluster.internet, old, new);
         }
-        InternetAddresses::replace_claims(&mut self.cluster.internet, old, new);
-        if self.index.update(peer, old, new) {
+        if differences.layout && self.index.update(peer, old, new) {
             // The networks of all hosts decide which addresses belong to the Internet. These networks have changed, so
             // the edges of every host can change.
-            self.outdated_edges.extend(self.cluster.hosts.keys().cloned());
-            return;
-        }
-        for asker in self.dependent_hosts.of(&differences, old, new) {
-            let entry = self.cluster.hosts.get(asker).filter(|_| asker != peer);
-            if entry.is_some_and(|entry| entry.resolution_dependencies.is_affected_by(&differences, old, new)) {
-                self.outdated_edges.insert(asker.clone());
+            outdate_all(&mut self.outdated_edges, self.cluster.hosts.keys());
+        } else if !differences.is_empty() {
+            for (address, asker) in self.dependent_hosts.of(&differences, new).filter(|(_, asker)| *asker != peer) {
+                let last = self.resolutions.get(asker);
+                if let Some(outdated) =
+                    last.and_then(|last| last.dependencies.outdated_at(address, &differences, [old, new]))
+                {
+                    self.outdated_edges.entry(asker.clone()).or_default().add(outdated);
+                }
             }
         }
+        differences
     }
 
-    /// Resolves the flows of a host. The version of the host's entry grows if its edges changed.
-    fn resolve(&mut self, peer: &HostId) {
+    /// Resolves the outdated flows of a host. The version of the host's entry grows if its edges changed.
+    fn resolve(&mut self, peer: &HostId, outdated: &OutdatedEdges) {
         let Some(entry) = self.cluster.hosts.get(peer) else { return };
-        let claims_of = |peer: &HostId| self.cluster.hosts.get(peer).map(|entry| entry.claims.clone());
+        let last = self.resolutions.entry(peer.clone()).or_default();
+        let (old_facts, now) = (last.facts.take(), (&*entry.graph, &*entry.claims));
+        let reusable = old_facts.as_ref().and_then(|old| ReusableEdges::new((old, &entry.edges), now, outdated));
+        let is_complete = reusable.is_none();
+
+        let claims_of = &|peer: &HostId| self.cluster.hosts.get(peer).map(|entry| &*entry.claims);
         let around = ClusterLookup { index: &self.index, services: &self.cluster.internet.services, claims_of };
-        let Resolution { edges, confirming_edges, dependencies: asked } =
-            resolve::resolve(&entry.graph, &entry.claims, &around);
-        self.dependent_hosts.update(peer, &entry.resolution_dependencies, &asked);
-        let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
-        entry.resolution_dependencies = Arc::new(asked);
-        if *entry.edges != edges || *entry.confirming_edges != confirming_edges {
-            self.last_version += 1;
-            entry.version = self.last_version;
-            entry.edges = Arc::new(edges);
-            entry.confirming_edges = Arc::new(confirming_edges);
-            self.cluster.relations = Arc::default();
+        let Resolution { edges, confirming_edges, dependencies, has_edge } =
+            resolve::resolve(now, &around, &entry.edges, reusable);
+        if is_complete {
+            self.dependent_hosts.replace(peer, &mut last.dependencies, dependencies);
+            last.lookups = entry.graph.flows.values().len();
+        } else {
+            last.lookups += self.dependent_hosts.add(peer, &mut last.dependencies, dependencies);
         }
+        let has_few_lookups = last.lookups <= 2 * entry.graph.flows.values().len();
+        last.facts =
+            has_edge.filter(|_| has_few_lookups).map(|has_edge| ResolvedFacts { graph: entry.graph.clone(), has_edge });
+
+        if *entry.edges == edges && *entry.confirming_edges == confirming_edges {
+            return;
+        }
+        let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
+        self.last_version += 1;
+        entry.version = self.last_version;
+        entry.edges = Arc::new(edges);
+        entry.confirming_edges = Arc::new(confirming_edges);
+        self.cluster.relations = Arc::default();
     }
+}
+
+/// Marks all edges of some hosts as outdated.
+fn outdate_all<'a>(outdated: &mut BTreeMap<HostId, OutdatedEdges>, hosts: impl Iterator<Item = &'a HostId>) {
+    hosts.for_each(|peer| outdated.entry(peer.clone()).or_default().all = true);
 }

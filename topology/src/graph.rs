@@ -1,16 +1,19 @@
-//! The facts of one host, without gauges. Each fact is behind an `Arc`, so a new version of the graph shares the
-//! unchanged facts with the previous one.
+//! The facts of one host, without gauges. A new version of the graph shares its unchanged maps and facts with the previous
+//! one.
+
+mod flow_table;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::fact::{
-    Container, Fact, Flow, FlowKey, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName,
-};
+use crate::fact::{Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName};
 use crate::id::{ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::key::FactKey;
 use crate::services::ServiceRule;
+
+use flow_table::FlowChange;
+pub use flow_table::FlowTable;
 
 /// A change of one key of an origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +24,12 @@ pub enum FactChange {
     Remove(FactKey),
 }
 
+/// Most changes are flows, so room for them is reserved, up to this number.
+const RESERVED_FLOWS_MAX: usize = 512;
+
+/// The facts of one kind, by their keys.
+pub type FactMap<K, V> = Arc<BTreeMap<K, Arc<V>>>;
+
 /// The facts of one host.
 #[derive(Clone, Debug)]
 pub struct HostGraph {
@@ -29,19 +38,19 @@ pub struct HostGraph {
     /// The machine. Has default values until its fact arrives.
     pub host: Arc<Host>,
     /// Containers.
-    pub containers: BTreeMap<ContainerId, Arc<Container>>,
+    pub containers: FactMap<ContainerId, Container>,
     /// Images.
-    pub images: BTreeMap<ImageId, Arc<Image>>,
+    pub images: FactMap<ImageId, Image>,
     /// Processes by pid and start time.
-    pub processes: BTreeMap<ProcessId, Arc<Process>>,
+    pub processes: FactMap<ProcessId, Process>,
     /// Listening sockets.
-    pub listeners: BTreeMap<ListenerKey, Arc<Listener>>,
+    pub listeners: FactMap<ListenerKey, Listener>,
     /// Flows.
-    pub flows: BTreeMap<FlowKey, Arc<Flow>>,
+    pub flows: FlowTable,
     /// Network namespaces, except the host's own.
-    pub namespaces: BTreeMap<Netns, Arc<Namespace>>,
+    pub namespaces: FactMap<Netns, Namespace>,
     /// DNS names of the addresses that the host's flows lead to.
-    pub names: BTreeMap<IpAddr, Arc<RemoteName>>,
+    pub names: FactMap<IpAddr, RemoteName>,
     /// Rules by which the host's operator names services outside the cluster.
     pub services: Arc<Vec<ServiceRule>>,
     /// State of the probe's sources.
@@ -49,12 +58,17 @@ pub struct HostGraph {
 }
 
 /// Stores a value under `key`. Returns whether it differs from the previous value.
-fn put<K: Ord, V: PartialEq>(map: &mut BTreeMap<K, Arc<V>>, key: K, value: V) -> bool {
+fn put<K: Ord + Clone, V: PartialEq>(map: &mut FactMap<K, V>, key: K, value: V) -> bool {
     if map.get(&key).is_some_and(|old| **old == value) {
         return false;
     }
-    map.insert(key, Arc::new(value));
+    Arc::make_mut(map).insert(key, Arc::new(value));
     true
+}
+
+/// Removes the value under `key`. Returns whether there was one.
+fn remove<K: Ord + Clone, V>(map: &mut FactMap<K, V>, key: &K) -> bool {
+    map.contains_key(key) && Arc::make_mut(map).remove(key).is_some()
 }
 
 fn set<V: PartialEq>(slot: &mut Arc<V>, value: V) -> bool {
@@ -80,21 +94,35 @@ impl HostGraph {
         Self {
             peer,
             host: Arc::default(),
-            containers: BTreeMap::new(),
-            images: BTreeMap::new(),
-            processes: BTreeMap::new(),
-            listeners: BTreeMap::new(),
-            flows: BTreeMap::new(),
-            namespaces: BTreeMap::new(),
-            names: BTreeMap::new(),
+            containers: Arc::default(),
+            images: Arc::default(),
+            processes: Arc::default(),
+            listeners: Arc::default(),
+            flows: FlowTable::default(),
+            namespaces: Arc::default(),
+            names: Arc::default(),
             services: Arc::default(),
             status: Arc::default(),
         }
     }
 
-    /// Stores a fact. Returns whether this can change claims, edges or views. The summary is ignored, because it is
-    /// not part of the graph.
-    pub(crate) fn put(&mut self, fact: Fact) -> bool {
+    /// Applies changes. Returns whether they can change claims, edges or views. The summary is ignored, because it is not part
+    /// of the graph.
+    pub(crate) fn apply(&mut self, changes: impl IntoIterator<Item = FactChange>) -> bool {
+        let changes = changes.into_iter();
+        let (mut differs, mut flows) =
+            (false, Vec::with_capacity(changes.size_hint().1.unwrap_or(0).min(RESERVED_FLOWS_MAX)));
+        for change in changes {
+            differs |= match change {
+                FactChange::Put(fact) => self.put(*fact, &mut flows),
+                FactChange::Remove(key) => self.remove(&key, &mut flows),
+            };
+        }
+        self.flows.apply(flows) || differs
+    }
+
+    /// Stores a fact, and returns whether this can change claims, edges or views. A flow is only added to `flows`.
+    fn put(&mut self, fact: Fact, flows: &mut Vec<FlowChange>) -> bool {
         match fact {
             Fact::Host(host) => set(&mut self.host, host),
             Fact::Status(status) => {
@@ -105,7 +133,10 @@ impl HostGraph {
             Fact::Image(it) => put(&mut self.images, it.id.clone(), it),
             Fact::Process(it) => put(&mut self.processes, it.id, it),
             Fact::Listener(it) => put(&mut self.listeners, it.key, it),
-            Fact::Flow(it) => put(&mut self.flows, it.key, it),
+            Fact::Flow(it) => {
+                flows.push((it.key, Some(it)));
+                false
+            }
             Fact::Namespace(it) => put(&mut self.namespaces, it.netns, it),
             Fact::RemoteName(it) => put(&mut self.names, it.address, it.bounded()),
             Fact::Services(rules) => set(&mut self.services, rules),
@@ -113,21 +144,24 @@ impl HostGraph {
         }
     }
 
-    /// Removes a fact. Returns whether this can change claims, edges or views.
-    pub(crate) fn remove(&mut self, key: &FactKey) -> bool {
+    /// Like [`Self::put`], for a removal.
+    fn remove(&mut self, key: &FactKey, flows: &mut Vec<FlowChange>) -> bool {
         match key {
             FactKey::Host => set(&mut self.host, Host::default()),
             FactKey::Status => {
                 self.status = Arc::default();
                 false
             }
-            FactKey::Container(id) => self.containers.remove(id).is_some(),
-            FactKey::Image(id) => self.images.remove(id).is_some(),
-            FactKey::Process(id) => self.processes.remove(id).is_some(),
-            FactKey::Listener(key) => self.listeners.remove(key).is_some(),
-            FactKey::Flow(key) => self.flows.remove(key).is_some(),
-            FactKey::Namespace(netns) => self.namespaces.remove(netns).is_some(),
-            FactKey::RemoteName(address) => self.names.remove(address).is_some(),
+            FactKey::Container(id) => remove(&mut self.containers, id),
+            FactKey::Image(id) => remove(&mut self.images, id),
+            FactKey::Process(id) => remove(&mut self.processes, id),
+            FactKey::Listener(key) => remove(&mut self.listeners, key),
+            FactKey::Flow(key) => {
+                flows.push((*key, None));
+                false
+            }
+            FactKey::Namespace(netns) => remove(&mut self.namespaces, netns),
+            FactKey::RemoteName(address) => remove(&mut self.names, address),
             FactKey::Services => set(&mut self.services, Vec::new()),
             FactKey::Summary => false,
         }

@@ -20,7 +20,8 @@
 //! The writer derives *claims* from each graph. A claim states which [`Party`], for example a process, is behind an
 //! address and port of the host. [`resolve`] finds the party at the far end of each flow. It searches the claims of the
 //! flow's own host first, then those of other hosts. Lookups on other hosts are recorded. When the claims of a host
-//! change, the flows of another host are resolved again only if one of their lookups can have a different result now.
+//! change, the flows of another host are resolved again only if one of their lookups can have a different result now. Flows
+//! that a change does not concern keep their edges, also on the changed host.
 //!
 //! A [`View`] is updated incrementally too. The *part* of a host contains the nodes that the host knows and the edges
 //! that it reports. The *join* of all parts is a graph of numbered vertices. A changed part updates only the vertices

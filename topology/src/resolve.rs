@@ -46,8 +46,10 @@
 mod address_index;
 mod confirmations;
 mod dependencies;
+mod edge_list;
 mod owner_changes;
 mod relation;
+mod reuse;
 
 use std::cell::OnceCell;
 use std::net::IpAddr;
@@ -57,9 +59,11 @@ use foldhash::HashMap;
 
 pub(crate) use address_index::{AddressIndex, NetworkCounts};
 pub(crate) use dependencies::{DependentHosts, ResolutionDependencies};
+pub use edge_list::EdgeList;
 pub use owner_changes::RemoteWatch;
 pub use relation::{FlowRef, Relation};
 pub(crate) use relation::{HostEdges, relations};
+pub(crate) use reuse::{OutdatedEdges, ResolvedFacts, ReusableEdges};
 
 use crate::address;
 use crate::claims::{AddressClaims, ClientAddressFilter, Party, ResolvedServer};
@@ -69,6 +73,7 @@ use crate::id::{ContainerId, HostId, Netns, ProcessId};
 use crate::services::ServiceCatalog;
 use crate::sums;
 use address_index::AddressHolder;
+use edge_list::NextEdge;
 use owner_changes::may_be_older;
 
 /// An edge between two parties, as one flow reports it.
@@ -112,6 +117,14 @@ impl Edge {
         }
     }
 
+    /// The party at the local end of the flow.
+    fn local_party(&self) -> &Party {
+        match self.seen_from {
+            Direction::Outgoing => &self.client,
+            Direction::Incoming => &self.server,
+        }
+    }
+
     /// The party at the remote end of the flow.
     fn remote_party(&self) -> &Party {
         match self.seen_from {
@@ -130,55 +143,61 @@ impl Edge {
 }
 
 /// Data of all hosts for lookups.
-pub(crate) struct ClusterLookup<'a, F> {
+pub(crate) struct ClusterLookup<'a> {
     pub(crate) index: &'a AddressIndex,
     pub(crate) services: &'a ServiceCatalog,
-    pub(crate) claims_of: F,
+    pub(crate) claims_of: &'a dyn Fn(&HostId) -> Option<&'a AddressClaims>,
 }
 
 /// The result for the flows of one host. Both lists are in the order of the flows.
 pub(crate) struct Resolution {
-    pub(crate) edges: Vec<Edge>,
+    pub(crate) edges: EdgeList,
     /// Edges of flows that may be older than their remote party. They are not drawn. Those of incoming flows can confirm a
     /// client's report.
     pub(crate) confirming_edges: Vec<Edge>,
-    /// The lookups on other hosts that the edges depend on.
+    /// The lookups on other hosts that the edges depend on, without those of reused edges.
     pub(crate) dependencies: ResolutionDependencies,
+    /// For each flow, whether it has an edge in `edges`. `None` if an edge depends on other flows of the host. Then the next
+    /// resolution must not reuse any edge.
+    pub(crate) has_edge: Option<Vec<bool>>,
 }
 
-/// Resolves the flows of one host.
-pub(crate) fn resolve<F: Fn(&HostId) -> Option<Arc<AddressClaims>>>(
-    graph: &HostGraph,
-    own: &AddressClaims,
-    around: &ClusterLookup<'_, F>,
+/// Resolves the flows of one host, except those that have an edge in `reusable`. `old_edges` is the previous result.
+pub(crate) fn resolve<'a>(
+    (graph, own): (&'a HostGraph, &'a AddressClaims),
+    around: &'a ClusterLookup<'a>,
+    old_edges: &EdgeList,
+    mut reusable: Option<ReusableEdges<'a>>,
 ) -> Resolution {
-    let asked = ResolutionDependencies::default();
-    let mut resolver = FlowResolver { graph, own, around, clients: OnceCell::new(), asked, lists_reports: false };
-    let mut resolved = Vec::with_capacity(graph.flows.len());
+    let (clients, agreeing, asked) = Default::default();
+    let mut resolver = FlowResolver { graph, own, around, clients, agreeing, asked, lists_reports: false };
+    let mut resolved = Vec::with_capacity(graph.flows.values().len());
     for flow in graph.flows.values() {
-        let found = match flow.key.direction {
-            Direction::Outgoing => resolver.outgoing(flow),
-            Direction::Incoming => {
-                resolver.incoming(flow).map(|edge| (may_be_older(flow, &graph.peer, &edge.client), edge))
-            }
-        };
-        resolved.extend(found.map(|(is_doubtful, edge)| (&**flow, is_doubtful, edge)));
+        if let Some(edge) = reusable.as_mut().and_then(|reusable| reusable.edge_of(flow)) {
+            resolved.push((flow, false, edge));
+        } else if let Some((is_doubtful, edge)) = resolver.edge_of(flow) {
+            resolved.push((flow, is_doubtful, NextEdge::Single(Arc::new(edge))));
+        }
     }
     resolver.doubt_explained(&mut resolved);
-    let (mut edges, mut confirming_edges) = (Vec::with_capacity(resolved.len()), Vec::new());
-    for (_, is_doubtful, edge) in resolved {
-        if is_doubtful { &mut confirming_edges } else { &mut edges }.push(edge);
-    }
-    Resolution { edges, confirming_edges, dependencies: resolver.asked }
+    let doubtful = resolved.extract_if(.., |(_, is_doubtful, _)| *is_doubtful);
+    let confirming_edges = doubtful.map(|(.., edge)| edge.into_owned()).collect();
+    let mut with_edge = resolved.iter().map(|(flow, ..)| *flow).peekable();
+    let has_edge = graph.flows.values().map(|flow| with_edge.next_if(|it| std::ptr::eq(*it, flow)).is_some());
+    let has_edge = resolver.clients.get().is_none().then(|| has_edge.collect());
+    let edges = old_edges.next(resolved.into_iter().map(|(.., edge)| edge).collect());
+    Resolution { edges, confirming_edges, dependencies: resolver.asked, has_edge }
 }
 
-struct FlowResolver<'a, F> {
+struct FlowResolver<'a> {
     graph: &'a HostGraph,
     own: &'a AddressClaims,
-    around: &'a ClusterLookup<'a, F>,
+    around: &'a ClusterLookup<'a>,
     /// The client of each target, or `None` if the target has several clients. Computed on first use, because few hosts
     /// need it.
     clients: OnceCell<HashMap<FlowTarget, Option<ClientIdentity>>>,
+    /// The claims behind the addresses of other hosts, if [`AddressClaims::agrees_on`] the address. Many flows have the same one.
+    agreeing: HashMap<IpAddr, Option<&'a AddressClaims>>,
     asked: ResolutionDependencies,
     /// Whether [`FoundServer::reported_at`] is filled. Only hosts with marked flows need it.
     lists_reports: bool,
@@ -233,7 +252,17 @@ fn clients(graph: &HostGraph, own: &AddressClaims) -> HashMap<FlowTarget, Option
     clients
 }
 
-impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
+impl<'a> FlowResolver<'a> {
+    /// Returns whether the flow may be older than its remote party, and the edge.
+    fn edge_of(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
+        match flow.key.direction {
+            Direction::Outgoing => self.outgoing(flow),
+            Direction::Incoming => {
+                self.incoming(flow).map(|edge| (may_be_older(flow, &self.graph.peer, &edge.client), edge))
+            }
+        }
+    }
+
     /// Returns [`FoundServer::is_doubtful`] and the edge.
     fn outgoing(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
         let client = self.own.owner(self.graph, flow)?;
@@ -271,9 +300,9 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
                 // Connections from an address of the server's own host do not come from this client.
                 let from = |remote| !claims.has(remote) && own.may_be_from(flow, client, remote);
                 let place = claims.server_at_address(protocol, to, port, &from);
-                let servers = self.servers_of(&claims, place.as_ref(), flow, client, &from);
+                let servers = self.servers_of(claims, place.as_ref(), flow, client, &from);
                 let on_host = || ResolvedServer { party: Party::Host(peer.clone()), netns: None, port };
-                return Some(self.inside(flow, &claims, (place.unwrap_or_else(on_host), servers), &from));
+                return Some(self.inside(flow, claims, (place.unwrap_or_else(on_host), servers), &from));
             }
             AddressHolder::Several => return None,
             AddressHolder::Nobody => self.outside(to, Some(flow.netns))?,
@@ -392,8 +421,9 @@ impl<'a, F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'a, F> {
     }
 
     /// The claims of another host, if `address` means the same machine there as in the namespace `netns` of this host.
-    fn claims_that_agree(&mut self, peer: &HostId, netns: Netns, address: IpAddr) -> Option<Arc<AddressClaims>> {
-        let claims = (self.around.claims_of)(peer).filter(|claims| self.own.agrees_on(address, claims))?;
+    fn claims_that_agree(&mut self, peer: &HostId, netns: Netns, address: IpAddr) -> Option<&'a AddressClaims> {
+        let find = || (self.around.claims_of)(peer).filter(|claims| self.own.agrees_on(address, claims));
+        let claims = (*self.agreeing.entry(address).or_insert_with(find))?;
         let inside = self.graph.namespaces.get(&netns);
         for network in inside.iter().flat_map(|namespace| &namespace.networks) {
             if !(network.contains(address) && network.has_neighbours()) {

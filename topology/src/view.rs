@@ -155,7 +155,8 @@ impl View {
             let rendered = self.rendered_hosts.get(peer);
             if rendered.is_none_or(|rendered| rendered.version != entry.version) {
                 with_new_clock.extend(rendered.filter(|rendered| rendered.clock != entry.clock).map(|_| peer));
-                self.replace_host_part(peer, entry.version, entry.clock, HostPart::of(self.kind, self.options, entry));
+                let part = HostPart::of(self.kind, self.options, entry, &mut self.join);
+                self.replace_host_part(peer, entry.version, entry.clock, part);
             }
         }
         let mut diff = self.join.redraw_touched();
@@ -175,9 +176,10 @@ impl View {
 
     /// Replaces what a host contributes to the view.
     fn replace_host_part(&mut self, peer: &HostId, version: u64, clock: ClockOffset, part: HostPart) {
-        let mut places: Vec<VertexIndex> =
-            part.shares.into_iter().map(|(id, share)| self.join.put(peer, id, share)).collect();
-        places.sort_unstable();
+        let places: Vec<VertexIndex> = part.shares.iter().map(|(place, _)| *place).collect();
+        for (place, share) in part.shares {
+            self.join.put(peer, place, share);
+        }
         let old = self.rendered_hosts.remove(peer).unwrap_or_default();
         for place in old.places.into_iter().filter(|place| places.binary_search(place).is_err()) {
             self.join.take(peer, place);

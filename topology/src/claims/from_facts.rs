@@ -30,6 +30,7 @@ impl AddressClaims {
             claims.take_host_address(network);
         }
         claims.local.clone_from(&claims.networks);
+        claims.reserve(graph);
         claims.take_processes(graph);
         claims.take_containers(graph);
         claims.take_proxies(graph);
@@ -42,9 +43,37 @@ impl AddressClaims {
             claims.take_listener(graph, listener);
         }
         for flow in graph.flows.values() {
-            claims.take_flow(graph, flow, &listening);
+            claims.take_masquerade(flow);
+            match (flow.key.direction, flow.key.owner) {
+                (Direction::Incoming, _) => claims.take_accepted(graph, flow, &listening),
+                (Direction::Outgoing, FlowOwner::Process(id)) if claims.proxies.contains(&id) => {
+                    claims.take_proxied(flow);
+                }
+                (Direction::Outgoing, _) => {}
+            }
         }
+        claims.sort_ports();
         claims
+    }
+
+    /// Gives the larger tables their usual size, so that they seldom grow.
+    fn reserve(&mut self, graph: &HostGraph) {
+        let incoming = graph.flows.values().filter(|flow| flow.key.direction == Direction::Incoming).count();
+        self.namespace_owners.reserve(graph.containers.len() + 1);
+        self.namespace_addresses.reserve(graph.containers.len());
+        self.runtime_namespaces.reserve(graph.containers.len());
+        self.published.reserve(graph.containers.len());
+        self.offers.reserve(graph.listeners.len());
+        self.accepted.reserve(incoming);
+        self.accepted_ports.reserve(incoming);
+    }
+
+    fn sort_ports(&mut self) {
+        self.offers.sort();
+        self.accepted.sort();
+        self.accepted_ports.sort_as_sets();
+        self.published.sort();
+        self.translated.sort();
     }
 
     fn take_host_address(&mut self, network: &InterfaceAddress) {
@@ -115,7 +144,7 @@ impl AddressClaims {
             if !container.networks.is_empty() {
                 self.runtime_namespaces.extend(netns);
             }
-            self.take_publication(published_ports::of_container(container));
+            published_ports::of_container(container).for_each(|(outside, to)| self.published.push(outside, to));
         }
     }
 
@@ -123,15 +152,9 @@ impl AddressClaims {
     /// they come first in the list.
     fn take_proxies(&mut self, graph: &HostGraph) {
         for process in graph.processes.values().filter(|it| party::is_docker_proxy(it, graph.host.netns)) {
-            self.take_publication(published_ports::of_proxy(process));
-        }
-    }
-
-    fn take_publication(&mut self, publications: impl IntoIterator<Item = published_ports::PublishedPortEntry>) {
-        for (outside, to) in publications {
-            let all = self.published.entry(outside).or_default();
-            if !all.contains(&to) {
-                all.push(to);
+            self.proxies.insert(process.id);
+            if let Some((outside, to)) = published_ports::of_proxy(process) {
+                self.published.push(outside, to);
             }
         }
     }
@@ -183,24 +206,20 @@ impl AddressClaims {
             },
         };
         let offer = ListenerClaim { address: key.address.to_canonical(), v6_only: listener.v6_only, party };
-        self.offers.entry((key.netns, key.protocol, key.port)).or_default().push(offer);
+        self.offers.push((key.netns, key.protocol, key.port), offer);
     }
 
-    fn take_flow(&mut self, graph: &HostGraph, flow: &Flow, listening: &ListeningProcesses) {
-        let mask = flow.masquerade.map(|address| address.to_canonical());
-        self.masquerade_addresses.extend(mask.filter(|address| self.is_of_no_interface(*address)));
-        match flow.key.direction {
-            Direction::Incoming => self.take_accepted(graph, flow, listening),
-            Direction::Outgoing => self.take_proxied(graph, flow),
+    fn take_masquerade(&mut self, flow: &Flow) {
+        if let Some(mask) = flow.masquerade.map(|address| address.to_canonical())
+            && self.is_of_no_interface(mask)
+        {
+            self.masquerade_addresses.insert(mask);
         }
     }
 
-    fn take_proxied(&mut self, graph: &HostGraph, flow: &Flow) {
-        let FlowOwner::Process(id) = flow.key.owner else { return };
-        let process = graph.processes.get(&id).filter(|it| party::is_docker_proxy(it, self.netns));
-        let to = flow.key.remote.to_canonical();
-        let door = process.and_then(|_| self.door(to, flow.key.protocol, flow.key.port));
-        self.proxied.extend(door);
+    /// Adds an outgoing flow of a docker-proxy.
+    fn take_proxied(&mut self, flow: &Flow) {
+        self.proxied.extend(self.door(flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port));
     }
 
     fn take_accepted(&mut self, graph: &HostGraph, flow: &Flow, listening: &ListeningProcesses) {
@@ -208,18 +227,18 @@ impl AddressClaims {
         if let Some(party) = self.owner(graph, flow) {
             let door = (flow.netns, key.protocol, key.port);
             for port in [Some(key.port), flow.via.map(|via| via.port())].into_iter().flatten() {
-                self.accepted_ports.entry((key.protocol, port)).or_default().insert(door);
+                self.accepted_ports.push((key.protocol, port), door);
             }
             let holder = listening.holder(graph, door, &party);
             let accepted = AcceptedFlow { remote: key.remote.to_canonical(), via: flow.via, party, holder };
-            self.accepted.entry(door).or_default().push(accepted);
+            self.accepted.push(door, accepted);
         }
         if let Some(via) = flow.via {
             let translation = TranslatedPort::of(flow, via, self.namespace_owners.get(&flow.netns).cloned());
             if self.is_of_no_interface(translation.address) {
                 self.translated_addresses.insert(translation.address);
             }
-            self.translated.entry((key.protocol, via.port())).or_default().push(translation);
+            self.translated.push((key.protocol, via.port()), translation);
         }
     }
 

@@ -31,6 +31,8 @@ pub(super) struct ListeningProcesses {
 impl ListeningProcesses {
     pub(super) fn of(graph: &HostGraph) -> Self {
         let mut listening = Self::default();
+        listening.ports.reserve(graph.listeners.len());
+        listening.processes.reserve(graph.listeners.len());
         for listener in graph.listeners.values() {
             let port = (listener.key.netns, listener.key.protocol, listener.key.port);
             for id in listener.owners.iter().filter(|id| graph.processes.contains_key(id)) {

@@ -178,7 +178,7 @@ impl<'a> FlowIndex<'a> {
     pub(super) fn new(cluster: &'a Cluster, relations: &[Relation]) -> Self {
         let by_serial = |entry: &'a HostEntry| {
             let account = |flow: &'a Flow| (flow.serial, HostFlow { entry, flow, relations: 0 });
-            entry.graph.flows.values().map(|flow| account(flow)).collect()
+            entry.graph.flows.values().map(account).collect()
         };
         let mut tellers = Self(cluster.hosts().map(|(_, entry)| (&entry.graph.peer, by_serial(entry))).collect());
         for told in relations.iter().flat_map(flow_refs) {

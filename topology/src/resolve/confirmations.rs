@@ -4,12 +4,10 @@
 //! server's report says nothing about the old connections of the others.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use foldhash::HashSet;
 
-use super::{Edge, FlowResolver};
-use crate::claims::AddressClaims;
+use super::{Edge, FlowResolver, NextEdge};
 use crate::fact::{Direction, Flow, Protocol};
 use crate::id::{HostId, Netns};
 
@@ -21,9 +19,9 @@ fn server_socket(edge: &Edge) -> ServerSocket<'_> {
 }
 
 /// A flow with its edge, and whether the edge is doubtful.
-pub(super) type ResolvedFlow<'a> = (&'a Flow, bool, Edge);
+pub(super) type ResolvedFlow<'a> = (&'a Flow, bool, NextEdge<'a>);
 
-impl<F: Fn(&HostId) -> Option<Arc<AddressClaims>>> FlowResolver<'_, F> {
+impl FlowResolver<'_> {
     /// Makes the edge of each marked flow doubtful, if flows without a mark explain all reports that confirm it.
     pub(super) fn doubt_explained(&mut self, resolved: &mut [ResolvedFlow<'_>]) {
         let outgoing = || {

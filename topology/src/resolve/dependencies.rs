@@ -1,63 +1,52 @@
 //! Dependencies between hosts. To resolve the flows of a host, the claims of other hosts are searched, and these lookups are
-//! recorded. After a change, flows are resolved again only for hosts whose edges can be different now.
+//! recorded. If a port has another server now, the flows to this port are resolved again. If an address has another party, all
+//! flows of the hosts that looked it up are resolved again.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
 
+use super::OutdatedEdges;
 use crate::claims::{AddressClaims, ClaimDifferences};
 use crate::fact::Protocol;
 use crate::id::HostId;
 
-/// Addresses and sockets that the resolution of one host's flows looked up on other hosts.
+/// Addresses that the resolution of one host's flows looked up on other hosts, each with the ports that were looked up there.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ResolutionDependencies {
-    addresses: HashSet<IpAddr>,
-    sockets: HashSet<(IpAddr, Protocol, u16)>,
-}
+pub(crate) struct ResolutionDependencies(HashMap<IpAddr, HashSet<(Protocol, u16)>>);
 
 impl ResolutionDependencies {
     pub(super) fn ask(&mut self, address: IpAddr) {
-        self.addresses.insert(address);
+        self.0.entry(address).or_default();
     }
 
     pub(super) fn ask_socket(&mut self, address: IpAddr, protocol: Protocol, port: u16) {
-        self.addresses.insert(address);
-        self.sockets.insert((address, protocol, port));
+        self.0.entry(address).or_default().insert((protocol, port));
     }
 
     /// Whether one of these addresses was looked up.
     pub(crate) fn has_any(&self, addresses: &[IpAddr]) -> bool {
-        addresses.iter().any(|address| self.addresses.contains(address))
+        addresses.iter().any(|address| self.0.contains_key(address))
     }
 
-    /// Whether a lookup can have another result after the claims of a host changed from `old` to `new`.
-    pub(crate) fn is_affected_by(
+    /// The lookups of an address that can have another result after the claims of another host changed from `old` to `new`.
+    /// `None` if no lookup can.
+    pub(crate) fn outdated_at(
         &self,
+        address: IpAddr,
         differences: &ClaimDifferences,
-        old: &AddressClaims,
-        new: &AddressClaims,
-    ) -> bool {
-        if differences.addresses.iter().any(|address| self.addresses.contains(address)) {
-            return true;
+        [old, new]: [&AddressClaims; 2],
+    ) -> Option<OutdatedEdges> {
+        if differences.host || differences.addresses.contains(&address) {
+            return Some(OutdatedEdges { all: true, ..OutdatedEdges::default() });
         }
-        // Usually, the flows depend on no address of the changed host. Then this check makes the slower check below
-        // unnecessary.
-        let of_host = || [old, new].into_iter().flat_map(AddressClaims::all_addresses);
-        if !of_host().any(|address| self.addresses.contains(&address)) {
-            return false;
-        }
-        let leads_elsewhere = |(address, protocol, port): &(IpAddr, Protocol, u16)| {
-            let claims = [old, new].into_iter().filter(|claims| claims.has(*address));
-            let mut doors = claims.clone().filter_map(|claims| claims.door(*address, *protocol, *port));
-            let is_published = differences.published.contains(&(*protocol, *port)) && claims.clone().next().is_some();
-            let is_by_port = || claims.clone().any(|claims| claims.is_by_port(*address));
-            is_published
-                || doors.any(|door| differences.doors.contains(&door))
-                || (differences.came_by.contains(&(*protocol, *port)) && is_by_port())
-        };
-        differences.host || self.sockets.iter().any(leads_elsewhere)
+        let ports = self.0.get(&address)?.iter().filter(|(protocol, port)| {
+            differences.ports.contains(port)
+                && [old, new].into_iter().any(|claims| differences.has_socket(claims, address, *protocol, *port))
+        });
+        let targets: HashSet<_> = ports.map(|(protocol, port)| (*protocol, address, *port)).collect();
+        (!targets.is_empty()).then(|| OutdatedEdges { targets, ..OutdatedEdges::default() })
     }
 }
 
@@ -67,30 +56,49 @@ impl ResolutionDependencies {
 pub(crate) struct DependentHosts(HashMap<IpAddr, BTreeSet<HostId>>);
 
 impl DependentHosts {
-    /// Replaces the lookups of a host.
-    pub(crate) fn update(&mut self, peer: &HostId, old: &ResolutionDependencies, new: &ResolutionDependencies) {
-        for address in new.addresses.difference(&old.addresses) {
+    /// Adds `new` to the lookups of a host, which are in `known`. Returns the number of addresses and ports that were not known.
+    pub(crate) fn add(
+        &mut self,
+        peer: &HostId,
+        known: &mut ResolutionDependencies,
+        new: ResolutionDependencies,
+    ) -> usize {
+        let mut added = 0;
+        for (address, ports) in new.0 {
+            let known_ports = known.0.entry(address).or_insert_with(|| {
+                self.0.entry(address).or_default().insert(peer.clone());
+                added += 1;
+                HashSet::default()
+            });
+            added += ports.into_iter().filter(|port| known_ports.insert(*port)).count();
+        }
+        added
+    }
+
+    /// Replaces the lookups of a host, which are in `known`.
+    pub(crate) fn replace(&mut self, peer: &HostId, known: &mut ResolutionDependencies, new: ResolutionDependencies) {
+        for address in new.0.keys().filter(|address| !known.0.contains_key(*address)) {
             self.0.entry(*address).or_default().insert(peer.clone());
         }
-        for address in old.addresses.difference(&new.addresses) {
+        for address in known.0.keys().filter(|address| !new.0.contains_key(*address)) {
             let Some(askers) = self.0.get_mut(address) else { continue };
             askers.remove(peer);
             if askers.is_empty() {
                 self.0.remove(address);
             }
         }
+        *known = new;
     }
 
-    /// Hosts that looked up an address of the changed host, or an address that leads to another party now. Addresses
-    /// that the changed host no longer has count too. The result can contain a host several times.
+    /// The lookups of the changed host's addresses, and of those that it no longer has. Each is listed with the host that made it.
     pub(crate) fn of<'a>(
         &'a self,
         differences: &'a ClaimDifferences,
-        old: &'a AddressClaims,
         new: &'a AddressClaims,
-    ) -> impl Iterator<Item = &'a HostId> {
-        let of_host = new.all_addresses().chain(old.all_addresses().filter(|address| !new.has(*address)));
-        let addresses = of_host.chain(differences.addresses.iter().copied());
-        addresses.filter_map(|address| self.0.get(&address)).flatten()
+    ) -> impl Iterator<Item = (IpAddr, &'a HostId)> {
+        let of_host = new.all_addresses().chain(new.masquerade_addresses.iter().copied());
+        let unchanged = of_host.filter(|address| !differences.addresses.contains(address));
+        let addresses = unchanged.chain(differences.addresses.iter().copied());
+        addresses.flat_map(|address| self.0.get(&address).into_iter().flatten().map(move |asker| (address, asker)))
     }
 }

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 
-use super::Edge;
+use super::{Edge, EdgeList};
 use crate::claims::{AddressClaims, Party};
 use crate::cluster::{Cluster, HostEntry};
 use crate::fact::{Direction, Flow, Protocol};
@@ -65,7 +65,7 @@ impl RemoteWatch {
 }
 
 /// The remote parties of the edges `before` that are no longer those of the host's flows, with the serial numbers of the flows.
-fn parties_that_left<'a>(before: &'a [Edge], host: &HostEntry, cluster: &Cluster) -> Vec<(u32, &'a Party)> {
+fn parties_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Cluster) -> Vec<(u32, &'a Party)> {
     let before: HashMap<u32, &Edge> = before.iter().map(|edge| (edge.serial, edge)).collect();
     let mut edges = host.edges.iter().peekable();
     let left = |flow: &Flow| {
@@ -85,7 +85,7 @@ fn parties_that_left<'a>(before: &'a [Edge], host: &HostEntry, cluster: &Cluster
         };
         has_left.then_some((flow.serial, old))
     };
-    host.graph.flows.values().map(AsRef::as_ref).filter_map(left).collect()
+    host.graph.flows.values().filter_map(left).collect()
 }
 
 /// Whether `new` is the party that has `left`, and has not restarted. A container keeps its id when it restarts.

@@ -4,13 +4,12 @@
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 
 use super::options::UnconnectedNodes;
-use super::part::NodeShare;
 use crate::id::HostId;
 use crate::liveness::HostLiveness;
-use crate::node::{Node, NodeId, NodeSubject};
+use crate::node::{ImageHost, Node, NodeId, NodeSubject};
 
 /// Differences between two versions of a view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,17 +33,27 @@ impl ViewDiff {
 /// Index of a vertex in [`ViewJoin::vertices`].
 pub(super) type VertexIndex = u32;
 
-/// Elements of `a` that are not in `b`. `b` must be sorted.
-fn without(a: &[VertexIndex], b: &[VertexIndex]) -> Vec<VertexIndex> {
-    a.iter().filter(|place| b.binary_search(place).is_err()).copied().collect()
+/// The contribution of one host to one node.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct NodeShare {
+    /// The node's subject, if this host knows it.
+    pub(super) subject: Option<NodeSubject>,
+    /// Vertices that the node connects to according to this host, sorted.
+    pub(super) targets: Box<[VertexIndex]>,
+    /// Liveness of this host.
+    pub(super) life: HostLiveness,
 }
 
-/// One host's share of a node, with the vertices that its edges lead to, sorted.
-#[derive(Debug)]
-struct IndexedNodeShare {
-    peer: HostId,
-    share: NodeShare,
-    targets: Box<[VertexIndex]>,
+impl NodeShare {
+    /// Number of members that this host adds to a group. 0 if the node is not a group.
+    fn members(&self) -> usize {
+        if let Some(NodeSubject::Group { members, .. }) = self.subject { members } else { 0 }
+    }
+
+    /// This host, if the node is a group by image.
+    fn image_hosts(&self) -> &[ImageHost] {
+        if let Some(NodeSubject::Group { hosts, .. }) = &self.subject { hosts } else { &[] }
+    }
 }
 
 /// Everything about one node id: the hosts' shares, the vertices that point to it, and the rendered node.
@@ -52,7 +61,7 @@ struct IndexedNodeShare {
 struct Vertex {
     id: NodeId,
     /// The shares of all hosts, sorted by peer.
-    held: Vec<IndexedNodeShare>,
+    held: Vec<(HostId, NodeShare)>,
     /// Vertices with an edge to this one, sorted. If several hosts report the edge, the vertex is listed once for each
     /// of them.
     pointers: Vec<VertexIndex>,
@@ -60,19 +69,32 @@ struct Vertex {
     is_known: bool,
     /// Whether the node must be rendered again.
     is_touched: bool,
+    /// Whether the node is known, but left out because it has no edges.
+    is_hidden: bool,
     node: Option<Arc<Node>>,
 }
 
 impl Vertex {
     fn new(id: NodeId) -> Self {
-        Self { id, held: Vec::new(), pointers: Vec::new(), is_known: false, is_touched: false, node: None }
+        let (held, pointers) = Default::default();
+        Self { id, held, pointers, is_known: false, is_touched: false, is_hidden: false, node: None }
+    }
+
+    /// The position of a host's share in `held`, or the position where it belongs.
+    fn find(&self, peer: &HostId) -> Result<usize, usize> {
+        self.held.binary_search_by(|(other, _)| other.cmp(peer))
+    }
+
+    /// The targets of all shares. A target is listed once for each host that reports the edge.
+    fn targets(&self) -> impl Iterator<Item = VertexIndex> {
+        self.held.iter().flat_map(|(_, share)| &share.targets).copied()
     }
 
     /// The node's subject and liveness, merged from all shares. For a group, the member counts are added up. For any
     /// other node, the share of the host with the best liveness is used. If several hosts have the same liveness, the
     /// share of the host with the smallest id is used.
     fn subject(&self) -> Option<(NodeSubject, HostLiveness)> {
-        let mut shares = self.held.iter().map(|held| &held.share).filter(|share| share.subject.is_some());
+        let mut shares = self.held.iter().map(|(_, share)| share).filter(|share| share.subject.is_some());
         let mut best = shares.next()?;
         let mut total = best.members();
         for share in shares {
@@ -83,7 +105,7 @@ impl Vertex {
         }
         let subject = match best.subject.as_ref()? {
             NodeSubject::Group { .. } => {
-                let hosts = self.held.iter().flat_map(|held| held.share.image_hosts()).cloned().collect();
+                let hosts = self.held.iter().flat_map(|(_, share)| share.image_hosts()).cloned().collect();
                 NodeSubject::Group { members: total, hosts }
             }
             other => other.clone(),
@@ -102,8 +124,8 @@ pub(super) struct ViewJoin {
     free: Vec<VertexIndex>,
     /// Vertices whose nodes must be rendered again.
     touched: Vec<VertexIndex>,
-    /// Known nodes that are left out because they have no edges.
-    hidden: HashSet<VertexIndex>,
+    /// Number of hidden vertices.
+    hidden: usize,
 }
 
 impl ViewJoin {
@@ -114,7 +136,7 @@ impl ViewJoin {
             vertices: Vec::new(),
             free: Vec::new(),
             touched: Vec::new(),
-            hidden: HashSet::default(),
+            hidden: 0,
         }
     }
 
@@ -128,7 +150,7 @@ impl ViewJoin {
 
     /// Number of known nodes that are left out because they have no edges.
     pub(super) fn unconnected(&self) -> usize {
-        self.hidden.len()
+        self.hidden
     }
 
     fn vertex(&self, place: VertexIndex) -> &Vertex {
@@ -139,7 +161,8 @@ impl ViewJoin {
         &mut self.vertices[place as usize]
     }
 
-    fn place(&mut self, id: NodeId) -> VertexIndex {
+    /// The vertex of a node id. A new vertex is freed by [`Self::redraw_touched`] unless it has got a share or an edge.
+    pub(super) fn place(&mut self, id: NodeId) -> VertexIndex {
         let vacant = match self.places.entry(id) {
             Entry::Occupied(known) => return *known.get(),
             Entry::Vacant(vacant) => vacant,
@@ -155,7 +178,9 @@ impl ViewJoin {
                 VertexIndex::try_from(self.vertices.len() - 1).expect("fewer than 2³² nodes fit into memory")
             }
         };
-        *vacant.insert(place)
+        vacant.insert(place);
+        self.touch(place);
+        place
     }
 
     fn touch(&mut self, place: VertexIndex) {
@@ -167,43 +192,45 @@ impl ViewJoin {
 
     /// Stores one host's share of a node and replaces the host's previous share. Marks the nodes that must be rendered
     /// again.
-    pub(super) fn put(&mut self, peer: &HostId, id: NodeId, share: NodeShare) -> VertexIndex {
-        let place = self.place(id);
-        if self.held(place, peer).is_none_or(|held| held.share != share) {
-            let mut targets: Box<[VertexIndex]> =
-                share.adjacency.iter().map(|target| self.place(target.clone())).collect();
-            targets.sort_unstable();
-            self.replace(place, peer, Some(IndexedNodeShare { peer: peer.clone(), share, targets }));
+    pub(super) fn put(&mut self, peer: &HostId, place: VertexIndex, share: NodeShare) {
+        let vertex = self.vertex_mut(place);
+        match vertex.find(peer) {
+            Ok(at) if vertex.held[at].1 == share => return,
+            Ok(at) => {
+                let old_targets = std::mem::take(&mut vertex.held[at].1.targets);
+                self.replace_edges(place, &old_targets, &share.targets);
+                self.vertex_mut(place).held[at].1 = share;
+            }
+            Err(at) => {
+                // Most vertices have one share, and a `Vec` would begin with room for four.
+                vertex.held.reserve_exact(usize::from(vertex.held.is_empty()));
+                self.replace_edges(place, &[], &share.targets);
+                self.vertex_mut(place).held.insert(at, (peer.clone(), share));
+            }
         }
-        place
+        self.on_new_shares(place);
     }
 
     /// Removes one host's share of a node.
     pub(super) fn take(&mut self, peer: &HostId, place: VertexIndex) {
-        self.replace(place, peer, None);
+        let vertex = self.vertex_mut(place);
+        let Ok(at) = vertex.find(peer) else { return };
+        let (_, old) = vertex.held.remove(at);
+        self.replace_edges(place, &old.targets, &[]);
+        self.on_new_shares(place);
     }
 
-    fn held(&self, place: VertexIndex, peer: &HostId) -> Option<&IndexedNodeShare> {
-        let held = &self.vertex(place).held;
-        held.binary_search_by(|held| held.peer.cmp(peer)).ok().map(|at| &held[at])
+    /// `old` and `new` are sorted.
+    fn replace_edges(&mut self, from: VertexIndex, old: &[VertexIndex], new: &[VertexIndex]) {
+        old.iter().filter(|to| new.binary_search(to).is_err()).for_each(|to| self.unpoint(from, *to));
+        new.iter().filter(|to| old.binary_search(to).is_err()).for_each(|to| self.point(from, *to));
     }
 
-    fn replace(&mut self, place: VertexIndex, peer: &HostId, new: Option<IndexedNodeShare>) {
+    fn on_new_shares(&mut self, place: VertexIndex) {
         self.touch(place);
-        let old = self.swap(place, peer, new);
-        let [gone, come] = {
-            let [old, new] =
-                [old.as_ref(), self.held(place, peer)].map(|held| held.map_or(&[][..], |held| &held.targets));
-            [without(old, new), without(new, old)]
-        };
-        for target in gone {
-            self.unpoint(place, target);
-        }
-        for target in come {
-            self.point(place, target);
-        }
-        let is_known = self.vertex(place).held.iter().any(|held| held.share.subject.is_some());
-        if is_known != std::mem::replace(&mut self.vertex_mut(place).is_known, is_known) {
+        let vertex = self.vertex_mut(place);
+        let is_known = vertex.held.iter().any(|(_, share)| share.subject.is_some());
+        if is_known != std::mem::replace(&mut vertex.is_known, is_known) {
             self.touch_neighbours(place);
         }
     }
@@ -224,24 +251,10 @@ impl ViewJoin {
         self.touch(to);
     }
 
-    /// Stores or removes a host's share of a vertex, and returns the previous one.
-    fn swap(&mut self, place: VertexIndex, peer: &HostId, new: Option<IndexedNodeShare>) -> Option<IndexedNodeShare> {
-        let held = &mut self.vertex_mut(place).held;
-        match (held.binary_search_by(|held| held.peer.cmp(peer)), new) {
-            (Ok(at), Some(new)) => Some(std::mem::replace(&mut held[at], new)),
-            (Ok(at), None) => Some(held.remove(at)),
-            (Err(at), Some(new)) => {
-                held.insert(at, new);
-                None
-            }
-            (Err(_), None) => None,
-        }
-    }
-
     fn touch_neighbours(&mut self, place: VertexIndex) {
         let vertex = self.vertex(place);
-        let targets = vertex.held.iter().flat_map(|held| &held.targets);
-        let neighbours: Vec<VertexIndex> = vertex.pointers.iter().chain(targets).copied().collect();
+        let neighbours = vertex.pointers.iter().copied().chain(vertex.targets());
+        let neighbours: Vec<VertexIndex> = neighbours.filter(|neighbour| !self.vertex(*neighbour).is_touched).collect();
         for neighbour in neighbours {
             self.touch(neighbour);
         }
@@ -268,16 +281,12 @@ impl ViewJoin {
 
     /// Updates `hidden` for a vertex, and frees the vertex if it has no shares and no pointers.
     fn tidy(&mut self, place: VertexIndex) {
-        let vertex = self.vertex(place);
-        if vertex.node.is_none() && vertex.is_known && !vertex.id.is_pseudo() {
-            self.hidden.insert(place);
-        } else {
-            self.hidden.remove(&place);
-        }
-        let vertex = self.vertex(place);
+        let vertex = &mut self.vertices[place as usize];
+        let is_hidden = vertex.node.is_none() && vertex.is_known && !vertex.id.is_pseudo();
+        self.hidden += usize::from(is_hidden);
+        self.hidden -= usize::from(std::mem::replace(&mut vertex.is_hidden, is_hidden));
         if vertex.held.is_empty() && vertex.pointers.is_empty() {
-            let id = vertex.id.clone();
-            self.places.remove(&id);
+            self.places.remove(&vertex.id);
             self.free.push(place);
         }
     }
@@ -288,18 +297,17 @@ impl ViewJoin {
         if !vertex.is_known {
             return None;
         }
-        let targets = || vertex.held.iter().flat_map(|held| &held.targets).map(|target| self.vertex(*target));
+        let is_known = |place: &VertexIndex| self.vertex(*place).is_known;
+        let mut targets: Vec<VertexIndex> = vertex.targets().filter(is_known).collect();
         let must_connect = vertex.id.is_pseudo() || self.unconnected == UnconnectedNodes::Hide;
-        let is_connected = || {
-            targets().any(|target| target.is_known) || vertex.pointers.iter().any(|from| self.vertex(*from).is_known)
-        };
-        if must_connect && !is_connected() {
+        if must_connect && targets.is_empty() && !vertex.pointers.iter().any(is_known) {
             return None;
         }
-        let mut adjacency: Vec<NodeId> =
-            targets().filter(|target| target.is_known).map(|target| target.id.clone()).collect();
-        adjacency.sort_unstable();
-        adjacency.dedup();
+        // Numbers are faster to sort than ids, so the duplicates are removed first.
+        targets.sort_unstable();
+        targets.dedup();
+        targets.sort_unstable_by_key(|target| &self.vertex(*target).id);
+        let adjacency = targets.iter().map(|target| self.vertex(*target).id.clone()).collect();
         let (subject, life) = vertex.subject()?;
         Some(Node { id: vertex.id.clone(), subject, adjacency, life })
     }

@@ -5,158 +5,194 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 use super::ViewKind;
+use super::join::{NodeShare, VertexIndex, ViewJoin};
 use super::options::{ViewOptions, image_name};
 use crate::claims::Party;
 use crate::cluster::HostEntry;
 use crate::fact::{Container, Process};
+use crate::graph::HostGraph;
 use crate::id::HostId;
 use crate::liveness::HostLiveness;
 use crate::node::{ImageHost, NodeId, NodeSubject};
-
-/// The contribution of one host to one node.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct NodeShare {
-    /// The node's subject, if this host knows it.
-    pub(super) subject: Option<NodeSubject>,
-    /// Nodes it connects to according to this host, sorted.
-    pub(super) adjacency: Vec<NodeId>,
-    /// Liveness of this host.
-    pub(super) life: HostLiveness,
-}
-
-impl NodeShare {
-    /// Number of members that this host adds to a group. 0 if the node is not a group.
-    pub(super) fn members(&self) -> usize {
-        if let Some(NodeSubject::Group { members, .. }) = self.subject { members } else { 0 }
-    }
-
-    /// This host, if the node is a group by image.
-    pub(super) fn image_hosts(&self) -> &[ImageHost] {
-        if let Some(NodeSubject::Group { hosts, .. }) = &self.subject { hosts } else { &[] }
-    }
-}
+use crate::resolve::EdgeList;
 
 /// The contribution of one host to a view.
 #[derive(Debug, Default)]
 pub(super) struct HostPart {
-    pub(super) shares: HashMap<NodeId, NodeShare>,
+    /// Sorted by vertex.
+    pub(super) shares: Vec<(VertexIndex, NodeShare)>,
     /// Number of containers that the options exclude.
     pub(super) filtered: usize,
 }
 
 impl HostPart {
-    pub(super) fn of(kind: ViewKind, options: ViewOptions, entry: &HostEntry) -> Self {
-        let mut part = Self::default();
+    /// Renders a part. `join` gets a vertex for each new node id.
+    pub(super) fn of(kind: ViewKind, options: ViewOptions, entry: &HostEntry, join: &mut ViewJoin) -> Self {
+        let (known_vertices, subjects, filtered) = Default::default();
+        let edges = Vec::with_capacity(entry.edges.iter().len());
+        let mut part = PartBuilder { kind, join, known_vertices, subjects, edges, filtered };
         match kind {
-            ViewKind::Processes | ViewKind::ProcessesByName => part.take_processes(kind, entry),
+            ViewKind::Processes | ViewKind::ProcessesByName => part.take_processes(&entry.graph),
             ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
-                part.take_containers(kind, options, entry);
+                part.take_containers(options, &entry.graph);
             }
-            ViewKind::Hosts => part.take_host(entry),
+            ViewKind::Hosts => part.take_host(&entry.graph),
         }
-        part.take_edges(kind, entry);
-        part.finish(entry.life);
-        part
+        part.take_edges(&entry.edges);
+        part.finish(entry.life)
     }
+}
 
-    fn take_processes(&mut self, kind: ViewKind, entry: &HostEntry) {
-        let graph = &entry.graph;
-        self.shares.reserve(graph.processes.len());
+struct PartBuilder<'a> {
+    kind: ViewKind,
+    join: &'a mut ViewJoin,
+    /// Many edges have the same party. Its node id is built and looked up only once.
+    known_vertices: HashMap<NodeSource, Option<VertexIndex>>,
+    /// A group is listed once for each member.
+    subjects: Vec<(VertexIndex, NodeSubject)>,
+    edges: Vec<(VertexIndex, VertexIndex)>,
+    filtered: usize,
+}
+
+/// The fact from which the node id of a party follows, by its address in memory. Addresses are faster to compare than ids.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum NodeSource {
+    Process(*const Process),
+    ProcessIn(*const Container),
+    ProcessOn(*const u8),
+    Container(*const Container),
+    Host(*const u8),
+}
+
+impl NodeSource {
+    /// `None` for a party outside the cluster.
+    fn of(kind: ViewKind, party: &Party) -> Option<Self> {
+        let host = party.peer()?.as_str().as_ptr();
+        Some(match (kind, party) {
+            (ViewKind::Hosts, _) => Self::Host(host),
+            (ViewKind::Processes | ViewKind::ProcessesByName, Party::Process { process, .. }) => {
+                Self::Process(Arc::as_ptr(process))
+            }
+            (_, Party::Process { container: Some(container), .. }) => Self::ProcessIn(Arc::as_ptr(container)),
+            (_, Party::Process { container: None, .. }) => Self::ProcessOn(host),
+            (_, Party::Container { container, .. }) => Self::Container(Arc::as_ptr(container)),
+            (_, _) => Self::Host(host),
+        })
+    }
+}
+
+impl PartBuilder<'_> {
+    fn take_processes(&mut self, graph: &HostGraph) {
+        self.known_vertices.reserve(graph.processes.len() * 3 / 2);
+        self.subjects.reserve(graph.processes.len());
         for process in graph.processes.values() {
-            let subject = || NodeSubject::Process {
-                peer: graph.peer.clone(),
-                host: graph.host.clone(),
-                process: process.clone(),
-                container: graph.container_of(process).cloned(),
+            let Some(id) = of_process(self.kind, &graph.peer, process, None) else { continue };
+            let subject = match self.kind {
+                ViewKind::Processes => NodeSubject::Process {
+                    peer: graph.peer.clone(),
+                    host: graph.host.clone(),
+                    process: process.clone(),
+                    container: graph.container_of(process).cloned(),
+                },
+                _ => NodeSubject::Group { members: 1, hosts: Vec::new() },
             };
-            self.know(of_process(kind, &graph.peer, process, None), kind, subject);
+            let vertex = self.know(id, subject);
+            self.known_vertices.insert(NodeSource::Process(Arc::as_ptr(process)), Some(vertex));
         }
     }
 
-    fn take_containers(&mut self, kind: ViewKind, options: ViewOptions, entry: &HostEntry) {
-        let graph = &entry.graph;
+    fn take_containers(&mut self, options: ViewOptions, graph: &HostGraph) {
+        self.known_vertices.reserve(graph.containers.len() * 3);
         for container in graph.containers.values() {
             if !options.show(container) {
                 self.filtered += 1;
                 continue;
             }
-            let subject = || NodeSubject::Container {
-                peer: graph.peer.clone(),
-                host: graph.host.clone(),
-                container: container.clone(),
+            let Some(id) = of_container(self.kind, &graph.peer, container) else { continue };
+            let (peer, host) = (|| graph.peer.clone(), || graph.host.clone());
+            let subject = match self.kind {
+                ViewKind::Containers => {
+                    NodeSubject::Container { peer: peer(), host: host(), container: container.clone() }
+                }
+                ViewKind::ContainersByImage => {
+                    let image = graph.image_of(container).cloned();
+                    NodeSubject::Group { members: 1, hosts: vec![ImageHost { peer: peer(), host: host(), image }] }
+                }
+                _ => NodeSubject::Group { members: 1, hosts: Vec::new() },
             };
-            let subject = self.know(of_container(kind, &graph.peer, container), kind, subject);
-            if let (ViewKind::ContainersByImage, Some(NodeSubject::Group { members: 1, hosts })) = (kind, subject) {
-                let image = graph.image_of(container).cloned();
-                *hosts = vec![ImageHost { peer: graph.peer.clone(), host: graph.host.clone(), image }];
-            }
+            self.know(id, subject);
         }
         if !options.hide_uncontained {
-            let pseudo = NodeSubject::Pseudo { host: Some(graph.host.clone()) };
-            self.share(NodeId::Uncontained(graph.peer.clone())).subject = Some(pseudo);
+            self.know(NodeId::Uncontained(graph.peer.clone()), NodeSubject::Pseudo { host: Some(graph.host.clone()) });
         }
     }
 
-    fn take_host(&mut self, entry: &HostEntry) {
-        let graph = &entry.graph;
+    fn take_host(&mut self, graph: &HostGraph) {
         let subject = NodeSubject::Host { peer: graph.peer.clone(), host: graph.host.clone() };
-        self.share(NodeId::Host(graph.peer.clone())).subject = Some(subject);
+        self.know(NodeId::Host(graph.peer.clone()), subject);
     }
 
-    /// Adds the host's edges. Flows are ordered by owner, so consecutive edges often have the same client. Then the
-    /// client's node is looked up only once.
-    fn take_edges(&mut self, kind: ViewKind, entry: &HostEntry) {
-        for run in entry.edges.chunk_by(|a, b| a.client == b.client) {
-            let Some(client) = client_id(kind, &run[0].client) else { continue };
-            let servers = run.iter().flat_map(|edge| std::iter::once(&edge.server).chain(&edge.servers));
-            let servers = servers.filter_map(|server| Some((server_id(kind, server)?, server)));
-            let servers: Vec<(NodeId, &Party)> = servers.collect();
-            if servers.is_empty() {
-                continue;
+    /// Adds the host's edges, and the nodes outside the cluster at which an edge starts or ends.
+    fn take_edges(&mut self, edges: &EdgeList) {
+        let mut outside: HashMap<VertexIndex, &Party> = HashMap::default();
+        for edge in edges.iter() {
+            let Some(client) = self.vertex_of(&edge.client, client_id) else { continue };
+            for party in std::iter::once(&edge.server).chain(&edge.servers) {
+                let Some(server) = self.vertex_of(party, server_id) else { continue };
+                if self.edges.last() != Some(&(client, server)) {
+                    self.edges.push((client, server));
+                }
+                for (vertex, party) in [(server, party), (client, &edge.client)] {
+                    if party.peer().is_none() {
+                        outside.insert(vertex, party);
+                    }
+                }
             }
-            for (id, party) in servers.iter().map(|(id, party)| (id, *party)).chain([(&client, &run[0].client)]) {
-                self.know_outside(id, party);
-            }
-            self.share(client).adjacency.extend(servers.into_iter().map(|(id, _)| id));
+        }
+        self.subjects.extend(outside.into_iter().map(|(vertex, party)| match party {
+            Party::Service(service) => (vertex, NodeSubject::Service { service: service.clone() }),
+            _ => (vertex, NodeSubject::Pseudo { host: None }),
+        }));
+    }
+
+    fn vertex_of(&mut self, party: &Party, id: fn(ViewKind, &Party) -> Option<NodeId>) -> Option<VertexIndex> {
+        let mut find = || id(self.kind, party).map(|id| self.join.place(id));
+        match NodeSource::of(self.kind, party) {
+            Some(source) => *self.known_vertices.entry(source).or_insert_with(find),
+            None => find(),
         }
     }
 
-    /// Adds a node outside the cluster. The node is in the view because an edge starts or ends at it.
-    fn know_outside(&mut self, id: &NodeId, party: &Party) {
-        let subject = match party {
-            Party::Internet | Party::Unknown { .. } => NodeSubject::Pseudo { host: None },
-            Party::Service(service) => NodeSubject::Service { service: service.clone() },
-            Party::Process { .. } | Party::Container { .. } | Party::Host(_) => return,
-        };
-        self.share(id.clone()).subject = Some(subject);
+    fn know(&mut self, id: NodeId, subject: NodeSubject) -> VertexIndex {
+        let vertex = self.join.place(id);
+        self.subjects.push((vertex, subject));
+        vertex
     }
 
-    fn finish(&mut self, life: HostLiveness) {
-        for share in self.shares.values_mut() {
-            share.life = life;
-            share.adjacency.sort_unstable();
-            share.adjacency.dedup();
+    /// Combines the subjects and the edges of each vertex into one share.
+    fn finish(mut self, life: HostLiveness) -> HostPart {
+        self.subjects.sort_by_key(|(vertex, _)| *vertex);
+        self.edges.sort_unstable_by_key(|(client, server)| u64::from(*client) << 32 | u64::from(*server));
+        self.edges.dedup();
+        let mut shares = Vec::with_capacity(self.subjects.len());
+        let mut subjects = self.subjects.into_iter().peekable();
+        let mut edges = self.edges.chunk_by(|a, b| a.0 == b.0).peekable();
+        while let Some(vertex) = subjects.peek().map(|it| it.0).into_iter().chain(edges.peek().map(|it| it[0].0)).min()
+        {
+            let subject = std::iter::from_fn(|| subjects.next_if(|it| it.0 == vertex)).map(|it| it.1).reduce(combine);
+            let targets = edges.next_if(|it| it[0].0 == vertex).unwrap_or_default().iter().map(|it| it.1).collect();
+            shares.push((vertex, NodeShare { subject, targets, life }));
         }
+        HostPart { shares, filtered: self.filtered }
     }
+}
 
-    fn share(&mut self, id: NodeId) -> &mut NodeShare {
-        self.shares.entry(id).or_default()
-    }
-
-    /// Adds a node, or a member to its group. Returns the subject of the node.
-    fn know(
-        &mut self,
-        id: Option<NodeId>,
-        kind: ViewKind,
-        subject: impl Fn() -> NodeSubject,
-    ) -> Option<&mut NodeSubject> {
-        let share = self.share(id?);
-        let subject = match (kind, share.subject.take()) {
-            (ViewKind::Processes | ViewKind::Containers | ViewKind::Hosts, _) => subject(),
-            (_, Some(NodeSubject::Group { members, hosts })) => NodeSubject::Group { members: members + 1, hosts },
-            (_, _) => NodeSubject::Group { members: 1, hosts: Vec::new() },
-        };
-        Some(share.subject.insert(subject))
+/// Combines two subjects of one node. A group gets one more member. Otherwise the second subject counts, for example the newer of
+/// two processes with the same pid.
+fn combine(first: NodeSubject, second: NodeSubject) -> NodeSubject {
+    match first {
+        NodeSubject::Group { members, hosts } => NodeSubject::Group { members: members + 1, hosts },
+        _ => second,
     }
 }
 

@@ -62,7 +62,7 @@ pub(crate) fn told(text: &str, figures: &str) -> ClusterWriter {
 pub(crate) fn amend(writer: &mut ClusterWriter, host: &str, serial: u32, change: impl Fn(&mut Flow)) {
     let cluster = writer.cluster();
     let mut flows = cluster.host(&peer(host)).expect("a host").graph.flows.values();
-    let mut flow = (**flows.find(|flow| flow.serial == serial).expect("a flow")).clone();
+    let mut flow = flows.find(|flow| flow.serial == serial).expect("a flow").clone();
     let old = FactChange::Remove(topology::FactKey::Flow(flow.key));
     change(&mut flow);
     writer.apply(&peer(host), [old, FactChange::put(Fact::Flow(flow))]);

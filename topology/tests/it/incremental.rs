@@ -222,7 +222,7 @@ fn nodes(view: &View) -> BTreeMap<NodeId, Arc<Node>> {
 }
 
 /// A cluster with the same facts and liveness, resolved from scratch.
-fn afresh(cluster: &Cluster) -> Cluster {
+pub(crate) fn afresh(cluster: &Cluster) -> Cluster {
     let mut writer = ClusterWriter::default();
     for (peer, entry) in cluster.hosts() {
         let graph = &entry.graph;
@@ -232,7 +232,7 @@ fn afresh(cluster: &Cluster) -> Cluster {
             .chain(graph.images.values().map(|it| Fact::Image((**it).clone())))
             .chain(graph.processes.values().map(|it| Fact::Process((**it).clone())))
             .chain(graph.listeners.values().map(|it| Fact::Listener((**it).clone())))
-            .chain(graph.flows.values().map(|it| Fact::Flow((**it).clone())))
+            .chain(graph.flows.values().cloned().map(Fact::Flow))
             .chain(graph.namespaces.values().map(|it| Fact::Namespace((**it).clone())))
             .chain(graph.names.values().map(|it| Fact::RemoteName((**it).clone())))
             .chain([Fact::Services((*graph.services).clone())]);

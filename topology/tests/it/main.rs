@@ -14,6 +14,7 @@ mod owner_changes;
 mod relations;
 mod report;
 mod resolution;
+mod reuse;
 mod search;
 mod sums;
 mod views;

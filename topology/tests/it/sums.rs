@@ -18,9 +18,9 @@ const SERVER: &str = "
     flow 20:80 <- 203.0.113.1 via 10.0.0.1:8080";
 
 fn content(cluster: &Cluster) -> SumContent {
-    let mut flows = cluster.host(&peer("a")).expect("a host").graph.flows.keys();
+    let mut flows = cluster.host(&peer("a")).expect("a host").graph.flows.values().map(|flow| flow.key);
     let traffic = |open| SummedTraffic { open, opened: open, ..SummedTraffic::default() };
-    let flow = *flows.find(|key| is_sum(key.remote)).expect("a sum");
+    let flow = flows.find(|key| is_sum(key.remote)).expect("a sum");
     SumContent { flow, addresses: vec![([203, 0, 113, 2].into(), traffic(3))], more: 5, rest: traffic(7) }
 }
 

@@ -10,7 +10,7 @@ use crate::claims::{AddressClaims, Party};
 use crate::fact::{Direction, Flow, Protocol};
 use crate::graph::HostGraph;
 use crate::id::{HostId, Netns};
-use crate::resolve::Edge;
+use crate::resolve::{Edge, EdgeList};
 
 /// The data that one host contributes to the relations.
 #[derive(Clone, Copy)]
@@ -18,7 +18,7 @@ pub(crate) struct HostEdges<'a> {
     pub(crate) graph: &'a HostGraph,
     pub(crate) claims: &'a AddressClaims,
     /// Edges of the graph's flows, in the order of the flows.
-    pub(crate) edges: &'a [Edge],
+    pub(crate) edges: &'a EdgeList,
     /// Edges of further flows, in the same order. Only those of incoming flows count, if they match a client's report.
     pub(crate) confirming_edges: &'a [Edge],
 }
