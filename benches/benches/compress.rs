@@ -1,14 +1,12 @@
 //! Compression of the data that peers send: the ratio, and the speed of compression and decompression. The facts are
 //! randomized, see [`benches::randomized_facts`].
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use benches::origins;
 use benches::randomized_facts::FactRandomizer;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use gossip::{EntryChange, Version, wire};
-use topology::fact::{Container, Fact, Host, Image, Process};
 use topology::graph::FactChange;
 use topology::synthetic::SyntheticHost;
 
@@ -55,21 +53,6 @@ fn trained() -> Vec<u8> {
     zstd::dict::from_samples(&samples, DICTIONARY_BYTES).expect("enough samples")
 }
 
-/// A dictionary of empty facts, one of each kind. It contains the field names, the only text that all hosts certainly share.
-fn field_names() -> Vec<u8> {
-    let host = SyntheticHost::new(0, 1);
-    let blank = |fact: Fact| match fact {
-        Fact::Host(_) => Fact::Host(Host::default()),
-        Fact::Container(it) => Fact::Container(Container { ports: it.ports, ..Container::new(it.id) }),
-        Fact::Process(it) => Fact::Process(Process::new(it.id)),
-        Fact::Image(it) => Fact::Image(Image { tags: Vec::new(), labels: BTreeMap::new(), ..it }),
-        other => other,
-    };
-    let mut facts = host.facts();
-    facts.dedup_by_key(|fact| std::mem::discriminant(fact));
-    plain(facts.into_iter().map(blank).map(FactChange::put))
-}
-
 type Transform = Box<dyn FnMut(&[u8]) -> Vec<u8>>;
 
 /// One compression method.
@@ -105,7 +88,6 @@ fn codecs() -> Vec<Codec> {
             }),
         },
         zstd_with("zstd-1", &[]),
-        zstd_with("zstd-1-field-names", &field_names()),
         zstd_with("zstd-1-trained", &trained()),
     ]
 }

@@ -2,16 +2,13 @@
 //! skipped, and missing fields get defaults. A fact of an unknown kind is an error. The caller logs the error and skips the
 //! fact.
 //!
-//! `ciborium` encodes facts and `cbor4ii` decodes them. Both libraries encode a fact to the same bytes. A host encodes
-//! each of its facts once, but every peer decodes the facts of all hosts, so decoding must be fast. `cbor4ii` decodes
-//! our facts three times as fast as `ciborium` (see the group `cbor` of `make bench`).
-//!
-//! With field names of one letter, facts would be a third smaller before compression, but not after it. Decoding would take
-//! an eighth less time. This is not enough to give up readable names.
+//! `ciborium` encodes facts, and [`decoder`] decodes them. A host encodes each of its facts once, but every peer decodes the
+//! facts of all hosts, so decoding must be fast. `cargo bench -p benches --bench codec` compares it with three libraries.
+//! Frequent words, such as the names of fields, are replaced by the codes of a [`dictionary`].
 
-use std::convert::Infallible;
+mod decoder;
+mod dictionary;
 
-use cbor4ii::core::dec::{Read, Reference};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -23,9 +20,6 @@ use crate::key::FactKey;
 /// Maximum length of an encoded fact, in bytes. Even a container with all labels and environment variables that the
 /// probe keeps is much smaller.
 pub const VALUE_BYTES_MAX: usize = 256 * 1024;
-
-/// Maximum nesting of maps, arrays, enums and options. Our own facts need eight levels.
-const DEPTH_MAX: usize = 16;
 
 /// Why bytes could not be decoded as the expected fact.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -52,7 +46,7 @@ pub enum DecodeError {
 /// Encodes a fact as CBOR.
 #[must_use]
 pub fn encode(fact: &Fact) -> Vec<u8> {
-    to_cbor(fact)
+    dictionary::shorten(&to_cbor(fact))
 }
 
 /// Decodes a fact that was stored under `key`.
@@ -115,44 +109,7 @@ fn from_cbor<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     if bytes.len() > VALUE_BYTES_MAX {
         return Err(DecodeError::TooLong(bytes.len()));
     }
-    let mut deserializer = cbor4ii::serde::Deserializer::new(Bounded { rest: bytes, depth: 0 });
-    let value = T::deserialize(&mut deserializer).map_err(|error| DecodeError::Malformed(error.to_string()))?;
-    match deserializer.into_inner().rest.len() {
-        0 => Ok(value),
-        rest => Err(DecodeError::Malformed(format!("{rest} bytes after the end"))),
-    }
-}
-
-/// Input of the decoder. Limits the nesting to [`DEPTH_MAX`].
-struct Bounded<'de> {
-    rest: &'de [u8],
-    depth: usize,
-}
-
-impl<'de> Read<'de> for Bounded<'de> {
-    type Error = Infallible;
-
-    #[inline]
-    fn fill<'short>(&'short mut self, _want: usize) -> Result<Reference<'de, 'short>, Infallible> {
-        Ok(Reference::Long(self.rest))
-    }
-
-    #[inline]
-    fn advance(&mut self, n: usize) {
-        self.rest = self.rest.get(n..).unwrap_or_default();
-    }
-
-    #[inline]
-    fn step_in(&mut self) -> bool {
-        let fits = self.depth < DEPTH_MAX;
-        self.depth += usize::from(fits);
-        fits
-    }
-
-    #[inline]
-    fn step_out(&mut self) {
-        self.depth -= 1;
-    }
+    decoder::from_slice(bytes).map_err(|error| DecodeError::Malformed(error.to_string()))
 }
 
 #[cfg(test)]
@@ -191,7 +148,7 @@ mod tests {
     }
 
     fn recode(fact: &Fact, change: impl Fn(&mut Vec<(Value, Value)>)) -> Vec<u8> {
-        let mut value: Value = ciborium::from_reader(&*encode(fact)).expect("CBOR");
+        let mut value: Value = ciborium::from_reader(&*to_cbor(fact)).expect("CBOR");
         change(fields(&mut value));
         let mut bytes = Vec::new();
         ciborium::into_writer(&value, &mut bytes).expect("writing to a Vec does not fail");
@@ -243,7 +200,7 @@ mod tests {
         known.ports.push(Port { container_port: 443, protocol: Protocol::Udp, published: None });
         let words: [(&str, Value); 2] = [
             ("a name", "hibernating".into()),
-            ("a name with a value", cbor!({ "hibernating" => { "since" => 7 } }).expect("CBOR")),
+            ("a name with a value", cbor!({ "hibernating" => { "since" => 0.5 } }).expect("CBOR")),
         ];
         for (name, word) in words {
             let newer = recode(&Fact::Container(known.clone()), |fields| {
@@ -280,11 +237,10 @@ mod tests {
     }
 
     #[test]
-    fn both_libraries_give_the_same_results() {
+    fn a_fact_is_decoded_with_and_without_the_codes_of_the_dictionary() {
         for fact in facts() {
-            let bytes = encode(&fact);
-            assert_eq!(cbor4ii::serde::to_vec(Vec::new(), &fact).ok().as_ref(), Some(&bytes));
-            assert_eq!(ciborium::from_reader::<Fact, _>(&*bytes).ok(), Some(fact));
+            assert!(encode(&fact).len() < to_cbor(&fact).len());
+            assert_eq!(decode(&fact.key(), &to_cbor(&fact)), Ok(fact));
         }
     }
 
@@ -301,15 +257,15 @@ mod tests {
     }
 
     #[test]
-    fn both_libraries_never_decode_damaged_bytes_to_different_facts() {
+    fn ciborium_never_decodes_damaged_bytes_to_another_fact() {
         for fact in facts() {
-            let bytes = encode(&fact);
+            let bytes = to_cbor(&fact);
             for at in 0..bytes.len() {
                 for mask in [0x01, 0x20, 0x40, 0x80, 0xe0, 0xff] {
                     let mut damaged = bytes.clone();
                     damaged[at] ^= mask;
                     let Ok(read) = decode(&fact.key(), &damaged) else { continue };
-                    // `ciborium` also fails if an unknown field has invalid text. `cbor4ii` skips the field.
+                    // `ciborium` also fails if an unknown field has invalid text. Our decoder skips the field.
                     let Ok(other) = ciborium::from_reader::<Fact, _>(&*damaged) else { continue };
                     assert_eq!(other, read, "byte {at} of {}, {mask:#x}", fact.key());
                 }

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 use crate::address;
 use crate::gauges::GaugeSummary;
@@ -162,7 +162,7 @@ pub struct Container {
     #[serde(default)]
     pub started_at: Option<Timestamp>,
     /// Current state.
-    #[serde(default, deserialize_with = "deserialize_container_state")]
+    #[serde(default)]
     pub state: ContainerState,
     /// Result of its health check; `None` if it has no health check.
     #[serde(default)]
@@ -329,21 +329,6 @@ pub enum ContainerState {
     /// A state that this version does not know.
     #[serde(other)]
     Unknown,
-}
-
-/// Reads a state. A newer peer can send a state that this version does not know, with a value of any type. Such a state
-/// becomes [`ContainerState::Unknown`].
-fn deserialize_container_state<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ContainerState, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(untagged)]
-    enum KnownOrNewerState {
-        Known(ContainerState),
-        Newer(serde::de::IgnoredAny),
-    }
-    KnownOrNewerState::deserialize(deserializer).map(|told| match told {
-        KnownOrNewerState::Known(state) => state,
-        KnownOrNewerState::Newer(_) => ContainerState::Unknown,
-    })
 }
 
 impl ContainerState {

@@ -2,7 +2,9 @@
 //! ordered and cheap to clone. Text ids have a limited length.
 
 use std::borrow::Borrow;
+use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize};
@@ -17,17 +19,33 @@ pub struct InvalidId(String);
 
 fn check(text: &str) -> Result<Arc<str>, InvalidId> {
     let fits = (1..=ID_BYTES_MAX).contains(&text.len());
-    if fits && text.bytes().all(|b| b.is_ascii_graphic() && b != b';') {
+    // Unlike `all`, `fold` does not stop early, so the compiler checks many bytes at once.
+    if fits && text.bytes().fold(true, |all, b| all & b.is_ascii_graphic() & (b != b';')) {
         Ok(text.into())
     } else {
         Err(InvalidId(text.chars().take(ID_BYTES_MAX).collect()))
     }
 }
 
+/// Reads an id without an intermediate `String`.
+struct IdVisitor;
+
+impl serde::de::Visitor<'_> for IdVisitor {
+    type Value = Arc<str>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an id")
+    }
+
+    fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Arc<str>, E> {
+        check(text).map_err(E::custom)
+    }
+}
+
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+        #[derive(Clone, Eq, Serialize)]
         #[serde(transparent)]
         pub struct $name(Arc<str>);
 
@@ -47,10 +65,34 @@ macro_rules! id {
             }
         }
 
+        // Most equal ids are clones of each other. They are recognised without reading their text.
+        impl PartialEq for $name {
+            fn eq(&self, other: &Self) -> bool {
+                Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
+            }
+        }
+
+        impl Ord for $name {
+            fn cmp(&self, other: &Self) -> Ordering {
+                if Arc::ptr_eq(&self.0, &other.0) { Ordering::Equal } else { self.0.cmp(&other.0) }
+            }
+        }
+
+        impl PartialOrd for $name {
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
+            }
+        }
+
+        impl Hash for $name {
+            fn hash<H: Hasher>(&self, state: &mut H) {
+                self.0.hash(state);
+            }
+        }
+
         impl<'de> Deserialize<'de> for $name {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let text = std::borrow::Cow::<'_, str>::deserialize(deserializer)?;
-                Self::new(&text).map_err(serde::de::Error::custom)
+                deserializer.deserialize_str(IdVisitor).map(Self)
             }
         }
 

@@ -101,7 +101,7 @@ impl FromStr for FactKey {
 }
 
 fn parse(text: &str) -> Option<FactKey> {
-    let (kind, rest) = text.split_once('/').unwrap_or((text, ""));
+    let (kind, rest) = split_at(text, b'/').unwrap_or((text, ""));
     let key = match kind {
         "host" if text == "host" => FactKey::Host,
         "status" if text == "status" => FactKey::Status,
@@ -140,17 +140,23 @@ fn parse(text: &str) -> Option<FactKey> {
     Some(key)
 }
 
+/// Splits a text at each `/`. `None` if it has fewer than `N` parts. Further parts stay in the last one, which is then no number.
 fn parts<const N: usize>(text: &str) -> Option<[&str; N]> {
-    let mut parts = text.split('/');
-    let mut taken = [""; N];
-    for slot in &mut taken {
-        *slot = parts.next()?;
+    let mut parts = [text; N];
+    for next in 1..N {
+        (parts[next - 1], parts[next]) = split_at(parts[next - 1], b'/')?;
     }
-    parts.next().is_none().then_some(taken)
+    Some(parts)
+}
+
+/// Like [`str::split_once`] for an ASCII character, but faster for the short parts of a key.
+fn split_at(text: &str, separator: u8) -> Option<(&str, &str)> {
+    let at = text.bytes().position(|byte| byte == separator)?;
+    Some((&text[..at], &text[at + 1..]))
 }
 
 fn process(text: &str) -> Option<ProcessId> {
-    let (pid, start) = text.split_once('.')?;
+    let (pid, start) = split_at(text, b'.')?;
     Some(ProcessId { pid: pid.parse().ok()?, start: start.parse().ok()? })
 }
 

@@ -1,4 +1,4 @@
-//! The libp2p protocol `/scope/sync/1`. This module opens and accepts substreams, and reports the connection of each
+//! The libp2p protocol `/scope/sync/2`. This module opens and accepts substreams, and reports the connection of each
 //! substream. [`link`](super::link) reads and writes the frames.
 //!
 //! The crate `libp2p-stream` is not used, because it does not report the connection of a substream, and opens
@@ -19,8 +19,8 @@ use libp2p::swarm::{
 
 use gossip::PeerId;
 
-/// Name and version of the protocol between neighbours.
-pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/scope/sync/1");
+/// Name and version of the protocol between neighbours. Version 1 had another state hash and another encoding of facts.
+pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/scope/sync/2");
 
 /// An event about a substream.
 #[derive(Debug)]
