@@ -7,16 +7,23 @@ use crate::{EntryKey, OriginId, Version};
 /// Maximum length of a value. The largest values in practice, containers with many labels, are much smaller.
 pub const VALUE_BYTES_MAX: usize = 256 * 1024;
 
-/// One write.
+/// One write. The keys and values of an interval usually share one buffer. So a reader that keeps one of them should copy it, as
+/// a replica does. Otherwise the whole buffer stays in memory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EntryChange {
     /// Position in the order of the origin's writes.
     pub version: Version,
     /// Key that was written.
     pub key: EntryKey,
-    /// The new value, or `None` for a removal. The value should own its bytes, because a replica stores it without copying.
-    /// A slice of a received frame would keep the whole frame in memory.
+    /// The new value, or `None` for a removal.
     pub value: Option<Bytes>,
+}
+
+impl EntryChange {
+    /// Length of the key and the value.
+    pub(crate) fn bytes(&self) -> usize {
+        self.key.as_bytes().len() + self.value.as_ref().map_or(0, Bytes::len)
+    }
 }
 
 /// The versions that an interval covers: those after `since`, up to and including `until`. The changes were read from

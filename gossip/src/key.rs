@@ -2,17 +2,15 @@
 
 use std::borrow::Borrow;
 use std::fmt;
-use std::sync::Arc;
+
+use bytes::Bytes;
 
 /// Maximum length of a key. The longest keys in practice, those of flows with an IPv6 address, have less than 100 bytes.
 pub const KEY_BYTES_MAX: usize = 256;
 
 /// A short byte string, cheap to clone. At most [`KEY_BYTES_MAX`] bytes long.
-///
-/// A key owns its bytes. A slice of the received frame would keep the whole frame in memory as long as the entry
-/// exists.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct EntryKey(Arc<[u8]>);
+pub struct EntryKey(Bytes);
 
 /// A key longer than [`KEY_BYTES_MAX`].
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -28,16 +26,25 @@ impl EntryKey {
     /// # Errors
     /// [`KeyTooLong`] if `bytes` is longer than [`KEY_BYTES_MAX`].
     pub fn new(bytes: &[u8]) -> Result<EntryKey, KeyTooLong> {
-        match bytes.len() {
-            len if len > KEY_BYTES_MAX => Err(KeyTooLong { bytes: len }),
-            _ => Ok(EntryKey(bytes.into())),
-        }
+        Bytes::copy_from_slice(bytes).try_into()
     }
 
     /// The bytes of the key.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
+    }
+}
+
+/// Creates a key without copying.
+impl TryFrom<Bytes> for EntryKey {
+    type Error = KeyTooLong;
+
+    fn try_from(bytes: Bytes) -> Result<EntryKey, KeyTooLong> {
+        match bytes.len() {
+            len if len > KEY_BYTES_MAX => Err(KeyTooLong { bytes: len }),
+            _ => Ok(EntryKey(bytes)),
+        }
     }
 }
 
@@ -57,7 +64,7 @@ impl TryFrom<&str> for EntryKey {
     }
 }
 
-/// Allows look-ups by plain bytes in a map of keys. This is correct because `Arc<[u8]>` has the same order and hash as
+/// Allows look-ups by plain bytes in a map of keys. This is correct because `Bytes` has the same order and hash as
 /// `[u8]`.
 impl Borrow<[u8]> for EntryKey {
     fn borrow(&self) -> &[u8] {

@@ -2,8 +2,9 @@
 
 use crate::{EntryChange, PeerId};
 
-/// Estimated memory of an entry besides its key and value: two allocations, a slot in the map and up to two slots in
-/// the log. Without this overhead, the estimate for many tiny entries would be far too low.
+/// Estimated memory of an entry besides its key and value: its slots in the log and the index, and the spare room of the
+/// buffers. Without this overhead, the estimate for many tiny entries would be far too low. All peers must use the same number,
+/// because a peer refuses an origin that exceeds the limits.
 pub(crate) const ENTRY_OVERHEAD_BYTES: usize = 200;
 
 /// Limits of a [`Replica`](crate::Replica).
@@ -123,8 +124,7 @@ impl std::iter::Sum for Footprint {
 
 /// Estimated memory of a received change. A removal counts too, because its key is stored.
 pub(crate) fn change_bytes(change: &EntryChange) -> usize {
-    let value_bytes = change.value.as_ref().map_or(0, bytes::Bytes::len);
-    Footprint::of(change.key.as_bytes().len(), value_bytes).bytes
+    change.bytes() + ENTRY_OVERHEAD_BYTES
 }
 
 impl ReplicaLimits {

@@ -1,22 +1,22 @@
 //! The state of one origin: its entries, and the order in which they were written.
 
-use std::collections::BTreeSet;
-use std::collections::hash_map::Entry;
+mod write_log;
 
-use bytes::Bytes;
+use bytes::BytesMut;
 use crdts::{CvRDT, LWWReg};
-use foldhash::{HashMap, HashMapExt};
+use foldhash::HashMap;
 
 use crate::limits::{Footprint, ReplicaLimits};
 use crate::state_hash::EntryHash;
 use crate::{EntryChange, EntryKey, Interval, OriginId, StateHash, Version, VersionRange};
 
+use write_log::{CurrentWrite, WriteLog};
+
 /// Estimated bytes that a change takes in a message besides its key and value: version and lengths.
 const CHANGE_OVERHEAD_BYTES: usize = 16;
 
-/// A write in the log is stale if it is no longer needed. The log may contain as many stale writes as the origin has
-/// entries, plus this number. Without this addition, the log of a small origin would be trimmed at almost every write.
-const LOG_SLACK: usize = 64;
+/// An interval copies its keys and values into buffers of this size, so that it needs few allocations.
+const BUFFER_BYTES: usize = 4096;
 
 /// The entries of one run of one peer. Each key has a last-writer-wins register, ordered by version. The value `None`
 /// is a tombstone.
@@ -26,27 +26,9 @@ const LOG_SLACK: usize = 64;
 #[derive(Debug, Clone)]
 pub struct OriginState {
     id: OriginId,
-    /// This map is never iterated, so its random order has no effect. The hash function is foldhash. With SipHash, the hash
-    /// function of the standard library, a write would take 1.5 times as long. SipHash protects better against an attacker
-    /// who chooses many keys with the same hash. But only the origin itself chooses its keys, and the number of its keys is
-    /// limited.
-    entries: HashMap<EntryKey, LWWReg<Option<Bytes>, Version>>,
-    /// Writes in ascending order of versions. A write is stale if its key was written again or its tombstone was
-    /// dropped. Stale writes are skipped. Their number is at most the number of entries plus [`LOG_SLACK`].
-    log: Vec<WriteLogEntry>,
-    tombstones: BTreeSet<Version>,
-    footprint: Footprint,
+    log: WriteLog,
     version: Version,
     gc_version: Version,
-}
-
-/// One write in the log.
-#[derive(Debug, Clone)]
-struct WriteLogEntry {
-    version: Version,
-    key: EntryKey,
-    /// Hash of the entry. `None` for a removal, or if the key was written again.
-    hash: Option<EntryHash>,
 }
 
 /// Changes with the hashes of their entries, so that each hash is computed only once.
@@ -57,16 +39,7 @@ pub(crate) struct HashedChanges<'a> {
 
 impl<'a> HashedChanges<'a> {
     pub(crate) fn new(changes: &'a [EntryChange]) -> HashedChanges<'a> {
-        let _stage = tracing::trace_span!("hash").entered();
-        HashedChanges { changes, hashes: changes.iter().map(EntryHash::of).collect() }
-    }
-
-    /// Reuses the hashes of entries that `before` already contains. `before` is an older state of the same run.
-    fn after(before: Option<&OriginState>, changes: &'a [EntryChange]) -> HashedChanges<'a> {
-        let Some(before) = before else { return HashedChanges::new(changes) };
-        let _stage = tracing::trace_span!("hash").entered();
-        let hash = |change| before.entry_hash(change).or_else(|| EntryHash::of(change));
-        HashedChanges { changes, hashes: changes.iter().map(hash).collect() }
+        HashedChanges { changes, hashes: EntryHash::of_each(changes) }
     }
 
     pub(crate) fn changes(&self) -> &'a [EntryChange] {
@@ -80,27 +53,14 @@ impl<'a> HashedChanges<'a> {
 
 impl OriginState {
     fn empty(id: OriginId) -> OriginState {
-        OriginState {
-            id,
-            entries: HashMap::default(),
-            log: Vec::new(),
-            tombstones: BTreeSet::new(),
-            footprint: Footprint::default(),
-            version: Version::ZERO,
-            gc_version: Version::ZERO,
-        }
+        OriginState { id, log: WriteLog::default(), version: Version::ZERO, gc_version: Version::ZERO }
     }
 
-    /// Creates the state that a complete snapshot describes. `before` is an older state of the same run that does not
-    /// contradict the snapshot.
-    pub(crate) fn from_snapshot(snapshot: &Interval, before: Option<&OriginState>) -> OriginState {
+    /// Creates the state that a complete snapshot describes.
+    pub(crate) fn from_snapshot(snapshot: &Interval) -> OriginState {
         let mut origin = OriginState::empty(snapshot.origin());
-        let until = snapshot.span().until;
-        origin.entries.reserve(snapshot.changes().len());
-        origin.log.reserve(snapshot.changes().len());
-        origin.write(&HashedChanges::after(before, snapshot.changes()), until);
-        origin.collect(until);
-        origin.gc_version = until; // a snapshot does not contain the sender's tombstones
+        origin.write(&HashedChanges::new(snapshot.changes()), snapshot.span().until);
+        origin.forget_removals();
         origin
     }
 
@@ -138,54 +98,45 @@ impl OriginState {
     /// Number and estimated memory of the live entries.
     #[must_use]
     pub fn footprint(&self) -> Footprint {
-        self.footprint
+        self.log.footprint()
     }
 
     /// Number of tombstones.
     #[must_use]
     pub fn tombstones(&self) -> usize {
-        self.tombstones.len()
+        self.log.tombstones()
     }
 
     /// The value of a key. `None` if the key does not exist or was removed.
     #[must_use]
-    pub fn get(&self, key: &[u8]) -> Option<&Bytes> {
-        self.entries.get(key)?.val.as_ref()
+    pub fn get(&self, key: &[u8]) -> Option<&[u8]> {
+        self.log.get(key)?.value
     }
 
-    /// The live entries, oldest write first.
-    pub fn iter(&self) -> impl Iterator<Item = (&EntryKey, Version, &Bytes)> {
-        self.since(Version::ZERO).filter_map(|(version, key, value)| Some((key, version, value.as_ref()?)))
+    /// The key, version and value of each live entry, oldest write first.
+    pub fn iter(&self) -> impl Iterator<Item = (&[u8], Version, &[u8])> {
+        self.log.since(Version::ZERO).filter_map(|write| Some((write.key, write.version, write.value?)))
     }
 
     /// The hash of this state.
     #[must_use]
     pub fn state_hash(&self) -> StateHash {
-        StateHash::of(self.id, self.version, self.log.iter().filter_map(|logged| logged.hash))
+        StateHash::of(self.id, self.version, self.log.hashes().map(|(_, hash)| *hash))
     }
 
     /// The hash that the state would have after a call of [`OriginState::write`] with the same arguments.
     pub(crate) fn state_hash_after(&self, writes: &HashedChanges<'_>, until: Version) -> StateHash {
-        let keys = writes.changes.iter().map(|change| &change.key);
-        let mut overwritten: Vec<Version> = keys.filter_map(|key| Some(self.entries.get(key)?.marker)).collect();
-        overwritten.sort_unstable();
-        overwritten.dedup();
-        let mut overwritten = overwritten.into_iter().peekable();
-        let kept = self.log.iter().filter(|logged| overwritten.next_if_eq(&logged.version).is_none());
+        let mut is_overwritten = vec![false; self.log.positions()];
+        for held in writes.changes.iter().filter_map(|change| self.log.get(change.key.as_bytes())) {
+            is_overwritten[held.position] = true;
+        }
+        let kept = self.log.hashes().filter(|(position, _)| !is_overwritten[*position]).map(|(_, hash)| *hash);
 
         let newest: HashMap<&EntryKey, Version> =
             writes.changes.iter().map(|change| (&change.key, change.version)).collect();
         let written = writes.iter().filter(|(change, _)| newest[&change.key] == change.version);
 
-        let hashes = kept.filter_map(|logged| logged.hash).chain(written.filter_map(|(_, hash)| hash));
-        StateHash::of(self.id, until, hashes)
-    }
-
-    /// The hash of the entry that `change` wrote, if that entry is still live.
-    fn entry_hash(&self, change: &EntryChange) -> Option<EntryHash> {
-        let held = self.entries.get(&change.key).filter(|held| held.marker == change.version && held.val.is_some())?;
-        let index = log_position(&self.log, held.marker).checked_sub(1)?;
-        self.log[index].hash
+        StateHash::of(self.id, until, kept.chain(written.filter_map(|(_, hash)| hash)))
     }
 
     /// The differences between the live entries and a snapshot of the same peer, as changes: new values, and removals
@@ -193,31 +144,42 @@ impl OriginState {
     /// again.
     #[must_use]
     pub fn differences(&self, snapshot: &Interval) -> Vec<EntryChange> {
-        let mut newest = HashMap::with_capacity(snapshot.changes().len());
-        newest.extend(snapshot.changes().iter().map(|change| (&change.key, change.version)));
-        let mut kept = 0;
-        let mut changes = Vec::new();
-        for change in snapshot.changes().iter().filter(|change| newest[&change.key] == change.version) {
-            let held = self.get(change.key.as_bytes());
-            kept += usize::from(held.is_some());
-            if held != change.value.as_ref() {
-                changes.push(change.clone());
+        // The last change of each key. Those of the held keys are listed by their position in the log.
+        let (mut of_held, mut of_new) = (vec![None; self.log.positions()], HashMap::default());
+        for (change, held) in self.log.get_each(snapshot.changes()) {
+            match held {
+                Some(held) => of_held[held.position] = Some(change),
+                None => drop(of_new.insert(&change.key, change)),
             }
         }
-        if kept < self.footprint.entries {
-            let version = snapshot.span().until;
-            let gone = self.iter().filter(|(key, ..)| !newest.contains_key(key));
-            changes.extend(gone.map(|(key, ..)| EntryChange { version, key: key.clone(), value: None }));
+        let mut changes: Vec<_> = of_new.into_values().filter(|change| change.value.is_some()).cloned().collect();
+        let mut removals = Vec::new();
+        for held in self.log.since(Version::ZERO) {
+            match of_held[held.position] {
+                Some(change) if change.value.as_deref() != held.value => changes.push(change.clone()),
+                None if held.value.is_some() => removals.push(removal(held.key, snapshot.span().until)),
+                _ => {}
+            }
         }
+        changes.sort_unstable_by_key(|change| change.version);
+        changes.append(&mut removals);
         changes
     }
 
-    /// The writes after `since`, including tombstones, oldest first.
-    fn since(&self, since: Version) -> impl Iterator<Item = (Version, &EntryKey, &Option<Bytes>)> {
-        self.log[log_position(&self.log, since)..].iter().filter_map(|WriteLogEntry { version, key, .. }| {
-            let register = self.entries.get(key)?;
-            (register.marker == *version).then_some((*version, key, &register.val))
-        })
+    /// The writes that lead from this state to a newer snapshot of the same run. The first ones remove the entries that the
+    /// snapshot lacks, and have the version of this state. `None` if the snapshot has an old change that is not a live entry here.
+    pub(crate) fn writes_towards(&self, snapshot: &Interval) -> Option<Vec<EntryChange>> {
+        let mut old_changes = snapshot.changes_until(self.version).iter().peekable();
+        let mut writes = Vec::new();
+        for (key, version, value) in self.iter() {
+            match old_changes.next_if(|change| change.version <= version) {
+                Some(it) if (it.version, it.key.as_bytes(), it.value.as_deref()) == (version, key, Some(value)) => {}
+                Some(_) => return None,
+                None => writes.push(removal(key, self.version)),
+            }
+        }
+        writes.extend_from_slice(snapshot.changes_after(self.version));
+        old_changes.peek().is_none().then_some(writes)
     }
 
     /// The changes after `since`, oldest first: as many as fit in `budget_bytes`, but at least one. An interval from
@@ -226,80 +188,39 @@ impl OriginState {
     /// The caller must check that `since` is below the version of this state, and that no tombstone that the receiver needs
     /// was dropped.
     pub(crate) fn interval(&self, since: Version, budget_bytes: usize) -> Interval {
-        let writes = self.since(since);
-        let writes =
-            writes.map(|(version, key, value)| EntryChange { version, key: key.clone(), value: value.clone() });
+        let mut buffer = BytesMut::new();
+        let mut copy = |bytes: &[u8]| {
+            if bytes.len() > buffer.capacity() {
+                buffer = BytesMut::with_capacity(bytes.len().max(BUFFER_BYTES));
+            }
+            buffer.extend_from_slice(bytes);
+            buffer.split().freeze()
+        };
+        let writes = self.log.since(since).map(|CurrentWrite { version, key, value, .. }| {
+            let key = EntryKey::try_from(copy(key)).expect("a stored key is not too long");
+            EntryChange { version, key, value: value.map(&mut copy) }
+        });
         interval_of(self.id, since, self.version, writes, budget_bytes)
     }
 
     /// The first change that contradicts this state: for the same key and version, this state has another value.
     pub(crate) fn contradiction<'a>(&self, changes: &'a [EntryChange]) -> Option<&'a EntryChange> {
-        changes.iter().find(|change| {
-            self.entries.get(&change.key).is_some_and(|held| {
-                let said = LWWReg { val: change.value.clone(), marker: change.version };
-                held.validate_merge(&said).is_err()
-            })
+        self.log.get_each(changes).find_map(|(change, held)| {
+            let held = held.map(|held| LWWReg { val: held.value, marker: held.version })?;
+            let received = LWWReg { val: change.value.as_deref(), marker: change.version };
+            held.validate_merge(&received).is_err().then_some(change)
         })
     }
 
-    /// Applies writes that are all newer than this state. `until` is the version of the new state.
+    /// Applies writes that are not older than this state, in the order of their versions. `until` is the version of the new state.
     pub(crate) fn write(&mut self, writes: &HashedChanges<'_>, until: Version) {
-        for (change, hash) in writes.iter() {
-            self.write_one(change, hash);
-        }
+        self.log.append(writes.changes, &writes.hashes);
         self.version = until;
-        self.trim_log();
-    }
-
-    fn write_one(&mut self, change: &EntryChange, hash: Option<EntryHash>) {
-        let EntryChange { version, key, value } = change;
-        // Clone the key of the entry, not of the message, so that the log and the entry share one allocation.
-        let key = match self.entries.entry(key.clone()) {
-            Entry::Occupied(mut entry) => {
-                let held = entry.get_mut();
-                match &held.val {
-                    Some(old) => {
-                        let old = Footprint::of(key.as_bytes().len(), old.len());
-                        self.footprint.remove(old);
-                        let index = log_position(&self.log, held.marker) - 1;
-                        self.log[index].hash = None;
-                    }
-                    None => {
-                        self.tombstones.remove(&held.marker);
-                    }
-                }
-                held.update(value.clone(), *version);
-                entry.key().clone()
-            }
-            Entry::Vacant(entry) => {
-                let key = entry.key().clone();
-                entry.insert(LWWReg { val: value.clone(), marker: *version });
-                key
-            }
-        };
-        self.log.push(WriteLogEntry { version: *version, key, hash });
-        match value {
-            Some(_) => self.footprint.add(Footprint::of_change(change)),
-            None => {
-                self.tombstones.insert(*version);
-            }
-        }
-    }
-
-    /// Drops the stale writes if there are more of them than entries plus [`LOG_SLACK`]. Because this is rare, trimming
-    /// takes constant time per write on average.
-    fn trim_log(&mut self) {
-        if self.log.len() > 2 * self.entries.len() + LOG_SLACK {
-            let entries = &self.entries;
-            self.log.retain(|logged| {
-                logged.hash.is_some() || entries.get(&logged.key).is_some_and(|held| held.marker == logged.version)
-            });
-        }
     }
 
     /// Exact footprint after `changes`. Needs a look-up for each key.
     pub(crate) fn footprint_after(&self, changes: &[EntryChange]) -> Footprint {
-        let mut after = self.footprint;
+        let mut after = self.footprint();
         let mut written = HashMap::default();
         for change in changes {
             let new = Footprint::of_change(change);
@@ -315,29 +236,27 @@ impl OriginState {
             .map_or_else(Footprint::default, |value| Footprint::of(key.as_bytes().len(), value.len()))
     }
 
-    /// Drops the tombstones up to and including `up_to`.
+    /// Drops the tombstones up to and including `up_to`, and returns unused memory.
     pub(crate) fn collect(&mut self, up_to: Version) {
-        while let Some(version) = self.tombstones.first().copied().filter(|&first| first <= up_to) {
-            self.tombstones.remove(&version);
-            let index = log_position(&self.log, version) - 1;
-            self.entries.remove(&self.log[index].key);
-            self.gc_version = version;
-        }
-        self.trim_log();
-        // After a spike of processes, the map and the log would keep their largest size.
-        if self.entries.len() < self.entries.capacity() / 8 {
-            self.entries.shrink_to(2 * self.entries.len());
-            self.log.shrink_to(2 * self.log.len());
-        }
+        self.gc_version = self.log.drop_tombstones(usize::MAX, up_to).unwrap_or(self.gc_version);
+        self.log.shrink();
+    }
+
+    /// Drops all tombstones after a snapshot. It does not contain the sender's tombstones, so any of them may be missing.
+    pub(crate) fn forget_removals(&mut self) {
+        self.collect(self.version);
+        self.gc_version = self.version;
     }
 
     /// Drops the oldest tombstones if there are more than the limit allows.
     pub(crate) fn collect_beyond(&mut self, limits: &ReplicaLimits) {
-        let excess = self.tombstones.len().saturating_sub(limits.tombstones_per_origin_max);
-        if let Some(&up_to) = excess.checked_sub(1).and_then(|last| self.tombstones.iter().nth(last)) {
-            self.collect(up_to);
-        }
+        let excess = self.tombstones().saturating_sub(limits.tombstones_per_origin_max);
+        self.gc_version = self.log.drop_tombstones(excess, self.version).unwrap_or(self.gc_version);
     }
+}
+
+fn removal(stored_key: &[u8], version: Version) -> EntryChange {
+    EntryChange { version, key: EntryKey::new(stored_key).expect("a stored key is not too long"), value: None }
 }
 
 /// The interval of [`OriginState::interval`]. `writes` are the writes after `since` of the state at `complete_at`.
@@ -352,8 +271,7 @@ pub(crate) fn interval_of(
     let mut changes: Vec<EntryChange> = Vec::new();
     let mut bytes = 0usize;
     for write in writes.filter(|write| since > Version::ZERO || write.value.is_some()) {
-        let value_bytes = write.value.as_ref().map_or(0, Bytes::len);
-        bytes = bytes.saturating_add(write.key.as_bytes().len() + value_bytes + CHANGE_OVERHEAD_BYTES);
+        bytes = bytes.saturating_add(write.bytes() + CHANGE_OVERHEAD_BYTES);
         if let Some(last) = changes.last().filter(|_| bytes > budget_bytes) {
             span.until = last.version;
             break;
@@ -363,33 +281,15 @@ pub(crate) fn interval_of(
     Interval::new_unchecked(origin, span, changes)
 }
 
-/// Index of the first write after `version`.
-fn log_position(log: &[WriteLogEntry], version: Version) -> usize {
-    log.partition_point(|logged| logged.version <= version)
-}
-
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
     use crate::{Epoch, PeerId};
 
     #[test]
-    fn the_memory_of_dropped_tombstones_is_freed() {
-        let mut state = OriginState::empty(OriginId { peer: PeerId::from_bytes([1; 32]), epoch: Epoch(1) });
-        let change = |version: u64| EntryChange {
-            version: Version(version),
-            key: EntryKey::try_from((version % 5000).to_string().as_str()).unwrap(),
-            value: (version <= 5000).then(|| Bytes::from("process")),
-        };
-        let changes: Vec<_> = (1..=9900).map(change).collect();
-        state.write(&HashedChanges::new(&changes), Version(9900));
-        state.collect(Version(9900));
-        assert_eq!(state.entries.len(), 100);
-        assert!(state.entries.capacity() < 500 && state.log.capacity() < 500);
-    }
-
-    #[test]
-    fn the_state_hash_of_a_snapshot_does_not_depend_on_the_previous_state() {
+    fn the_writes_towards_a_snapshot_lead_to_its_state() {
         let id = OriginId { peer: PeerId::from_bytes([1; 32]), epoch: Epoch(1) };
         let change = |version, key: &str, value: Option<&'static str>| EntryChange {
             version: Version(version),
@@ -400,15 +300,27 @@ mod tests {
         let writes = [change(1, "a", Some("1")), change(2, "b", Some("2")), change(3, "c", Some("3"))];
         held.write(&HashedChanges::new(&writes), Version(3));
         held.write(&HashedChanges::new(&[change(4, "b", None)]), Version(4));
-        let snapshots = [
-            vec![change(1, "a", Some("1")), change(3, "c", Some("3"))],
-            vec![change(3, "c", Some("3")), change(7, "b", Some("2"))],
-            vec![change(1, "a", Some("1")), change(8, "c", Some("3")), change(9, "a", Some("1"))],
+        let (a, c) = (change(1, "a", Some("1")), change(3, "c", Some("3")));
+        let cases = [
+            // the changes of the snapshot, whether the held state can be reused
+            (vec![], true),
+            (vec![a.clone(), c.clone()], true),
+            (vec![c.clone(), change(7, "b", Some("2"))], true),
+            (vec![a.clone(), change(8, "c", Some("3")), change(9, "a", None)], true),
+            (vec![a.clone(), change(2, "b", Some("2")), c.clone()], false),
+            (vec![a.clone(), change(3, "c", Some("other"))], false),
+            (vec![a.clone(), change(3, "d", Some("3"))], false),
+            (vec![a, c, change(4, "b", None)], false),
         ];
-        for changes in snapshots {
+        for (changes, is_reused) in cases {
             let snapshot = Interval::new(id, VersionRange::whole(Version::ZERO, Version(9)), changes).unwrap();
-            let hashes = [Some(&held), None].map(|before| OriginState::from_snapshot(&snapshot, before).state_hash());
-            assert_eq!(hashes[0], hashes[1], "{snapshot:?}");
+            let writes = held.writes_towards(&snapshot);
+            assert_eq!(writes.is_some(), is_reused, "{snapshot:?}");
+            let Some(writes) = writes.as_deref().map(HashedChanges::new) else { continue };
+            let (mut reused, fresh) = (held.clone(), OriginState::from_snapshot(&snapshot));
+            assert_eq!(reused.state_hash_after(&writes, Version(9)), fresh.state_hash(), "{snapshot:?}");
+            reused.write(&writes, Version(9));
+            assert!(reused.iter().eq(fresh.iter()), "{snapshot:?}");
         }
     }
 
@@ -439,25 +351,9 @@ mod tests {
         let snapshot = |writes: &[Write]| {
             Interval::new(id, VersionRange::whole(Version::ZERO, Version(9)), changes(writes)).unwrap()
         };
-        let held = OriginState::from_snapshot(&snapshot(&[(1, "a", Some("1")), (2, "b", Some("2"))]), None);
+        let held = OriginState::from_snapshot(&snapshot(&[(1, "a", Some("1")), (2, "b", Some("2"))]));
         for (writes, want) in cases {
             assert_eq!(held.differences(&snapshot(writes)), changes(want), "{writes:?}");
         }
-    }
-
-    #[test]
-    fn the_number_of_entries_limits_the_length_of_the_log() {
-        let peer = PeerId::from_bytes([1; 32]);
-        let mut origin = OriginState::empty(OriginId { peer, epoch: Epoch(1) });
-        for version in (1..=10_000).map(Version) {
-            let key = EntryKey::new(&[u8::try_from(version.0 % 10).unwrap()]).unwrap();
-            let value = (version.0 % 3 > 0).then(|| Bytes::from("value"));
-            let change = EntryChange { version, key, value };
-            origin.write(&HashedChanges::new(&[change]), version);
-            assert!(origin.log.len() <= 20 + LOG_SLACK, "at {version}");
-            assert!(origin.tombstones() <= 10, "at {version}");
-        }
-        let held: Vec<_> = origin.since(Version(9_000)).map(|(version, ..)| version.0).collect();
-        assert_eq!(held, (9_991..=10_000).collect::<Vec<_>>());
     }
 }

@@ -120,11 +120,11 @@ impl PublishQueue {
         }
         let published = published(mesh, &key);
         let before = self.take(&key);
-        if value.as_ref() != before.as_ref().map_or(published, |(_, before)| before.value.as_ref()) {
+        if value.as_deref() != before.as_ref().map_or(published, |(_, before)| before.value.as_deref()) {
             // `scripts/mesh-cost.sh record` reads these lines.
             tracing::trace!(%key, ?priority, bytes = compressed_bytes(&key, value.as_ref()), "change");
         }
-        if value.as_ref() == published {
+        if value.as_deref() == published {
             return Ok(());
         }
         match before {
@@ -263,7 +263,7 @@ impl WaitingChange {
         self.key.as_bytes().len() + self.value.as_ref().map_or(0, Bytes::len)
     }
 
-    fn is_smaller_than(&self, old: &Bytes) -> bool {
+    fn is_smaller_than(&self, old: &[u8]) -> bool {
         self.value.as_ref().is_none_or(|new| new.len() < old.len())
     }
 }
@@ -272,7 +272,7 @@ fn local_origin(mesh: &Mesh) -> Option<&OriginState> {
     mesh.replica().origin(mesh.origin().peer)
 }
 
-fn published<'a>(mesh: &'a Mesh, key: &EntryKey) -> Option<&'a Bytes> {
+fn published<'a>(mesh: &'a Mesh, key: &EntryKey) -> Option<&'a [u8]> {
     local_origin(mesh)?.get(key.as_bytes())
 }
 

@@ -113,7 +113,7 @@ impl Replica {
         Replica { local, limits, origins: BTreeMap::new(), bytes: 0, is_packed: false }
     }
 
-    /// Like [`Replica::new`], but the replica keeps the origins of other peers compressed. They take about an eighth of the memory,
+    /// Like [`Replica::new`], but the replica keeps the origins of other peers compressed. They take about a fourth of the memory,
     /// and reading them takes longer. All results and limits are the same.
     #[must_use]
     pub fn packed(local: PeerId, limits: ReplicaLimits) -> Replica {
@@ -260,38 +260,44 @@ impl Replica {
         match self.origins.get(&origin.peer) {
             Some(held) if held.id().epoch > origin.epoch => Ok(ApplyOutcome::Known),
             Some(held) if held.id().epoch == origin.epoch => {
-                let is_signed_snapshot = signed.is_some() && interval.is_snapshot();
-                let contradiction = agrees(held, interval);
-                let is_consistent = contradiction.is_ok();
-                if !is_signed_snapshot {
-                    contradiction?;
+                let is_newer = span.until > held.version();
+                // A newer snapshot mostly repeats the held entries. Then only the differences are hashed and written.
+                if is_newer
+                    && interval.is_snapshot()
+                    && let Some(writes) = held.writes_towards(interval)
+                {
+                    self.write(interval, &writes, signed, limits)?;
+                    return Ok(ApplyOutcome::Replaced);
                 }
-                if span.until <= held.version() {
+                if !(signed.is_some() && interval.is_snapshot()) {
+                    agrees(held, interval)?;
+                }
+                if !is_newer {
                     Ok(ApplyOutcome::Known)
                 } else if interval.is_snapshot() {
-                    self.replace(interval, signed, limits, is_consistent)
+                    self.replace(interval, signed, limits)
+                } else if span.since <= held.version() {
+                    let changes = interval.changes_after(held.version());
+                    self.write(interval, changes, signed, limits).map(|()| ApplyOutcome::Changed(changes))
                 } else {
-                    self.extend(interval, signed, limits)
+                    Err(ApplyError::Gap { from: self.position(origin.peer), since: span.since })
                 }
             }
-            _ if interval.is_snapshot() => self.replace(interval, signed, limits, false),
+            _ if interval.is_snapshot() => self.replace(interval, signed, limits),
             _ => Err(ApplyError::Gap { from: self.position(origin.peer), since: span.since }),
         }
     }
 
-    /// Adds newer changes to the held state of the same run.
-    fn extend<'a>(
+    /// Writes the changes that lead from the held state to the end of an interval of the same run.
+    fn write(
         &mut self,
-        interval: &'a Interval,
+        interval: &Interval,
+        changes: &[EntryChange],
         signed: Option<&StateHash>,
         limits: ReplicaLimits,
-    ) -> Result<ApplyOutcome<'a>, ApplyError> {
+    ) -> Result<(), ApplyError> {
         let (peer, span) = (interval.origin().peer, interval.span());
-        let from = self.position(peer);
-        let Some(held) = self.origins.get_mut(&peer).filter(|_| span.since <= from.version) else {
-            return Err(ApplyError::Gap { from, since: span.since });
-        };
-        let changes = interval.changes_after(from.version);
+        let held = self.origins.get_mut(&peer).expect("the caller has checked that the origin is held");
         let writes = HashedChanges::new(changes);
         leads_to(signed, interval, || held.state_hash_after(&writes, span.until))?;
         let elsewhere_bytes = self.bytes - held.footprint().bytes;
@@ -303,18 +309,19 @@ impl Replica {
             limits.check(peer, held.footprint_after(changes), counted_bytes)?;
         }
         held.write(&writes, span.until, &limits);
+        if interval.is_snapshot() {
+            held.forget_removals();
+        }
         self.bytes = elsewhere_bytes + held.footprint().bytes;
-        Ok(ApplyOutcome::Changed(changes))
+        Ok(())
     }
 
-    /// Stores the state of a snapshot. It replaces the held state of the same peer, if there is one. `is_consistent` is true
-    /// if the held state is of the same run and does not contradict the snapshot.
+    /// Stores the state of a snapshot. It replaces the held state of the same peer, if there is one.
     fn replace(
         &mut self,
         snapshot: &Interval,
         signed: Option<&StateHash>,
         limits: ReplicaLimits,
-        is_consistent: bool,
     ) -> Result<ApplyOutcome<'static>, ApplyError> {
         let peer = snapshot.origin().peer;
         let held = self.origins.get(&peer);
@@ -326,7 +333,7 @@ impl Replica {
         let origin = if self.is_packed && peer != self.local {
             StoredOrigin::packed_from(snapshot)
         } else {
-            StoredOrigin::plain_from(snapshot, held.filter(|_| is_consistent))
+            StoredOrigin::plain_from(snapshot)
         };
         leads_to(signed, snapshot, || origin.state_hash())?;
         limits.check(peer, origin.footprint(), if peer == self.local { 0 } else { elsewhere_bytes })?;

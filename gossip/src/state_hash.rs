@@ -2,20 +2,21 @@
 
 use std::fmt;
 
-use sha2::{Digest as _, Sha256};
+use tracing::trace_span;
 
 use crate::{EntryChange, OriginId, Version};
 
-/// Domain separators: they are hashed first, so that other kinds of data with the same bytes get another hash.
-const STATE_DOMAIN: &[u8] = b"scope origin state 1\0";
-const ENTRY_DOMAIN: &[u8] = b"scope entry 1\0";
+/// Domain separators: they are hashed first, so that other kinds of data with the same bytes get another hash. Any change of these
+/// hashes needs a new version of the protocol in `gossip-net`. Otherwise older peers would take honest peers for forgers.
+const STATE_DOMAIN: &[u8] = b"scope origin state 2\0";
+const ENTRY_DOMAIN: &[u8] = b"scope entry 2\0";
 
 /// Length of an [`EntryHash`] in bytes. An `Option<EntryHash>` needs one more byte, so it fills exactly three words of 8
 /// bytes. To find two entries with the same hash, an origin needs about 2⁹² attempts. To find a second entry with the same
 /// hash as a given entry, an attacker needs about 2¹⁸⁴ attempts.
 const ENTRY_HASH_BYTES: usize = 23;
 
-/// SHA-256 of an origin's id, its version, and the hashes of its live entries in the order of their versions.
+/// BLAKE3 of an origin's id, its version, and the hashes of its live entries in the order of their versions.
 ///
 /// Tombstones are not hashed, because peers with the same state drop their tombstones at different times. The hash alone
 /// does not prove that the origin had this state. Therefore the origin signs the hash, see
@@ -25,44 +26,49 @@ const ENTRY_HASH_BYTES: usize = 23;
 /// faster to store the sum of these hashes and to update it with each change. But an attacker who can choose the
 /// entries could find other entries with the same sum. LtHash is a sum without this weakness. But it needs 2 KiB of
 /// hash output for each changed entry, and the method used here hashes only 23 bytes for each stored entry.
+///
+/// BLAKE3 hashes a long input in parallel with vector instructions. It is several times as fast as SHA-256 on processors without
+/// SHA instructions. It needs the whole input in one call for this, so the input is collected first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StateHash([u8; 32]);
 
-/// The first bytes of the SHA-256 of a live entry's version, key and value.
+/// The first bytes of the BLAKE3 hash of a live entry's version, key and value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct EntryHash([u8; ENTRY_HASH_BYTES]);
 
 impl EntryHash {
-    /// The hash of the entry that `change` writes. `None` for a removal.
-    pub(crate) fn of(change: &EntryChange) -> Option<EntryHash> {
+    /// For each change, the hash of the entry that it writes, and `None` for a removal.
+    pub(crate) fn of_each(changes: &[EntryChange]) -> Vec<Option<EntryHash>> {
+        let _stage = trace_span!("hash").entered();
+        let mut input = Vec::new();
+        changes.iter().map(|change| EntryHash::of(change, &mut input)).collect()
+    }
+
+    /// `input` is a buffer for reuse.
+    fn of(change: &EntryChange, input: &mut Vec<u8>) -> Option<EntryHash> {
         let EntryChange { version, key, value } = change;
-        let value = value.as_ref()?;
-        let mut hash = Sha256::new();
-        hash.update(ENTRY_DOMAIN);
-        hash.update(version.0.to_le_bytes());
+        let (key, value) = (key.as_bytes(), value.as_ref()?);
+        input.clear();
+        input.extend_from_slice(ENTRY_DOMAIN);
+        input.extend_from_slice(&version.0.to_le_bytes());
         // The length shows where the key ends. Without it, the key `ab` with the value `c` would have the same hash as
         // `a` with `bc`.
-        hash.update((key.as_bytes().len() as u64).to_le_bytes());
-        hash.update(key.as_bytes());
-        hash.update(value);
-        let hash: [u8; 32] = hash.finalize().into();
-        hash.first_chunk().copied().map(EntryHash)
+        input.extend_from_slice(&(key.len() as u64).to_le_bytes());
+        input.extend_from_slice(key);
+        input.extend_from_slice(value);
+        blake3::hash(input).as_bytes().first_chunk().copied().map(EntryHash)
     }
 }
 
 impl StateHash {
     /// The hash of a state. `entries` are the hashes of its live entries, oldest write first.
     pub(crate) fn of(origin: OriginId, version: Version, entries: impl Iterator<Item = EntryHash>) -> StateHash {
-        let _stage = tracing::trace_span!("hash").entered();
-        let mut hash = Sha256::new();
-        hash.update(STATE_DOMAIN);
-        hash.update(origin.peer.as_bytes());
-        hash.update(origin.epoch.0.to_le_bytes());
-        hash.update(version.0.to_le_bytes());
-        for EntryHash(entry) in entries {
-            hash.update(entry);
-        }
-        StateHash(hash.finalize().into())
+        let _stage = trace_span!("hash").entered();
+        let [epoch, version] = [origin.epoch.0, version.0].map(u64::to_le_bytes);
+        let mut input = [STATE_DOMAIN, origin.peer.as_bytes(), &epoch, &version].concat();
+        input.reserve(entries.size_hint().1.unwrap_or(0) * ENTRY_HASH_BYTES);
+        entries.for_each(|EntryHash(entry)| input.extend_from_slice(&entry));
+        StateHash(blake3::hash(&input).into())
     }
 
     /// Creates a hash from bytes that another peer computed.

@@ -31,8 +31,8 @@ macro_rules! either {
 }
 
 impl StoredOrigin {
-    pub(crate) fn plain_from(snapshot: &Interval, before: Option<&StoredOrigin>) -> StoredOrigin {
-        StoredOrigin::Plain(OriginState::from_snapshot(snapshot, before.map(StoredOrigin::plain)))
+    pub(crate) fn plain_from(snapshot: &Interval) -> StoredOrigin {
+        StoredOrigin::Plain(OriginState::from_snapshot(snapshot))
     }
 
     pub(crate) fn packed_from(snapshot: &Interval) -> StoredOrigin {
@@ -65,7 +65,7 @@ impl StoredOrigin {
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<Bytes> {
         match self {
-            StoredOrigin::Plain(origin) => origin.get(key).cloned(),
+            StoredOrigin::Plain(origin) => origin.get(key).map(Bytes::copy_from_slice),
             StoredOrigin::Packed { origin, .. } => origin.get(key),
         }
     }
@@ -74,6 +74,14 @@ impl StoredOrigin {
         match self {
             StoredOrigin::Plain(origin) => origin.differences(snapshot),
             StoredOrigin::Packed { origin, .. } => origin.unpack().differences(snapshot),
+        }
+    }
+
+    /// Always `None` for a packed origin, because the comparison would decompress all its blocks.
+    pub(crate) fn writes_towards(&self, snapshot: &Interval) -> Option<Vec<EntryChange>> {
+        match self {
+            StoredOrigin::Plain(origin) => origin.writes_towards(snapshot),
+            StoredOrigin::Packed { .. } => None,
         }
     }
 
@@ -114,6 +122,13 @@ impl StoredOrigin {
     pub(crate) fn collect(&mut self, up_to: Version) {
         self.drop_unpacked();
         either!(self, origin => origin.collect(up_to));
+    }
+
+    /// Completes the writes of [`StoredOrigin::writes_towards`].
+    pub(crate) fn forget_removals(&mut self) {
+        if let StoredOrigin::Plain(origin) = self {
+            origin.forget_removals();
+        }
     }
 
     fn drop_unpacked(&mut self) {

@@ -118,7 +118,9 @@ impl Simulation {
         let of_host = |host: &super::host::SimulatedHost| {
             let origin = mesh.replica().origin(host.peer);
             let facts = host.replay.iter().flat_map(|replay| &replay.facts);
-            facts.filter(|(key, value)| origin.and_then(|origin| origin.get(key.as_bytes())) != value.as_ref()).count()
+            facts
+                .filter(|(key, value)| origin.and_then(|origin| origin.get(key.as_bytes())) != value.as_deref())
+                .count()
         };
         self.hosts.iter().filter(|host| host.is_live()).map(of_host).sum()
     }

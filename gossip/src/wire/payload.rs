@@ -47,14 +47,15 @@ const FIELDS_PER_CHANGE: u64 = 3;
 /// Estimated bytes that a change takes besides its key and value: the headers of three CBOR items.
 const CHANGE_OVERHEAD_BYTES: usize = 16;
 
+/// Room for one change is reserved per this many bytes, at most. So a false count of changes cannot cause a large allocation.
+const USUAL_CHANGE_BYTES_MIN: usize = 64;
+
 /// Encodes changes, which must be in the order of their versions. The receiver refuses a payload that exceeds
 /// [`PAYLOAD_BYTES_MAX`] or [`CHANGES_PER_PAYLOAD_MAX`]. An interval within
 /// [`INTERVAL_BUDGET_BYTES`](super::INTERVAL_BUDGET_BYTES) always stays within these two limits.
 #[must_use]
 pub fn encode_payload(changes: &[EntryChange]) -> Bytes {
-    let sizes = changes.iter().map(|EntryChange { key, value, .. }| {
-        key.as_bytes().len() + value.as_ref().map_or(0, Bytes::len) + CHANGE_OVERHEAD_BYTES
-    });
+    let sizes = changes.iter().map(|change| change.bytes() + CHANGE_OVERHEAD_BYTES);
     let mut plain = Vec::with_capacity(CHANGE_OVERHEAD_BYTES + sizes.sum::<usize>());
     plain.push(NONE);
     write(changes, &mut plain).expect("writing to memory does not fail");
@@ -88,9 +89,9 @@ fn write(changes: &[EntryChange], plain: &mut Vec<u8>) -> Result<(), encode::Err
     Ok(())
 }
 
-/// Decodes the changes of a payload. The versions of the changes are above 0 and in ascending order. Keys and values are
-/// copied, so the changes do not keep the payload in memory. The caller should verify the signature of the push before
-/// this call. Memory is allocated for the received data, not for the length that the payload declares.
+/// Decodes the changes of a payload. The versions of the changes are above 0 and in ascending order. All keys and values
+/// share one new buffer, so they do not keep the received frame in memory. The caller should verify the signature of the push
+/// before this call. Memory is allocated for the received data, not for the length that the payload declares.
 /// [`PAYLOAD_BYTES_MAX`] and [`CHANGES_PER_PAYLOAD_MAX`] limit the memory.
 ///
 /// # Errors
@@ -107,8 +108,8 @@ pub fn decode_payload(payload: &[u8]) -> Result<Vec<EntryChange>, WireError> {
 pub(crate) fn decode_payload_within(payload: &[u8], bytes_max: usize) -> Result<Vec<EntryChange>, WireError> {
     match payload.split_first() {
         Some((&NONE, plain)) if plain.len() > PAYLOAD_BYTES_MAX => Err(WireError::PayloadTooLong),
-        Some((&NONE, plain)) => read(plain, bytes_max),
-        Some((&ZSTD, compressed)) => read(&decompress(compressed, bytes_max)?, bytes_max),
+        Some((&NONE, plain)) => read(&Bytes::copy_from_slice(plain), bytes_max),
+        Some((&ZSTD, compressed)) => read(&decompress(compressed, bytes_max)?.into(), bytes_max),
         _ => Err(WireError::Compression),
     }
 }
@@ -141,14 +142,18 @@ fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, WireError>
             None => kept.insert(DCtx::try_create().ok_or(0_usize)?).decompress(&mut plain, compressed),
         });
         match written {
-            Ok(_) => return Ok(plain),
+            Ok(_) => {
+                // The changes keep the buffer. A sender can make it far larger than its content, and no limit would count that.
+                plain.shrink_to_fit();
+                return Ok(plain);
+            }
             Err(TOO_SMALL) if buffer_bytes < declared => {}
             Err(_) => return Err(WireError::Decompress),
         }
     }
 }
 
-fn read(plain: &[u8], bytes_max: usize) -> Result<Vec<EntryChange>, WireError> {
+fn read(plain: &Bytes, bytes_max: usize) -> Result<Vec<EntryChange>, WireError> {
     let _stage = trace_span!("decode").entered();
     let mut decoder = Decoder::new(plain);
     let mut fields = CborFields::open(&mut decoder)?;
@@ -160,11 +165,11 @@ fn read(plain: &[u8], bytes_max: usize) -> Result<Vec<EntryChange>, WireError> {
     if fields.left() % FIELDS_PER_CHANGE > 0 || fields.left() > plain.len() as u64 {
         return Err(WireError::Malformed { at: 0 });
     }
-    let mut changes = Vec::new();
+    let mut changes = Vec::with_capacity((count as usize).min(plain.len() / USUAL_CHANGE_BYTES_MIN));
     let mut bytes = 0;
     let mut last = Version::ZERO;
     while fields.left() > 0 {
-        let change = read_change(&mut fields, last)?;
+        let change = read_change(plain, &mut fields, last)?;
         last = change.version;
         bytes += change_bytes(&change);
         if bytes > bytes_max {
@@ -178,15 +183,16 @@ fn read(plain: &[u8], bytes_max: usize) -> Result<Vec<EntryChange>, WireError> {
     }
 }
 
-fn read_change(fields: &mut CborFields<'_, '_>, last: Version) -> Result<EntryChange, WireError> {
+/// `fields` reads from `plain`.
+fn read_change(plain: &Bytes, fields: &mut CborFields<'_, '_>, last: Version) -> Result<EntryChange, WireError> {
     let (at, after) = (fields.at(), fields.u64()?);
     let version = last.0.checked_add(after).filter(|&version| version > last.0).ok_or(MalformedCbor { at })?;
-    let key = EntryKey::new(fields.bytes()?)?;
+    let key = EntryKey::try_from(plain.slice_ref(fields.bytes()?))?;
     let value = match fields.bytes_or_null()? {
         Some(value) if value.len() > VALUE_BYTES_MAX => {
             return Err(WireError::ValueTooLong { bytes: value.len() });
         }
-        value => value.map(Bytes::copy_from_slice),
+        value => value.map(|value| plain.slice_ref(value)),
     };
     Ok(EntryChange { version: Version(version), key, value })
 }

@@ -149,7 +149,7 @@ impl World {
     /// The value of a key in the origin of peer `of`, as peer `at` holds it.
     pub(crate) fn held(&self, at: usize, of: usize, key: &str) -> Option<Vec<u8>> {
         let origin = self.peers[at].mesh.replica().origin(self.id(of))?;
-        origin.get(key.as_bytes()).map(|value| value.to_vec())
+        origin.get(key.as_bytes()).map(<[u8]>::to_vec)
     }
 
     fn life(&self, at: usize, of: usize) -> PeerLiveness {
@@ -346,8 +346,8 @@ fn outputs_contain_all_differences_when_two_machines_use_the_same_key() {
         }
     }
     values.retain(|_, value| value.is_some());
-    let replica = world.peers[0].mesh.replica().origin(world.id(1)).unwrap();
-    let want: BTreeMap<_, _> = replica.iter().map(|(key, _, value)| (key.clone(), Some(value.clone()))).collect();
+    let held = world.peers[0].mesh.entries(world.id(1));
+    let want: BTreeMap<_, _> = held.into_iter().map(|entry| (entry.key, entry.value)).collect();
     assert_eq!(want.len(), 4, "the three published keys and the peer record");
     assert_eq!(values, want);
 }

@@ -76,9 +76,12 @@ impl Host {
     fn published(&self) -> Vec<(String, Bytes)> {
         let origin = self.mesh().replica().origin(self.mesh().origin().peer).unwrap();
         let mut entries: Vec<_> =
-            origin.iter().filter(|(key, ..)| key.as_bytes() != gossip::peer_record::PEER_RECORD_KEY).collect();
+            origin.iter().filter(|(key, ..)| *key != gossip::peer_record::PEER_RECORD_KEY).collect();
         entries.sort_by_key(|(_, version, _)| *version);
-        entries.into_iter().map(|(key, _, value)| (key.to_string(), value.clone())).collect()
+        entries
+            .into_iter()
+            .map(|(key, _, value)| (key.escape_ascii().to_string(), Bytes::copy_from_slice(value)))
+            .collect()
     }
 
     fn keys(&self) -> Vec<String> {

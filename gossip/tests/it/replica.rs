@@ -96,7 +96,7 @@ fn another_value_under_a_known_version_is_reported_and_not_applied() {
         let want = ApplyError::Equivocation { origin: origin(A, 1), version: Version(5), key };
         assert_eq!(replica.apply(&interval), Err(want), "({since}, {until}]");
         assert_eq!(replica.position(A).version, Version(6));
-        assert_eq!(replica.origin(A).unwrap().get(b"key 5").unwrap(), "value");
+        assert_eq!(replica.origin(A).unwrap().get(b"key 5").unwrap(), b"value");
     }
 }
 
@@ -113,7 +113,7 @@ fn a_newer_signed_snapshot_replaces_a_state_with_another_value() {
         other.origin(A).unwrap().state_hash()
     };
     let mut replica = replica_at(1, 6);
-    let value = |replica: &Replica| replica.origin(A).unwrap().get(b"key 5").unwrap().clone();
+    let value = |replica: &Replica| replica.entry(A, b"key 5").unwrap();
     assert_eq!(replica.apply_signed(&snapshot(6), &state(&snapshot(6))), Ok(ApplyOutcome::Known));
     let newer = snapshot(9);
     let other_state = replica.apply_signed(&newer, &state(&snapshot(8)));
@@ -214,7 +214,7 @@ fn a_snapshot_leaves_no_tombstones() {
 
     let held = replica.origin(A).unwrap();
     assert_eq!((held.tombstones(), held.gc_version()), (0, Version(5)));
-    let keys: Vec<_> = held.iter().map(|(key, ..)| key.to_string()).collect();
+    let keys: Vec<_> = held.iter().map(|(key, ..)| key.escape_ascii().to_string()).collect();
     assert_eq!(keys, ["key 1", "key 3", "key 4"]);
 }
 

@@ -265,7 +265,7 @@ fn empty_replica(peer: usize) -> Replica {
 }
 
 fn contents(origin: &gossip::OriginState) -> Contents {
-    origin.iter().map(|(key, _, value)| (key.clone(), value.clone())).collect()
+    origin.iter().map(|(key, _, value)| (EntryKey::new(key).unwrap(), Bytes::copy_from_slice(value))).collect()
 }
 
 fn contents_of_local(local: &LocalOrigin) -> Contents {

@@ -87,7 +87,7 @@ fn host() -> ProbeUpdate {
 fn process_counts(hub: &Hub) -> (usize, usize) {
     let shown = hub.map.cluster().hosts().map(|(_, entry)| entry.graph.processes.len()).sum();
     let origin = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("our own");
-    (shown, origin.iter().filter(|(key, ..)| key.as_bytes().starts_with(b"process/")).count())
+    (shown, origin.iter().filter(|(key, ..)| key.starts_with(b"process/")).count())
 }
 
 #[test]
@@ -224,6 +224,6 @@ fn withdrawn_logins_reach_other_peers_and_are_passed_on() {
     hub.take_changes(Origin::from_bytes([8; 32]), std::slice::from_ref(&change));
     hub.publish_revoked_logins();
     let published = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("this peer");
-    assert_eq!(published.get(change.key.as_bytes()).map(|value| value.to_vec()), Some(statement.into_bytes()));
+    assert_eq!(published.get(change.key.as_bytes()), Some(statement.as_bytes()));
     assert_eq!(cluster.borrow().hosts().count(), 0, "a peer that only withdraws logins is no host of the map");
 }
