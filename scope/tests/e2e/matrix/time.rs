@@ -32,6 +32,8 @@ fn an_edge_fades_after_its_last_connection_and_does_not_flicker_between_connecti
     let to = format!("{}:80", docker.address("server", "bridge", "IPAddress"));
     let peers = world.launch(Mode::Full);
     let api = peers[0].api();
+    // On a slow machine, loading the eBPF program takes longer than the connection of `passing` lasts.
+    api.wait_source("ebpf", &["ok"]);
     docker.run("returning", &[], &["traffic", "every", &to, RETURN_S]);
     docker.run("passing", &[], &["traffic", "once", &to, &OPEN_S.to_string()]);
 
