@@ -167,7 +167,7 @@ impl OriginState {
     }
 
     /// The writes that lead from this state to a newer snapshot of the same run. The first ones remove the entries that the
-    /// snapshot lacks, and have the version of this state. `None` if the snapshot has an old change that is not a live entry here.
+    /// snapshot lacks, and have the version of this state. `None` if this state lacks one of the snapshot's older entries.
     pub(crate) fn writes_towards(&self, snapshot: &Interval) -> Option<Vec<EntryChange>> {
         let mut old_changes = snapshot.changes_until(self.version).iter().peekable();
         let mut writes = Vec::new();
@@ -236,7 +236,7 @@ impl OriginState {
             .map_or_else(Footprint::default, |value| Footprint::of(key.as_bytes().len(), value.len()))
     }
 
-    /// Drops the tombstones up to and including `up_to`, and returns unused memory.
+    /// Drops the tombstones up to and including `up_to`, and frees unused memory.
     pub(crate) fn collect(&mut self, up_to: Version) {
         self.gc_version = self.log.drop_tombstones(usize::MAX, up_to).unwrap_or(self.gc_version);
         self.log.shrink();

@@ -28,7 +28,7 @@ const ENTRY_HASH_BYTES: usize = 23;
 /// hash output for each changed entry, and the method used here hashes only 23 bytes for each stored entry.
 ///
 /// BLAKE3 hashes a long input in parallel with vector instructions. It is several times as fast as SHA-256 on processors without
-/// SHA instructions. It needs the whole input in one call for this, so the input is collected first.
+/// SHA instructions. This works only for large pieces of input, so the input is collected first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StateHash([u8; 32]);
 

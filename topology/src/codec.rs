@@ -3,7 +3,7 @@
 //! fact.
 //!
 //! `ciborium` encodes facts, and [`decoder`] decodes them. A host encodes each of its facts once, but every peer decodes the
-//! facts of all hosts, so decoding must be fast. `cargo bench -p benches --bench codec` compares it with three libraries.
+//! facts of all hosts, so decoding must be fast. `cargo bench -p benches --bench codec` compares the decoders.
 //! Frequent words, such as the names of fields, are replaced by the codes of a [`dictionary`].
 
 mod decoder;
@@ -24,7 +24,7 @@ pub const VALUE_BYTES_MAX: usize = 256 * 1024;
 /// Why bytes could not be decoded as the expected fact.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The key is not that of a known kind of fact. An origin also has entries that are no facts.
+    /// The key is not that of a known kind of fact. An origin also has entries that are not facts.
     #[error("the key is not that of a fact")]
     UnknownKey,
     /// Longer than [`VALUE_BYTES_MAX`].

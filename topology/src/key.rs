@@ -140,7 +140,7 @@ fn parse(text: &str) -> Option<FactKey> {
     Some(key)
 }
 
-/// Splits a text at each `/`. `None` if it has fewer than `N` parts. Further parts stay in the last one, which is then no number.
+/// Splits a text at each `/`. `None` if it has fewer than `N` parts. Further parts stay in the last one, so the caller cannot parse it.
 fn parts<const N: usize>(text: &str) -> Option<[&str; N]> {
     let mut parts = [text; N];
     for next in 1..N {

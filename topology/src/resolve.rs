@@ -196,7 +196,8 @@ struct FlowResolver<'a> {
     /// The client of each target, or `None` if the target has several clients. Computed on first use, because few hosts
     /// need it.
     clients: OnceCell<HashMap<FlowTarget, Option<ClientIdentity>>>,
-    /// The claims behind the addresses of other hosts, if [`AddressClaims::agrees_on`] the address. Many flows have the same one.
+    /// A cache, because many flows have the same remote address. For each address, the claims of its host. `None` if the address
+    /// means another machine there, see [`AddressClaims::agrees_on`].
     agreeing: HashMap<IpAddr, Option<&'a AddressClaims>>,
     asked: ResolutionDependencies,
     /// Whether [`FoundServer::reported_at`] is filled. Only hosts with marked flows need it.

@@ -19,9 +19,9 @@ pub enum Alternative {
     CrdtsMap,
     /// Stores each change in the standard library's `HashMap`. The last change wins, whatever its version is.
     HashMap,
-    /// Hashes the bytes once with the usual function.
+    /// Hashes the bytes once with SHA-256.
     Sha256,
-    /// Hashes the bytes once with the function of a peer. This is the limit for a peer that checks all that it receives.
+    /// Hashes the bytes once with BLAKE3, which peers use. This is the limit for a peer that checks all that it receives.
     Blake3,
     /// Copies the bytes once. This is the limit for any program.
     Memcpy,

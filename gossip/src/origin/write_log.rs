@@ -21,8 +21,8 @@ use crate::limits::Footprint;
 use crate::state_hash::EntryHash;
 use crate::{EntryChange, Version};
 
-/// A buffer that grows or shrinks gets one spare element for this many used ones. It keeps its size while at least half of this
-/// room is left after the stale writes are removed. So a removal is followed by many writes, or by many bytes.
+/// When a buffer is resized, it gets one spare element for this many used ones. The spare room takes new writes, so that the stale
+/// writes seldom have to be removed. A buffer grows only if their removal leaves less than half of this room.
 const USED_PER_SPARE: usize = 8;
 
 /// The writes of one origin. Each key has one current write: a live entry or a tombstone.
@@ -30,7 +30,7 @@ const USED_PER_SPARE: usize = 8;
 pub(super) struct WriteLog {
     writes: Vec<Write>,
     bytes: Vec<u8>,
-    /// This table is never iterated in a way that shows its random order.
+    /// The position of each key's current write. The random order of this table has no effect on any result.
     index: HashTable<usize>,
     /// SipHash would protect better against an attacker who chooses many keys with the same hash, but it is slower. Only the
     /// origin itself chooses its keys, and their number is limited.
@@ -198,7 +198,7 @@ impl WriteLog {
         last
     }
 
-    /// Returns memory if less than half of it is used. The limits of a replica count only the live entries.
+    /// Frees memory if less than half of it is used. The limits of a replica count only the live entries.
     pub(super) fn shrink(&mut self) {
         let used_bytes = self.bytes.len() - self.stale_bytes;
         if self.index.len() < self.writes.capacity() / 2 || used_bytes < self.bytes.capacity() / 2 {

@@ -143,7 +143,7 @@ fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, WireError>
         });
         match written {
             Ok(_) => {
-                // The changes keep the buffer. A sender can make it far larger than its content, and no limit would count that.
+                // The decoded changes keep this buffer. A sender can cause a large spare capacity, which no limit would count.
                 plain.shrink_to_fit();
                 return Ok(plain);
             }

@@ -18,8 +18,8 @@ impl FlowTable {
         self.0.iter()
     }
 
-    /// Applies changes, and returns whether a flow differs now. If a key occurs twice, the later change counts. A difference
-    /// copies the list once, so the caller should pass all its changes together.
+    /// Applies changes, and returns whether a flow differs now. If a key occurs twice, the later change counts. If a flow differs,
+    /// the whole list is copied. So the caller should pass all its changes together.
     pub(super) fn apply(&mut self, mut changes: Vec<FlowChange>) -> bool {
         changes.reverse();
         changes.sort_by_cached_key(|(key, _)| *key);

@@ -3,7 +3,8 @@
 //! A flow keeps its edge if none of these has changed:
 //! - the flow itself, its owner, and the DNS names of its remote address
 //! - the parties behind its remote address and port, on its own host or on another one
-//! - the layout of the addresses and networks. If it has changed, all flows of the host are resolved again.
+//! - the addresses and networks of its own host, and the addresses that this host has looked up on others. After such a change,
+//!   all flows of the host are resolved again.
 //!
 //! A flow that had no edge or a doubtful one is always resolved again. A property test checks that the result equals a resolution
 //! from scratch (`tests/it/reuse.rs`).
@@ -23,7 +24,7 @@ use crate::id::ProcessId;
 /// The changes of claims since the previous resolution of a host.
 #[derive(Debug, Default)]
 pub(crate) struct OutdatedEdges {
-    /// Whether any edge can differ now.
+    /// Whether all flows must be resolved again.
     pub(crate) all: bool,
     /// The changes of the host's own claims.
     pub(crate) own: ClaimDifferences,
