@@ -1,0 +1,250 @@
+//! One SQLite file with a size limit, which survives crashes and problems of the disk.
+//!
+//! - A transaction is on the disk when [`Database::write`] returns: the file uses a write-ahead log with `synchronous=FULL`.
+//! - After an error, the connection is closed. The next call opens it again, and SQLite recovers from the log.
+//! - A damaged file is renamed, and a new one is started. So no content of the file can prevent a start.
+//! - The file stops growing before the disk is full. It then reuses the space of its oldest rows.
+
+use std::fs::{self, OpenOptions};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use rusqlite::{Connection, ErrorCode, OpenFlags, Transaction};
+use tracing::{info, warn};
+
+/// A smaller size limit counts as this one.
+pub const BYTES_MIN: u64 = 1024 * 1024;
+
+/// The file does not grow if its disk has less free space than this.
+const FREE_BYTES_MIN: u64 = 64 * 1024 * 1024;
+
+const PAGE_BYTES: u64 = 4096;
+
+/// Memory for the pages of one file, in KiB. The kernel caches the file too, so a larger cache saves little.
+const CACHE_KIB: u64 = 256;
+
+/// The log is copied into the file when it has this size, or a sixteenth of the size limit.
+const LOG_BYTES_MAX: u64 = 2 * 1024 * 1024;
+
+/// The tables of a file.
+#[derive(Debug)]
+pub(crate) struct Schema {
+    /// Identifies the kind of file, see <https://sqlite.org/pragma.html#pragma_application_id>.
+    pub(crate) application_id: i32,
+    /// A file of another version is treated as damaged.
+    pub(crate) version: i32,
+    /// Creates the tables.
+    pub(crate) sql: &'static str,
+    /// Deletes a small part of the rows, the oldest ones. Returns `false` if nothing more can be deleted.
+    pub(crate) delete_oldest: fn(&Transaction<'_>) -> rusqlite::Result<bool>,
+}
+
+/// Why a file cannot be used at the moment.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use {}: {cause}", path.display())]
+pub struct DatabaseError {
+    path: PathBuf,
+    cause: Cause,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Cause {
+    #[error("the disk is full")]
+    Full,
+    #[error("another program has locked it")]
+    Locked,
+    #[error("it is damaged, or another version of scope has written it")]
+    Damaged,
+    #[error("{0}")]
+    Io(#[from] io::Error),
+    #[error("{0}")]
+    Sqlite(rusqlite::Error),
+}
+
+impl From<rusqlite::Error> for Cause {
+    fn from(error: rusqlite::Error) -> Self {
+        match error.sqlite_error_code() {
+            Some(ErrorCode::DiskFull) => Self::Full,
+            Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => Self::Locked,
+            Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => Self::Damaged,
+            _ => Self::Sqlite(error),
+        }
+    }
+}
+
+/// An SQLite file. It is opened on first use.
+#[derive(Debug)]
+pub(crate) struct Database {
+    path: PathBuf,
+    /// Size limit of the file and its log together.
+    bytes_max: u64,
+    schema: &'static Schema,
+    connection: Option<Connection>,
+    /// Why the last transaction has failed.
+    failure: Option<String>,
+    is_disk_nearly_full: bool,
+    generation: u64,
+}
+
+impl Database {
+    pub(crate) fn new(path: PathBuf, bytes_max: u64, schema: &'static Schema) -> Self {
+        let bytes_max = bytes_max.max(BYTES_MIN);
+        Self { path, bytes_max, schema, connection: None, failure: None, is_disk_nearly_full: false, generation: 0 }
+    }
+
+    /// Runs `change` in a transaction, and deletes the oldest rows that exceed the size limit.
+    ///
+    /// # Errors
+    /// If the transaction has failed. In rare cases it is in the file nevertheless, for example if only its `fsync` has failed. So
+    /// a caller that repeats it must not count anything twice.
+    pub(crate) fn write<T>(
+        &mut self,
+        change: impl FnOnce(&Transaction<'_>) -> rusqlite::Result<T>,
+    ) -> Result<T, DatabaseError> {
+        let result = self.try_write(change).map_err(|cause| self.fail(cause));
+        let failure = result.as_ref().err().map(ToString::to_string);
+        match (&self.failure, &failure) {
+            (None, Some(error)) => warn!(error, "history is not stored"),
+            (Some(_), None) => info!(file = %self.path.display(), "history is stored again"),
+            _ => {}
+        }
+        self.failure = failure;
+        result
+    }
+
+    /// Runs queries.
+    pub(crate) fn read<T>(
+        &mut self,
+        query: impl FnOnce(&Connection) -> rusqlite::Result<T>,
+    ) -> Result<T, DatabaseError> {
+        let result = self.connection().and_then(|connection| Ok(query(connection)?));
+        result.map_err(|cause| self.fail(cause))
+    }
+
+    /// Why new history is not stored, or less of it than configured. A text for people.
+    pub(crate) fn problem(&self) -> Option<String> {
+        let nearly_full = || format!("the disk of {} is nearly full, so less history is kept", self.path.display());
+        self.failure.clone().or_else(|| self.is_disk_nearly_full.then(nearly_full))
+    }
+
+    /// Grows when a damaged file is replaced by an empty one. What the caller remembers about the rows is wrong then.
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    /// Size of the file and its log, in bytes.
+    pub(crate) fn bytes(&self) -> u64 {
+        file_bytes(&self.path) + file_bytes(&with_suffix(&self.path, "-wal"))
+    }
+
+    fn try_write<T>(&mut self, change: impl FnOnce(&Transaction<'_>) -> rusqlite::Result<T>) -> Result<T, Cause> {
+        let (pages_max, delete_oldest) = (self.pages_max(), self.schema.delete_oldest);
+        let transaction = self.connection()?.transaction()?;
+        let result = change(&transaction)?;
+        while used_pages(&transaction)? > pages_max && delete_oldest(&transaction)? {}
+        transaction.commit()?;
+        Ok(result)
+    }
+
+    /// Number of pages that the rows may use. The rest of the limit is for the log and for the rows of the next transaction.
+    fn pages_max(&mut self) -> u64 {
+        let configured = self.bytes_max - 3 * self.log_bytes();
+        let disk = self.path.parent().and_then(|directory| rustix::fs::statvfs(directory).ok());
+        // Some file systems report no size at all.
+        let free = disk.filter(|it| it.f_blocks > 0).map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize));
+        // Without this margin, each transaction would add pages before it frees others.
+        let present = file_bytes(&self.path) / 8 * 7;
+        self.is_disk_nearly_full = free < FREE_BYTES_MIN && present < configured;
+        (if self.is_disk_nearly_full { present.max(BYTES_MIN / 2) } else { configured }) / PAGE_BYTES
+    }
+
+    fn log_bytes(&self) -> u64 {
+        LOG_BYTES_MAX.min(self.bytes_max / 16)
+    }
+
+    fn connection(&mut self) -> Result<&mut Connection, Cause> {
+        let connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => match self.open() {
+                Err(Cause::Damaged) => self.set_aside().map_err(Cause::Io).and_then(|()| self.open())?,
+                opened => opened?,
+            },
+        };
+        Ok(self.connection.insert(connection))
+    }
+
+    fn open(&self) -> Result<Connection, Cause> {
+        // SQLite would create a file that all users can read. Its log gets the mode of this file.
+        match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&self.path) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error.into()),
+            _ => {}
+        }
+        let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+        let mut connection = Connection::open_with_flags(&self.path, flags)?;
+        connection.busy_timeout(std::time::Duration::ZERO)?;
+        let (log_bytes, log_pages) = (self.log_bytes(), self.log_bytes() / PAGE_BYTES);
+        // With an exclusive lock, the log needs no shared memory. Access to mapped memory can end the process if the disk is full.
+        connection.execute_batch(&format!(
+            "PRAGMA locking_mode = EXCLUSIVE; PRAGMA page_size = {PAGE_BYTES}; PRAGMA journal_mode = WAL;
+             PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = {log_pages}; PRAGMA journal_size_limit = {};
+             PRAGMA cache_size = -{CACHE_KIB}; PRAGMA temp_store = MEMORY; PRAGMA trusted_schema = OFF;",
+            log_bytes + log_bytes / 8,
+        ))?;
+        self.schema.create_or_check(&mut connection)?;
+        Ok(connection)
+    }
+
+    fn fail(&mut self, cause: Cause) -> DatabaseError {
+        self.connection = None;
+        if matches!(cause, Cause::Damaged) {
+            // If this fails too, the next transaction finds the damage again.
+            let _ = self.set_aside();
+        }
+        DatabaseError { path: self.path.clone(), cause }
+    }
+
+    /// Renames the file, so that somebody can rescue its rows. This replaces an earlier damaged file.
+    fn set_aside(&mut self) -> io::Result<()> {
+        let kept = with_suffix(&self.path, ".damaged");
+        // The log goes first, because it must not be applied to a new file.
+        let _ = fs::rename(with_suffix(&self.path, "-wal"), with_suffix(&kept, "-wal"));
+        fs::rename(&self.path, &kept)?;
+        self.generation += 1;
+        warn!(kept = %kept.display(), "a history file is damaged or of another version; a new one is started");
+        Ok(())
+    }
+}
+
+impl Schema {
+    /// Creates the tables in an empty file, or checks that the file has them.
+    fn create_or_check(&self, connection: &mut Connection) -> Result<(), Cause> {
+        let transaction = connection.transaction()?;
+        let pragma = |name| transaction.pragma_query_value(None, name, |row| row.get::<_, i32>(0));
+        match (pragma("application_id")?, pragma("user_version")?, pragma("schema_version")?) {
+            (id, version, _) if (id, version) == (self.application_id, self.version) => return Ok(()),
+            (0, 0, 0) => {}
+            _ => return Err(Cause::Damaged),
+        }
+        transaction.execute_batch(self.sql)?;
+        transaction.pragma_update(None, "application_id", self.application_id)?;
+        transaction.pragma_update(None, "user_version", self.version)?;
+        Ok(transaction.commit()?)
+    }
+}
+
+fn used_pages(connection: &Connection) -> rusqlite::Result<u64> {
+    let count = |sql| connection.prepare_cached(sql)?.query_row([], |row| row.get::<_, u32>(0));
+    Ok(count("PRAGMA page_count")?.saturating_sub(count("PRAGMA freelist_count")?).into())
+}
+
+/// Zero if the file does not exist.
+fn file_bytes(path: &Path) -> u64 {
+    fs::metadata(path).map_or(0, |file| file.len())
+}
+
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut path = path.as_os_str().to_owned();
+    path.push(suffix);
+    path.into()
+}

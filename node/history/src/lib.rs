@@ -1,0 +1,27 @@
+//! What a peer remembers. It keeps two SQLite files in its state directory.
+//!
+//! ```text
+//!              ┌─ own host ──▶ relations ──▶ answers: what changed, what is missing, who uses a port
+//! Cluster ─────┤
+//!              └─ all hosts ─▶ recording ──▶ the Cluster of a past moment
+//! ```
+//!
+//! Both parts read the finished [`Cluster`](topology::Cluster), and compare it with the one that they have seen before. So the hub
+//! never waits for a disk, and no queue is between them. If a disk is slow, the next comparison only covers more time.
+//!
+//! Both collect changes in memory, and write them in one transaction every [`COMMIT_INTERVAL`]. A [`database`] has a size limit, and
+//! deletes its oldest rows first. It reports a problem with the disk, and tries again later.
+//!
+//! This crate starts no threads and reads no clock. Its functions block while they use the disk.
+#![forbid(unsafe_code)]
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
+
+#[allow(dead_code, reason = "its users follow")]
+pub mod database;
+pub mod relations;
+pub mod rfc3339;
+
+use std::time::Duration;
+
+/// Time between two transactions of a file. A crash loses the changes of this time, and those of a transaction that has not ended.
+pub const COMMIT_INTERVAL: Duration = Duration::from_secs(4);
