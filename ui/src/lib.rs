@@ -72,6 +72,7 @@ mod shared_json;
 mod source;
 mod summed_addresses;
 mod terminal;
+mod time_parameter;
 mod topologies;
 mod view_cache;
 mod weave_scope;

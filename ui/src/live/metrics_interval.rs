@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::time_parameter::parse_duration;
+
 /// The intervals that clients can get. There are few, so that clients share live views.
 const INTERVALS: [Duration; 4] =
     [Duration::from_secs(1), Duration::from_secs(5), Duration::from_secs(15), Duration::from_secs(60)];
@@ -9,31 +11,8 @@ const INTERVALS: [Duration; 4] =
 /// Rounds the requested interval up to one of [`INTERVALS`]. If the request is longer than all of them, the result is the
 /// longest one. Without a text, the interval is 1 s. `None` if the text is not a duration.
 pub(crate) fn parse_metrics_interval(text: Option<&str>) -> Option<Duration> {
-    let wanted = text.map_or(Some(INTERVALS[0]), parse)?;
+    let wanted = text.map_or(Some(INTERVALS[0]), parse_duration)?;
     INTERVALS.into_iter().find(|interval| *interval >= wanted).or(INTERVALS.last().copied())
-}
-
-/// Units and their length in seconds.
-const UNITS: [(&str, f64); 8] =
-    [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("μs", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
-
-/// Parses `1s`, `500ms`, `1m30s`, `.5s` or `0`. Negative durations are not supported.
-fn parse(text: &str) -> Option<Duration> {
-    if text == "0" {
-        return Some(Duration::ZERO);
-    }
-    let mut seconds = 0.0;
-    let mut rest = text;
-    while !rest.is_empty() || text.is_empty() {
-        let number = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-        let (number, tail) = rest.split_at(number);
-        let unit = tail.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(unit);
-        let (_, length) = UNITS.iter().find(|(name, _)| *name == unit)?;
-        seconds += number.parse::<f64>().ok()? * length;
-        rest = tail;
-    }
-    Duration::try_from_secs_f64(seconds).ok()
 }
 
 #[cfg(test)]
