@@ -6,7 +6,6 @@
   import type { MapView } from "./scene/map";
   import { Session } from "./session.svelte";
   import { Theme } from "./theme.svelte";
-  import Footer from "./views/Footer.svelte";
   import MapPane from "./views/MapPane.svelte";
   import Outdated from "./views/Outdated.svelte";
   import Toolbar from "./views/Toolbar.svelte";
@@ -208,7 +207,14 @@
         <Outdated />
       {/await}
     {/if}
-    <Footer {session} {nowMs} />
+    <!-- The first map does not wait for the footer. The empty one keeps its room. -->
+    {#await import("./views/Footer.svelte")}
+      <footer></footer>
+    {:then { default: Footer }}
+      <Footer {session} {nowMs} />
+    {:catch}
+      <Outdated />
+    {/await}
   {/if}
 </div>
 {#if helpOpen}
@@ -229,6 +235,10 @@
   /* If the window is not high enough, only the map and the panes become smaller. */
   .page > :global(:is(header, .toolbar, footer)) {
     flex: none;
+  }
+
+  footer {
+    block-size: 32px;
   }
 
   main {

@@ -33,10 +33,6 @@ export const strings = {
   metricLabel: "Fill nodes by",
   metricNone: "None",
 
-  linesLabel: "Lines",
-  linesHint: "What the thickness of the lines shows (l)",
-  lines: { plain: "Plain", connections: "Connections", traffic: "Traffic" },
-
   groupingLabel: "Boxes",
   groupings: {
     project: "by project",
@@ -51,14 +47,6 @@ export const strings = {
   boxTip: (title: string, isAlone: boolean): string => (isAlone ? "Show all nodes" : `Show only ${title}`),
   shortLived: "short-lived",
 
-  findings: "Findings",
-  silentHosts: (hosts: readonly string[]): string =>
-    hosts.length === 1 ? `${hosts.join()} is silent` : `${hosts.length} hosts are silent`,
-  inTrouble: (nodes: readonly string[]): string =>
-    `${nodes.length} in trouble: ${nodes.slice(0, 3).join(" · ")}${nodes.length > 3 ? " · …" : ""}`,
-  newNodes: (nodes: number, minutes: number): string => `${nodes} new in the last ${minutes} min`,
-  busiest: (name: string, cpu: string): string => `Busiest: ${name}, ${cpu} CPU`,
-
   themeToDark: "Switch to the dark theme",
   themeToLight: "Switch to the light theme",
   help: "Help and shortcuts",
@@ -68,50 +56,17 @@ export const strings = {
     `Map of ${nodes} and ${edges}. A list of the nodes follows.`,
   nodeCount: (nodes: number): string => plural(nodes, "node", "nodes"),
   edgeCount: (edges: number): string => plural(edges, "edge", "edges"),
-  hiddenCount: (hidden: number): string => `${hidden} hidden by options`,
-  hiddenBySearch: (hidden: number): string => `${hidden} hidden by the search`,
-  leftOut: (more: number): string => `${plural(more, "node is", "nodes are")} not shown: the map is full`,
-  zoomIn: "Zoom in",
-  zoomOut: "Zoom out",
-  fit: "Show the whole map",
-  tidy: "Tidy up the layout",
-  tidyHint: "Tidy up for a clearer map",
-  outside: (nodes: number): string => `${plural(nodes, "node", "nodes")} out of view`,
 
-  connecting: "Connecting…",
-  live: "Live",
-  liveWithoutSockets: "Live, but a proxy blocks WebSockets, so logs and terminals do not work",
-  retryIn: (seconds: number): string => (seconds > 0 ? `Reconnecting in ${seconds} s` : "Reconnecting…"),
-  retryNow: "Retry now",
   staleMap: "Connection lost. This is the last map received.",
 
-  hosts: (hosts: number): string => plural(hosts, "host", "hosts"),
-  hostsSilent: (silent: number, hosts: number): string =>
-    `${silent} of ${plural(hosts, "host", "hosts")} not responding`,
-  openMesh: "open mesh",
-  meshProblems: (problems: number): string => plural(problems, "mesh problem", "mesh problems"),
-  silentFor: (age: string): string => (age === "" ? "" : `no data for ${age}`),
-
-  peersHint: "Peers of this mesh and the connections to them",
-
-  sourcesOk: "all sources ok",
-  problems: (problems: number): string => plural(problems, "source with problems", "sources with problems"),
-  sourceProblem: (source: string, state: string, reason: string): string =>
-    `${source}: ${reason === "" ? state : reason}`,
-  sourceStates: { ok: "ok", degraded: "degraded", off: "off" },
-  sourcesTitle: "Data sources",
-
   loading: "Loading the map…",
-  list: (names: readonly string[]): string => names.join(", "),
 
   edgeTip: (source: string, target: string, stats: EdgeStats | undefined): string =>
     [`${source} → ${target}`, ...(stats ? summary(stats) : [])].join(" · "),
 
   scriptFailed: "The page is older than the peer that serves it. Reload the page.",
 
-  login: "Login",
   loginNobody: "Not logged in",
-  loginAs: (level: string): string => `Logged in: ${level}`,
   loginButton: "Log in",
   loginUnreadable: "This is not a login link.",
   loginInsecure: "The login was not used, because this connection is not encrypted.",
@@ -126,9 +81,6 @@ export const strings = {
     "processes-by-name": "Program",
   } as Readonly<Record<string, string>>,
   name: "Name",
-
-  version: (version: string): string => `v${version.replace(/^v/, "")}`,
-  servedBy: "served by",
 } as const;
 
 /** The statistics of an edge in a few words. */

@@ -1,5 +1,5 @@
 /** Finds the nodes that are in trouble, silent, new or busiest. */
-import { strings } from "../strings";
+import { viewStrings } from "../views/strings";
 import { formatMetricShort } from "./format";
 import { groupOf } from "./grouping";
 import { cpuOf } from "./metrics";
@@ -31,15 +31,17 @@ function silent(nodes: readonly NodeSummary[]): Finding | null {
   const stale = nodes.filter(({ stale, pseudo, stack }) => stale && !pseudo && !stack);
   // A node without a host is a host itself.
   const hosts = [...new Set(stale.map((node) => groupOf(node, "host") || node.label))];
-  return hosts.length === 0 ? null : { kind: "silent", text: strings.silentHosts(hosts), search: "is:stale" };
+  return hosts.length === 0
+    ? null
+    : { kind: "silent", text: viewStrings.silentHosts(hosts), search: "is:stale" };
 }
 
 function inTrouble(nodes: readonly NodeSummary[]): Finding | null {
   const found = nodes.filter(({ troubles }) => troubles.length > 0);
-  const texts = found.map(({ label, troubles }) => `${label} ${strings.list(troubles)}`).sort();
+  const texts = found.map(({ label, troubles }) => `${label} ${viewStrings.list(troubles)}`).sort();
   return texts.length === 0
     ? null
-    : { kind: "trouble", text: strings.inTrouble(texts), search: "is:trouble" };
+    : { kind: "trouble", text: viewStrings.inTrouble(texts), search: "is:trouble" };
 }
 
 function recent(nodes: readonly NodeSummary[], nowMs: number): Finding | null {
@@ -48,7 +50,7 @@ function recent(nodes: readonly NodeSummary[], nowMs: number): Finding | null {
   );
   return length === 0
     ? null
-    : { kind: "new", text: strings.newNodes(length, NEW_MINUTES), search: `new:${NEW_MINUTES}m` };
+    : { kind: "new", text: viewStrings.newNodes(length, NEW_MINUTES), search: `new:${NEW_MINUTES}m` };
 }
 
 function busiest(nodes: readonly NodeSummary[]): Finding | null {
@@ -57,6 +59,6 @@ function busiest(nodes: readonly NodeSummary[]): Finding | null {
   const node = nodes.reduce((most, one) => (percent(one) > percent(most) ? one : most));
   const cpu = cpuOf(node);
   if (!cpu || cpu.value < BUSY_PERCENT_MIN) return null;
-  const text = strings.busiest(node.label, formatMetricShort(cpu.format, cpu.value));
+  const text = viewStrings.busiest(node.label, formatMetricShort(cpu.format, cpu.value));
   return { kind: "busiest", text, id: node.id, metricId: cpu.id };
 }

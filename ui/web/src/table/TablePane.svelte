@@ -9,6 +9,7 @@
   import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
   import { strings } from "../strings";
+  import { viewStrings } from "../views/strings";
   import type { Theme } from "../theme.svelte";
   import NodeIcon from "../views/NodeIcon.svelte";
   import SortHead from "../views/SortHead.svelte";
@@ -161,7 +162,7 @@
   }
 
   function silentFor(node: NodeSummary): string {
-    return strings.silentFor(statusOf(node, nowMs).age);
+    return viewStrings.silentFor(statusOf(node, nowMs).age);
   }
 </script>
 

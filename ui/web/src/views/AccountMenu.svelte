@@ -1,6 +1,7 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import Icon from "./Icon.svelte";
   import Outdated from "./Outdated.svelte";
 
@@ -13,7 +14,7 @@
   let wasOpened = $state(false);
   const status = $derived(account.status);
   const level = $derived(status?.level ?? null);
-  const title = $derived(account.isLoggedIn && level ? strings.loginAs(level) : strings.loginNobody);
+  const title = $derived(account.isLoggedIn && level ? viewStrings.loginAs(level) : strings.loginNobody);
 
   // If a login link did not work, the menu opens and shows the reason.
   $effect(() => {
@@ -30,7 +31,7 @@
     id="account"
     popover="auto"
     role="dialog"
-    aria-label={strings.login}
+    aria-label={viewStrings.login}
     bind:this={menu}
     ontoggle={() => (wasOpened = true)}
   >

@@ -1,5 +1,4 @@
 <script lang="ts">
-  import { strings } from "../strings";
   import { viewStrings } from "./strings";
   import { disabledSources, sourceProblems } from "../model/sources";
   import type { Session } from "../session.svelte";
@@ -47,7 +46,7 @@
           <li>
             <Icon name="warn" size={14} />
             <span
-              >{strings.sourceProblem(source.name, strings.sourceStates[source.state], source.reason)}
+              >{viewStrings.sourceProblem(source.name, viewStrings.sourceStates[source.state], source.reason)}
               <span class="host">{viewStrings.emptyOn(probe.hostname)}</span></span
             >
           </li>
@@ -55,7 +54,7 @@
       </ul>
     {:else if disabled.length > 0}
       {#each disabled as { probe, source } (`${probe.id} ${source.name}`)}
-        <p>{strings.sourceProblem(source.name, strings.sourceStates[source.state], source.reason)}</p>
+        <p>{viewStrings.sourceProblem(source.name, viewStrings.sourceStates[source.state], source.reason)}</p>
       {/each}
     {:else if probes.length > 0 && hidden + session.hiddenCount === 0}
       <p>{viewStrings.emptyQuiet(name)}</p>

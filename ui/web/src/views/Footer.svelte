@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import { NO_PEERS } from "../model/peer-counts";
   import { groupProblems, sourceProblems } from "../model/sources";
   import type { Session } from "../session.svelte";
@@ -25,9 +25,10 @@
   const hosts = $derived(probes.length);
   const silent = $derived(peerCounts.suspect + peerCounts.gone);
   const status = $derived.by(() => {
-    if (link.status === "live") return session.socketsBlocked ? strings.liveWithoutSockets : strings.live;
-    if (link.status === "connecting") return strings.connecting;
-    return strings.retryIn(Math.max(0, Math.ceil((link.retryAtMs - nowMs) / 1000)));
+    if (link.status === "live")
+      return session.socketsBlocked ? viewStrings.liveWithoutSockets : viewStrings.live;
+    if (link.status === "connecting") return viewStrings.connecting;
+    return viewStrings.retryIn(Math.max(0, Math.ceil((link.retryAtMs - nowMs) / 1000)));
   });
 </script>
 
@@ -36,7 +37,7 @@
     ><span class="state-dot" aria-hidden="true"></span>{status}</span
   >
   {#if link.status === "lost"}
-    <button type="button" class="retry" onclick={() => session.retryNow()}>{strings.retryNow}</button>
+    <button type="button" class="retry" onclick={() => session.retryNow()}>{viewStrings.retryNow}</button>
   {/if}
   {#if session.state.probes}
     <button
@@ -45,45 +46,51 @@
       class="sources"
       aria-expanded={session.peersOpen}
       aria-controls={session.peersOpen ? "peers" : undefined}
-      title="{strings.peersHint} (p)"
+      title="{viewStrings.peersHint} (p)"
       onclick={() => session.setPeersOpen(!session.peersOpen)}
     >
       {#if silent > 0}
-        <span class="silent"><Icon name="warn" size={13} />{strings.hostsSilent(silent, hosts)}</span>
+        <span class="silent"><Icon name="warn" size={13} />{viewStrings.hostsSilent(silent, hosts)}</span>
       {:else}
-        {strings.hosts(hosts)}
+        {viewStrings.hosts(hosts)}
       {/if}
       {#if peer && peer.meshProblems > 0}<span class="limited"
-          >· {strings.meshProblems(peer.meshProblems)}</span
+          >· {viewStrings.meshProblems(peer.meshProblems)}</span
         >{/if}
-      {#if peer?.openMesh}<span>· {strings.openMesh}</span>{/if}
+      {#if peer?.openMesh}<span>· {viewStrings.openMesh}</span>{/if}
       <Icon name="chevron" size={12} />
     </button>
   {/if}
-  <span class="hidden-visually" role="status">{silent > 0 ? strings.hostsSilent(silent, hosts) : ""}</span>
+  <span class="hidden-visually" role="status">{silent > 0 ? viewStrings.hostsSilent(silent, hosts) : ""}</span
+  >
   {#if probes.length > 0}
     <button type="button" class="sources" popovertarget="sources">
-      {problems.length === 0 ? strings.sourcesOk : strings.problems(problems.length)}
+      {problems.length === 0 ? viewStrings.sourcesOk : viewStrings.problems(problems.length)}
       <Icon name="chevron" size={12} />
     </button>
   {/if}
   <span class="problems" class:none={problems.length === 0}>
     {#each groupProblems(problems).slice(0, SHOWN_MAX) as { source, hosts } (`${source.name} ${source.state} ${source.reason}`)}
-      {@const reason = strings.sourceProblem(source.name, strings.sourceStates[source.state], source.reason)}
-      <span class="problem" title="{reason} ({strings.list(hosts)})"
+      {@const reason = viewStrings.sourceProblem(
+        source.name,
+        viewStrings.sourceStates[source.state],
+        source.reason,
+      )}
+      <span class="problem" title="{reason} ({viewStrings.list(hosts)})"
         ><Icon name="warn" size={13} /><span>{reason}</span></span
       >
     {/each}
   </span>
   {#if peer}
-    <span class="peer">{strings.servedBy} <b>{peer.hostname}</b> {strings.version(peer.version)}</span>
+    <span class="peer">{viewStrings.servedBy} <b>{peer.hostname}</b> {viewStrings.version(peer.version)}</span
+    >
   {/if}
 </footer>
 
 <div
   id="sources"
   popover="auto"
-  aria-label={strings.sourcesTitle}
+  aria-label={viewStrings.sourcesTitle}
   ontoggle={({ newState }) => (areSourcesOpen = newState === "open")}
 >
   {#if areSourcesOpen}

@@ -6,7 +6,6 @@
   import { MapView, type MapElement } from "../scene/map";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
-  import MapTools from "./MapTools.svelte";
   import Outdated from "./Outdated.svelte";
 
   interface Props {
@@ -235,7 +234,11 @@
   {:else if !loaded && !stale}
     <p class="loading" role="status">{strings.loading}</p>
   {/if}
-  <MapTools {session} {map} {covered} {hasFocusBar} />
+  {#await import("./MapTools.svelte") then { default: MapTools }}
+    <MapTools {session} {map} {covered} {hasFocusBar} />
+  {:catch}
+    <Outdated />
+  {/await}
 </section>
 
 <style>

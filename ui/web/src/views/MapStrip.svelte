@@ -5,7 +5,7 @@
   import { watchMembers } from "../net/members";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
-  import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import Icon from "./Icon.svelte";
   import MetricsNotes from "./MetricsNotes.svelte";
 
@@ -67,7 +67,7 @@
 <div
   class="strip"
   role="group"
-  aria-label={strings.findings}
+  aria-label={viewStrings.findings}
   style:max-inline-size="calc(100% - {covered}px)"
 >
   {#each findings as finding (finding.kind)}
@@ -85,12 +85,12 @@
 <div class="strip" class:second={findings.length > 0} style:max-inline-size="calc(100% - {covered}px)">
   {#if outside > 0}
     <button type="button" class="hint" onclick={() => map?.viewpoint.fit()}
-      ><Icon name="fit" size={13} />{strings.outside(outside)}</button
+      ><Icon name="fit" size={13} />{viewStrings.outside(outside)}</button
     >
   {/if}
   {#if gain >= GAIN_HINT}
     <button type="button" class="hint" onclick={() => map?.tidy()}
-      ><Icon name="tidy" size={13} />{strings.tidyHint}</button
+      ><Icon name="tidy" size={13} />{viewStrings.tidyHint}</button
     >
   {/if}
   <MetricsNotes {session} {map} />

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
   import { LINE_MODES } from "../model/url";
@@ -18,7 +19,11 @@
   let tools = $state<HTMLElement>();
   /** Whether to show the choice of line modes. Without edge statistics all modes look the same. */
   const weighable = $derived(session.edgeStats.size > 0 || session.lines !== "plain");
-  const lines = LINE_MODES.map((value) => ({ value, label: strings.lines[value], title: strings.linesHint }));
+  const lines = LINE_MODES.map((value) => ({
+    value,
+    label: viewStrings.lines[value],
+    title: viewStrings.linesHint,
+  }));
   const hidden = $derived(session.topology?.filteredCount ?? 0);
 
   $effect(() => {
@@ -29,9 +34,9 @@
 <div class="bottom" style:visibility={hasFocusBar ? "hidden" : null}>
   {#if weighable}
     <div class="lines">
-      <span aria-hidden="true">{strings.linesLabel}</span>
+      <span aria-hidden="true">{viewStrings.linesLabel}</span>
       <SegmentedControl
-        label={strings.linesLabel}
+        label={viewStrings.linesLabel}
         choices={lines}
         chosen={[session.lines]}
         onchoose={(value) => session.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain")}
@@ -42,9 +47,10 @@
   <p class="counts">
     <span>{strings.nodeCount(session.nodes.size)}</span>
     <span>{strings.edgeCount(session.graph.edgeCount)}</span>
-    {#if hidden > 0}<span>{strings.hiddenCount(hidden)}</span>{/if}
-    {#if session.hiddenCount > 0}<span>{strings.hiddenBySearch(session.hiddenCount)}</span>{/if}
-    {#if session.state.leftOut.size > 0}<span class="warn">{strings.leftOut(session.state.leftOut.size)}</span
+    {#if hidden > 0}<span>{viewStrings.hiddenCount(hidden)}</span>{/if}
+    {#if session.hiddenCount > 0}<span>{viewStrings.hiddenBySearch(session.hiddenCount)}</span>{/if}
+    {#if session.state.leftOut.size > 0}<span class="warn"
+        >{viewStrings.leftOut(session.state.leftOut.size)}</span
       >{/if}
   </p>
 </div>
@@ -53,8 +59,8 @@
   <button
     type="button"
     class="icon-button"
-    aria-label={strings.zoomIn}
-    title="{strings.zoomIn} (+)"
+    aria-label={viewStrings.zoomIn}
+    title="{viewStrings.zoomIn} (+)"
     onclick={() => map?.viewpoint.zoomBy(1)}
   >
     <Icon name="plus" />
@@ -62,8 +68,8 @@
   <button
     type="button"
     class="icon-button"
-    aria-label={strings.zoomOut}
-    title="{strings.zoomOut} (−)"
+    aria-label={viewStrings.zoomOut}
+    title="{viewStrings.zoomOut} (−)"
     onclick={() => map?.viewpoint.zoomBy(-1)}
   >
     <Icon name="minus" />
@@ -71,8 +77,8 @@
   <button
     type="button"
     class="icon-button"
-    aria-label={strings.fit}
-    title="{strings.fit} (f)"
+    aria-label={viewStrings.fit}
+    title="{viewStrings.fit} (f)"
     onclick={() => map?.viewpoint.fit()}
   >
     <Icon name="fit" />
@@ -80,8 +86,8 @@
   <button
     type="button"
     class="icon-button"
-    aria-label={strings.tidy}
-    title="{strings.tidy} (t)"
+    aria-label={viewStrings.tidy}
+    title="{viewStrings.tidy} (t)"
     onclick={() => map?.tidy()}
   >
     <Icon name="tidy" />

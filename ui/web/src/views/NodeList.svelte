@@ -1,6 +1,5 @@
 <script lang="ts">
   import { untrack } from "svelte";
-  import { strings } from "../strings";
   import type { Point } from "../layout/geometry";
   import { listedNodes } from "../model/graph";
   import { statusOf } from "../model/status";
@@ -83,7 +82,7 @@
     return viewStrings.nodeName(
       node.label,
       node.labelMinor,
-      [stateText, ...node.troubles, strings.silentFor(age)].filter((part) => part !== "").join(", "),
+      [stateText, ...node.troubles, viewStrings.silentFor(age)].filter((part) => part !== "").join(", "),
       kind,
       clients.length,
       servers.length,

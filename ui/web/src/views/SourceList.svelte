@@ -2,13 +2,12 @@
   import { formatPercent } from "../model/format";
   import type { Probe } from "../model/protocol";
   import { isDisabled } from "../model/sources";
-  import { strings } from "../strings";
   import { viewStrings } from "./strings";
 
   let { probes }: { probes: readonly Probe[] } = $props();
 </script>
 
-<h2>{strings.sourcesTitle}</h2>
+<h2>{viewStrings.sourcesTitle}</h2>
 {#each probes as probe (probe.id)}
   <h3>{probe.hostname} <span>{probe.version}</span></h3>
   <ul>
@@ -17,7 +16,7 @@
         <span class="state-dot {source.state}" aria-hidden="true"></span>
         <b>{source.name}</b>
         <span class="state"
-          >{strings.sourceStates[source.state]}{source.mode === "" ? "" : `, ${source.mode}`}</span
+          >{viewStrings.sourceStates[source.state]}{source.mode === "" ? "" : `, ${source.mode}`}</span
         >
         <span class="cost">
           {#if source.lost > 0}<span class="lost">{viewStrings.sourceLost(source.lost)}</span>{/if}

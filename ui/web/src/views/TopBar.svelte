@@ -3,7 +3,6 @@
   import type { Account } from "../account.svelte";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
-  import AccountMenu from "./AccountMenu.svelte";
   import Icon from "./Icon.svelte";
   import SearchBox from "./SearchBox.svelte";
 
@@ -44,7 +43,9 @@
   </nav>
   {#if !account.isShutOut}<SearchBox {session} />{/if}
   <div class="tools">
-    <AccountMenu {account} />
+    {#await import("./AccountMenu.svelte") then { default: AccountMenu }}
+      <AccountMenu {account} />
+    {/await}
     <button
       type="button"
       class="icon-button"
