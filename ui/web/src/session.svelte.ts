@@ -13,6 +13,7 @@ import {
   type Options,
 } from "./net/api";
 import { LiveStream } from "./net/live";
+import type { ChangeMarks } from "./model/change-marks";
 import type { Grouping } from "./model/grouping";
 import { LiveNodes } from "./model/live";
 import { EMPTY_MODEL, nextModel } from "./model/map-model";
@@ -116,6 +117,12 @@ export class Session {
   readonly edgeStats = $derived(this.shown.edgeStats);
   /** The statistics of the edges on the map. */
   readonly mapEdgeStats = $derived(this.model.mapEdgeStats);
+  /** The differences between two compared moments, by the ids of `allNodes`. */
+  changeMarks = $state.raw<ChangeMarks | null>(null);
+  /** The recent changes and the missing edges of the live map. */
+  liveMarks = $state.raw<ChangeMarks | null>(null);
+  /** The marks that the map shows. */
+  readonly marks = $derived(this.changeMarks ?? this.liveMarks);
   readonly peersOpen = $derived(this.state.view.panel === "peers");
   private readonly liveAddress = $derived(
     this.state.view.topologyId === ""

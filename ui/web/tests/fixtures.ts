@@ -1,4 +1,6 @@
 /** Builds nodes for tests. Each test only specifies the fields that it needs. */
+import { edgeKey } from "../src/layout/geometry";
+import type { ChangeMark, ChangeMarks } from "../src/model/change-marks";
 import { Graph } from "../src/model/graph";
 import { parseNode, type NodeSummary } from "../src/model/protocol";
 import type { Steps } from "../src/model/steps";
@@ -18,6 +20,18 @@ export function chain(text: string): NodeSummary[] {
     if (to && !targets.has(to)) targets.set(to, []);
   }
   return [...targets].map(([id, adjacency]) => node(id, { adjacency }));
+}
+
+/** Builds marks from a text: `marksOf("a:new a>b:missing")`. */
+export function marksOf(text: string): ChangeMarks {
+  const marks = { nodes: new Map<string, ChangeMark>(), edges: new Map<string, ChangeMark>() };
+  for (const term of text.split(" ").filter((term) => term !== "")) {
+    const [ends = "", mark] = term.split(":");
+    const [from = "", to] = ends.split(">");
+    if (to === undefined) marks.nodes.set(from, mark as ChangeMark);
+    else marks.edges.set(edgeKey(from, to), mark as ChangeMark);
+  }
+  return marks;
 }
 
 export function byId(nodes: readonly NodeSummary[]): Map<string, NodeSummary> {

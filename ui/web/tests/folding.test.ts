@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
 import { titleOf } from "../src/layout/boxes";
 import { edgeKey } from "../src/layout/geometry";
+import { foldMarks } from "../src/model/change-marks";
 import { fold, foldStats, MapNodes, type Folding, newOnMap, NOTHING_SHOWN } from "../src/model/folding";
 import { groupingChoices, groupOf } from "../src/model/grouping";
 import type { NodeSummary } from "../src/model/protocol";
-import { byId, node, finish, graphOf } from "./fixtures";
+import { byId, marksOf, node, finish, graphOf } from "./fixtures";
 
 /**
  * Builds containers from a text: `shop-api-1:node>shop-db-1` is a container of the image `node` that connects to `shop-db-1`. The
@@ -206,4 +207,26 @@ test("the tag of a node is its host, or its project if the boxes are hosts", () 
     [...finish(fold(nodes, graphOf(nodes), grouping)).shown.values()].map(({ tag }) => tag);
   expect(tags("project")).toEqual(["osaka +1", "tokyo", ""]);
   expect(tags("host")).toEqual(["a", "a", "a", "b"]);
+});
+
+test("a stack and its edges inherit the marks of their members", () => {
+  const nodes = containers("a-w-1:py>a-db a-w-2:py>a-db a-db:pg");
+  const folding = folded(nodes);
+  const stack = folding.standIns.get("a-w-1") ?? "";
+  const cases: [string, string | undefined, string | undefined][] = [
+    // marks of the members, mark of the stack, mark of its edge
+    ["a-db:new unknown:new unknown>a-db:new", undefined, undefined],
+    ["a-w-1:new a-w-2:new a-w-1>a-db:new a-w-2>a-db:new", "new", "new"],
+    ["a-w-2:gone a-w-2>a-db:gone", "changed", "changed"],
+    ["a-w-1:new a-w-2:gone a-w-1>a-db:new a-w-2>a-db:gone", "changed", "changed"],
+    ["a-w-1>a-db:missing", undefined, "missing"],
+    ["a-w-1>a-db:missing a-w-2>a-db:new", undefined, "missing"],
+  ];
+  for (const [text, ofStack, ofEdge] of cases) {
+    const marks = finish(foldMarks(marksOf(text), folding, graphOf(nodes)));
+    expect([marks.nodes.get(stack), marks.edges.get(edgeKey(stack, "a-db"))], text).toEqual([
+      ofStack,
+      ofEdge,
+    ]);
+  }
 });

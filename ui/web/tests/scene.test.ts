@@ -7,6 +7,7 @@ import { GroupColours, PALETTES } from "../src/scene/palette";
 import { glyphOf } from "../src/scene/glyphs";
 import { weightOfStyle } from "../src/scene/edge-style";
 import { buildDrawList, isDrawn } from "../src/scene/draw-list";
+import { changeLayer, markedEdges } from "../src/scene/change-layer";
 import { NO_FOCUS } from "../src/scene/focus";
 import { Scene } from "../src/scene/scene";
 import { outlineOf } from "../src/scene/shapes";
@@ -14,7 +15,7 @@ import { cameraAt, spotOf } from "../src/scene/spot";
 import { shapePath } from "../src/scene/svg";
 import { listedNodes } from "../src/model/graph";
 import { fillLevels, metricChoices } from "../src/model/metrics";
-import { byId, chain, node, finish, graphOf } from "./fixtures";
+import { byId, chain, marksOf, node, finish, graphOf } from "./fixtures";
 
 const VIEWPORT: Viewport = { width: 1000, height: 600, covered: 200 };
 
@@ -112,6 +113,32 @@ const unboxed = (id: string) => ({ id, box: "", width: 100 });
 function replyWith(xy: Float64Array): LayoutReply {
   return { layout: "t", xy, areas: [], curves: [], isDraft: false, fresh: true, gain: 1 };
 }
+
+test("a marked edge is drawn once, also if the graph does not have it", () => {
+  const scene = sceneOf("a>b b>c");
+  const marks = marksOf("a>b:new c>a:missing c>unknown:missing");
+  scene.setChanges(changeLayer(marks));
+  const marked = markedEdges(scene, marks);
+  expect(marked.map(({ from, to, mark }) => `${from.id}>${to.id}:${mark}`)).toEqual([
+    "a>b:new",
+    "c>a:missing",
+  ]);
+  expect(marked[0]?.curve, "an edge of the graph keeps its curve").toBe(scene.edges[0]?.curve);
+  scene.reducedMotion = true;
+  scene.tick(0);
+  const { edges } = buildDrawList(scene, { x: 150, y: 140, zoom: 1 }, VIEWPORT);
+  expect(edges.flatMap((group) => group.edges.map(({ key }) => key))).toEqual([edgeKey("b", "c")]);
+});
+
+test("a node that is gone is pale until the marks are removed", () => {
+  const scene = sceneOf("a>b");
+  const pale = (): string[] =>
+    [...scene.items.values()].filter(({ shadeTo }) => shadeTo < 1).map(({ id }) => id);
+  scene.setChanges(changeLayer(marksOf("a:gone b:new")));
+  expect(pale()).toEqual(["a"]);
+  scene.setChanges(null);
+  expect(pale()).toEqual([]);
+});
 
 test("a focused node and its neighbours are highlighted", () => {
   const scene = sceneOf("a>b b>c c>d");

@@ -96,20 +96,25 @@ export function buildDrawList(scene: Scene, camera: Camera, viewport: Viewport):
   );
   const ordinary = new Groups();
   const highlighted = new Groups();
+  const marked = new Groups();
   const staleEdges: SceneEdge[] = [];
   const fadedEdges: SceneEdge[] = [];
   for (const edge of scene.edges) {
     const { box } = edge;
     if (box.left > right || box.right < left || box.top > bottom || box.bottom < top) continue;
     if (edge.from.presence <= 0 || edge.to.presence <= 0) continue;
-    if (scene.isHighlighted(edge)) highlighted.add(edge, edge.style);
+    // The layer of the changes draws the edges that have a mark.
+    if (!isClosed && scene.changes?.edges.has(edge.key)) marked.add(edge, edge.style);
+    else if (scene.isHighlighted(edge)) highlighted.add(edge, edge.style);
     else if (isClosed ? edge.bundle.length === 0 : !isDrawn(edge, radius)) continue;
     else if (edge.from.shade < 0.99 || edge.to.shade < 0.99) fadedEdges.push(edge);
     else if (edge.from.status.stale ?? edge.to.status.stale) staleEdges.push(edge);
     else ordinary.add(edge, isClosed ? edge.bundleStyle : edge.style);
   }
   const drawn = ordinary.size + staleEdges.length + fadedEdges.length;
-  const withPorts = isSparse ? [] : [...(radius >= PORT_RADIUS ? ordinary.all : []), ...highlighted.all];
+  const withPorts = isSparse
+    ? []
+    : [...(radius >= PORT_RADIUS ? [...ordinary.all, ...marked.all] : []), ...highlighted.all];
   return {
     detail:
       radius < DOT_RADIUS ? "dots" : nodes.length > SHAPES_MAX || radius < OPEN_RADIUS ? "sprites" : "shapes",

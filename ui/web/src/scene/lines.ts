@@ -13,12 +13,15 @@ const FADING_SHARE = 0.4;
 /** If more edges than this are highlighted, they are drawn as hairlines without arrows. */
 const HIGHLIGHTED_WIDE_MAX = 300;
 
+type Curved = Pick<SceneEdge, "curve">;
+
 /** How a group of edges is drawn. */
 interface Pen {
   colour: string;
   alpha: number;
   width: number;
-  isDashed?: boolean;
+  /** Lengths of the dashes and the gaps between them, in pixels. */
+  dashes?: number[];
   arrows: "none" | "filled" | "open";
 }
 
@@ -31,17 +34,21 @@ export function drawLines(frame: Frame): void {
     arrows: frame.arrows ? "filled" : "none",
   };
   const faded = frame.fadedEdges.reduce((least, { from, to }) => Math.min(least, from.shade, to.shade), 1);
-  draw(frame, frame.fadedEdges, { ...plain, alpha: plain.alpha * faded, arrows: "none" });
-  for (const { style, edges } of frame.edges) draw(frame, edges, penOf(frame, style, plain));
+  drawCurves(frame, frame.fadedEdges, { ...plain, alpha: plain.alpha * faded, arrows: "none" });
+  for (const { style, edges } of frame.edges) drawCurves(frame, edges, penOf(frame, style, plain));
   // Dashed lines are as slow as wide ones, so they are only used if there are few edges.
-  draw(frame, frame.staleEdges, { ...plain, alpha: plain.alpha * 0.7, isDashed: frame.wideEdges });
+  drawCurves(frame, frame.staleEdges, {
+    ...plain,
+    alpha: plain.alpha * 0.7,
+    dashes: frame.wideEdges ? [4, 4] : [],
+  });
 }
 
 export function drawHighlightedLines(frame: Frame): void {
   const isFew =
     frame.highlightedEdges.reduce((sum, { edges }) => sum + edges.length, 0) <= HIGHLIGHTED_WIDE_MAX;
   for (const { style, edges } of frame.highlightedEdges) {
-    draw(frame, edges, {
+    drawCurves(frame, edges, {
       colour: frame.palette.accent,
       alpha: isFew ? 1 : 0.6,
       width: isFew ? Math.max(1.6, widthOf(weightOfStyle(style), frame.zoom)) : HAIRLINE,
@@ -60,13 +67,13 @@ function penOf({ palette, thickFrom, zoom }: Frame, style: EdgeStyle, { alpha, w
   };
 }
 
-function draw(frame: Frame, edges: readonly SceneEdge[], pen: Pen): void {
+export function drawCurves(frame: Frame, edges: readonly Curved[], pen: Pen): void {
   const { ctx } = frame;
   ctx.globalAlpha = pen.alpha;
   ctx.strokeStyle = ctx.fillStyle = pen.colour;
   ctx.lineWidth = pen.width;
   ctx.lineCap = "butt";
-  ctx.setLineDash(pen.isDashed ? [4, 4] : []);
+  ctx.setLineDash(pen.dashes ?? []);
   strokeCurves(frame, edges);
   ctx.setLineDash([]);
   ctx.lineWidth = Math.max(1.2, Math.min(2.5, pen.width));
@@ -74,7 +81,7 @@ function draw(frame: Frame, edges: readonly SceneEdge[], pen: Pen): void {
   ctx.globalAlpha = 1;
 }
 
-function strokeCurves({ ctx, zoom, onScreen }: Frame, edges: readonly SceneEdge[]): void {
+function strokeCurves({ ctx, zoom, onScreen }: Frame, edges: readonly Curved[]): void {
   const origin = onScreen({ x: 0, y: 0 });
   ctx.beginPath();
   for (const { curve } of edges) {
@@ -88,7 +95,7 @@ function strokeCurves({ ctx, zoom, onScreen }: Frame, edges: readonly SceneEdge[
 }
 
 /** An open arrow is made of two lines. It marks an edge that only one end reports. */
-function drawArrow({ ctx, zoom, onScreen }: Frame, { curve }: SceneEdge, { width, arrows }: Pen): void {
+function drawArrow({ ctx, zoom, onScreen }: Frame, { curve }: Curved, { width, arrows }: Pen): void {
   const length = (5.5 + width) * Math.min(1.3, Math.max(0.7, zoom));
   const tip = onScreen({ x: curve.at(-2) ?? 0, y: curve.at(-1) ?? 0 });
   const { x, y } = endDirection(curve);

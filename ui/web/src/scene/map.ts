@@ -18,6 +18,7 @@ import { TITLE_HEIGHT } from "./areas";
 import { Arrivals } from "./arrivals";
 import type { SceneEdge, SceneNode } from "./elements";
 import type { Focus } from "./focus";
+import type { ChangeLayer } from "./frame";
 import { Sprites } from "./nodes";
 import { paint } from "./paint";
 import { PALETTES, type ThemeName } from "./palette";
@@ -169,6 +170,12 @@ export class MapView {
   /** Changes how edges look. Nothing moves. */
   setEdgeStats(edgeStats: StatsByEdge, lines: LineMode): void {
     this.jobs.add(this.styleEdges(edgeStats, lines));
+  }
+
+  /** Changes the marks of nodes and edges. Nothing moves. */
+  setChanges(changes: ChangeLayer | null): void {
+    this.scene.setChanges(changes);
+    this.draw();
   }
 
   setFocus(focus: Focus): void {

@@ -17,7 +17,8 @@ export function drawMarks(frame: Frame): void {
     const corner = (side: number): Point => ({ x: x + side * radius, y: y - radius * 0.75 });
     ctx.globalAlpha = item.shade * item.presence;
     if (item.status.isInTrouble) drawBadge(frame, corner(-0.85), "!", palette.danger);
-    else if (item.newSinceMs !== null) drawBadge(frame, corner(-0.8), "", palette.accent);
+    else if (item.newSinceMs !== null && !scene.changes?.nodes.has(item.id))
+      drawBadge(frame, corner(-0.8), "", palette.accent);
     if (isClosed || detail === "dots") continue;
     const beyond = scene.emphasis.beyond.get(item.id);
     if (beyond) drawBadge(frame, { x: x + radius + 5, y: y + radius * 0.6 }, `+${beyond}`, palette.muted);

@@ -21,11 +21,13 @@ export function paint(frame: Frame, sprites: Sprites): void {
   ctx.fillRect(0, 0, ctx.canvas.width / ratio, ctx.canvas.height / ratio);
   for (const draw of frame.isClosed ? [drawLines, drawAreas] : [drawAreas, drawLines]) draw(frame);
   drawHighlightedLines(frame);
+  frame.scene.changes?.drawEdges(frame);
   if (frame.detail === "dots") drawDots(frame);
   else drawNodes(frame, sprites);
   drawRings(frame);
   drawLabels(frame, layoutLabels(frame, drawTitles(frame)));
   drawMarks(frame);
+  frame.scene.changes?.drawNodes(frame);
 }
 
 function shadeOf({ isClosed, scene }: Frame, item: SceneNode): number {

@@ -21,8 +21,11 @@ export interface Palette {
   accent: string;
   /** Ring around nodes that match the search. */
   found: string;
-  /** Nodes in trouble. Nothing else on the map is red. */
+  /** Nodes in trouble, and what is gone or missing. Nothing else on the map is red. */
   danger: string;
+  /** Marks of new and of changed nodes and edges. */
+  added: string;
+  changed: string;
   /** Nodes that are not part of the topology, for example the Internet. */
   neutral: string;
   /**
@@ -47,6 +50,8 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     accent: "#3d50df",
     found: "#a21caf",
     danger: "#c4261d",
+    added: "#1a7f4b",
+    changed: "#b45f06",
     neutral: "#737b8f",
     groups: ["#3d50df", "#0a7f8f", "#8a2fb0", "#3f7d1f", "#0a78d1", "#52658a"],
     tint: 0.1,
@@ -63,6 +68,8 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     accent: "#8ea2ff",
     found: "#f0abfc",
     danger: "#ff8a80",
+    added: "#4cc38a",
+    changed: "#f5b454",
     neutral: "#8a94a9",
     groups: ["#8ea2ff", "#3ecfc0", "#c99bf5", "#8fcf7a", "#5fb8ff", "#a9b8d9"],
     tint: 0.18,

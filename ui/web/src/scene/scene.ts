@@ -26,6 +26,7 @@ import type { LineMode } from "../model/url";
 import { PLAIN_STYLE, styleOf, styleOfBundle } from "./edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
 import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
+import type { ChangeLayer } from "./frame";
 import { GroupColours, PALETTES } from "./palette";
 import { outlineOf } from "./shapes";
 
@@ -41,6 +42,9 @@ const NEW_MS = 60_000;
 const SAMPLE_MS = 5000;
 const SAMPLES_MAX = 24;
 
+/** Opacity of nodes with the mark `gone`. */
+const GONE_SHADE = 0.5;
+
 const CELL = 160;
 
 export class Scene {
@@ -53,6 +57,7 @@ export class Scene {
   hoverEdge: SceneEdge | null = null;
   selectedEdge: SceneEdge | null = null;
   reducedMotion = false;
+  changes: ChangeLayer | null = null;
   /** Nodes that get a mark when they are placed, because they are new. */
   newIds: ReadonlySet<string> = new Set();
   /** The node that the user has dragged, until a layout knows its new place. Other layouts do not move it. */
@@ -239,9 +244,15 @@ export class Scene {
     this.ranking = {};
     this.isFading = true;
     for (const item of this.items.values()) {
-      item.shadeTo = this.emphasis.nodes.has(item.id) ? 1 : this.emphasis.othersShade;
+      const shade = this.emphasis.nodes.has(item.id) ? 1 : this.emphasis.othersShade;
+      item.shadeTo = Math.min(shade, this.changes?.nodes.get(item.id) === "gone" ? GONE_SHADE : 1);
       if (this.reducedMotion) item.shade = item.shadeTo;
     }
+  }
+
+  setChanges(changes: ChangeLayer | null): void {
+    this.changes = changes;
+    this.setFocus(this.focus);
   }
 
   isHighlighted(edge: SceneEdge): boolean {
@@ -262,7 +273,7 @@ export class Scene {
     const rankOf = ({ id, status }: SceneNode): number => {
       if (id === (hover ?? keyboard)) return 4;
       if (id === selected) return 3;
-      return this.emphasis.nodes.has(id) ? 2 : Number(status.isInTrouble);
+      return this.emphasis.nodes.has(id) ? 2 : Number(status.isInTrouble || !!this.changes?.nodes.has(id));
     };
     return (this.ranking[which] ??= [...this.items.values()]
       .filter((item) => which === "all" || !item.area || this.standsOut(item))

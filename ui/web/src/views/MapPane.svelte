@@ -191,6 +191,13 @@
       <Outdated />
     {/await}
   {/if}
+  {#if map && session.marks}
+    {#await import("./MapChanges.svelte") then { default: MapChanges }}
+      <MapChanges {session} {map} marks={session.marks} />
+    {:catch}
+      <Outdated />
+    {/await}
+  {/if}
   {#if hasFocusBar}
     {#await import("./FocusBar.svelte") then { default: FocusBar }}
       <FocusBar {session} {covered} />

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
-  import type { Point } from "../layout/geometry";
+  import { edgeKey, type Point } from "../layout/geometry";
+  import type { ChangeMark } from "../model/change-marks";
   import { listedNodes } from "../model/graph";
   import { statusOf } from "../model/status";
   import type { NodeSummary } from "../model/protocol";
@@ -34,7 +35,8 @@
     id: string;
     label: string;
     name: string;
-    servers: { id: string; label: string }[];
+    mark: ChangeMark | undefined;
+    servers: { id: string; label: string; mark: ChangeMark | undefined }[];
     place: Point | undefined;
   }
 
@@ -67,11 +69,27 @@
 
   /** Empty if the node has left the map. */
   function rowOf(id: string): Row[] {
-    const { nodes, graph } = session;
+    const { nodes, graph, marks } = session;
     const node = nodes.get(id);
     if (!node) return [];
-    const servers = graph.of(id).servers.map((id) => ({ id, label: nodes.get(id)?.label ?? id }));
-    return [{ id, label: node.label, name: name(node), servers, place: places.get(session.standInOf(id)) }];
+    const servers = graph
+      .of(id)
+      .servers.map((server) => ({
+        id: server,
+        label: nodes.get(server)?.label ?? server,
+        mark: marks?.edges.get(edgeKey(id, server)),
+      }));
+    const mark = marks?.nodes.get(id);
+    return [
+      {
+        id,
+        label: node.label,
+        name: name(node) + viewStrings.marked(mark),
+        mark,
+        servers,
+        place: places.get(session.standInOf(id)),
+      },
+    ];
   }
 
   function name(node: NodeSummary): string {
@@ -93,9 +111,9 @@
 <!-- The content of the canvas for keyboards and screen readers. Each button is a node on the map. -->
 <div class="hidden-visually">
   <ul aria-label={viewStrings.nodeList} role="list">
-    {#each rows as { id, label, name, servers, place } (id)}
+    {#each rows as { id, label, name, mark, servers, place } (id)}
       {@const edgesId = `edges-${encodeURIComponent(id)}`}
-      <li data-node={id} data-label={label} data-x={place?.x} data-y={place?.y}>
+      <li data-node={id} data-label={label} data-mark={mark} data-x={place?.x} data-y={place?.y}>
         <button
           type="button"
           aria-pressed={id === session.selected}
@@ -108,7 +126,9 @@
           <span id={edgesId}
             >{viewStrings.connectsTo}
             {#each servers as server, j (server.id)}{#if j > 0},
-              {/if}<span data-server={server.id}>{server.label}</span>{/each}</span
+              {/if}<span data-server={server.id} data-mark={server.mark}
+                >{server.label}{viewStrings.marked(server.mark)}</span
+              >{/each}</span
           >
         {/if}
       </li>

@@ -82,6 +82,8 @@ export const viewStrings = {
     [label, minor, state, kind, plural(clients, "client", "clients"), plural(servers, "server", "servers")]
       .filter((part) => part !== "")
       .join(", "),
+  /** Follows the name of a node or an edge that has the mark of a change. */
+  marked: (mark: string | undefined): string => (mark === undefined ? "" : ` (${mark})`),
   connectsTo: "connects to",
   uncontained: "processes outside containers",
   kinds: {

@@ -1,0 +1,174 @@
+/**
+ * Draws what is new, gone, changed or missing. Each mark has its own colour, shape and symbol, so that colour-blind people can
+ * distinguish them. The page loads this file when it has the first marks.
+ */
+import { boundsOf, directCurve, loopCurve, sample } from "../layout/curve";
+import type { Point } from "../layout/geometry";
+import { endsOf, type ChangeMark, type ChangeMarks } from "../model/change-marks";
+import type { SceneEdge, SceneNode } from "./elements";
+import type { ChangeLayer, Frame } from "./frame";
+import { drawCurves } from "./lines";
+import type { Palette } from "./palette";
+import type { Scene } from "./scene";
+import { trace } from "./shapes";
+
+/** An edge with a mark. It need not be an edge of the scene. */
+export type MarkedEdge = Pick<SceneEdge, "from" | "to" | "curve" | "box"> & { mark: ChangeMark };
+
+/** If more nodes or edges with marks are visible, they are drawn as dots and hairlines. More symbols would be too slow. */
+const DETAILED_MAX = 200;
+
+/** Half the width of a symbol, in pixels. */
+const SYMBOL_PX = 7;
+
+/** Opacity of the marked edges outside the focus. */
+const PALE_ALPHA = 0.3;
+
+const LINES: Readonly<Record<ChangeMark, { alpha: number; width: number; dashes: number[] }>> = {
+  new: { alpha: 1, width: 2, dashes: [] },
+  changed: { alpha: 1, width: 2, dashes: [] },
+  gone: { alpha: 0.55, width: 1.6, dashes: [2, 3] },
+  missing: { alpha: 1, width: 2, dashes: [7, 5] },
+};
+const MARKS = Object.keys(LINES) as ChangeMark[];
+
+/** The ids in `marks` are those of the nodes on the map: see `foldMarks`. */
+export function changeLayer(marks: ChangeMarks): ChangeLayer {
+  return {
+    ...marks,
+    drawEdges: (frame) => drawEdges(frame, visibleEdges(frame, marks)),
+    drawNodes: (frame) => drawNodes(frame, marks),
+  };
+}
+
+/** The marked edges whose ends are on the map. An edge that the layout does not know is a direct curve. */
+export function markedEdges(scene: Scene, marks: ChangeMarks): MarkedEdge[] {
+  const known = routedEdges(scene.edges, marks);
+  return [...marks.edges].flatMap(([key, mark]) => {
+    const edge = known.get(key);
+    const [from, to] = edge ? [edge.from, edge.to] : endsOf(key).map((id) => scene.items.get(id));
+    if (!from || !to || from.gone || to.gone) return [];
+    const curve = edge?.curve ?? (from === to ? loopCurve(from) : directCurve(from, to));
+    return [{ from, to, curve, box: edge?.box ?? boundsOf(curve), mark }];
+  });
+}
+
+/** The last result of {@link routedEdges} for each layout. Without it, each frame would visit all edges. */
+const routed = new WeakMap<readonly SceneEdge[], { marks: ChangeMarks; edges: Map<string, SceneEdge> }>();
+
+/** The edges of a layout that have a mark, by their key. */
+function routedEdges(all: readonly SceneEdge[], marks: ChangeMarks): ReadonlyMap<string, SceneEdge> {
+  const last = routed.get(all);
+  if (last?.marks === marks) return last.edges;
+  const edges = new Map(all.filter(({ key }) => marks.edges.has(key)).map((edge) => [edge.key, edge]));
+  routed.set(all, { marks, edges });
+  return edges;
+}
+
+function visibleEdges(frame: Frame, marks: ChangeMarks): MarkedEdge[] {
+  return markedEdges(frame.scene, marks).filter(({ box }) =>
+    isVisible(frame, { x: box.left, y: box.top }, { x: box.right, y: box.bottom }),
+  );
+}
+
+/** Whether the screen shows a part of the rectangle between two map positions. */
+function isVisible({ ctx, ratio, radius, onScreen }: Frame, topLeft: Point, bottomRight: Point): boolean {
+  const [low, high] = [onScreen(topLeft), onScreen(bottomRight)];
+  const margin = radius + 2 * SYMBOL_PX;
+  const [width, height] = [ctx.canvas.width / ratio, ctx.canvas.height / ratio];
+  return Math.min(high.x, high.y, width - low.x, height - low.y) > -margin;
+}
+
+function drawEdges(frame: Frame, edges: readonly MarkedEdge[]): void {
+  const isDetailed = edges.length <= DETAILED_MAX;
+  const { nodes: inFocus } = frame.scene.emphasis;
+  // A missing edge leads to no neighbour, so one end in the focus is enough.
+  const isPale = ({ from, to }: MarkedEdge): boolean =>
+    inFocus.size > 0 && !inFocus.has(from.id) && !inFocus.has(to.id);
+  for (const mark of MARKS) {
+    for (const pale of [true, false]) {
+      const same = edges.filter((edge) => edge.mark === mark && isPale(edge) === pale);
+      const { alpha, width, dashes } = LINES[mark];
+      drawCurves(frame, same, {
+        colour: colourOf(mark, frame.palette),
+        alpha: pale ? PALE_ALPHA * alpha : alpha,
+        width: isDetailed ? width : 1,
+        dashes: isDetailed ? dashes : [],
+        arrows: isDetailed && frame.detail !== "dots" ? "filled" : "none",
+      });
+    }
+  }
+  if (!isDetailed || frame.isSparse) return;
+  for (const edge of edges) {
+    if (!isPale(edge)) drawSymbol(frame, edge.mark, frame.onScreen(middleOf(edge.curve)), 0.85 * SYMBOL_PX);
+  }
+}
+
+function middleOf(curve: Float64Array): Point {
+  const points = sample(curve, 2);
+  return points[points.length >> 1] ?? { x: 0, y: 0 };
+}
+
+/** Also nodes in closed boxes get their marks, so that the user sees where something has changed. */
+function drawNodes(frame: Frame, marks: ChangeMarks): void {
+  const { ctx, scene, palette, radius } = frame;
+  const visible = [...marks.nodes].flatMap(([id, mark]) => {
+    const item = scene.items.get(id);
+    return item && !item.gone && isVisible(frame, item, item) ? [{ item, mark }] : [];
+  });
+  for (const { item, mark } of visible) {
+    const at = frame.onScreen(item);
+    const isPale = scene.emphasis.nodes.size > 0 && !scene.emphasis.nodes.has(item.id);
+    ctx.globalAlpha = item.presence * (isPale ? PALE_ALPHA : 1);
+    if (visible.length > DETAILED_MAX) {
+      ctx.fillStyle = colourOf(mark, palette);
+      ctx.fillRect(Math.round(at.x - 0.8 * radius) - 2, Math.round(at.y - 0.8 * radius) - 2, 5, 5);
+    } else if (frame.detail === "dots") drawSymbol(frame, mark, at, 0.7 * SYMBOL_PX);
+    else drawOnShape(frame, item, mark, at);
+  }
+  ctx.globalAlpha = 1;
+}
+
+/** A glow around the shape, and the symbol at its upper left. A node in trouble has its badge there, so the symbol is below it. */
+function drawOnShape(frame: Frame, item: SceneNode, mark: ChangeMark, { x, y }: Point): void {
+  const { ctx, radius } = frame;
+  const alpha = ctx.globalAlpha;
+  ctx.globalAlpha = alpha * 0.3;
+  ctx.strokeStyle = colourOf(mark, frame.palette);
+  ctx.lineWidth = 4;
+  ctx.beginPath();
+  trace(ctx, item.outline.shape, x, y - (item.status.stack ? radius * 0.15 : 0), radius + 4);
+  ctx.stroke();
+  ctx.globalAlpha = alpha;
+  const at = { x: x - 0.85 * radius, y: y - 0.75 * radius + (item.status.isInTrouble ? 2 * SYMBOL_PX : 0) };
+  drawSymbol(frame, mark, at, Math.min(SYMBOL_PX, Math.max(5, 0.55 * radius)));
+}
+
+/** A plus in a circle, a minus in a square, a wave in a diamond, or a cross in a square. `size` is half the width. */
+function drawSymbol({ ctx, palette }: Frame, mark: ChangeMark, { x, y }: Point, size: number): void {
+  const path = (...points: number[]): void => {
+    for (let i = 0; i + 1 < points.length; i += 2)
+      ctx[i === 0 ? "moveTo" : "lineTo"](x + size * (points[i] ?? 0), y + size * (points[i + 1] ?? 0));
+  };
+  ctx.lineCap = ctx.lineJoin = "round";
+  ctx.beginPath();
+  if (mark === "new") ctx.arc(x, y, size, 0, 2 * Math.PI);
+  else if (mark === "changed") path(0, -1.25, 1.25, 0, 0, 1.25, -1.25, 0, 0, -1.25);
+  else ctx.roundRect(x - 0.9 * size, y - 0.9 * size, 1.8 * size, 1.8 * size, 0.3 * size);
+  ctx.strokeStyle = palette.surface;
+  ctx.lineWidth = 2.5;
+  ctx.stroke();
+  ctx.fillStyle = colourOf(mark, palette);
+  ctx.fill();
+  ctx.beginPath();
+  if (mark === "new" || mark === "gone") path(-0.5, 0, 0.5, 0);
+  if (mark === "new") path(0, -0.5, 0, 0.5);
+  if (mark === "changed") path(-0.55, 0.15, -0.2, -0.2, 0.2, 0.2, 0.55, -0.15);
+  if (mark === "missing") for (const side of [-0.38, 0.38]) path(side, -0.38, -side, 0.38);
+  ctx.lineWidth = 1.5;
+  ctx.stroke();
+}
+
+function colourOf(mark: ChangeMark, palette: Palette): string {
+  return mark === "new" ? palette.added : mark === "changed" ? palette.changed : palette.danger;
+}
