@@ -672,7 +672,7 @@ impl RemoteName {
     }
 
     /// The names that the network namespace `netns` received in DNS answers.
-    pub(crate) fn received_by(&self, netns: Netns) -> impl Iterator<Item = &str> {
+    pub fn received_by(&self, netns: Netns) -> impl Iterator<Item = &str> {
         let received = self.names.iter().enumerate().filter(move |(index, _)| {
             self.receivers.is_empty()
                 || self.receivers.get(*index).is_some_and(|namespaces| namespaces.contains(&netns))

@@ -63,6 +63,7 @@ pub mod services;
 pub mod summary;
 pub mod sums;
 pub mod synthetic;
+pub mod usage;
 pub mod view;
 
 pub use claims::Party;

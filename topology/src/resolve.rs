@@ -47,6 +47,7 @@ mod address_index;
 mod confirmations;
 mod dependencies;
 mod edge_list;
+mod flow_parties;
 mod owner_changes;
 mod relation;
 mod reuse;
@@ -118,7 +119,8 @@ impl Edge {
     }
 
     /// The party at the local end of the flow.
-    fn local_party(&self) -> &Party {
+    #[must_use]
+    pub fn local_party(&self) -> &Party {
         match self.seen_from {
             Direction::Outgoing => &self.client,
             Direction::Incoming => &self.server,
@@ -126,7 +128,8 @@ impl Edge {
     }
 
     /// The party at the remote end of the flow.
-    fn remote_party(&self) -> &Party {
+    #[must_use]
+    pub fn remote_party(&self) -> &Party {
         match self.seen_from {
             Direction::Outgoing => &self.server,
             Direction::Incoming => &self.client,

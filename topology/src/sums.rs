@@ -18,7 +18,7 @@ use crate::claims::AddressClaims;
 use crate::fact::FlowKey;
 use crate::id::{HostId, Timestamp};
 use crate::resolve::NetworkCounts;
-use crate::services::ServiceCatalog;
+use crate::services::{Service, ServiceCatalog};
 
 /// Maximum number of addresses that a host lists for one sum.
 pub const LISTED_PER_SUM_MAX: usize = 100;
@@ -27,7 +27,7 @@ pub const LISTED_PER_SUM_MAX: usize = 100;
 pub const LISTED_MAX: usize = 1000;
 
 /// The text that people see instead of the address of a sum.
-pub(crate) const OTHER_ADDRESSES: &str = "other addresses";
+pub const OTHER_ADDRESSES: &str = "other addresses";
 
 /// The remote addresses of sums. No machine has them, because routers discard `100::/64` (RFC 6666).
 const SUM_NETWORK: Ipv6Addr = Ipv6Addr::new(0x100, 0, 0, 0, 0, 0, 0, 0);
@@ -60,6 +60,12 @@ impl InternetAddresses {
         let address = address.to_canonical();
         let is_public = !(address.is_loopback() || address::is_link_scoped(address) || address::is_private(address));
         is_public && !self.cluster.have(address) && self.services.find(address, names).is_none()
+    }
+
+    /// The known service at an address with these DNS names.
+    #[must_use]
+    pub fn service(&self, address: IpAddr, names: &[&str]) -> Option<Arc<Service>> {
+        self.services.find(address, names)
     }
 
     /// Replaces the claims of a host. `this` stays the same pointer unless the host's public addresses changed.

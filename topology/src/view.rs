@@ -27,6 +27,7 @@ use foldhash::HashMap;
 pub use join::ViewDiff;
 pub use kind::ViewKind;
 pub use options::ViewOptions;
+pub use part::{client_id, server_id};
 
 use crate::clock_offset::ClockOffset;
 use crate::cluster::Cluster;

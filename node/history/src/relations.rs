@@ -2,9 +2,13 @@
 
 mod answers;
 mod end;
+mod node_finder;
+#[allow(dead_code, reason = "the table follows")]
+mod observer;
 
 pub use answers::{
     Change, ChangeKind, HostAnswer, MissingRelation, OpenPort, PortUser, Reachable, RelationKey, SeenRelation,
     UnusedContainer,
 };
 pub use end::{End, EndKind};
+pub use node_finder::{NodeFinder, Role};

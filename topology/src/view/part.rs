@@ -197,12 +197,14 @@ fn combine(first: NodeSubject, second: NodeSubject) -> NodeSubject {
 }
 
 /// The node that stands for a client in a view.
-pub(crate) fn client_id(kind: ViewKind, party: &Party) -> Option<NodeId> {
+#[must_use]
+pub fn client_id(kind: ViewKind, party: &Party) -> Option<NodeId> {
     if *party == Party::Internet { Some(NodeId::InternetIn) } else { party_id(kind, party) }
 }
 
 /// The node that stands for a server in a view.
-pub(crate) fn server_id(kind: ViewKind, party: &Party) -> Option<NodeId> {
+#[must_use]
+pub fn server_id(kind: ViewKind, party: &Party) -> Option<NodeId> {
     if *party == Party::Internet { Some(NodeId::InternetOut) } else { party_id(kind, party) }
 }
 

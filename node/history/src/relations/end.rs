@@ -1,6 +1,19 @@
 //! The ends of relations. Their names stay the same if a container is replaced or a process starts again.
 
+mod generated_names;
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
+use topology::Cluster;
+use topology::fact::{Container, Listener, Process};
+use topology::graph::HostGraph;
+use topology::sums::OTHER_ADDRESSES;
+use topology::view::options::image_name;
+
+use generated_names::{is_generated, workload};
 
 /// One end of a relation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -34,4 +47,104 @@ pub enum EndKind {
     Host,
     /// Something outside the cluster. The name is its DNS name, or its address if it has none.
     Outside,
+}
+
+impl End {
+    /// The end of a container. All containers of a pod have the same end, and so has its sandbox. A container of which only
+    /// the id is known is named by this id.
+    #[must_use]
+    pub fn of_container(host_name: &str, container: &Container) -> Self {
+        if let Some((project, service)) = service_of(container) {
+            return Self { project: project.to_owned(), ..Self::new(EndKind::Service, service, host_name) };
+        }
+        let (name, image) = (container.name.as_str(), image_name(&container.image));
+        if container.id.is_service() {
+            Self::new(EndKind::Program, name.strip_suffix(".service").unwrap_or(name), host_name)
+        } else if !image.is_empty() && (name.is_empty() || is_generated(name)) {
+            Self::new(EndKind::Image, image, host_name)
+        } else {
+            Self::new(EndKind::Container, if name.is_empty() { container.id.short() } else { name }, host_name)
+        }
+    }
+
+    /// The end of a process: its container, or else its program. A service of systemd does not count as a container.
+    #[must_use]
+    pub fn of_process(graph: &HostGraph, process: &Process) -> Self {
+        match graph.container_of(process).filter(|container| !container.id.is_service()) {
+            Some(container) => Self::of_container(graph.name(), container),
+            None => Self::of_program(graph.name(), &process.name),
+        }
+    }
+
+    /// The end that accepts the connections of a listener. `None` if none of its processes is known.
+    #[must_use]
+    pub fn of_listener(graph: &HostGraph, listener: &Listener) -> Option<Self> {
+        // The first process of a host only opens sockets for services.
+        let owners = listener.owners.iter().filter_map(|owner| graph.processes.get(owner));
+        owners.min_by_key(|process| process.id.pid == 1).map(|process| Self::of_process(graph, process))
+    }
+
+    /// The end of all processes of a program that run in no container.
+    #[must_use]
+    pub fn of_program(host_name: &str, program: &str) -> Self {
+        Self::new(EndKind::Program, program, host_name)
+    }
+
+    /// The end of a host, or of an unknown process on it.
+    #[must_use]
+    pub fn of_host(name: &str) -> Self {
+        Self::new(EndKind::Host, name, name)
+    }
+
+    /// The end with this DNS name or address outside the cluster.
+    #[must_use]
+    pub fn outside(name: &str) -> Self {
+        Self::new(EndKind::Outside, name, "")
+    }
+
+    /// The end that stands for all remote ends that are not recorded one by one.
+    #[must_use]
+    pub fn other_addresses() -> Self {
+        Self::outside(OTHER_ADDRESSES)
+    }
+
+    /// Whether this is [`Self::other_addresses`].
+    #[must_use]
+    pub fn is_other_addresses(&self) -> bool {
+        self.kind == EndKind::Outside && self.name == OTHER_ADDRESSES
+    }
+
+    /// Whether the end exists and runs now on a live host. True for an end outside the cluster. To ask for many ends, use a
+    /// [`NodeFinder`](super::NodeFinder).
+    #[must_use]
+    pub fn runs(&self, cluster: &Cluster) -> bool {
+        super::NodeFinder::new(cluster, topology::ViewKind::Hosts).runs(self)
+    }
+
+    fn new(kind: EndKind, name: &str, host: &str) -> Self {
+        Self { kind, name: name.to_owned(), project: String::new(), host: host.to_owned() }
+    }
+}
+
+/// Writes the name, after the project if there is one: `shop/web`, `nginx`, `api.github.com`.
+impl fmt::Display for End {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.project.is_empty() { f.pad(&self.name) } else { f.pad(&format!("{}/{}", self.project, self.name)) }
+    }
+}
+
+/// The project and the name of the service that a container belongs to. The project can be empty.
+fn service_of(container: &Container) -> Option<(&str, &str)> {
+    let label = |name: &str| container.labels.get(name).map(String::as_str).filter(|value| !value.is_empty());
+    let labels = |project, service| Some((label(project).unwrap_or_default(), label(service)?));
+    // An image that Compose has built has the labels of Compose. So the labels of the other orchestrators come first.
+    if let Some((namespace, pod)) = labels("io.kubernetes.pod.namespace", "io.kubernetes.pod.name") {
+        return Some((namespace, workload(pod)));
+    }
+    if let Some((stack, service)) = labels("com.docker.stack.namespace", "com.docker.swarm.service.name") {
+        let in_stack = service.strip_prefix(stack).and_then(|rest| rest.strip_prefix('_'));
+        return Some((stack, in_stack.unwrap_or(service)));
+    }
+    labels("com.amazonaws.ecs.task-definition-family", "com.amazonaws.ecs.container-name")
+        .or_else(|| labels("com.docker.compose.project", "com.docker.compose.service"))
 }

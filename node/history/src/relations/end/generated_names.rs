@@ -1,0 +1,70 @@
+//! Recognises the names, and the parts of names, that a program has generated. They change when a container is replaced.
+
+/// The first words of the names that Docker and podman give to containers, such as `eager_turing`.
+const ADJECTIVES: &str = "admiring adoring affectionate agitated amazing angry awesome beautiful blissful bold boring brave \
+    busy charming clever compassionate competent condescending confident cool cranky crazy dazzling determined distracted \
+    dreamy eager ecstatic elastic elated elegant eloquent epic exciting fervent festive flamboyant focused friendly frosty \
+    funny gallant gifted goofy gracious great happy hardcore heuristic hopeful hungry infallible inspiring intelligent \
+    interesting jolly jovial keen kind laughing loving lucid magical modest musing mystifying naughty nervous nice nifty \
+    nostalgic objective optimistic peaceful pedantic pensive practical priceless quirky quizzical recursing relaxed reverent \
+    romantic sad serene sharp silly sleepy stoic strange stupefied suspicious sweet tender thirsty trusting unruffled upbeat \
+    vibrant vigilant vigorous wizardly wonderful xenodochial youthful zealous zen";
+
+/// Number of hexadecimal digits from which a word is an id. A short container id and the last part of a UUID have this length.
+const ID_DIGITS_MIN: usize = 12;
+
+/// Length of the random suffix of a pod's name.
+const POD_SUFFIX_BYTES: usize = 5;
+
+/// Kubernetes cuts a generated name before its suffix, so that it has at most this length.
+const POD_NAME_BYTES_MAX: usize = 63;
+
+/// Whether a runtime has chosen the name of a container, or the name contains an id.
+pub(super) fn is_generated(name: &str) -> bool {
+    let is_id = |word: &str| word.len() >= ID_DIGITS_MIN && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_of_runtime = name.split_once('_').is_some_and(|(adjective, surname)| {
+        // The runtime appends a digit if the name is taken.
+        let surname = surname.strip_suffix(|last: char| last.is_ascii_digit()).unwrap_or(surname);
+        surname.bytes().all(|byte| byte.is_ascii_lowercase()) && ADJECTIVES.split(' ').any(|it| it == adjective)
+    });
+    is_of_runtime || name.split(['-', '_', '.']).any(is_id)
+}
+
+/// The name of a pod without the parts that its controllers have appended.
+///
+/// | controller | name of the pod |
+/// | --- | --- |
+/// | `Deployment` | `web-7d4b9c8f6d-x2x5k` |
+/// | `DaemonSet`, `Job` | `web-x2x5k` |
+/// | `CronJob` | `web-29012345-x2x5k` |
+/// | `StatefulSet` | `web-0` |
+pub(super) fn workload(pod: &str) -> &str {
+    let cut = pod.split_at_checked(POD_NAME_BYTES_MAX - POD_SUFFIX_BYTES);
+    if let Some((owner, _)) = cut.filter(|(_, suffix)| is_pod_suffix(suffix)) {
+        return without_last(owner.trim_end_matches('-'), |word| is_random(word) || is_number(word));
+    }
+    match pod.rsplit_once('-') {
+        Some((owner, suffix)) if is_pod_suffix(suffix) => {
+            without_last(owner, |word| (6..=10).contains(&word.len()) && (is_random(word) || is_number(word)))
+        }
+        _ => without_last(pod, is_number),
+    }
+}
+
+/// Removes the last word of a name, if `is_appended` accepts this word.
+fn without_last(name: &str, is_appended: impl Fn(&str) -> bool) -> &str {
+    name.rsplit_once('-').filter(|(_, word)| is_appended(word)).map_or(name, |(rest, _)| rest)
+}
+
+fn is_pod_suffix(word: &str) -> bool {
+    word.len() == POD_SUFFIX_BYTES && is_random(word)
+}
+
+/// Kubernetes writes hashes and random suffixes without vowels, and without the digits that look like vowels.
+fn is_random(word: &str) -> bool {
+    word.bytes().all(|byte| b"bcdfghjklmnpqrstvwxz2456789".contains(&byte))
+}
+
+fn is_number(word: &str) -> bool {
+    word.bytes().all(|byte| byte.is_ascii_digit())
+}
