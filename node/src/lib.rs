@@ -206,9 +206,11 @@ async fn run_with_key(
     let (addresses, summed_addresses) = watch::channel(Arc::default());
     let sums = connections::SumChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
     let (viewed_at, viewers) = watch::channel(None);
+    let usage = connections::UsageQueue::default();
     let threads = if let Some(config) = &config.probes {
         let viewers = probe::Viewers::new(viewers);
-        let channels = ProbeChannels { updates, runtime_containers, flows_to_mark, sums, viewers };
+        let channels =
+            ProbeChannels { updates, runtime_containers, flows_to_mark, sums, usage: usage.clone(), viewers };
         probes::start(config, listen, channels, &stop, &mut tasks).map_err(RunError::Thread)?
     } else {
         Vec::new()

@@ -43,6 +43,7 @@ pub(crate) struct ProbeChannels {
     pub(crate) runtime_containers: watch::Sender<probe::RuntimeContainers>,
     pub(crate) flows_to_mark: connections::FlowsToMark,
     pub(crate) sums: connections::SumChannels,
+    pub(crate) usage: connections::UsageQueue,
     pub(crate) viewers: probe::Viewers,
 }
 
@@ -53,7 +54,7 @@ pub(crate) struct ProbeChannels {
 pub(crate) fn start(
     config: &ProbeConfig,
     mesh_addresses: Vec<SocketAddr>,
-    ProbeChannels { updates, runtime_containers, flows_to_mark, sums, viewers }: ProbeChannels,
+    ProbeChannels { updates, runtime_containers, flows_to_mark, sums, usage, viewers }: ProbeChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> io::Result<Vec<thread::JoinHandle<()>>> {
@@ -81,6 +82,7 @@ pub(crate) fn start(
         remotes,
         flows_to_mark,
         sums,
+        usage,
         viewers: viewers.clone(),
     };
     let joins = [

@@ -13,10 +13,13 @@ mod udp_flows;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use topology::fact::{Direction, Fact, FlowKey, FlowOwner, Namespace, Protocol};
 use topology::gauges::FlowGauges;
 use topology::sums::{SummedAddresses, is_sum};
+use topology::usage::FlowUsage;
 use topology::{FactKey, Netns};
 
 use crate::translation::RemoteEnd;
@@ -29,6 +32,9 @@ use namespace::{NamespaceSockets, SocketKey};
 use open::ScannedNamespace;
 
 pub use flow_table::{FLOWS_MAX, InternetTest};
+
+/// Interval at which all open connections are reported as usage, even without traffic.
+const OPEN_REPORT_INTERVAL: Duration = Duration::from_secs(40);
 
 /// The flows of this host. See the crate's documentation for how connections are counted.
 #[derive(Default)]
@@ -46,6 +52,8 @@ pub struct Tracker {
     /// Ended connections are divided among the servers behind one address. Rounding can leave some connections over,
     /// which the servers get in turn. This is the position of the server that got the last such connection.
     next_server: usize,
+    /// When the open connections were last reported as usage.
+    open_reported_at: Option<Instant>,
     has_changed: bool,
     is_cut: bool,
 }
@@ -67,6 +75,7 @@ impl Tracker {
         self.take_udp_flows(&mut round);
         self.give_to_successors(&round);
         self.leave_out_old(round.now);
+        self.report_open_if_due(round.now.clock);
         self.flows.finish_round(round.now.clock, round.reading_interval);
     }
 
@@ -85,6 +94,16 @@ impl Tracker {
     /// The most important addresses in each sum. Returns a new list every few seconds, and `None` in between.
     pub fn summed_addresses_if_due(&mut self, now: ClockReading) -> Option<SummedAddresses> {
         self.flows.summed_addresses_if_due(now)
+    }
+
+    /// The usage of flows since the last call. It is about four seconds old. Call this after each round. `name_of` returns the
+    /// DNS name of a server in a sum.
+    pub fn take_usage(&mut self, name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> Vec<FlowUsage> {
+        let with_name = |(is_summed, usage): (bool, FlowUsage)| {
+            let needs_name = is_summed && usage.key.direction == Direction::Outgoing;
+            FlowUsage { name: needs_name.then_some(usage.key.remote).and_then(&name_of), ..usage }
+        };
+        self.flows.take_usage().map(with_name).collect()
     }
 
     /// Number of published flows.
@@ -233,6 +252,16 @@ impl Tracker {
             sockets.scanned_at = Some(report.scanned_at);
             self.namespaces.insert(report.netns, sockets);
         }
+    }
+
+    fn report_open_if_due(&mut self, now: Instant) {
+        if now.saturating_duration_since(*self.open_reported_at.get_or_insert(now)) < OPEN_REPORT_INTERVAL {
+            return;
+        }
+        self.open_reported_at = Some(now);
+        let listed = self.namespaces.values().flat_map(|namespace| namespace.connections.values());
+        let counted = listed.map(|connection| &connection.counted).chain(self.udp_flows.values());
+        counted.filter(|counted| counted.is_open).for_each(|counted| self.flows.note_open(counted));
     }
 
     /// Gives the flows of each ended process to the successor of that process, see [`Ancestry`].

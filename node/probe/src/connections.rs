@@ -27,6 +27,7 @@ pub mod socket_owners;
 mod sums;
 mod unknown_netns;
 mod unlisted_processes;
+mod usage_queue;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -59,6 +60,7 @@ use socket_owners::SocketOwners;
 pub use sums::SumChannels;
 use sums::Sums;
 use unknown_netns::UnknownNamespaces;
+pub use usage_queue::UsageQueue;
 
 /// Interval between two scans. The interval grows if the scans take more CPU time than [`BUDGET`] allows.
 const SOCKET_SCAN_INTERVAL: Duration = Duration::from_secs(1);
@@ -121,6 +123,8 @@ pub struct ConnectionProbeChannels {
     pub flows_to_mark: FlowsToMark,
     /// The channels for sums of Internet addresses.
     pub sums: SumChannels,
+    /// Receives the new connections and bytes of all flows.
+    pub usage: UsageQueue,
     /// Without viewers, a host with many connections reads their byte counts less often.
     pub viewers: Viewers,
 }
@@ -293,6 +297,8 @@ impl ConnectionProbe {
         let unlisted = unlisted_processes::find(&self.proc_root, &self.table, tasks);
         self.track(now, &scans, namespaces, ended, &unlisted);
         self.channels.sums.send_addresses(&mut self.tracker, now);
+        let name_of = |address| usage_queue::only_name(&self.channels.sums.names, address, now.clock);
+        self.channels.usage.add(self.tracker.take_usage(name_of));
         if self.tracker.waits_for_processes() || self.owners.found_unlisted_process() {
             self.channels.nudge_processes.trigger_round_after(PROCESS_SCAN_DELAY);
         }

@@ -35,6 +35,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         runtime_containers: watch::Sender::default(),
         flows_to_mark: connections::FlowsToMark::default(),
         sums: connections::SumChannels { cluster, names: names::ReceivedNames::default(), addresses },
+        usage: connections::UsageQueue::default(),
         viewers: Viewers::new(watch::channel(None).1),
     };
     let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());

@@ -6,6 +6,7 @@ mod recent;
 mod remote_left;
 mod review;
 mod sums;
+mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -28,6 +29,7 @@ pub(super) use remote_left::MARK_KEPT;
 pub(super) use review::{NAMED_MAX, REGULAR_AFTER, SUMMED_KEPT};
 use review::{PortAddresses, SUMMED_MAX, ServicePort};
 pub use sums::InternetTest;
+use usage::UsageLedger;
 
 /// Maximum number of flows of a host. Further flows are left out, and the status of the source reports this.
 pub const FLOWS_MAX: usize = 20_000;
@@ -58,6 +60,8 @@ pub(super) fn relation(netns: Netns, key: &FlowKey) -> OwnerlessFlowKey {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CountedConnection {
     pub(super) flow: FlowKey,
+    /// The owner that its usage is reported for. Unlike the owner of `flow`, it does not change to a successor.
+    pub(super) user: FlowOwner,
     /// The last known byte counts.
     pub(super) info: TcpInfo,
     /// Whether the flow counts the connection as open. If not, it counts the connection as ended.
@@ -207,6 +211,7 @@ pub(super) struct FlowTable {
     summed: BTreeMap<FlowKey, Box<FlowEntry>>,
     ports: BTreeMap<ServicePort, PortAddresses>,
     intervals: Intervals,
+    usage: UsageLedger,
     /// The marked flows that have got a new connection, see [`remote_left`].
     reconnected: BTreeSet<FlowKey>,
     /// Without a test, no flow is summed.
@@ -283,10 +288,25 @@ impl FlowTable {
         self.flows.insert(entry.flow.key, entry);
     }
 
-    /// Counts a connection. `read_at` is when its byte counts were read, `None` if they are not new. `is_new` says whether
+    /// Counts a new connection, and adds its usage. See [`Self::count`] for the arguments.
+    pub(super) fn add(&mut self, connection: &CountedConnection, is_new: bool, read_at: Option<Instant>) {
+        self.count(connection, is_new, read_at);
+        // The previous run of this peer can have reported the bytes that the first round finds.
+        let is_first_round = self.rated_at.is_none();
+        let info = if is_first_round { TcpInfo::default() } else { connection.info };
+        self.add_usage(connection, TrafficTotals::of_one(info));
+    }
+
+    /// Removes a connection with its usage, as if it had never been counted.
+    pub(super) fn remove(&mut self, connection: &CountedConnection) {
+        self.cancel_usage(connection);
+        self.leave_out(connection);
+    }
+
+    /// Counts a connection in its flow, without usage. `read_at` is when its byte counts were read, `None` if they are not new. `is_new` says whether
     /// its traffic so far counts for the rates. This traffic must not count if it is older than the last computation of the
     /// rates, or if it was counted in another flow before.
-    pub(super) fn add(&mut self, connection: &CountedConnection, is_new: bool, read_at: Option<Instant>) {
+    pub(super) fn count(&mut self, connection: &CountedConnection, is_new: bool, read_at: Option<Instant>) {
         let totals = connection.totals();
         self.had_activity |= self.update(&connection.flow, |entry| {
             let counting = entry.counting(connection);
@@ -299,9 +319,9 @@ impl FlowTable {
         });
     }
 
-    /// Removes a connection from its flow, as if it had never been counted there. If the flow has no other connections, open
-    /// or ended, the flow is removed too.
-    pub(super) fn remove(&mut self, connection: &CountedConnection) {
+    /// Removes a connection from its flow, but keeps its usage. If the flow has no other connections, open or ended, the flow
+    /// is removed too.
+    pub(super) fn leave_out(&mut self, connection: &CountedConnection) {
         let (key, totals) = (&connection.flow, connection.totals());
         self.update(key, |entry| {
             let counting = entry.counting(connection);
@@ -320,9 +340,15 @@ impl FlowTable {
     /// when the byte counts were read, `None` if they are not new.
     pub(super) fn replace(&mut self, before: &CountedConnection, after: &CountedConnection, read_at: Option<Instant>) {
         if before.flow != after.flow {
-            self.remove(before);
-            self.add(after, false, read_at);
+            let reported = self.withdraw_usage(before);
+            self.leave_out(before);
+            self.count(after, false, read_at);
+            self.add_usage(after, after.totals().minus(reported));
             return;
+        }
+        self.add_usage(after, after.totals().minus(before.totals()));
+        if before.is_open != after.is_open {
+            self.note_open(after);
         }
         let is_counted = self.update(&after.flow, |entry| {
             let counting = entry.counting(before);
@@ -346,7 +372,7 @@ impl FlowTable {
         *connection = closed;
     }
 
-    /// Counts connections that ended. `rated` is the part of their traffic that is already in the rates of another flow.
+    /// Counts connections that ended, without usage. `rated` is the part of their traffic that is already in the rates of another flow.
     pub(super) fn add_ended(
         &mut self,
         key: &FlowKey,
@@ -402,6 +428,7 @@ impl FlowTable {
     /// Removes the flows of the namespaces in `gone`. `elsewhere` has the flows that still have an open connection,
     /// each with the namespace of that connection. These flows stay, and now belong to that namespace.
     pub(super) fn leave(&mut self, gone: &BTreeSet<Netns>, elsewhere: &HashMap<FlowKey, Netns>) {
+        self.report_usage_of(|netns| gone.contains(&netns));
         let stays = |entry: &mut FlowEntry| {
             !gone.contains(&entry.flow.netns)
                 || elsewhere.get(&entry.flow.key).inspect(|netns| entry.flow.netns = **netns).is_some()
@@ -466,6 +493,7 @@ impl FlowTable {
         for entry in self.flows.values_mut() {
             self.has_changed |= entry.update_open(now);
         }
+        self.report_usage(now);
         self.remove_idle(now);
         let is_due = self.rated_at.is_none_or(|at| now.saturating_duration_since(at) >= RATE_INTERVAL);
         if is_due {

@@ -16,7 +16,7 @@ use crate::{
 
 /// Time during which the translation of a new connection is looked up again. Conntrack reports a translation a moment
 /// after the connection was opened.
-const TRANSLATION_WAIT: Duration = Duration::from_secs(3);
+pub(super) const TRANSLATION_WAIT: Duration = Duration::from_secs(3);
 
 /// Maximum time for which a closed connection is kept until its end is reported. The reports are read in each round,
 /// and two rounds are at most 20 seconds apart.

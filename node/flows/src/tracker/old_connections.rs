@@ -123,7 +123,7 @@ impl Tracker {
                     return false;
                 };
                 if !self.flows.has_only_old_connections(&counted.flow) {
-                    self.flows.remove(&counted);
+                    self.flows.leave_out(&counted);
                     old.left_out = connections.remove(key).map(Box::new);
                 }
                 true
@@ -147,7 +147,7 @@ fn count_again(
     let ListedConnection { counted, local, remote, translation, .. } = *connection;
     let remote_end = RemoteEnd::new(counted.flow.direction, local, remote, translation);
     if flows.observe(counted.flow, netns, &remote_end, Evidence::default(), now) {
-        flows.add(&counted, false, None);
+        flows.count(&counted, false, None);
         sockets.connections.insert(key, *connection);
     }
 }

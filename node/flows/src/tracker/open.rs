@@ -69,7 +69,8 @@ impl Tracker {
         if let Some(previous) = namespace.sockets.connections.get_mut(&key)
             && previous.is_settled(owner, round.translations.generation(), now)
         {
-            let counted = CountedConnection { info: socket.info.unwrap_or(previous.counted.info), ..previous.counted };
+            let (info, user) = (socket.info.unwrap_or(previous.counted.info), owner.unwrap_or(previous.counted.user));
+            let counted = CountedConnection { info, user, ..previous.counted };
             self.flows.replace(&previous.counted, &counted, Some(namespace.snapshot.read_at.unwrap_or(now)));
             previous.counted = counted;
             return;
@@ -106,9 +107,9 @@ impl Tracker {
         let translation = translation(direction, protocol, local, remote, round.translations)
             .or_else(|| previous.and_then(|previous| previous.translation));
         let remote_end = RemoteEnd::new(direction, local, remote, translation);
-        let previous_owner =
-            previous.filter(|previous| !previous.is_owner_assumed).map(|previous| previous.counted.flow.owner);
-        let owner = owner.or(previous_owner);
+        let with_owner = previous.filter(|previous| !previous.is_owner_assumed).map(|previous| previous.counted);
+        let user = owner.or(with_owner.map(|previous| previous.user));
+        let owner = owner.or(with_owner.map(|previous| previous.flow.owner));
         let flow = match owner {
             Some(owner) => flow_key(owner, direction, protocol, &remote_end),
             None => {
@@ -121,7 +122,7 @@ impl Tracker {
             return None;
         }
         let info = socket.info.or(previous.map(|previous| previous.counted.info)).unwrap_or_default();
-        let counted = CountedConnection { flow, info, is_open: true };
+        let counted = CountedConnection { flow, user: user.unwrap_or(flow.owner), info, is_open: true };
         let read_at = Some(namespace.snapshot.read_at.unwrap_or(now.clock));
         match &previous {
             Some(previous) => self.flows.replace(&previous.counted, &counted, read_at),
@@ -158,8 +159,9 @@ impl Tracker {
         let info = socket.info.unwrap_or_default();
         self.flows.note_new_connection(&flow, now);
         self.flows.add_ended(&flow, TrafficTotals::of_one(info), TrafficTotals::default(), 0, now.clock);
+        self.flows.add_ended_usage(&flow, None, TrafficTotals::of_one(info));
         let connection = ListedConnection {
-            counted: CountedConnection { flow, info, is_open: false },
+            counted: CountedConnection { flow, user: flow.owner, info, is_open: false },
             local,
             remote,
             is_owner_assumed: true,

@@ -14,6 +14,7 @@ mod model;
 mod rare;
 mod remote_left;
 mod sums;
+mod usage;
 
 use super::ended::{WAIT_MAX, WAITING_MAX};
 use super::flow_table::{FADES_AFTER, REMOVED_AFTER};
@@ -48,6 +49,8 @@ struct World {
     is_truncated: bool,
     end_source: EndSource,
     nat: Nat,
+    /// All usage that the tracker has reported.
+    usage: Vec<FlowUsage>,
 }
 
 /// The cookie of a connection in these tests, made from its addresses. Port 0 stands for the client port of a connection
@@ -176,6 +179,7 @@ impl World {
             is_truncated: false,
             end_source,
             nat: Nat::default(),
+            usage: Vec::new(),
         };
         // Process 1 is init, 50 starts containers, 7 is a shell in a container, 8 is its child, 9 is a server on the host.
         for (pid, parent, netns) in [(1, 0, HOST), (50, 1, HOST), (7, 50, WEB), (8, 7, WEB), (9, 1, HOST)] {
@@ -257,6 +261,7 @@ impl World {
             udp_flows,
             translations: &self.nat,
         });
+        self.usage.extend(self.tracker.take_usage(|_| Some("example.org".into())));
     }
 
     fn now(&self) -> ClockReading {

@@ -75,7 +75,8 @@ impl Tracker {
             previous.iter().for_each(|previous| self.flows.remove(previous));
             return None;
         }
-        let counted = CountedConnection { flow, info: TcpInfo::default(), is_open: true };
+        let user = previous.filter(|_| end.owner.is_none()).map_or(flow.owner, |previous| previous.user);
+        let counted = CountedConnection { flow, user, info: TcpInfo::default(), is_open: true };
         match &previous {
             Some(previous) => self.flows.replace(previous, &counted, None),
             None => {

@@ -1,5 +1,5 @@
 //! Compares the tracker with a model of a namespace. Connections open and close. Their ends are reported before or after the
-//! next scan, and some scans are repeated or skipped. Each connection must be counted exactly once.
+//! next scan, and some scans are repeated or skipped. Each connection must be counted exactly once, in the gauges and in the usage.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ impl Connection {
     fn line(&self, processes: &ProcessTable) -> String {
         let is_known = self.unknown == 0 && processes.rows.contains_key(&self.pid);
         let process = if is_known { self.pid.to_string() } else { "-".to_owned() };
-        format!("{process} 172.17.0.2:{} > {} 1000 5000", self.port, REMOTES[self.remote])
+        format!("{process} 172.17.0.2:{} > {} 10 20", self.port, REMOTES[self.remote])
     }
 
     fn end_report(&self) -> EndedConnections {
@@ -96,8 +96,11 @@ struct Model {
 
 impl Model {
     fn new() -> Self {
+        // The usage leaves out the bytes that the first round finds.
+        let mut world = World::new(EndSource::Ebpf);
+        world.round(0.0, &[], Vec::new());
         Self {
-            world: World::new(EndSource::Ebpf),
+            world,
             open: Vec::new(),
             unreported: Vec::new(),
             opened: [0; REMOTES.len()],
@@ -170,6 +173,18 @@ impl Model {
         counted
     }
 
+    /// The reported connections, sent bytes and received bytes, by remote address.
+    fn usage(&self) -> BTreeMap<IpAddr, [u64; 3]> {
+        let mut totals = BTreeMap::new();
+        for usage in &self.world.usage {
+            let [connections, sent, received] = totals.entry(usage.key.remote).or_insert([0; 3]);
+            *connections += usage.connections;
+            *sent += usage.sent;
+            *received += usage.received;
+        }
+        totals
+    }
+
     fn truth(&self) -> BTreeMap<IpAddr, (u64, u64)> {
         let of = |(at, remote): (usize, &&str)| {
             let open = self.open.iter().filter(|connection| connection.remote == at).count() as u64;
@@ -199,5 +214,8 @@ proptest! {
             model.round(3.0, None, Scan::New);
         }
         prop_assert_eq!(model.counted(), model.truth());
+        let totals = |(open, all): (u64, u64)| [all, 10 * open + 100 * (all - open), 20 * open + 1000 * (all - open)];
+        let usage = model.truth().into_iter().map(|(remote, counts)| (remote, totals(counts)));
+        prop_assert_eq!(model.usage(), usage.collect());
     }
 }

@@ -1,0 +1,161 @@
+//! Collects the [usage](topology::usage) of flows: their new connections and bytes.
+//!
+//! A new connection can still move to another flow, when its process or its address translation becomes known. So usage is
+//! *held* for [`HELD`], and moves with its connection during this time. If a connection moves later, its reported part stays
+//! where it is, and is not reported again.
+
+use std::collections::{HashMap, VecDeque};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use topology::Netns;
+use topology::fact::FlowKey;
+use topology::sums::is_sum;
+use topology::usage::FlowUsage;
+
+use super::{CountedConnection, FLOWS_MAX, FlowEntry, FlowTable, OwnerlessFlowKey, SUMMED_MAX, relation};
+use crate::tracker::namespace::{END_REPORT_WAIT, TRANSLATION_WAIT};
+use crate::{TrafficTotals, free_spare_room};
+
+/// Minimum time until usage is reported.
+const HELD: Duration = TRANSLATION_WAIT;
+
+/// Minimum time between two reports of one flow.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// Number of flows in a period above which the names of short programs are left out. The flow table limits the rest.
+const PROGRAMS_MAX: usize = 4096;
+
+/// Maximum number of reports. A caller that takes them in each round never reaches it.
+const REPORTS_MAX: usize = 4 * (FLOWS_MAX + SUMMED_MAX);
+
+/// The usage of one period, by flow and short program.
+type Period = HashMap<(FlowKey, Option<Arc<str>>), HeldUsage>;
+
+struct HeldUsage {
+    netns: Netns,
+    via: Option<SocketAddr>,
+    totals: TrafficTotals,
+    /// Whether the flow is reported even without connections and bytes.
+    was_open: bool,
+}
+
+#[derive(Default)]
+pub(super) struct UsageLedger {
+    current: Period,
+    /// Earlier periods with their ends, the oldest first.
+    held: VecDeque<(Instant, Period)>,
+    /// Reported usage of connections that were removed, because another source counts them too. It is subtracted from the
+    /// next usage of their relation. The time is `None` until the end of the round.
+    counted_twice: HashMap<OwnerlessFlowKey, (TrafficTotals, Option<Instant>)>,
+    /// At most [`REPORTS_MAX`] reports that nobody has taken yet.
+    reports: Vec<FlowUsage>,
+}
+
+impl CountedConnection {
+    fn usage_key(&self) -> FlowKey {
+        FlowKey { owner: self.user, ..self.flow }
+    }
+}
+
+impl FlowTable {
+    /// The reports since the last call. The flag says whether the flow is in a sum.
+    pub(in crate::tracker) fn take_usage(&mut self) -> impl Iterator<Item = (bool, FlowUsage)> {
+        let reports = std::mem::take(&mut self.usage.reports);
+        reports.into_iter().map(|usage| (self.summed.contains_key(&usage.key), usage))
+    }
+
+    /// Notes that a connection is open now, or was open until now.
+    pub(in crate::tracker) fn note_open(&mut self, connection: &CountedConnection) {
+        if let Some(usage) = self.current_usage(&connection.flow, (connection.usage_key(), None)) {
+            usage.was_open = true;
+        }
+    }
+
+    /// Adds usage of a connection.
+    pub(super) fn add_usage(&mut self, connection: &CountedConnection, totals: TrafficTotals) {
+        if totals != TrafficTotals::default()
+            && let Some(usage) = self.current_usage(&connection.flow, (connection.usage_key(), None))
+        {
+            usage.totals = usage.totals.plus(totals);
+        }
+    }
+
+    /// Adds connections that no scan has listed. `program` is the name of their process, if it does not own the flow.
+    pub(in crate::tracker) fn add_ended_usage(&mut self, key: &FlowKey, program: Option<&str>, totals: TrafficTotals) {
+        let program = program.filter(|name| !name.is_empty() && self.usage.current.len() < PROGRAMS_MAX);
+        if let Some(usage) = self.current_usage(key, (*key, program.map(Arc::from))) {
+            usage.totals = usage.totals.plus(totals);
+        }
+    }
+
+    /// Takes back the held usage of a connection. Returns the part that is already reported.
+    pub(super) fn withdraw_usage(&mut self, connection: &CountedConnection) -> TrafficTotals {
+        let (key, mut reported) = ((connection.usage_key(), None), connection.totals());
+        let held = self.usage.held.iter_mut().rev().map(|(_, period)| period);
+        for usage in std::iter::once(&mut self.usage.current).chain(held).filter_map(|period| period.get_mut(&key)) {
+            (usage.totals, reported) = (usage.totals.minus(reported), reported.minus(usage.totals));
+            usage.was_open = false;
+        }
+        reported
+    }
+
+    /// Takes back all usage of a connection, because another source counts this connection too.
+    pub(super) fn cancel_usage(&mut self, connection: &CountedConnection) {
+        let reported = self.withdraw_usage(connection);
+        if let Some(entry) = self.entry(&connection.flow).filter(|_| reported != TrafficTotals::default()) {
+            let twice = self.usage.counted_twice.entry(relation(entry.flow.netns, &connection.flow)).or_default();
+            *twice = (twice.0.plus(reported), None);
+        }
+    }
+
+    /// Reports the usage that was held long enough.
+    pub(super) fn report_usage(&mut self, now: Instant) {
+        let ledger = &mut self.usage;
+        let age = |(end, _): &(Instant, Period)| now.saturating_duration_since(*end);
+        if !ledger.current.is_empty() && ledger.held.back().is_none_or(|last| age(last) >= PERIOD) {
+            ledger.held.push_back((now, std::mem::take(&mut ledger.current)));
+        }
+        while let Some((_, period)) = self.usage.held.pop_front_if(|period| age(period) >= HELD) {
+            period.into_iter().for_each(|(key, usage)| self.report(key, &usage));
+        }
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < END_REPORT_WAIT;
+        self.usage.counted_twice.retain(|_, (_, at)| is_recent(*at.get_or_insert(now)));
+        free_spare_room(&mut self.usage.counted_twice);
+    }
+
+    /// Reports the usage of namespaces that have ended, without holding it. The next namespace can get the same number.
+    pub(super) fn report_usage_of(&mut self, is_gone: impl Fn(Netns) -> bool) {
+        let held = self.usage.held.iter_mut().map(|(_, period)| period).chain([&mut self.usage.current]);
+        let gone: Vec<_> = held.flat_map(|period| period.extract_if(|_, usage| is_gone(usage.netns))).collect();
+        for (key, usage) in gone {
+            self.report(key, &usage);
+        }
+    }
+
+    fn report(&mut self, (key, program): (FlowKey, Option<Arc<str>>), usage: &HeldUsage) {
+        let HeldUsage { netns, via, mut totals, was_open } = *usage;
+        if let Some((twice, _)) = self.usage.counted_twice.get_mut(&relation(netns, &key)) {
+            (totals, *twice) = (totals.minus(*twice), twice.minus(totals));
+        }
+        let TrafficTotals { count: connections, sent, received, .. } = totals;
+        if (was_open || (connections, sent, received) != (0, 0, 0)) && self.usage.reports.len() < REPORTS_MAX {
+            let is_open = self.entry(&key).is_some_and(|entry| entry.open.count > 0);
+            let usage = FlowUsage { key, netns, via, is_open, connections, sent, received, program, name: None };
+            self.usage.reports.push(usage);
+        }
+    }
+
+    /// The usage under `key` in the current period. `None` if `flow` is not in the table.
+    fn current_usage(&mut self, flow: &FlowKey, key: (FlowKey, Option<Arc<str>>)) -> Option<&mut HeldUsage> {
+        let (netns, via) = self.entry(flow).map(|entry| (entry.flow.netns, entry.flow.via))?;
+        let new = HeldUsage { netns, via, totals: TrafficTotals::default(), was_open: false };
+        Some(self.usage.current.entry(key).or_insert(new))
+    }
+
+    /// A published or summed flow.
+    fn entry(&self, key: &FlowKey) -> Option<&FlowEntry> {
+        self.flows.get(key).filter(|_| !is_sum(key.remote)).or_else(|| self.summed.get(key).map(AsRef::as_ref))
+    }
+}

@@ -1,0 +1,90 @@
+//! Passes the usage of flows from the tracker to the history of this host.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use topology::Netns;
+use topology::usage::FlowUsage;
+
+use crate::names::ReceivedNames;
+
+/// Maximum number of reports in the queue, about 9 MB. One namespace can fill half of it, which is enough for one report of
+/// each flow that the tracker can keep in its sums.
+const REPORTS_MAX: usize = 65_536;
+
+/// Reports that wait for their reader. Clones share them. A namespace can have as many reports in the queue as there are free
+/// places. Further reports are dropped.
+#[derive(Clone, Debug, Default)]
+pub struct UsageQueue(Arc<Mutex<Reports>>);
+
+#[derive(Debug, Default)]
+struct Reports {
+    waiting: Vec<FlowUsage>,
+    per_namespace: BTreeMap<Netns, usize>,
+    dropped: u64,
+}
+
+impl UsageQueue {
+    /// All reports since the last call, the oldest first.
+    #[must_use]
+    pub fn take(&self) -> Vec<FlowUsage> {
+        let mut reports = self.reports();
+        reports.per_namespace.clear();
+        std::mem::take(&mut reports.waiting)
+    }
+
+    /// Number of reports that were dropped since the start.
+    #[must_use]
+    pub fn dropped(&self) -> u64 {
+        self.reports().dropped
+    }
+
+    pub(super) fn add(&self, usage: Vec<FlowUsage>) {
+        let reports = &mut *self.reports();
+        for usage in usage {
+            let free = REPORTS_MAX - reports.waiting.len();
+            if reports.per_namespace.get(&usage.netns).copied().unwrap_or_default() < free {
+                *reports.per_namespace.entry(usage.netns).or_default() += 1;
+                reports.waiting.push(usage);
+            } else {
+                reports.dropped += 1;
+            }
+        }
+    }
+
+    fn reports(&self) -> MutexGuard<'_, Reports> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The name of a server in a sum. It is unknown which namespace has looked it up, so it counts only if it is the only name.
+pub(super) fn only_name(names: &ReceivedNames, address: IpAddr, now: Instant) -> Option<Arc<str>> {
+    let mut names: BTreeSet<Arc<str>> = names.of(address, now).into_iter().collect();
+    names.pop_first().filter(|_| names.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use topology::fact::{Direction, FlowKey, FlowOwner, Protocol};
+
+    use super::*;
+
+    #[test]
+    fn a_busy_namespace_leaves_room_for_the_others() {
+        let usage = |netns| {
+            let (owner, remote) = (FlowOwner::Netns(netns), [203, 0, 113, 1].into());
+            let key = FlowKey { owner, direction: Direction::Incoming, protocol: Protocol::Tcp, remote, port: 80 };
+            FlowUsage::new(key, netns)
+        };
+        let queue = UsageQueue::default();
+        queue.add(vec![usage(Netns(1)); REPORTS_MAX]);
+        queue.add(vec![usage(Netns(2))]);
+        let taken = queue.take();
+        assert_eq!((taken.len(), taken.last()), (REPORTS_MAX / 2 + 1, Some(&usage(Netns(2)))));
+        assert_eq!(queue.dropped(), REPORTS_MAX as u64 / 2);
+        queue.add(vec![usage(Netns(1))]);
+        assert_eq!(queue.take().len(), 1);
+    }
+}
