@@ -24,7 +24,7 @@ use topology::{Cluster, HostId, Party, Timestamp};
 use super::clients::ClientFlows;
 use super::known_flows::{KnownFlow, KnownFlows};
 use super::party_names::{PartyNames, ServerPort, lacks_name};
-use super::recent_ends::{RecentEnd, RecentEnds};
+use super::recent_ends::{Place, RecentEnd, RecentEnds};
 use super::shares::Origin;
 use super::waiting::{LocalEnd, WaitingUsage};
 use super::{LocalRelation, RemoteEnd};
@@ -90,26 +90,28 @@ impl<'a> EndFinder<'a> {
         let usage = &waiting.usage;
         let sum = FlowKey { remote: sum_address(usage.via.map(|via| via.port())), ..usage.key };
         if let Some(known) = self.flows.get_mut(&usage.key) {
-            return search.find(waiting, known, known.since.min(waiting.since));
+            return search.find(waiting, known);
         }
         if let Some(sum) = self.flows.get_mut(&sum).filter(|_| search.is_public(usage.key.remote)) {
-            // The cache of a sum cannot hold the names of its servers.
-            sum.remote_end = None;
-            return search.find(waiting, sum, waiting.since);
+            // The addresses in a sum share only their local end.
+            (sum.remote_end, sum.since) = (None, waiting.since);
+            return search.find(waiting, sum);
         }
         let mut unknown = KnownFlow::default();
         unknown.local = search.own.owner_of(&Flow::new(usage.key, 0, usage.netns, Timestamp::default()));
-        search.find(waiting, &mut unknown, waiting.since)
+        unknown.since = waiting.since;
+        search.find(waiting, &mut unknown)
     }
 }
 
 impl<'a> Search<'a> {
-    /// `since` is when the wait for facts began.
-    fn find(&mut self, waiting: &mut WaitingUsage, known: &mut KnownFlow, since: Duration) -> Outcome {
+    fn find(&mut self, waiting: &mut WaitingUsage, known: &mut KnownFlow) -> Outcome {
         if known.is_proxy_hop {
             return Outcome::Ignored;
         }
-        let age = self.now.saturating_sub(since);
+        // The facts of a host arrive one after the other. So the wait for them begins again if the flow gets another party.
+        let waits_since = known.since.clamp(waiting.since, waiting.since.saturating_add(2 * START_WAIT));
+        let [age, flow_age] = [waits_since, known.since.min(waiting.since)].map(|since| self.now.saturating_sub(since));
         if waiting.local.is_none() {
             waiting.local = self.local_end(&waiting.usage, known, age);
         }
@@ -133,8 +135,10 @@ impl<'a> Search<'a> {
                 self.with_clients_on(host, ends, usage, known, age)
             }
             Some(party) if party.peer().is_some() => self.with_party(&party, ends, usage, known, age),
-            Some(_) => self.with_outside(ends, usage, known, age),
-            None if self.is_public(usage.key.remote) && age >= FACTS_WAIT => self.with_outside(ends, usage, known, age),
+            Some(_) => self.with_outside(ends, usage, known, flow_age),
+            None if self.is_public(usage.key.remote) && age >= FACTS_WAIT => {
+                self.with_outside(ends, usage, known, flow_age)
+            }
             None => wait_for_facts(age, is_incoming.then_some(ends)),
         }
     }
@@ -239,7 +243,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// No host has the remote address.
+    /// No host has the remote address. `age` is that of the flow, so only its first usage waits.
     fn with_outside(
         &mut self,
         mut ends: FoundEnds,
@@ -309,7 +313,7 @@ fn wait_for_facts(age: Duration, fallback: Option<FoundEnds>) -> Outcome {
     if age < FACTS_WAIT { Outcome::Uncertain(None) } else { fallback.map_or(Outcome::Ignored, Outcome::Found) }
 }
 
-fn place(ends: &FoundEnds, usage: &FlowUsage) -> super::recent_ends::Place {
+fn place(ends: &FoundEnds, usage: &FlowUsage) -> Place {
     let FlowKey { direction, protocol, remote, port, .. } = usage.key;
     (ends.relation.local.clone(), direction, protocol, remote.to_canonical(), port)
 }
