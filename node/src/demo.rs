@@ -65,6 +65,7 @@ fn report(mesh: &MeshReport, cluster: &Cluster, now: Timestamp) -> MeshReport {
             HostLiveness::Live => (ReportedLiveness::Live, now),
             HostLiveness::Suspect { since } => (ReportedLiveness::Suspect, since),
             HostLiveness::Gone { since } => (ReportedLiveness::Gone, since),
+            HostLiveness::Unknown => (ReportedLiveness::Gone, now),
         };
         PeerReport {
             id: peer.clone(),

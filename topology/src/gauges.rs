@@ -355,6 +355,12 @@ impl GaugeHistory {
         self.host.iter()
     }
 
+    /// The newest blocks of containers, processes and flows.
+    #[must_use]
+    pub fn newest(&self) -> (Option<&ContainerGauges>, Option<&ProcessGauges>, Option<&FlowGauges>) {
+        (self.containers.iter().next_back(), self.processes.iter().next_back(), self.flows.as_deref())
+    }
+
     /// Values of a container in one column, oldest first.
     pub fn container<'a, V: Copy>(
         &'a self,

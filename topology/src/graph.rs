@@ -1,6 +1,7 @@
 //! The facts of one host, without gauges. A new version of the graph shares its unchanged maps and facts with the previous
 //! one.
 
+mod differences;
 mod flow_table;
 
 use std::collections::BTreeMap;

@@ -73,6 +73,6 @@ pub use id::{ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, Proce
 pub use key::{FactKey, InvalidFactKey};
 pub use liveness::{HostLiveness, StaleSince};
 pub use metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
-pub use metric::{MetricRow, MetricSample};
+pub use metric::{MetricRow, MetricSample, MetricValue};
 pub use node::{ImageHost, Node, NodeId, NodeSubject};
 pub use view::{View, ViewKind, ViewOptions};

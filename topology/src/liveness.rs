@@ -21,20 +21,23 @@ pub enum HostLiveness {
         /// Time of the last contact.
         since: Timestamp,
     },
+    /// Only in the map of a past moment: the recording has no facts of the host at that moment.
+    Unknown,
 }
 
 /// Marks a node or an edge that no live host reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct StaleSince {
-    /// `suspect` or `gone`.
+    /// `suspect`, `gone` or `unknown`.
     pub state: &'static str,
-    /// Time of the last contact with a host that reports the node or edge, by this peer's clock.
-    #[serde(serialize_with = "rfc3339")]
-    pub since: Timestamp,
+    /// Time of the last contact with a host that reports the node or edge, by this peer's clock. `None` if the state is
+    /// `unknown`.
+    #[serde(serialize_with = "rfc3339", skip_serializing_if = "Option::is_none")]
+    pub since: Option<Timestamp>,
 }
 
-fn rfc3339<S: serde::Serializer>(time: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(time)
+fn rfc3339<S: serde::Serializer>(time: &Option<Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(&time.unwrap_or_default())
 }
 
 impl HostLiveness {
@@ -49,8 +52,9 @@ impl HostLiveness {
     pub fn stale(self) -> Option<StaleSince> {
         match self {
             Self::Live => None,
-            Self::Suspect { since } => Some(StaleSince { state: "suspect", since }),
-            Self::Gone { since } => Some(StaleSince { state: "gone", since }),
+            Self::Suspect { since } => Some(StaleSince { state: "suspect", since: Some(since) }),
+            Self::Gone { since } => Some(StaleSince { state: "gone", since: Some(since) }),
+            Self::Unknown => Some(StaleSince { state: "unknown", since: None }),
         }
     }
 
@@ -59,7 +63,7 @@ impl HostLiveness {
     #[must_use]
     pub fn until(self, now: Timestamp) -> Timestamp {
         match self {
-            Self::Live => now,
+            Self::Live | Self::Unknown => now,
             Self::Suspect { since } | Self::Gone { since } => since,
         }
     }
@@ -71,6 +75,7 @@ impl HostLiveness {
             Self::Live => (2, Timestamp(u64::MAX)),
             Self::Suspect { since } => (1, since),
             Self::Gone { since } => (0, since),
+            Self::Unknown => (0, Timestamp(0)),
         }
     }
 }

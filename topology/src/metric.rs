@@ -4,8 +4,8 @@ use serde::{Serialize, Serializer};
 
 use crate::cluster::{Cluster, HostEntry};
 use crate::fact::{Container, Host, Process};
-use crate::gauges::GaugeHistory;
-use crate::id::Timestamp;
+use crate::gauges::{GaugeHistory, GaugeSummary, TimedValue};
+use crate::id::{ContainerId, Timestamp};
 use crate::node::NodeSubject;
 use crate::view::ViewKind;
 
@@ -207,6 +207,10 @@ fn kib((at, value): (Timestamp, u64)) -> (Timestamp, f64) {
     (at, number(value.saturating_mul(1024)))
 }
 
+fn count((at, value): (Timestamp, u32)) -> (Timestamp, f64) {
+    (at, f64::from(value))
+}
+
 /// A number for JSON. Exact below 2⁵³.
 #[expect(clippy::cast_precision_loss, reason = "8 PiB and more are shown to three digits")]
 fn number(value: u64) -> f64 {
@@ -270,7 +274,7 @@ fn of_process(process: &Process, host: &Host, gauges: &GaugeHistory, keep: Sampl
     let pid = process.id.pid;
     let cpu = gauges.process(pid, |block| &block.cpu).map(hundredths);
     let memory = gauges.process(pid, |block| &block.memory_kib).map(kib);
-    let files = gauges.process(pid, |block| &block.open_files).map(|(at, files)| (at, f64::from(files)));
+    let files = gauges.process(pid, |block| &block.open_files).map(count);
     // Weave Scope's maximum grows with the number of CPUs, although its values are shares of all CPUs too.
     let cpus = if keep == SampleSelection::Newest { 1 } else { host.cpus.max(1) };
     vec![
@@ -278,4 +282,51 @@ fn of_process(process: &Process, host: &Host, gauges: &GaugeHistory, keep: Sampl
         Series::new(keep, memory).row(&PROCESS_MEMORY, Some(number(host.memory_bytes))),
         Series::new(keep, files).row(&OPEN_FILES, process.open_files_max.map(number)),
     ]
+}
+
+/// One value of a metric, without a node. Charts of the past consist of these.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct MetricValue {
+    /// The [`MetricRow::id`].
+    pub id: &'static str,
+    /// When it was read, by the clock of its host.
+    pub at: Timestamp,
+    /// In the unit of the [`MetricRow`].
+    pub value: f64,
+}
+
+impl MetricValue {
+    /// The values of a host.
+    #[must_use]
+    pub fn of_host(GaugeSummary { at, cpu, memory_kib, load1 }: GaugeSummary) -> Vec<Self> {
+        Self::known([
+            (HOST_CPU, Some(hundredths((at, cpu)))),
+            (HOST_MEMORY, Some(kib((at, memory_kib)))),
+            (LOAD1, Some(hundredths((at, load1)))),
+        ])
+    }
+
+    /// The newest values of a container.
+    #[must_use]
+    pub fn of_container(id: &ContainerId, gauges: &GaugeHistory) -> Vec<Self> {
+        Self::known([
+            (CONTAINER_CPU, gauges.container(id, |block| &block.cpu).next_back().map(hundredths)),
+            (CONTAINER_MEMORY, gauges.container(id, |block| &block.memory_kib).next_back().map(kib)),
+        ])
+    }
+
+    /// The newest values of a process.
+    #[must_use]
+    pub fn of_process(pid: u32, gauges: &GaugeHistory) -> Vec<Self> {
+        Self::known([
+            (PROCESS_CPU, gauges.process(pid, |block| &block.cpu).next_back().map(hundredths)),
+            (PROCESS_MEMORY, gauges.process(pid, |block| &block.memory_kib).next_back().map(kib)),
+            (OPEN_FILES, gauges.process(pid, |block| &block.open_files).next_back().map(count)),
+        ])
+    }
+
+    fn known<const N: usize>(values: [(Metric, Option<TimedValue<f64>>); N]) -> Vec<Self> {
+        let known = |(metric, value): (Metric, Option<_>)| value.map(|(at, value)| Self { id: metric.id, at, value });
+        values.into_iter().filter_map(known).collect()
+    }
 }

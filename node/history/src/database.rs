@@ -5,6 +5,8 @@
 //! - A damaged file is renamed, and a new one is started. So no content of the file can prevent a start.
 //! - The file stops growing before the disk is full. It then reuses the space of its oldest rows.
 
+mod portable;
+
 use std::fs::{self, OpenOptions};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -12,6 +14,8 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, Transaction};
 use tracing::{info, warn};
+
+pub(crate) use portable::PortableFile;
 
 /// A smaller size limit counts as this one.
 pub const BYTES_MIN: u64 = 1024 * 1024;
@@ -56,6 +60,8 @@ enum Cause {
     Locked,
     #[error("it is damaged, or another version of scope has written it")]
     Damaged,
+    #[error("it is not a file from `scope export`")]
+    NotPortable,
     #[error("{0}")]
     Io(#[from] io::Error),
     #[error("{0}")]
@@ -85,12 +91,23 @@ pub(crate) struct Database {
     failure: Option<String>,
     is_disk_nearly_full: bool,
     generation: u64,
+    /// See [`Self::read_only`].
+    is_read_only: bool,
 }
 
 impl Database {
     pub(crate) fn new(path: PathBuf, bytes_max: u64, schema: &'static Schema) -> Self {
         let bytes_max = bytes_max.max(BYTES_MIN);
-        Self { path, bytes_max, schema, connection: None, failure: None, is_disk_nearly_full: false, generation: 0 }
+        Self {
+            path,
+            bytes_max,
+            schema,
+            connection: None,
+            failure: None,
+            is_disk_nearly_full: false,
+            generation: 0,
+            is_read_only: false,
+        }
     }
 
     /// Runs `change` in a transaction, and deletes the oldest rows that exceed the size limit.
@@ -166,6 +183,7 @@ impl Database {
     fn connection(&mut self) -> Result<&mut Connection, Cause> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
+            None if self.is_read_only => self.open_read_only()?,
             None => match self.open() {
                 Err(Cause::Damaged) => self.set_aside().map_err(Cause::Io).and_then(|()| self.open())?,
                 opened => opened?,
@@ -197,7 +215,7 @@ impl Database {
 
     fn fail(&mut self, cause: Cause) -> DatabaseError {
         self.connection = None;
-        if matches!(cause, Cause::Damaged) {
+        if matches!(cause, Cause::Damaged) && !self.is_read_only {
             // If this fails too, the next transaction finds the damage again.
             let _ = self.set_aside();
         }

@@ -18,6 +18,7 @@
 
 #[allow(dead_code, reason = "its users follow")]
 pub mod database;
+pub mod recording;
 pub mod relations;
 pub mod rfc3339;
 

@@ -58,10 +58,10 @@ const REMOVE: Control = Control {
 };
 const HOST_EXEC: Control = control(1, "host_exec", "Exec shell", "fa fa-terminal");
 
-/// The controls of a node. Empty if its host is gone, because nobody could carry them out.
+/// The controls of a node. Empty if its host is gone or unknown, because nobody could carry them out.
 pub(crate) fn of(node: &Node) -> Vec<NodeControl> {
     let (peer, controls) = match &node.subject {
-        _ if matches!(node.life, HostLiveness::Gone { .. }) => return Vec::new(),
+        _ if matches!(node.life, HostLiveness::Gone { .. } | HostLiveness::Unknown) => return Vec::new(),
         NodeSubject::Host { peer, .. } => (peer, &[HOST_EXEC][..]),
         NodeSubject::Container { peer, container, .. } => (peer, of_container(container)),
         _ => return Vec::new(),

@@ -18,6 +18,17 @@ impl FlowTable {
         self.0.iter()
     }
 
+    /// The flow with this key.
+    #[must_use]
+    pub fn get(&self, key: &FlowKey) -> Option<&Flow> {
+        self.0.binary_search_by(|flow| flow.key.cmp(key)).ok().map(|at| &self.0[at])
+    }
+
+    /// Whether one table is a clone of the other.
+    pub(super) fn is_shared_with(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
     /// Applies changes, and returns whether a flow differs now. If a key occurs twice, the later change counts. If a flow differs,
     /// the whole list is copied. So the caller should pass all its changes together.
     pub(super) fn apply(&mut self, mut changes: Vec<FlowChange>) -> bool {
@@ -26,7 +37,7 @@ impl FlowTable {
         changes.dedup_by_key(|(key, _)| *key);
         let mut length = self.0.len();
         changes.retain(|(key, new)| {
-            let old = self.0.binary_search_by(|flow| flow.key.cmp(key)).ok().map(|at| &self.0[at]);
+            let old = self.get(key);
             length = length + usize::from(new.is_some()) - usize::from(old.is_some());
             old != new.as_ref()
         });

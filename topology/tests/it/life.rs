@@ -52,7 +52,8 @@ fn marked(cluster: &Cluster, kind: ViewKind) -> String {
     };
     let line = |node: &std::sync::Arc<topology::Node>| {
         let stale = Summary::of(node, cluster, NOW).stale;
-        let stale = stale.map(|stale| format!(" ({} {} s)", stale.state, stale.since.seconds_until(NOW)));
+        let stale =
+            stale.map(|stale| format!(" ({} {} s)", stale.state, stale.since.unwrap_or(NOW).seconds_until(NOW)));
         let targets: Vec<String> = node.adjacency.iter().map(name).collect();
         let arrow = if targets.is_empty() { String::new() } else { format!(" -> {}", targets.join(", ")) };
         format!("{}{}{arrow}", name(&node.id), stale.unwrap_or_default())

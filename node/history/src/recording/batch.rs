@@ -1,0 +1,69 @@
+//! A batch is one row of the log. It consists of records. A record has the entries of one host that changed at one moment.
+
+use std::ops::Range;
+
+use super::bytes::{self, Reader, put_bytes, put_signed};
+use super::pending::{PendingRun, Row};
+use super::schema::Offset;
+
+/// A batch ends when it has this size. This limits the memory of zstd.
+const BATCH_BYTES: usize = 128 * 1024;
+
+/// Collects the records of the next batch.
+#[derive(Default)]
+pub(super) struct BatchWriter {
+    records: Vec<u8>,
+    first: Offset,
+    last: Offset,
+    /// The lowest offset that the next row can have.
+    next_row: Offset,
+}
+
+impl BatchWriter {
+    /// Adds a record at the current time of the run.
+    pub(super) fn add(&mut self, run: &mut PendingRun, stay: i64, entries: &[u8]) {
+        if self.is_empty() {
+            self.first = run.last;
+        }
+        self.last = run.last;
+        put_signed(&mut self.records, stay);
+        put_signed(&mut self.records, self.last - self.first);
+        put_bytes(&mut self.records, entries);
+        if self.records.len() >= BATCH_BYTES {
+            self.finish(run);
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
+
+    /// Passes the records to the run as a row.
+    pub(super) fn finish(&mut self, run: &mut PendingRun) {
+        if !self.is_empty() {
+            let (offset, records) = (self.last.max(self.next_row), bytes::pack(&std::mem::take(&mut self.records)));
+            run.push(Row::Batch { offset, first: self.first, records });
+            self.next_row = offset + 1;
+        }
+    }
+}
+
+/// A record in a decompressed batch.
+pub(super) struct Record {
+    /// The number of the host's stay.
+    pub(super) stay: i64,
+    /// Milliseconds since the first record of the batch.
+    pub(super) delay: i64,
+    /// Where its entries are in the batch.
+    pub(super) entries: Range<usize>,
+}
+
+/// The records of a batch, up to the first malformed one.
+pub(super) fn read(batch: &[u8]) -> impl Iterator<Item = Record> {
+    let mut reader = Reader(batch);
+    std::iter::from_fn(move || {
+        let (stay, delay, length) = (reader.signed()?, reader.signed()?, reader.bytes()?.len());
+        let end = batch.len() - reader.0.len();
+        Some(Record { stay, delay, entries: end - length..end })
+    })
+}

@@ -1,0 +1,239 @@
+//! A sample has the newest gauges of the own host and the summaries of all other hosts. One is stored every 15 seconds.
+//!
+//! Every twentieth sample is a full one. The others are differences to the last full one, so any sample needs at most two rows.
+
+use rusqlite::{Connection, OptionalExtension as _};
+use topology::Timestamp;
+use topology::cluster::HostEntry;
+use topology::gauges::{ContainerGauges, FlowGauges, GaugeHistory, GaugeSummary, Gauges, HostGauges, ProcessGauges};
+
+use super::bytes::{self, Reader, Unpacker};
+use super::gauge_table::GaugeTable;
+use super::pending::{PendingRun, Row};
+use super::schema::{Based, Offset, Position};
+
+/// Time between two samples, in milliseconds.
+const SAMPLE_INTERVAL_MS: i64 = 15_000;
+
+/// Time between two full samples, in milliseconds.
+const FULL_INTERVAL_MS: i64 = 20 * SAMPLE_INTERVAL_MS;
+
+/// Number of samples in the cluster of a moment. They cover two minutes.
+const RECENT_SAMPLES: i64 = 9;
+
+/// Maximum size of a decompressed sample. The probe's limits keep real samples far smaller.
+const SAMPLE_BYTES_MAX: usize = 2 << 20;
+
+/// The metric values of one time.
+#[derive(Default)]
+pub(super) struct Sample {
+    /// Has one row.
+    host: GaugeTable,
+    containers: GaugeTable,
+    processes: GaugeTable,
+    flows: GaugeTable,
+    /// The keys are the numbers of the stays. The times are by this peer's clock.
+    summaries: GaugeTable,
+}
+
+impl Sample {
+    /// `others` are the other hosts with the numbers of their stays.
+    pub(super) fn of<'a>(own: Option<&HostEntry>, others: impl Iterator<Item = (i64, &'a HostEntry)>) -> Self {
+        let (containers, processes, flows) = own.map(|own| own.gauges.newest()).unwrap_or_default();
+        let summary = |host: &HostEntry| host.summary.map(|it| GaugeSummary { at: host.clock.ours(it.at), ..it });
+        let host = own.and_then(|own| own.gauges.host().next_back());
+        Self {
+            host: summary_table(host.map(|host| (0, host.summary())).into_iter()),
+            containers: containers.map(container_table).unwrap_or_default(),
+            processes: processes.map(process_table).unwrap_or_default(),
+            flows: flows.map(flow_table).unwrap_or_default(),
+            summaries: summary_table(others.filter_map(|(stay, host)| Some((stay.cast_unsigned(), summary(host)?)))),
+        }
+    }
+
+    /// The values of the own host itself.
+    pub(super) fn own_summary(&self) -> Option<GaugeSummary> {
+        summary_in(&self.host, 0)
+    }
+
+    /// The summary of another host, by the number of its stay.
+    pub(super) fn summary(&self, stay: i64) -> Option<GaugeSummary> {
+        summary_in(&self.summaries, stay.cast_unsigned())
+    }
+
+    /// The blocks of the own host, except those that were read at the same time as in `earlier`.
+    pub(super) fn blocks(&self, earlier: &Self) -> impl Iterator<Item = Gauges> {
+        let host = self.own_summary().filter(|_| self.host != earlier.host).map(|summary| {
+            let GaugeSummary { at, cpu, memory_kib, load1 } = summary;
+            Gauges::Host(HostGauges { at, cpu, memory_kib, load1, ..HostGauges::default() })
+        });
+        let block = |table: &GaugeTable, earlier: &GaugeTable, convert: fn(&GaugeTable) -> Gauges| {
+            (table.at != 0 && table.at != earlier.at).then(|| convert(table))
+        };
+        let containers = block(&self.containers, &earlier.containers, container_block);
+        let processes = block(&self.processes, &earlier.processes, process_block);
+        [host, containers, processes, block(&self.flows, &earlier.flows, flow_block)].into_iter().flatten()
+    }
+
+    fn tables(&self) -> [&GaugeTable; 5] {
+        [&self.host, &self.containers, &self.processes, &self.flows, &self.summaries]
+    }
+
+    fn encode(&self, base: &Self) -> Vec<u8> {
+        let mut plain = Vec::new();
+        self.tables().into_iter().zip(base.tables()).for_each(|(table, base)| table.encode(base, &mut plain));
+        bytes::pack(&plain)
+    }
+
+    fn decode(packed: &[u8], base: &Self) -> Option<Self> {
+        let plain = Unpacker::new(SAMPLE_BYTES_MAX).unpack(packed)?;
+        let mut reader = Reader(&plain);
+        let [host, containers, processes, flows, summaries] =
+            base.tables().map(|it| GaugeTable::decode(it, &mut reader));
+        Some(Self { host: host?, containers: containers?, processes: processes?, flows: flows?, summaries: summaries? })
+    }
+}
+
+/// Turns the samples of a run into rows.
+#[derive(Default)]
+pub(super) struct SampleWriter {
+    due: Offset,
+    /// The last full sample.
+    full: Option<(Offset, Sample)>,
+}
+
+impl SampleWriter {
+    pub(super) fn is_due(&self, run: &PendingRun) -> bool {
+        run.last >= self.due
+    }
+
+    /// Adds a sample at the current time of the run, unless it is empty.
+    pub(super) fn add(&mut self, run: &mut PendingRun, sample: Sample) {
+        if sample.tables().iter().all(|table| table.keys.is_empty()) {
+            return;
+        }
+        let offset = run.last;
+        self.due = (offset / SAMPLE_INTERVAL_MS + 1) * SAMPLE_INTERVAL_MS;
+        // At the start of a run, the first sample lacks the blocks of the slower probes.
+        let is_base = |(full, _): &&(Offset, Sample)| offset - full < FULL_INTERVAL_MS && *full >= SAMPLE_INTERVAL_MS;
+        if let Some((base, full)) = self.full.as_ref().filter(is_base) {
+            run.push(Row::Sample { offset, base: *base, gauges: sample.encode(full) });
+        } else {
+            run.push(Row::Sample { offset, base: offset, gauges: sample.encode(&Sample::default()) });
+            self.full = Some((offset, sample));
+        }
+    }
+}
+
+/// The samples for the cluster at the position `at` of the run that begins at `start`, oldest first.
+pub(super) fn recent(connection: &Connection, start: Position, at: Position) -> rusqlite::Result<Vec<Based>> {
+    let sql = "SELECT position, base FROM samples WHERE position BETWEEN ? AND ? ORDER BY position DESC LIMIT ?";
+    let mut statement = connection.prepare_cached(sql)?;
+    let mut samples: Vec<_> =
+        statement.query_map([start, at, RECENT_SAMPLES], Based::from_row)?.collect::<Result<_, _>>()?;
+    samples.reverse();
+    Ok(samples)
+}
+
+/// Reads samples. It keeps the last full one, because the next sample often needs it too.
+#[derive(Default)]
+pub(super) struct SampleReader {
+    full: Option<(Position, Sample)>,
+}
+
+impl SampleReader {
+    /// `None` if a row is missing or malformed.
+    pub(super) fn read(&mut self, connection: &Connection, sample: Based) -> rusqlite::Result<Option<Sample>> {
+        let read = |position: Position, base: &Sample| -> rusqlite::Result<Option<Sample>> {
+            let mut statement = connection.prepare_cached("SELECT gauges FROM samples WHERE position = ?")?;
+            let packed: Option<Vec<u8>> = statement.query_row([position], |row| row.get(0)).optional()?;
+            Ok(packed.and_then(|packed| Sample::decode(&packed, base)))
+        };
+        if sample.base == sample.position {
+            return read(sample.position, &Sample::default());
+        }
+        if self.full.as_ref().is_none_or(|(position, _)| *position != sample.base) {
+            self.full = read(sample.base, &Sample::default())?.map(|full| (sample.base, full));
+        }
+        self.full.as_ref().map_or(Ok(None), |(_, full)| read(sample.position, full))
+    }
+
+    /// The gauges of the own host in some samples.
+    pub(super) fn history(&mut self, connection: &Connection, samples: &[Based]) -> rusqlite::Result<GaugeHistory> {
+        let (mut history, mut earlier) = (GaugeHistory::default(), Sample::default());
+        for sample in samples {
+            let Some(sample) = self.read(connection, *sample)? else { continue };
+            sample.blocks(&earlier).for_each(|block| history.push(block));
+            earlier = sample;
+        }
+        Ok(history)
+    }
+}
+
+fn summary_table(summaries: impl Iterator<Item = (u64, GaugeSummary)>) -> GaugeTable {
+    let (keys, rows): (Vec<_>, Vec<_>) =
+        summaries.map(|(key, it)| (key, [it.at.0, it.cpu.into(), it.memory_kib, it.load1.into()])).unzip();
+    GaugeTable::new(0, &keys, &[0, 1, 2, 3].map(|column| rows.iter().map(|row| row[column]).collect()))
+}
+
+fn summary_in(table: &GaugeTable, key: u64) -> Option<GaugeSummary> {
+    let row = table.keys.binary_search(&key).ok()?;
+    let [at, cpu, memory_kib, load1] = [0, 1, 2, 3].map(|column| table.value(column, Some(row)));
+    Some(GaugeSummary { at: Timestamp(at), cpu: cpu as u32, memory_kib, load1: load1 as u32 })
+}
+
+fn container_table(block: &ContainerGauges) -> GaugeTable {
+    let ContainerGauges { at, containers, cpu, memory_kib, memory_max_kib } = block;
+    GaugeTable::new(at.0, containers, &[widen(cpu), memory_kib.clone(), memory_max_kib.clone()])
+}
+
+fn container_block(table: &GaugeTable) -> Gauges {
+    Gauges::Containers(ContainerGauges {
+        at: Timestamp(table.at),
+        containers: table.keys.clone(),
+        cpu: narrow(table.column(0)),
+        memory_kib: table.column(1).into(),
+        memory_max_kib: table.column(2).into(),
+    })
+}
+
+fn process_table(block: &ProcessGauges) -> GaugeTable {
+    let ProcessGauges { at, pids, cpu, memory_kib, open_files } = block;
+    GaugeTable::new(at.0, &widen(pids), &[widen(cpu), memory_kib.clone(), widen(open_files)])
+}
+
+fn process_block(table: &GaugeTable) -> Gauges {
+    Gauges::Processes(ProcessGauges {
+        at: Timestamp(table.at),
+        pids: narrow(&table.keys),
+        cpu: narrow(table.column(0)),
+        memory_kib: table.column(1).into(),
+        open_files: narrow(table.column(2)),
+    })
+}
+
+fn flow_table(block: &FlowGauges) -> GaugeTable {
+    let FlowGauges { at, serials, open, ended, opened, sent, received, rtt, retransmits, idle } = block;
+    let [open, ended, opened, rtt, retransmits, idle] =
+        [open, ended, opened, rtt, retransmits, idle].map(|it| widen(it));
+    GaugeTable::new(
+        at.0,
+        &widen(serials),
+        &[open, ended, opened, rtt, retransmits, idle, sent.clone(), received.clone()],
+    )
+}
+
+fn flow_block(table: &GaugeTable) -> Gauges {
+    let [open, ended, opened, rtt, retransmits, idle] = [0, 1, 2, 3, 4, 5].map(|column| narrow(table.column(column)));
+    let (at, serials) = (Timestamp(table.at), narrow(&table.keys));
+    let (sent, received) = (table.column(6).into(), table.column(7).into());
+    Gauges::Flows(FlowGauges { at, serials, open, ended, opened, sent, received, rtt, retransmits, idle })
+}
+
+fn widen(column: &[u32]) -> Vec<u64> {
+    column.iter().copied().map(u64::from).collect()
+}
+
+fn narrow(column: &[u64]) -> Vec<u32> {
+    column.iter().map(|value| *value as u32).collect()
+}

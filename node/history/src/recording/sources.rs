@@ -1,0 +1,236 @@
+//! Finds the hosts of a moment, and the bytes that contain their entries. No fact is decoded here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use foldhash::HashMap;
+use rusqlite::{Connection, OptionalExtension as _};
+use topology::HostId;
+
+use super::batch;
+use super::bytes::Unpacker;
+use super::entries::{self, Entry};
+use super::schema::{self, Position};
+use super::timeline::Run;
+
+/// Maximum number of hosts in a moment.
+const HOSTS_MAX: usize = 8192;
+
+/// Maximum number of stays after a moment that are searched for unknown hosts.
+const LATER_STAYS_MAX: usize = 1024;
+
+/// The hosts of the previous run are unknown for so many milliseconds of the next run, unless they return earlier.
+const RETURN_MS: i64 = 10 * 60_000;
+
+/// Maximum size of the decompressed rows of a moment. A host whose rows exceed it is unknown.
+const MOMENT_BYTES_MAX: usize = 512 << 20;
+
+/// The entries of a host at one moment: its snapshots, followed by its records. The last value of a key counts.
+#[derive(Default, PartialEq)]
+pub(super) struct HostSource(Vec<Piece>);
+
+/// Entries in a decompressed row.
+struct Piece {
+    row: Arc<Vec<u8>>,
+    range: Range<usize>,
+}
+
+impl Piece {
+    fn whole(row: Arc<Vec<u8>>) -> Self {
+        Self { range: 0..row.len(), row }
+    }
+
+    fn bytes(&self) -> &[u8] {
+        &self.row[self.range.clone()]
+    }
+}
+
+impl PartialEq for Piece {
+    fn eq(&self, other: &Self) -> bool {
+        std::ptr::eq(self.bytes(), other.bytes()) || self.bytes() == other.bytes()
+    }
+}
+
+impl HostSource {
+    /// A host of which only the name is known.
+    pub(super) fn unknown(name: &str) -> Self {
+        Self(vec![Piece::whole(Arc::new(entries::of_unknown_host(name)))])
+    }
+
+    /// The entries that turn `old` into this host. Each key occurs at most once.
+    pub(super) fn changes_since<'a>(&'a self, old: &'a Self) -> Vec<Entry<'a>> {
+        // For each key: its old and its new value. The order of the snapshot is kept, because sorted facts are faster to store.
+        let mut values: Vec<(&[u8], [&[u8]; 2])> = Vec::new();
+        let mut indexes: HashMap<&[u8], usize> = HashMap::default();
+        for (side, source) in [(1, self), (0, old)] {
+            for (key, value) in source.0.iter().flat_map(|piece| entries::read(piece.bytes())) {
+                let index = *indexes.entry(key).or_insert_with(|| {
+                    values.push((key, [&[], &[]]));
+                    values.len() - 1
+                });
+                values[index].1[side] = value;
+            }
+        }
+        values.into_iter().filter(|(_, [old, new])| old != new).map(|(key, [_, new])| (key, new)).collect()
+    }
+}
+
+/// The hosts of a moment.
+#[derive(Default)]
+pub(super) struct Sources {
+    pub(super) recorded: BTreeMap<HostId, HostSource>,
+    /// The hosts without entries at this moment, with their names.
+    pub(super) unknown: BTreeMap<HostId, String>,
+}
+
+/// The stays around a position.
+struct Stays {
+    /// The id of each stay that includes the position, with its host.
+    current: Vec<(i64, HostId)>,
+    /// The names of these hosts, and of those that may exist although they have no stay then.
+    names: BTreeMap<HostId, String>,
+}
+
+impl Stays {
+    fn load(connection: &Connection, (previous, run): (Option<&Run>, &Run), at: Position) -> rusqlite::Result<Self> {
+        let first = previous.filter(|_| at - run.start < RETURN_MS).unwrap_or(run).start;
+        let (mut current, mut names, mut removed, mut later) = (Vec::new(), BTreeMap::new(), BTreeSet::new(), 0);
+        let mut statement = connection.prepare_cached("SELECT * FROM stays WHERE id >= ? ORDER BY id")?;
+        for row in statement.query_map([first], |row| row.try_into())? {
+            let (id, peer, name, since, until): (i64, String, String, Position, Option<Position>) = row?;
+            let Ok(peer) = HostId::new(&peer) else { continue };
+            if since > at {
+                later += 1;
+                if !removed.contains(&peer) {
+                    names.entry(peer).or_insert(name);
+                }
+            } else if until.is_some_and(|until| until <= at) {
+                names.remove(&peer);
+                removed.insert(peer);
+            } else {
+                current.extend((run.start..run.end()).contains(&id).then(|| (id, peer.clone())));
+                names.insert(peer, name);
+            }
+            if later >= LATER_STAYS_MAX || current.len().max(names.len()) >= HOSTS_MAX {
+                break;
+            }
+        }
+        Ok(Self { current, names })
+    }
+}
+
+/// Identifies a row with entries.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum RowKey {
+    Snapshot { stay: i64, position: Position },
+    Batch(Position),
+}
+
+/// Reads moments. It keeps the decompressed rows of the last one, because a near moment needs most of them too.
+#[derive(Default)]
+pub(super) struct SourceReader {
+    rows: HashMap<RowKey, Arc<Vec<u8>>>,
+}
+
+impl SourceReader {
+    /// The hosts at a position of a run. `runs` are the previous run and this one.
+    pub(super) fn read(
+        &mut self,
+        connection: &Connection,
+        runs: (Option<&Run>, &Run),
+        at: Position,
+    ) -> rusqlite::Result<Sources> {
+        let Stays { current, mut names } = Stays::load(connection, runs, at)?;
+        let earlier = std::mem::take(&mut self.rows);
+        let mut loader =
+            Loader { connection, earlier, rows: &mut self.rows, unpacker: Unpacker::new(MOMENT_BYTES_MAX) };
+        let mut hosts = HashMap::default();
+        for (stay, _) in &current {
+            hosts.extend(loader.snapshots(*stay, at)?.map(|host| (*stay, host)));
+        }
+        loader.add_records(&mut hosts, runs.1.start, at)?;
+        let recorded = current.into_iter().filter_map(|(stay, peer)| Some((peer, hosts.remove(&stay)?.1)));
+        let recorded: BTreeMap<_, _> = recorded.collect();
+        names.retain(|peer, _| !recorded.contains_key(peer));
+        Ok(Sources { recorded, unknown: names })
+    }
+}
+
+/// The hosts of a moment that is not recorded. `at` is the nearest position that is.
+pub(super) fn in_gap(connection: &Connection, runs: (Option<&Run>, &Run), at: Position) -> rusqlite::Result<Sources> {
+    Ok(Sources { recorded: BTreeMap::new(), unknown: Stays::load(connection, runs, at)?.names })
+}
+
+/// Loads the rows of one moment.
+struct Loader<'a> {
+    connection: &'a Connection,
+    /// The rows of the previous moment.
+    earlier: HashMap<RowKey, Arc<Vec<u8>>>,
+    rows: &'a mut HashMap<RowKey, Arc<Vec<u8>>>,
+    unpacker: Unpacker,
+}
+
+impl Loader<'_> {
+    /// The position of the newest snapshot of a stay, and the entries at that position.
+    fn snapshots(&mut self, stay: i64, at: Position) -> rusqlite::Result<Option<(Position, HostSource)>> {
+        let Some(newest) = schema::snapshot_at(self.connection, stay, at)? else { return Ok(None) };
+        let mut pieces = Vec::new();
+        for position in (newest.base != newest.position).then_some(newest.base).into_iter().chain([newest.position]) {
+            let Some(row) = self.row(RowKey::Snapshot { stay, position })? else { return Ok(None) };
+            pieces.push(Piece::whole(row));
+        }
+        Ok(Some((newest.position, HostSource(pieces))))
+    }
+
+    /// Adds the records from each snapshot up to `at`. Removes the hosts that need a batch that cannot be read.
+    fn add_records(
+        &mut self,
+        hosts: &mut HashMap<i64, (Position, HostSource)>,
+        start: Position,
+        at: Position,
+    ) -> rusqlite::Result<()> {
+        let from = hosts.values().map(|(snapshot, _)| *snapshot).fold(at, i64::min);
+        let mut unreadable = None;
+        for (position, first) in schema::batches(self.connection, from, at)? {
+            let Some(row) = self.row(RowKey::Batch(position))? else {
+                unreadable = Some(position);
+                continue;
+            };
+            for record in batch::read(&row) {
+                let Some((snapshot, source)) = hosts.get_mut(&start.saturating_add(record.stay)) else { continue };
+                // A record at the position of a snapshot can be newer than the snapshot.
+                if !(*snapshot..=at).contains(&first.saturating_add(record.delay)) {
+                    continue;
+                }
+                if self.unpacker.count(size_of::<Piece>()).is_none() {
+                    unreadable = Some(position);
+                    break;
+                }
+                source.0.push(Piece { row: row.clone(), range: record.entries });
+            }
+        }
+        hosts.retain(|_, (snapshot, _)| unreadable.is_none_or(|position| position < *snapshot));
+        Ok(())
+    }
+
+    /// `None` if the row is missing, malformed or too large.
+    fn row(&mut self, key: RowKey) -> rusqlite::Result<Option<Arc<Vec<u8>>>> {
+        let row = match self.earlier.remove(&key) {
+            Some(row) => self.unpacker.count(row.len()).map(|()| row),
+            None => self.packed(key)?.and_then(|packed| self.unpacker.unpack(&packed)).map(Arc::new),
+        };
+        self.rows.extend(row.clone().map(|row| (key, row)));
+        Ok(row)
+    }
+
+    fn packed(&self, key: RowKey) -> rusqlite::Result<Option<Vec<u8>>> {
+        let (sql, values) = match key {
+            RowKey::Snapshot { stay, position } => {
+                ("SELECT entries FROM snapshots WHERE stay = ? AND position = ?", &[stay, position][..])
+            }
+            RowKey::Batch(position) => ("SELECT records FROM log WHERE position = ?", &[position][..]),
+        };
+        self.connection.prepare_cached(sql)?.query_row(rusqlite::params_from_iter(values), |row| row.get(0)).optional()
+    }
+}
