@@ -25,11 +25,18 @@ export class LiveClient {
     else this.connection.destroy();
   }
 
+  send(diff) {
+    const message = this.messageOf(diff);
+    const text = JSON.stringify(message);
+    if (this.connection.terminate) this.connection.send(deflateRawSync(text));
+    else this.connection.write(`id: ${message.position}\ndata: ${text}\n\n`);
+  }
+
   /**
    * `add` and `update` are lists of nodes with their metrics, `remove` is a list of ids. `measured` are nodes of which only the metrics
    * have changed. Each list can be missing or `null`.
    */
-  send({ add, update, remove, reset, measured }) {
+  messageOf({ add, update, remove, reset, measured }) {
     this.number += 1;
     const removed = (remove ?? []).filter((id) => this.keys.has(id)).map((id) => this.keys.get(id));
     for (const id of remove ?? []) this.keys.delete(id);
@@ -40,11 +47,9 @@ export class LiveClient {
     });
     const metrics = this.metricsOf([...changed, ...(measured ?? [])]);
     const position = `0000000a.${this.number}`;
-    const message = { position, reset, nodes, removed, metrics, edges: this.edgesOf(changed) };
-    const text = JSON.stringify(message);
-    if (this.connection.terminate) this.connection.send(deflateRawSync(text));
-    else this.connection.write(`id: ${position}\ndata: ${text}\n\n`);
+    return { position, reset, nodes, removed, metrics, edges: this.edgesOf(changed) };
   }
+
   /** The metrics of `nodes`, in columns. */
   metricsOf(nodes) {
     const columns = new Map();

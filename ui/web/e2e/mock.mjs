@@ -8,6 +8,7 @@ import { extname, join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 import { WebSocketServer } from "ws";
 import { MockControls, selectProtocol } from "./mock-controls.mjs";
+import { recordIncident } from "./mock-history.mjs";
 import { LiveClient } from "./mock-live.mjs";
 import { search, SEARCH_FIELDS } from "./mock-search.mjs";
 import { cluster, container, edgeStatsFor, hostNode, metrics, processNode } from "./synthetic.mjs";
@@ -22,6 +23,9 @@ export class MockPeer {
   constructor({ nodes = 4, prefix = "/", probes } = {}) {
     this.prefix = prefix;
     this.nodes = new Map(cluster(nodes).map((node) => [node.id, node]));
+    this.hosts = [hostNode("tokyo")];
+    /** See `mock-history.mjs`. Without it, the peer keeps no history. */
+    this.history = undefined;
     this.stopped = container("old-job", { image: "batch", state: "Exited (1)" });
     this.probes = probes ?? [probe("tokyo", "ok", "")];
     this.mesh = { open: false, listen: ["0.0.0.0:4030", "[::]:4030"], epoch: 3, version: 41, problems: [] };
@@ -177,7 +181,7 @@ export class MockPeer {
   }
 
   view(topology, params) {
-    if (topology === "hosts") return [hostNode("tokyo")];
+    if (topology === "hosts") return this.hosts;
     if (topology === "containers-by-image") return this.images();
     if (topology !== "containers") return [];
     const stopped = params.get("stopped");
@@ -207,6 +211,7 @@ export class MockPeer {
     if (!url.pathname.startsWith(this.prefix)) return notFound(response);
     const path = url.pathname.slice(this.prefix.length);
     if (await this.controls.answer(request, response, url, path)) return undefined;
+    if (await this.history?.answer(request, response, url, path)) return undefined;
     if (path === "api")
       return json(response, {
         id: "12D3Koo",
@@ -218,6 +223,7 @@ export class MockPeer {
         peers: this.peerCounts(),
         openMesh: this.mesh.open,
         meshProblems: this.mesh.problems.length,
+        ...this.history?.about(),
       });
     if (path === "api/peers") return json(response, this.peersAnswer());
     if (path === "api/topology") return json(response, this.topologies());
@@ -326,7 +332,7 @@ export class MockPeer {
         hide_if_empty: false,
         url: "/api/topology/hosts",
         options: null,
-        stats: stats(1),
+        stats: stats(this.hosts.length),
       },
     ];
   }
@@ -334,7 +340,11 @@ export class MockPeer {
   detail(response, topology, id) {
     if (topology === "hosts")
       return json(response, {
-        node: { ...hostNode(id.split(";")[0]), children: [this.children()], ...hostConnections() },
+        node: {
+          ...(this.hosts.find((host) => host.id === id) ?? hostNode(id.split(";")[0])),
+          children: [this.children()],
+          ...hostConnections(),
+        },
       });
     if (topology === "processes") return json(response, { node: processNode(id.split(";")[1]) });
     if (topology === "containers-by-image") {
@@ -493,5 +503,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const has = (flag) => process.argv.includes(flag);
   const mock = new MockPeer({ nodes: has("--nodes") ? value("--nodes", 40) : 40 });
   if (has("--cut")) mock.partition();
+  if (has("--history")) recordIncident(mock);
   console.log(`mock peer at ${await mock.listen(has("--port") ? value("--port", 4040) : 4040)}`);
 }

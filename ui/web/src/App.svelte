@@ -23,8 +23,11 @@
   let map = $state.raw<MapView>();
   let helpOpen = $state(false);
   let nowMs = $state(Date.now());
-  /** The current time by the peer's clock. Ages of the peer's data are computed with it. */
+  /** The current time by the peer's clock. */
   const peerNowMs = $derived(nowMs + session.state.clockOffsetMs);
+  /** The time of the nodes on the map, by the peer's clock. Their ages are computed with it. */
+  const shownMs = $derived(session.shown.pastMs ?? peerNowMs);
+  let strip = $state<{ actionOf(event: KeyboardEvent): (() => void) | undefined }>();
   let pageWidth = $state(0);
   let pageHeight = $state(0);
   /** Width that the details cover at the right of the map. The map is centred in the space beside them. */
@@ -143,7 +146,7 @@
       event.altKey
     )
       return;
-    const action = KEYS[event.key];
+    const action = KEYS[event.key] ?? strip?.actionOf(event);
     if (!action) return;
     event.preventDefault();
     action();
@@ -166,12 +169,19 @@
     <main class:table={isTable}>
       {#if isTable}
         {#await import("./table/TablePane.svelte") then { default: TablePane }}
-          <TablePane {session} {theme} {map} {covered} nowMs={peerNowMs} />
+          <TablePane {session} {theme} {map} {covered} nowMs={shownMs} />
         {:catch}
           <Outdated />
         {/await}
       {/if}
-      <MapPane {session} {theme} {isHosted} {covered} nowMs={peerNowMs} bind:map />
+      <MapPane {session} {theme} {isHosted} {covered} nowMs={shownMs} bind:map />
+      {#if session.isPast && session.past}
+        {#await import("./history/PastNotes.svelte") then { default: PastNotes }}
+          <PastNotes {session} past={session.past} {covered} nowMs={peerNowMs} />
+        {:catch}
+          <Outdated />
+        {/await}
+      {/if}
       {#if session.peersOpen}
         {#await import("./panels/PeersPanel.svelte") then { default: PeersPanel }}
           <PeersPanel {session} {isHosted} {covered} nowMs={peerNowMs} onclose={closePeers} />
@@ -200,9 +210,19 @@
         </p>
       {/if}
     </main>
+    {#if session.isPast || session.state.peer?.hasHistory}
+      {#await import("./history/TimeStrip.svelte") then { default: TimeStrip }}
+        <TimeStrip bind:this={strip} {session} {map} nowMs={peerNowMs} />
+      {:catch}
+        <Outdated />
+      {/await}
+    {/if}
     {#if panes.list.length > 0}
       {#await import("./control/PaneDock.svelte") then { default: PaneDock }}
-        <PaneDock {panes} {theme} {pageHeight} />
+        <!-- The past has no controls. Logs and terminals keep running, and return with the present. -->
+        <div style:display={session.isPast ? "none" : "contents"}>
+          <PaneDock {panes} {theme} {pageHeight} />
+        </div>
       {:catch}
         <Outdated />
       {/await}

@@ -5,6 +5,7 @@ import {
   edgeUrl,
   liveUrl,
   get,
+  optionsAt,
   pathUrl,
   poll,
   searchFieldsUrl,
@@ -12,6 +13,7 @@ import {
   topologiesUrl,
   type Options,
 } from "./net/api";
+import type { Past } from "./history/past.svelte";
 import { LiveStream } from "./net/live";
 import type { ChangeMarks } from "./model/change-marks";
 import type { Grouping } from "./model/grouping";
@@ -27,13 +29,13 @@ import {
   formatHash,
   layoutOf,
   LINE_MODES,
+  momentOf,
   openCard,
   parseHash,
   sameCard,
   topCard,
   UNFOLDED_MAX,
   type Card,
-  type EdgeCard,
   type LineMode,
   type NodeCard,
   type View,
@@ -47,6 +49,8 @@ const SEARCH_INTERVAL_MS = 2000;
 /** Decides how soon the footer counts a silent host. The map shows it at once. */
 const PEER_INTERVAL_MS = 10_000;
 const MESH_INTERVAL_MS = 2000;
+/** The past does not change. Its requests are repeated only because one may have failed. */
+const PAST_INTERVAL_MS = 20_000;
 
 export class Session {
   state = $state.raw<State>(INITIAL);
@@ -124,15 +128,22 @@ export class Session {
   /** The marks that the map shows. */
   readonly marks = $derived(this.changeMarks ?? this.liveMarks);
   readonly peersOpen = $derived(this.state.view.panel === "peers");
+  /** The past moment for which the page sends its requests. Empty while the page is live. */
+  readonly moment = $derived(momentOf(this.state.view));
+  readonly isPast = $derived(this.moment !== "");
+  /** Loads the maps of the past. The time strip sets it, so it is `null` if the peer has no history. */
+  past = $state.raw<Past | null>(null);
+  /** The moment of the open details. Those of something that is gone in a comparison are from the earlier moment. */
+  readonly cardMoment = $derived(this.past?.momentOfGoneCard ?? this.moment);
   private readonly liveAddress = $derived(
-    this.state.view.topologyId === ""
+    this.state.view.topologyId === "" || this.isPast
       ? ""
       : liveUrl(document.baseURI, this.state.view.topologyId, this.state.view.options),
   );
   private readonly searchAddress = $derived.by(() => {
     const { topologyId, options, query } = this.state.view;
     const isSearch = topologyId !== "" && query.trim() !== "";
-    return isSearch ? searchUrl(document.baseURI, topologyId, options, query) : "";
+    return isSearch ? searchUrl(document.baseURI, topologyId, optionsAt(options, this.moment), query) : "";
   });
   private stream: LiveStream | null = null;
   private hasOpened = $state(false);
@@ -155,8 +166,13 @@ export class Session {
     this.dispatch({ type: "view", view: { ...view, topologyId: view.topologyId || "containers" } });
     const stops = [
       poll(PEER_INTERVAL_MS, (signal) => this.fetchPeer(signal)),
-      poll(TOPOLOGIES_INTERVAL_MS, (signal) => this.fetchTopologies(signal, ondenied)),
       $effect.root(() => {
+        $effect(() => {
+          void this.moment;
+          return untrack(() =>
+            this.poll(TOPOLOGIES_INTERVAL_MS, (signal) => this.fetchTopologies(signal, ondenied)),
+          );
+        });
         $effect(() => {
           const url = this.liveAddress;
           return untrack(() => this.listen(url));
@@ -166,8 +182,11 @@ export class Session {
           return untrack(() => this.watchSearch(url));
         });
         $effect(() => {
-          const { card } = this;
-          return untrack(() => this.watchCard(card));
+          const { card, cardMoment } = this;
+          return untrack(
+            () =>
+              card && this.poll(DETAILS_INTERVAL_MS, (signal) => this.fetchCard(card, cardMoment, signal)),
+          );
         });
         $effect(() =>
           this.peersOpen ? poll(MESH_INTERVAL_MS, (signal) => this.fetchMesh(signal)) : undefined,
@@ -191,10 +210,10 @@ export class Session {
 
   /**
    * Number of nodes of a topology, without pseudo nodes. For the current topology the nodes on the map are counted. For others the number is from
-   * the peer's last response.
+   * the peer's last response. The same holds in a comparison, whose map also has the nodes that are gone.
    */
   countOf(topology: Topology): number {
-    return topology.id === this.shown.view.topologyId && this.shown.loaded
+    return topology.id === this.shown.view.topologyId && this.shown.loaded && !this.changeMarks
       ? this.model.ownCount
       : topology.nodeCount;
   }
@@ -286,7 +305,10 @@ export class Session {
   /** The fields that a search can contain. Empty if the peer does not answer. */
   async searchFields(signal: AbortSignal): Promise<SearchField[]> {
     const { topologyId, options } = this.state.view;
-    const answer = await get(searchFieldsUrl(document.baseURI, topologyId, options), signal);
+    const answer = await get(
+      searchFieldsUrl(document.baseURI, topologyId, optionsAt(options, this.moment)),
+      signal,
+    );
     return answer.type === "ok" ? parseSearchFields(answer.body) : [];
   }
 
@@ -343,6 +365,16 @@ export class Session {
     this.navigate({ ...this.state.view, metricId }, "replace");
   }
 
+  /** Goes to a past moment, compares two, or returns to the present. */
+  setMoments(moments: Pick<View, "at" | "compare">, how: "push" | "replace"): void {
+    this.navigate({ ...this.state.view, ...moments }, how);
+  }
+
+  /** Changes the nodes of the current topology. */
+  applyDiff(diff: Diff): void {
+    this.dispatch({ type: "diff", topologyId: this.state.view.topologyId, diff });
+  }
+
   private dispatch(action: Action): void {
     this.state = reduce(this.state, action);
     this.requestModel();
@@ -385,6 +417,10 @@ export class Session {
       : { ...view, topologyId: defaultTopology(this.topologies) };
   }
 
+  private poll(liveIntervalMs: number, ask: (signal: AbortSignal) => Promise<void>): () => void {
+    return poll(this.isPast ? PAST_INTERVAL_MS : liveIntervalMs, ask);
+  }
+
   private async fetchPeer(signal: AbortSignal): Promise<void> {
     const answer = await get(pathUrl(document.baseURI, "api"), signal);
     const peer = answer.type === "ok" ? parsePeer(answer.body) : null;
@@ -401,8 +437,8 @@ export class Session {
 
   private async fetchTopologies(signal: AbortSignal, ondenied: () => void): Promise<void> {
     const [topologies, probes] = await Promise.all([
-      get(topologiesUrl(document.baseURI, this.state.view.options), signal),
-      get(pathUrl(document.baseURI, "api/probes"), signal),
+      get(topologiesUrl(document.baseURI, optionsAt(this.state.view.options, this.moment)), signal),
+      get(pathUrl(document.baseURI, "api/probes", optionsAt({}, this.moment)), signal),
     ]);
     if (signal.aborted) return;
     if (topologies.type === "denied") ondenied();
@@ -420,11 +456,11 @@ export class Session {
   }
 
   private listen(url: string): (() => void) | undefined {
+    const series = new SeriesTracker();
+    this.series = series.shown;
     if (url === "") return undefined;
     const { topologyId } = this.state.view;
     const nodes = new LiveNodes();
-    const series = new SeriesTracker();
-    this.series = series.shown;
     let isOpen = true;
     const accept = (diff: Diff | null): void => {
       if (!diff || !isOpen) return;
@@ -455,7 +491,7 @@ export class Session {
     if (url === "") return undefined;
     const { query } = this.state.view;
     let etag = "";
-    return poll(SEARCH_INTERVAL_MS, async (signal) => {
+    return this.poll(SEARCH_INTERVAL_MS, async (signal) => {
       const answer = await get(url, signal, etag);
       if (signal.aborted) return;
       if (answer.type === "ok") {
@@ -467,32 +503,19 @@ export class Session {
     });
   }
 
-  private watchCard(card: Card | undefined): (() => void) | undefined {
-    if (!card) return undefined;
-    if ("source" in card) return this.watchEdge(card);
-    return poll(DETAILS_INTERVAL_MS, async (signal) => {
-      const { view } = this.state;
-      const options = card.topologyId === view.topologyId ? view.options : {};
-      const answer = await get(detailUrl(document.baseURI, card, options), signal);
-      if (signal.aborted || !sameCard(card, topCard(this.state.view))) return;
-      if (answer.type === "ok") {
-        const { parseDetail } = await import("./model/node-details");
-        this.dispatch({ type: "detail", card, node: parseDetail(answer.body) });
-      }
-      if (answer.type === "missing") this.dispatch({ type: "detail", card, node: null });
-    });
-  }
-
-  private watchEdge(card: EdgeCard): () => void {
-    return poll(DETAILS_INTERVAL_MS, async (signal) => {
-      const { view } = this.state;
-      const options = card.topologyId === view.topologyId ? view.options : {};
-      const answer = await get(edgeUrl(document.baseURI, card, options), signal);
-      if (answer.type === "ok") {
-        const { parseEdge } = await import("./model/edge-details");
-        this.dispatch({ type: "edge", card, edge: parseEdge(answer.body) });
-      }
-      if (answer.type === "missing") this.dispatch({ type: "edge", card, edge: null });
-    });
+  private async fetchCard(card: Card, moment: string, signal: AbortSignal): Promise<void> {
+    const { view } = this.state;
+    const options = optionsAt(card.topologyId === view.topologyId ? view.options : {}, moment);
+    const isEdge = "source" in card;
+    const answer = await get(
+      isEdge ? edgeUrl(document.baseURI, card, options) : detailUrl(document.baseURI, card, options),
+      signal,
+    );
+    if (answer.type !== "ok" && answer.type !== "missing") return;
+    const body = answer.type === "ok" ? answer.body : null;
+    const action: Action = isEdge
+      ? { type: "edge", card, edge: (await import("./model/edge-details")).parseEdge(body) }
+      : { type: "detail", card, node: (await import("./model/node-details")).parseDetail(body) };
+    if (!signal.aborted) this.dispatch(action);
   }
 }

@@ -34,7 +34,7 @@ function contextOf(nodes: readonly NodeSummary[]): Context {
     [edgeKey("web", "db"), { ...unknown, open: 2, sent: 100, received: 2048 }],
     [edgeKey("internet", "web"), { ...unknown, open: 1, sent: 10 }],
   ]);
-  return { graph, trafficOf: nodeTraffic(graph, stats), browserMs: nodes[0]?.receivedMs ?? 0 };
+  return { graph, trafficOf: nodeTraffic(graph, stats), elapsedMs: () => 0 };
 }
 
 test("the columns are those for which a node has a value, the most important first", () => {
@@ -71,7 +71,7 @@ test("an uptime grows, but not that of a silent host", () => {
   const column = columnsOf(nodes, false).find(({ id }) => id === "uptime");
   const context = contextOf(NODES);
   const after = (ms: number): unknown[] =>
-    nodes.map((entry) => column?.valueOf(entry, { ...context, browserMs: entry.receivedMs + ms }));
+    nodes.map((entry) => column?.valueOf(entry, { ...context, elapsedMs: () => ms }));
   expect(after(0)).toEqual([60, 60]);
   expect(after(3_600_000)).toEqual([3660, 60]);
 });

@@ -28,7 +28,9 @@ export function* findingsOf(nodes: readonly NodeSummary[], nowMs: number): Steps
 }
 
 function silent(nodes: readonly NodeSummary[]): Finding | null {
-  const stale = nodes.filter(({ stale, pseudo, stack }) => stale && !pseudo && !stack);
+  const stale = nodes.filter(
+    ({ stale, pseudo, stack }) => stale && stale.state !== "unknown" && !pseudo && !stack,
+  );
   // A node without a host is a host itself.
   const hosts = [...new Set(stale.map((node) => groupOf(node, "host") || node.label))];
   return hosts.length === 0

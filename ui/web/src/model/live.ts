@@ -60,7 +60,7 @@ class RowPool<Row> {
 }
 
 /** The nodes in a message, by their keys. */
-function* parseNodes(raw: unknown): Steps<Map<number, NodeSummary>> {
+function* parseNodes(raw: unknown, receivedMs: number): Steps<Map<number, NodeSummary>> {
   const metadata = new RowPool<MetadataRow>(({ id, value }) => `${id}\0${value}`);
   const labels = new RowPool<Label>(({ name, value }) => `${name}\0${value}`);
   const parents = new RowPool<Parent>(({ topologyId, id }) => `${topologyId}\0${id}`);
@@ -68,6 +68,7 @@ function* parseNodes(raw: unknown): Steps<Map<number, NodeSummary>> {
   yield* each(list(raw, fields), (entry) => {
     const node = parseNode(entry);
     if (!node) return;
+    node.receivedMs = receivedMs;
     node.metadata = metadata.share(node.metadata);
     node.labels = labels.share(node.labels);
     node.parents = parents.share(node.parents);
@@ -81,8 +82,8 @@ export class LiveNodes {
   private readonly nodes = new Map<number, NodeSummary>();
   private edgeStats: StatsByEdge = NO_EDGE_STATS;
 
-  /** Applies a message. Returns the changes, or `null` if the message is not an object. */
-  *apply(raw: unknown): Steps<Diff | null> {
+  /** Applies a message. Returns the changes, or `null` if the message is not an object. See {@link NodeSummary.receivedMs}. */
+  *apply(raw: unknown, receivedMs = Date.now()): Steps<Diff | null> {
     const f = fields(raw);
     if (!f) return null;
     const reset = f["reset"] === true;
@@ -91,7 +92,7 @@ export class LiveNodes {
       this.edgeStats = NO_EDGE_STATS;
     }
     const removed = list(f["removed"], wholeNumber);
-    const changed = yield* parseNodes(f["nodes"]);
+    const changed = yield* parseNodes(f["nodes"], receivedMs);
     // A changed node comes with the statistics of all its edges.
     const outdated = [...removed, ...changed.keys()].flatMap((key) => this.nodes.get(key) ?? []);
     const remove = removed.flatMap((key) => this.nodes.get(key)?.id ?? []);

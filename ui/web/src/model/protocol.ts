@@ -52,7 +52,8 @@ export interface Metric {
 
 /** State of a node or an edge if all hosts that report it are silent. */
 export interface Stale {
-  state: "suspect" | "gone";
+  /** `unknown` occurs only in the past: the history has no data of the host at this moment. */
+  state: "suspect" | "gone" | "unknown";
   /** Time of the last contact with one of these hosts, by the peer's clock. */
   sinceMs: number;
 }
@@ -88,7 +89,10 @@ export interface NodeSummary {
   labels: Label[];
   /** Ids of the nodes that this node connects to. */
   adjacency: string[];
-  /** When the page received this, by the browser's clock. Durations in `metadata`, such as the uptime, are those at this time. */
+  /**
+   * Durations in `metadata`, such as the uptime, are those at this time. It is when the page received the node, by the browser's
+   * clock. For a node of the past, it is the moment for which the peer sent it, by the peer's clock.
+   */
   receivedMs: number;
 }
 
@@ -101,6 +105,8 @@ export interface Diff {
   remove: string[];
   /** Statistics of all edges, also of those that have not changed. */
   edgeStats: StatsByEdge;
+  /** The past moment to which the nodes belong. The live stream has none. */
+  pastMs?: number;
 }
 
 export interface OptionGroup {
@@ -135,6 +141,10 @@ export interface Peer {
   /** Whether peers need no secret to join the mesh. */
   openMesh: boolean;
   meshProblems: number;
+  /** Whether the peer can show past moments. */
+  hasHistory: boolean;
+  /** The last moment of the file that `scope show` has opened. Empty for other peers. */
+  fileEnd: string;
 }
 
 export type SourceState = "ok" | "degraded" | "off";
@@ -175,7 +185,7 @@ const parseParent = withId("id", (f, id): Parent => ({
   topologyId: text(f["topologyId"]),
 }));
 
-function parseSample(raw: unknown): Sample | null {
+export function parseSample(raw: unknown): Sample | null {
   const f = fields(raw);
   const atMs = Date.parse(text(f?.["date"]));
   return f && Number.isFinite(atMs) ? { atMs, value: number(f["value"]) } : null;
@@ -209,7 +219,8 @@ function parseLabels(tables: unknown): Label[] {
 export function parseStale(raw: unknown): Stale | null {
   const f = fields(raw);
   if (!f) return null;
-  return { state: f["state"] === "gone" ? "gone" : "suspect", sinceMs: Date.parse(text(f["since"])) || 0 };
+  const state = f["state"] === "gone" || f["state"] === "unknown" ? f["state"] : "suspect";
+  return { state, sinceMs: Date.parse(text(f["since"])) || 0 };
 }
 
 /** Parses one node of a topology. Returns `null` if the node has no id. */
@@ -281,6 +292,8 @@ export function parsePeer(raw: unknown): Peer | null {
       peerCounts: parsePeerCounts(f["peers"]),
       openMesh: f["openMesh"] === true,
       meshProblems: number(f["meshProblems"]),
+      hasHistory: fields(f["capabilities"])?.["historic_reports"] === true,
+      fileEnd: text(fields(f["file"])?.["to"]),
     }
   );
 }

@@ -49,6 +49,8 @@ export interface State {
    * options until the peer answers.
    */
   options: View["options"];
+  /** The past moment to which {@link nodes} belong, by the peer's clock. `null` for live nodes. It follows `view.at` when the peer answers. */
+  pastMs: number | null;
   /** Whether the current topology has received its first message. */
   loaded: boolean;
   /** Increases when nodes or edges appear or disappear on the map, and when a node is renamed. Metrics do not change it. */
@@ -94,6 +96,7 @@ export const INITIAL: State = {
   link: { status: "connecting" },
   nodes: new Map(),
   options: {},
+  pastMs: null,
   loaded: false,
   structure: 0,
   edgeStats: NO_EDGE_STATS,
@@ -169,6 +172,8 @@ function show(state: State, view: View): State {
   const next = {
     ...state,
     view,
+    // The live stream is closed while the page shows the past.
+    link: view.at === "" ? state.link : INITIAL.link,
     search: isSearch ? state.search : NO_SEARCH,
     detail: sameCard(card, topCard(state.view)) ? state.detail : detail,
   };
@@ -217,7 +222,8 @@ function applyDiff(state: State, diff: Diff): State {
   structural ||= diff.reset && nodes.size !== state.nodes.size;
   const options = diff.reset ? state.view.options : state.options;
   const structure = state.structure + (structural ? 1 : 0);
-  return { ...state, nodes, options, loaded: true, leftOut, structure, edgeStats: diff.edgeStats };
+  const { edgeStats, pastMs = null } = diff;
+  return { ...state, nodes, options, pastMs, loaded: true, leftOut, structure, edgeStats };
 }
 
 function sameList(a: readonly string[], b: readonly string[]): boolean {

@@ -10,7 +10,7 @@ export interface NodeStatus {
   stateText: string;
   /** Set if all hosts that report the node are silent. Then the page shows the last known state of the node. */
   stale: Stale["state"] | null;
-  /** Time since the last contact with a host that reports the node, for example `3 min`. Empty if the node is not stale. */
+  /** Time since the last contact with a host that reports the node, for example `3 min`. Empty if there is no such time. */
   age: string;
   /** Second line of the label: the age, the troubles, the state or `labelMinor`. There is room only for the first that exists. */
   minor: string;
@@ -37,14 +37,16 @@ export function statusOf(node: Subject, nowMs: number): NodeStatus {
   const state = (node.metadata.find((row) => row.id === STATE_ROW)?.value ?? "").trim().toLowerCase();
   const runState = runStateOf(state);
   const stateText = runState === "running" ? "" : state;
-  const age = node.stale ? formatAge(nowMs - node.stale.sinceMs) : "";
+  const isUnknown = node.stale?.state === "unknown";
+  const age = node.stale && !isUnknown ? formatAge(nowMs - node.stale.sinceMs) : "";
+  const silence = isUnknown ? "unknown" : age && `${age} ago`;
   return {
     runState,
     stateText,
     stale: node.stale?.state ?? null,
     age,
-    minor: (age && `${age} ago`) || node.troubles.join(", ") || stateText || node.labelMinor,
-    subtitle: [age && `${age} ago`, node.labelMinor, stateText].filter((part) => part !== "").join(" · "),
+    minor: silence || node.troubles.join(", ") || stateText || node.labelMinor,
+    subtitle: [silence, node.labelMinor, stateText].filter((part) => part !== "").join(" · "),
     isInTrouble: node.troubles.length > 0,
     stack: node.stack && !ONE_MEMBER.test(node.labelMinor),
   };

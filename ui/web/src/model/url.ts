@@ -53,6 +53,10 @@ export interface View {
   unfolded: readonly string[];
   /** The part of the map on the screen: see `scene/spot.ts`. Its zoom decides whether boxes are open. Empty for the whole map. */
   spot: string;
+  /** The past moment that the page shows, in RFC 3339 by the peer's clock. Empty while the page is live. */
+  at: string;
+  /** The moment with which `at` is compared. It can be earlier or later. Empty for none. */
+  compare: string;
   panel: Panel;
   table: TableView;
 }
@@ -70,6 +74,8 @@ export const EMPTY_VIEW: View = {
   grouping: DEFAULT_GROUPING,
   unfolded: [],
   spot: "",
+  at: "",
+  compare: "",
   panel: "",
   table: DEFAULT_TABLE,
 };
@@ -94,6 +100,8 @@ const LINE = "lines";
 const GROUP = "group";
 const UNFOLD = "unfold";
 const SPOT = "at";
+const TIME = "time";
+const COMPARE = "compare";
 const PANEL = "panel";
 const RESERVED: ReadonlySet<string> = new Set([
   NODE,
@@ -107,6 +115,8 @@ const RESERVED: ReadonlySet<string> = new Set([
   GROUP,
   UNFOLD,
   SPOT,
+  TIME,
+  COMPARE,
   PANEL,
   ...TABLE_PARAMS,
 ]);
@@ -122,6 +132,7 @@ export function parseHash(hash: string): View {
     if (card) cards.push(card);
     if (!RESERVED.has(key)) options[key] = value;
   }
+  const at = parseMoment(params.get(TIME));
   return {
     topologyId: decode(path),
     options,
@@ -135,6 +146,8 @@ export function parseHash(hash: string): View {
     grouping: params.get(GROUP) ?? DEFAULT_GROUPING,
     unfolded: params.getAll(UNFOLD).slice(-UNFOLDED_MAX),
     spot: params.get(SPOT) ?? "",
+    at,
+    compare: at && parseMoment(params.get(COMPARE)),
     panel: params.get(PANEL) === "peers" ? "peers" : "",
     table: parseTable(params),
   };
@@ -155,6 +168,8 @@ export function formatHash(view: View): string {
   if (view.grouping !== DEFAULT_GROUPING) params.set(GROUP, view.grouping);
   for (const id of view.unfolded) params.append(UNFOLD, id);
   if (view.spot !== "") params.set(SPOT, view.spot);
+  if (view.at !== "") params.set(TIME, view.at);
+  if (view.compare !== "") params.set(COMPARE, view.compare);
   if (view.query !== "") params.set(QUERY, view.query);
   if (view.onlyFound) params.set(ONLY, "found");
   if (view.panel !== "") params.set(PANEL, view.panel);
@@ -166,6 +181,11 @@ export function formatHash(view: View): string {
 /** Views with the same result have the same layout. A spot belongs to one layout. */
 export function layoutOf({ topologyId, grouping, onlyFound, query }: View): string {
   return [topologyId, grouping, onlyFound ? query : ""].join();
+}
+
+/** The moment whose state the page shows: the later one of two compared moments. Empty while the page is live. */
+export function momentOf({ at, compare }: View): string {
+  return Date.parse(compare) > Date.parse(at) ? compare : at;
 }
 
 /** Opens a card on top of the others. If it is already open, it moves to the top. */
@@ -187,6 +207,11 @@ export function sameCard(a: Card | undefined, b: Card | undefined): boolean {
 export function cardKey(card: Card): string {
   const ids = "id" in card ? [card.id] : [card.source, card.target];
   return [card.topologyId, ...ids].join("\u0000");
+}
+
+/** A time without a zone is ignored, because it would be another moment in another browser. */
+function parseMoment(raw: string | null): string {
+  return raw && /^[\d-]{10}T[\d:.]+(Z|[+-][\d:]{5})$/.test(raw) && Date.parse(raw) > 0 ? raw : "";
 }
 
 function parseNodeCard(raw: string): NodeCard | null {

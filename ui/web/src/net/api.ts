@@ -11,6 +11,11 @@ const METRICS_INTERVAL = "2s";
 
 export type Options = Readonly<Record<string, string>>;
 
+/** Adds a past moment to the options of a request. An empty moment is the present. */
+export function optionsAt(options: Options, moment: string): Options {
+  return moment === "" ? options : { ...options, timestamp: moment };
+}
+
 /** The stream of a topology. */
 export function liveUrl(page: string, topologyId: string, options: Options): string {
   const url = new URL("api/live", page);
@@ -65,8 +70,10 @@ export function topologiesUrl(page: string, options: Options): string {
 }
 
 /** An address below the page, such as `api/probes`. */
-export function pathUrl(page: string, path: string): string {
-  return new URL(path, page).href;
+export function pathUrl(page: string, path: string, parameters: Options = {}): string {
+  const url = new URL(path, page);
+  url.search ||= query(parameters, {});
+  return url.href;
 }
 
 export type Answer =

@@ -9,6 +9,7 @@
   import type { Account } from "../account.svelte";
   import ActionBar from "../control/ActionBar.svelte";
   import type { Panes } from "../control/panes.svelte";
+  import { formatMoment } from "../history/times";
   import { strings } from "../strings";
   import { targetOf } from "../model/control";
   import type { EdgeEnd } from "../model/edge-details";
@@ -31,12 +32,13 @@
     session: Session;
     account: Account;
     panes: Panes;
+    /** The current time by the peer's clock. */
     nowMs: number;
     theme: Theme;
     /** The map, for the colours of its nodes. */
     map: MapView | undefined;
   }
-  let { session, account, panes, nowMs, theme, map }: Props = $props();
+  let { session, account, panes, nowMs: presentMs, theme, map }: Props = $props();
 
   const MARGIN_PX = 12;
 
@@ -48,8 +50,13 @@
   const card = $derived(session.card);
   const nodeCard = $derived(card && "id" in card ? card : null);
   const edgeCard = $derived(card && "source" in card ? card : null);
-  const node = $derived("node" in detail ? detail.node : null);
-  const edge = $derived("edge" in detail ? detail.edge : null);
+  const moment = $derived(session.cardMoment);
+  /** The time of the details. Ages are computed with it. */
+  const nowMs = $derived(session.isPast ? Date.parse(moment) : presentMs);
+  /** The last known state is from another moment, which can be a later one. So the past does not show it. */
+  const isAbsent = $derived(session.isPast && detail.status === "gone");
+  const node = $derived("node" in detail && !isAbsent ? detail.node : null);
+  const edge = $derived("edge" in detail && !isAbsent ? detail.edge : null);
   /** The node's details or, until they are loaded, its summary from the map. */
   const summary = $derived(node ?? (nodeCard ? session.nodes.get(nodeCard.id) : undefined));
   /** What the buttons act on. Needs the details, because the summary of a process does not name its host. */
@@ -68,10 +75,14 @@
   const name = $derived(
     ends
       ? panelStrings.edgeName(ends.source.label, ends.target.label)
-      : (summary?.label ?? nodeCard?.id ?? ""),
+      : (summary?.label ?? ("node" in detail ? detail.node?.label : null) ?? nodeCard?.id ?? ""),
   );
   const elsewhere = $derived(
     card && card.topologyId !== session.state.view.topologyId ? session.find(card.topologyId) : undefined,
+  );
+
+  const charts = $derived(
+    session.state.peer?.hasHistory && nodeCard ? { card: nodeCard, moment } : undefined,
   );
 
   let isRaw = $state(false);
@@ -195,7 +206,7 @@
           {/if}
         </div>
       {/if}
-      {#if target && !isDemo && !account.isHosted && detail.status === "shown"}
+      {#if target && !session.isPast && !isDemo && !account.isHosted && detail.status === "shown"}
         <ActionBar
           {target}
           {jobs}
@@ -207,7 +218,13 @@
     </header>
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->
     <div id="details" class="body" tabindex="0" role="region" aria-label={panelStrings.detailsLabel(name)}>
-      {#if detail.status === "gone"}
+      {#if session.isPast}
+        <p class="past" role="status">
+          <Icon name="clock" size={13} />{(isAbsent ? panelStrings.absentAt : panelStrings.asAt)(
+            formatMoment(nowMs, presentMs),
+          )}
+        </p>
+      {:else if detail.status === "gone"}
         <p class="gone" role="status">
           {#if edgeCard}{edge ? panelStrings.edgeGone : panelStrings.edgeMissing}{:else}{node
               ? panelStrings.detailsGone
@@ -218,10 +235,10 @@
         <p class="gone">{panelStrings.stale[status.stale](status.age)}</p>
       {/if}
       {#if isRaw}
-        <RawDetails {card} {name} />
+        <RawDetails {card} {name} {moment} />
       {:else if node}
         {#key cardKey(card)}
-          <NodeDetails {node} {nowMs} onopen={(next) => session.open(next)} />
+          <NodeDetails {node} {nowMs} {charts} onopen={(next) => session.open(next)} />
         {/key}
       {:else if edge}
         {#key cardKey(card)}
@@ -254,6 +271,7 @@
 
   .sheet {
     position: fixed;
+    z-index: 2;
     inset: 6px;
     inline-size: auto;
   }
@@ -399,6 +417,16 @@
     border-radius: var(--radius-s);
     background: var(--warn-soft);
     color: var(--warn);
+  }
+
+  .past {
+    display: flex;
+    align-items: center;
+    gap: 6px;
+    margin: 12px 18px 0;
+    color: var(--past);
+    font-size: 12px;
+    font-weight: 550;
   }
 
   .note {

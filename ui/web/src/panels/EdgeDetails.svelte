@@ -62,7 +62,7 @@
       ? panelStrings.edgeOutside
       : panelStrings.edgeOneSided}{/if}
 </p>
-{#if edge.stale}<p class="status fading">
+{#if edge.stale && edge.stale.state !== "unknown"}<p class="status fading">
     <span class="mark" aria-hidden="true"></span>{panelStrings.edgeStale[edge.stale.state](
       formatAge(nowMs - edge.stale.sinceMs),
     )}

@@ -1,20 +1,27 @@
 <script lang="ts">
+  import { STORED_GAP_MS, type Chart } from "../history/charts";
+  import { formatMoment } from "../history/times";
   import { formatMetric } from "../model/format";
   import type { Metric, Sample } from "../model/protocol";
-  import { recentSamples, sparkline } from "./sparkline";
+  import { recentPeriod, recentSamples, sparkline } from "./sparkline";
   import { panelStrings } from "./strings";
 
   interface Props {
     metric: Metric;
+    /** Stored samples that replace those of the last two minutes. */
+    chart?: Chart | undefined;
+    /** Whether the metric is from a past moment. Then its samples are further apart. */
+    isPast?: boolean;
   }
-  let { metric }: Props = $props();
+  let { metric, chart, isPast = false }: Props = $props();
 
   const WIDTH = 160;
   const HEIGHT = 34;
 
   let pointed = $state<Sample | null>(null);
-  const samples = $derived(recentSamples(metric));
-  const spark = $derived(sparkline(samples, WIDTH, HEIGHT));
+  const samples = $derived(chart?.samples ?? recentSamples(metric));
+  const period = $derived(chart?.period ?? recentPeriod(samples, isPast ? STORED_GAP_MS : undefined));
+  const spark = $derived(sparkline(samples, WIDTH, HEIGHT, period));
   const value = $derived(
     metric.valueEmpty && !pointed
       ? panelStrings.noValue
@@ -22,7 +29,7 @@
   );
   const label = $derived(
     spark
-      ? (metric.valueEmpty ? panelStrings.sparklineOld : panelStrings.sparkline)(
+      ? (chart ? panelStrings.chart : metric.valueEmpty ? panelStrings.sparklineOld : panelStrings.sparkline)(
           metric.label,
           formatMetric(metric.format, spark.low),
           formatMetric(metric.format, spark.high),
@@ -30,12 +37,12 @@
       : metric.label,
   );
 
-  /** Selects the sample nearest to the pointer. The line covers two minutes and ends with the newest sample. */
+  /** Selects the sample nearest to the pointer. */
   function point(event: PointerEvent & { currentTarget: Element }): void {
     const box = event.currentTarget.getBoundingClientRect();
     const newest = samples.at(-1);
     if (!newest || box.width === 0) return;
-    const atMs = newest.atMs - (1 - (event.clientX - box.left) / box.width) * 120_000;
+    const atMs = period.fromMs + ((event.clientX - box.left) / box.width) * (period.toMs - period.fromMs);
     const distance = (sample: Sample): number => Math.abs(sample.atMs - atMs);
     pointed = samples.reduce((best, sample) => (distance(sample) < distance(best) ? sample : best), newest);
   }
@@ -43,9 +50,8 @@
 
 <div class="card">
   <p>
-    <span class="label">{metric.label}</span><span class="value" class:pointed={pointed !== null}
-      >{value}</span
-    >
+    <span class="label">{chart && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}</span
+    ><span class="value" class:pointed={pointed !== null}>{value}</span>
   </p>
   {#if spark}
     <svg
@@ -88,8 +94,11 @@
   }
 
   .label {
+    overflow: hidden;
     color: var(--muted);
     font-size: 12px;
+    text-overflow: ellipsis;
+    white-space: nowrap;
   }
 
   .value {

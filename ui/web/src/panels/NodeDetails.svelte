@@ -1,9 +1,11 @@
 <script lang="ts">
+  import ChartRange from "../history/ChartRange.svelte";
+  import type { Chart } from "../history/charts";
   import { CONDITION_ROWS, conditionsOf } from "../model/condition";
   import { total } from "../model/node-traffic";
   import type { NodeDetail } from "../model/node-details";
   import { MORE_PRIORITY } from "../model/protocol";
-  import type { Card } from "../model/url";
+  import type { Card, NodeCard } from "../model/url";
   import Conditions from "./Conditions.svelte";
   import { portsOf, serversOf } from "./connections";
   import ConnectionTable from "./ConnectionTable.svelte";
@@ -18,14 +20,17 @@
   interface Props {
     node: NodeDetail;
     nowMs: number;
+    /** The node and the moment whose stored metrics the user can ask for. Missing if the peer has no history. */
+    charts?: { card: NodeCard; moment: string } | undefined;
     onopen: (card: Card) => void;
   }
-  let { node, nowMs, onopen }: Props = $props();
+  let { node, nowMs, charts, onopen }: Props = $props();
 
   /** Number of metrics that are shown until the user asks for more. */
   const METRICS_SHOWN = 4;
 
   let allMetrics = $state(false);
+  let stored = $state.raw<((metricId: string) => Chart) | null>(null);
   let allInfo = $state(false);
 
   const metrics = $derived([...node.metrics].sort((a, b) => a.priority - b.priority));
@@ -47,9 +52,16 @@
   <div class="metrics">
     {#each allMetrics ? metrics : metrics.slice(0, METRICS_SHOWN) as metric (metric.id)}<MetricCard
         {metric}
+        chart={stored?.(metric.id)}
+        isPast={Boolean(charts?.moment)}
       />{/each}
     <ShowMore hidden={metrics.length - METRICS_SHOWN} bind:open={allMetrics} />
   </div>
+  {#if charts && !node.stack}<ChartRange
+      {...charts}
+      {nowMs}
+      onchange={(chartOf) => (stored = chartOf)}
+    />{/if}
 {/if}
 
 {#if servers.rows.length > 0}

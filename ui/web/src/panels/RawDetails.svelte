@@ -3,7 +3,7 @@
   import { visible } from "../model/format";
   import type { Card } from "../model/url";
   import { saveFile } from "../control/logs/download";
-  import { detailUrl, edgeUrl, get } from "../net/api";
+  import { detailUrl, edgeUrl, get, optionsAt } from "../net/api";
   import Icon from "../views/Icon.svelte";
   import CopyButton from "./CopyButton.svelte";
   import { panelStrings } from "./strings";
@@ -12,14 +12,17 @@
     card: Card;
     /** Name of the node or edge, for the file. */
     name: string;
+    /** Empty for the present. */
+    moment: string;
   }
-  let { card, name }: Props = $props();
+  let { card, name, moment }: Props = $props();
 
   /** `null` until the answer arrives. Empty if the peer did not answer. */
   let json = $state.raw<string | null>(null);
 
   $effect(() => {
     const asked = card;
+    void moment;
     return untrack(() => {
       const off = new AbortController();
       void load(asked, off.signal);
@@ -29,8 +32,9 @@
 
   async function load(asked: Card, signal: AbortSignal): Promise<void> {
     const page = document.baseURI;
+    const options = optionsAt({}, moment);
     const answer = await get(
-      "source" in asked ? edgeUrl(page, asked, {}) : detailUrl(page, asked, {}),
+      "source" in asked ? edgeUrl(page, asked, options) : detailUrl(page, asked, options),
       signal,
     );
     if (!signal.aborted) json = answer.type === "ok" ? JSON.stringify(answer.body, null, 2) : "";

@@ -8,10 +8,17 @@ export interface Sparkline {
   high: number;
 }
 
-/** Length of the history. It ends with the newest sample. */
+/** The time that a chart covers. */
+export interface Period {
+  fromMs: number;
+  toMs: number;
+  /** A longer gap between two samples interrupts the line. */
+  gapMs: number;
+}
+
+/** Length of the recent history. It ends with the newest sample. */
 const WINDOW_MS = 120_000;
 
-/** A longer gap between two samples interrupts the line. */
 const GAP_MS = 15_000;
 
 /** The samples that are drawn, oldest first. */
@@ -21,22 +28,33 @@ export function recentSamples(metric: Metric): Sample[] {
   return samples.filter((sample) => sample.atMs >= newest - WINDOW_MS);
 }
 
+/** The period of {@link recentSamples}. */
+export function recentPeriod(samples: readonly Sample[], gapMs = GAP_MS): Period {
+  const toMs = samples.at(-1)?.atMs ?? 0;
+  return { fromMs: toMs - WINDOW_MS, toMs, gapMs };
+}
+
 /**
  * Draws the samples as a line. Returns `null` if there are fewer than two. The scale goes from 0 to a little above the
  * highest value.
  */
-export function sparkline(samples: readonly Sample[], width: number, height: number): Sparkline | null {
+export function sparkline(
+  samples: readonly Sample[],
+  width: number,
+  height: number,
+  { fromMs, toMs, gapMs } = recentPeriod(samples),
+): Sparkline | null {
   const newest = samples.at(-1);
   if (!newest || samples.length < 2) return null;
   const values = samples.map((sample) => sample.value);
   const [low, high] = [Math.min(...values), Math.max(...values)];
   const scale = Math.max(high * 1.15, Number.EPSILON);
-  const x = (sample: Sample): number => round(width * (1 - (newest.atMs - sample.atMs) / WINDOW_MS));
+  const x = (sample: Sample): number => round(width * ((sample.atMs - fromMs) / (toMs - fromMs)));
   const y = (sample: Sample): number =>
     round(height - (Math.max(0, sample.value) / scale) * (height - 2) - 1);
   let line = "";
   let area = "";
-  for (const run of runs(samples)) {
+  for (const run of runs(samples, gapMs)) {
     const points = run.map((sample) => `${x(sample)} ${y(sample)}`).join("L");
     const [first, last] = [run[0] ?? newest, run.at(-1) ?? newest];
     line += `M${points}`;
@@ -45,11 +63,11 @@ export function sparkline(samples: readonly Sample[], width: number, height: num
   return { line, area, low, high };
 }
 
-function runs(samples: readonly Sample[]): Sample[][] {
+function runs(samples: readonly Sample[], gapMs: number): Sample[][] {
   const found: Sample[][] = [];
   let before = -Infinity;
   for (const sample of samples) {
-    if (sample.atMs - before > GAP_MS) found.push([]);
+    if (sample.atMs - before > gapMs) found.push([]);
     found.at(-1)?.push(sample);
     before = sample.atMs;
   }

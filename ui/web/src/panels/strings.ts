@@ -49,7 +49,10 @@ export const panelStrings = {
       `No data for ${age}. The host may be busy, or a network link may be down. This is the last known state.`,
     gone: (age: string): string =>
       `No data for ${age}. The host is down or cannot be reached. This is the last known state.`,
+    unknown: (): string => "The history has no data of this host at this moment. It may have run or not.",
   },
+  asAt: (moment: string): string => `As it was at ${moment}`,
+  absentAt: (moment: string): string => `This is not on the map of ${moment}`,
   detailsLabel: (name: string): string => `Details of ${name}`,
   detailsLoading: "Loading details…",
   detailsGone: "This node no longer exists. Below is its last known state.",
@@ -98,6 +101,8 @@ export const panelStrings = {
     `${label}, last two minutes with data: ${low} to ${high}`,
   sparkline: (label: string, low: string, high: string): string =>
     `${label}, last two minutes: ${low} to ${high}`,
+  chart: (label: string, low: string, high: string): string =>
+    `${label} in the chosen period: ${low} to ${high}`,
 
   peersTitle: "Peers",
   peersLabel: "Peers of this mesh",

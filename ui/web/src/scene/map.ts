@@ -59,6 +59,8 @@ export interface MapContent {
   filter: string;
   /** The options by which the peer selected the nodes. */
   options: Readonly<Record<string, string>>;
+  /** The past moment to which the nodes belong. `null` for live nodes. */
+  pastMs: number | null;
 }
 
 const ORIGIN: Point = { x: 0, y: 0 };
@@ -70,6 +72,9 @@ const EDGE_REACH_COARSE_PX = 16;
 export class MapView {
   readonly scene = new Scene();
   readonly viewpoint: Viewpoint;
+  /** If set, it adds absent nodes to each request, so that their places stay free. `last` is the previous request. */
+  reserve: ((request: LayoutRequest, last: LayoutRequest | null) => LayoutRequest) | null = null;
+  private lastRequest: LayoutRequest | null = null;
   private readonly ctx: CanvasRenderingContext2D;
   private readonly sprites = new Sprites();
   private palette = PALETTES.light;
@@ -143,15 +148,18 @@ export class MapView {
       this.scene.clear();
     }
     this.viewpoint.layout = layoutId(content);
+    // Nodes that appear because the user goes to another time are not new.
+    const isSameTime = same && before.pastMs === null && content.pastMs === null;
+    if (!isSameTime) this.scene.forgetRecent();
     if (!same || before.folding !== content.folding) {
       const isRegrouped = same && before.grouping !== content.grouping;
       const isOtherChoice =
         same && (before.filter !== content.filter || !sameOptions(before.options, content.options));
       const waiting = [...this.scene.newIds].filter((id) => content.folding.shown.has(id));
-      const found = same && !isOtherChoice ? newOnMap(before.folding, content.folding) : [];
+      const found = isSameTime && !isOtherChoice ? newOnMap(before.folding, content.folding) : [];
       this.scene.newIds = new Set([...waiting, ...found]);
       // On a filtered map, most edges lead to hidden nodes, so waiting would not help.
-      if (!same || isRegrouped || isOtherChoice || content.filter !== "") this.arrivals.clear();
+      if (!isSameTime || isRegrouped || isOtherChoice || content.filter !== "") this.arrivals.clear();
       else this.arrivals.update(before.folding, content.folding);
       const isOtherFilter = same && before.filter !== content.filter;
       if (isRegrouped || isOtherChoice) this.viewpoint.fitNextLayout(!isRegrouped && !isOtherFilter);
@@ -250,14 +258,16 @@ export class MapView {
     });
     const described = yield* layoutNodes(nodes, folding, (label) => labelWidth(this.ctx, label));
     yield NEW_SLICE; // the worker gets a copy of all nodes
-    this.layout.request({
+    const request = {
       layout,
       nodes: described,
       edges: Uint32Array.from(edges),
       tidy,
       dragged,
       aspect: this.aspect(),
-    });
+    };
+    this.lastRequest = this.reserve?.(request, this.lastRequest) ?? request;
+    this.layout.request(this.lastRequest);
   }
 
   private *placed(request: LayoutRequest, reply: LayoutReply): Steps {
@@ -271,7 +281,7 @@ export class MapView {
     const { nodes, graph, folding } = this.content;
     const before = this.viewpoint.beforeLayout();
     yield* this.scene.place(request.nodes, edges, reply, nodes, graph, folding);
-    this.viewpoint.afterLayout(before, ids.length === nodes.size, reply.fresh);
+    this.viewpoint.afterLayout(before, ids.filter((id) => nodes.has(id)).length === nodes.size, reply.fresh);
     this.draw();
     yield* this.refresh();
     if (reply.isDraft) this.queueLayout(false);

@@ -168,6 +168,12 @@ export class Scene {
     return changed;
   }
 
+  /** Removes the sparklines and the marks of new nodes. They describe the minutes before the time that the map has shown. */
+  forgetRecent(): void {
+    this.newIds = new Set();
+    for (const item of this.items.values()) Object.assign(item, { history: [], newSinceMs: null });
+  }
+
   /** Adds a value to the history of each node, if it is time for this. Returns whether it added values. */
   sample(): boolean {
     const period = Math.floor(this.clockMs / SAMPLE_MS);
@@ -206,12 +212,14 @@ export class Scene {
     const areasOfBox = new Map<string, SceneArea[]>();
     for (const area of areas) areasOfBox.set(area.box, [...(areasOfBox.get(area.box) ?? []), area]);
     const items = new Map<string, SceneNode>();
+    const usedBoxes = new Set<string>();
     yield* each(placed, ({ id, box, width }, i) => {
       const node = nodes.get(id);
       if (!node) return;
       const to = { x: reply.xy[2 * i] ?? 0, y: reply.xy[2 * i + 1] ?? 0 };
       const item = this.items.get(id) ?? this.newItem(node, to);
       items.set(id, item);
+      usedBoxes.add(box);
       moved = this.put(item, node, to, graph) || moved;
       item.width = width;
       item.area = areasOfBox.get(box)?.find(({ bounds }) => contains(bounds, cellAt(to, width))) ?? null;
@@ -223,7 +231,7 @@ export class Scene {
     for (const [id, item] of items) this.items.set(id, item);
     for (const item of this.items.values()) item.gone = !nodes.has(item.id);
     this.edges = connected;
-    this.areas = areas;
+    this.areas = areas.filter(({ box }) => usedBoxes.has(box));
     this.graph = graph;
     if (this.held) this.drag(this.held, this.held.to);
     if (moved) this.moveStart = this.reducedMotion ? null : "next";

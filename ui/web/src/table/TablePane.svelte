@@ -57,7 +57,10 @@
   const context = $derived<Context>({
     graph: session.graph,
     trafficOf,
-    browserMs: nowMs - session.state.clockOffsetMs,
+    elapsedMs: (receivedMs) =>
+      session.shown.pastMs === null
+        ? Math.max(0, nowMs - session.state.clockOffsetMs - receivedMs)
+        : nowMs - receivedMs,
   });
 
   const steady = new SteadyRows();
@@ -162,7 +165,8 @@
   }
 
   function silentFor(node: NodeSummary): string {
-    return viewStrings.silentFor(statusOf(node, nowMs).age);
+    const { stale, age } = statusOf(node, nowMs);
+    return stale === "unknown" ? stale : viewStrings.silentFor(age);
   }
 </script>
 

@@ -14,8 +14,8 @@ export type Value = number | string;
 export interface Context {
   graph: Graph;
   trafficOf: (id: string) => Traffic;
-  /** The current time by the browser's clock. */
-  browserMs: number;
+  /** Time from the `receivedMs` of a node to the moment that the table shows. It is negative if the user has gone back in time. */
+  elapsedMs: (receivedMs: number) => number;
 }
 
 export interface Column {
@@ -134,12 +134,12 @@ function metadataColumn({ id, label, dataType }: MetadataRow): Column {
     unit: UNITS[dataType] ?? "",
     numeric,
     importance: METADATA_IMPORTANCE[id] ?? 0,
-    valueOf: ({ metadata, receivedMs, stale }, { browserMs }) => {
+    valueOf: ({ metadata, receivedMs, stale }, { elapsedMs }) => {
       const value = metadata.find((row) => row.id === id)?.value ?? "";
       const number = numeric && value !== "" ? Number(value) : NaN;
       if (!Number.isFinite(number)) return value;
       // The uptime grows. That of a silent host ends at the last contact.
-      const grown = dataType === "duration" && !stale ? Math.max(0, browserMs - receivedMs) / 1000 : 0;
+      const grown = dataType === "duration" && !stale ? elapsedMs(receivedMs) / 1000 : 0;
       return number + Math.round(grown);
     },
     format: (value, nowMs) => formatValue(dataType, String(value), nowMs).text,

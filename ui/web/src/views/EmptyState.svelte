@@ -20,45 +20,57 @@
   const needsHost = $derived(isHosted && session.state.probes?.length === 0);
   const problems = $derived(sourceProblems(probes));
   const disabled = $derived(disabledSources(probes));
+  const absence = $derived(session.past?.absence);
   const hidden = $derived(session.topology?.filteredCount ?? 0);
 </script>
 
 <div class="free" style:padding-inline-end="{covered}px">
   <div class="empty" role="status">
-    <span class="mark"><Icon name="map" size={26} /></span>
-    <h2>{needsHost ? viewStrings.noHostTitle : viewStrings.emptyTitle(name)}</h2>
-    {#if session.hiddenCount > 0}
-      <p>{viewStrings.emptySearch(session.hiddenCount)}</p>
-      <button type="button" class="button" onclick={() => session.setOnlyFound(false)}
-        >{viewStrings.showAll}</button
-      >
-    {/if}
-    {#if needsHost}
-      <p><Prose text={viewStrings.noHostHow} /></p>
-      <p>{viewStrings.noHostToken}</p>
-    {:else if probes.length === 0}
-      <p>{viewStrings.emptyNoProbes}</p>
-    {/if}
-    {#if hidden > 0}<p>{viewStrings.emptyHidden(hidden)}</p>{/if}
-    {#if problems.length > 0}
-      <ul>
-        {#each problems as { probe, source } (`${probe.id} ${source.name}`)}
-          <li>
-            <Icon name="warn" size={14} />
-            <span
-              >{viewStrings.sourceProblem(source.name, viewStrings.sourceStates[source.state], source.reason)}
-              <span class="host">{viewStrings.emptyOn(probe.hostname)}</span></span
-            >
-          </li>
+    <span class="mark"><Icon name={absence ? "clock" : "map"} size={26} /></span>
+    {#if absence}
+      <h2>{absence.title}</h2>
+      <p>{absence.text}</p>
+    {:else}
+      <h2>{needsHost ? viewStrings.noHostTitle : viewStrings.emptyTitle(name)}</h2>
+      {#if session.hiddenCount > 0}
+        <p>{viewStrings.emptySearch(session.hiddenCount)}</p>
+        <button type="button" class="button" onclick={() => session.setOnlyFound(false)}
+          >{viewStrings.showAll}</button
+        >
+      {/if}
+      {#if needsHost}
+        <p><Prose text={viewStrings.noHostHow} /></p>
+        <p>{viewStrings.noHostToken}</p>
+      {:else if probes.length === 0}
+        <p>{viewStrings.emptyNoProbes}</p>
+      {/if}
+      {#if hidden > 0}<p>{viewStrings.emptyHidden(hidden)}</p>{/if}
+      {#if problems.length > 0}
+        <ul>
+          {#each problems as { probe, source } (`${probe.id} ${source.name}`)}
+            <li>
+              <Icon name="warn" size={14} />
+              <span
+                >{viewStrings.sourceProblem(
+                  source.name,
+                  viewStrings.sourceStates[source.state],
+                  source.reason,
+                )}
+                <span class="host">{viewStrings.emptyOn(probe.hostname)}</span></span
+              >
+            </li>
+          {/each}
+        </ul>
+      {:else if disabled.length > 0}
+        {#each disabled as { probe, source } (`${probe.id} ${source.name}`)}
+          <p>
+            {viewStrings.sourceProblem(source.name, viewStrings.sourceStates[source.state], source.reason)}
+          </p>
         {/each}
-      </ul>
-    {:else if disabled.length > 0}
-      {#each disabled as { probe, source } (`${probe.id} ${source.name}`)}
-        <p>{viewStrings.sourceProblem(source.name, viewStrings.sourceStates[source.state], source.reason)}</p>
-      {/each}
-    {:else if probes.length > 0 && hidden + session.hiddenCount === 0}
-      <p>{viewStrings.emptyQuiet(name)}</p>
-      <p>{viewStrings.emptyEdges}</p>
+      {:else if probes.length > 0 && hidden + session.hiddenCount === 0}
+        <p>{viewStrings.emptyQuiet(name)}</p>
+        <p>{viewStrings.emptyEdges}</p>
+      {/if}
     {/if}
   </div>
 </div>

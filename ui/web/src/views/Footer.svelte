@@ -20,11 +20,16 @@
   const probes = $derived(session.state.probes ?? []);
   const problems = $derived(sourceProblems(probes));
   const peer = $derived(session.state.peer);
-  const peerCounts = $derived(peer?.peerCounts ?? NO_PEERS);
+  const peerCounts = $derived(peer && !session.isPast ? peer.peerCounts : NO_PEERS);
   /** Number of hosts on the map. Peers that only show the map, such as `scope open`, are not counted. */
   const hosts = $derived(probes.length);
   const silent = $derived(peerCounts.suspect + peerCounts.gone);
+  /** The time strip says whether the page is live or shows the past. Then the footer only reports problems. */
+  const isInStrip = $derived(
+    session.isPast || (session.past && link.status === "live" && !session.socketsBlocked),
+  );
   const status = $derived.by(() => {
+    if (isInStrip) return "";
     if (link.status === "live")
       return session.socketsBlocked ? viewStrings.liveWithoutSockets : viewStrings.live;
     if (link.status === "connecting") return viewStrings.connecting;
@@ -33,7 +38,7 @@
 </script>
 
 <footer>
-  <span class="link {link.status}" role="status"
+  <span class="link {link.status}" class:hidden-visually={isInStrip} role="status"
     ><span class="state-dot" aria-hidden="true"></span>{status}</span
   >
   {#if link.status === "lost"}

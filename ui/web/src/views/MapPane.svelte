@@ -118,12 +118,12 @@
     if (size.width > 0) map?.resize(size.width, size.height, pixelRatio);
   });
 
-  const { options, loaded } = $derived(session.shown);
+  const { options, loaded, pastMs } = $derived(session.shown);
   const { topologyId, grouping } = $derived(session.shown.view);
   // This runs before the page is updated, so that the worker computes the layout in the meantime.
   $effect.pre(() => {
     const { mapNodes: nodes, mapGraph: graph, folding, filterQuery: filter } = session;
-    map?.setContent({ topologyId, loaded, nodes, graph, folding, grouping, filter, options });
+    map?.setContent({ topologyId, loaded, nodes, graph, folding, grouping, filter, options, pastMs });
   });
   const spot = $derived(session.state.view.spot);
   const layout = $derived(layoutOf(session.state.view));

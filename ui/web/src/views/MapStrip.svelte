@@ -29,10 +29,12 @@
 
   /** The topology whose nodes the findings count. */
   const topologyId = $derived(session.family?.id ?? session.state.view.topologyId);
-  /** The stream of the members. Empty if the nodes on the map are no groups. */
+  /** The stream of the members. Empty if the nodes on the map are no groups, and in the past. */
   const membersUrl = $derived.by(() => {
     const { view } = session.state;
-    return topologyId === view.topologyId ? "" : liveUrl(document.baseURI, topologyId, view.options);
+    return topologyId === view.topologyId || session.isPast
+      ? ""
+      : liveUrl(document.baseURI, topologyId, view.options);
   });
   let received = $state.raw<{ url: string; nodes: ReadonlyMap<string, NodeSummary> }>();
   const members = $derived(received?.url === membersUrl ? received.nodes : undefined);
@@ -49,7 +51,8 @@
   const coarseMs = $derived(nowMs - (nowMs % 10_000));
   let findings = $state.raw<Finding[]>([]);
   $effect(() => {
-    const nodes = [...(members ?? session.allNodes).values()];
+    // A comparison has nodes of two moments, and its own summary.
+    const nodes = session.changeMarks ? [] : [...(members ?? session.allNodes).values()];
     void session.jobs.run(findingsOf(nodes, coarseMs)).then((found) => (findings = found));
   });
 
@@ -81,8 +84,12 @@
     >
   {/each}
 </div>
-<!-- The hints have their own row, because the findings can fill the first one. -->
-<div class="strip" class:second={findings.length > 0} style:max-inline-size="calc(100% - {covered}px)">
+<!-- The hints have their own row, because the findings or the summary of a comparison can fill the first one. -->
+<div
+  class="strip"
+  class:second={findings.length > 0 || session.changeMarks}
+  style:max-inline-size="calc(100% - {covered}px)"
+>
   {#if outside > 0}
     <button type="button" class="hint" onclick={() => map?.viewpoint.fit()}
       ><Icon name="fit" size={13} />{viewStrings.outside(outside)}</button

@@ -19,7 +19,7 @@
   const SCREEN_INTERVAL_MS = 2000;
 
   let summaries = $state.raw<Summaries>();
-  const isLarge = $derived((session.state.probes?.length ?? 0) > HOSTS_MAX);
+  const isLarge = $derived(!session.isPast && (session.state.probes?.length ?? 0) > HOSTS_MAX);
   const incomplete = $derived(session.state.search.result?.incomplete);
 
   $effect(() => (isLarge ? untrack(() => poll(SCREEN_INTERVAL_MS, reportScreen)) : undefined));

@@ -72,13 +72,11 @@
     const { nodes, graph, marks } = session;
     const node = nodes.get(id);
     if (!node) return [];
-    const servers = graph
-      .of(id)
-      .servers.map((server) => ({
-        id: server,
-        label: nodes.get(server)?.label ?? server,
-        mark: marks?.edges.get(edgeKey(id, server)),
-      }));
+    const servers = graph.of(id).servers.map((server) => ({
+      id: server,
+      label: nodes.get(server)?.label ?? server,
+      mark: marks?.edges.get(edgeKey(id, server)),
+    }));
     const mark = marks?.nodes.get(id);
     return [
       {
@@ -94,13 +92,15 @@
 
   function name(node: NodeSummary): string {
     const { clients, servers } = session.graph.of(node.id);
-    const { stateText, age } = statusOf(node, node.stale ? nowMs : 0);
+    const { stateText, age, stale } = statusOf(node, node.stale ? nowMs : 0);
     const { shape } = outlineOf(node.shape);
     const kind = node.pseudo && shape === "square" ? viewStrings.uncontained : viewStrings.kinds[shape];
     return viewStrings.nodeName(
       node.label,
       node.labelMinor,
-      [stateText, ...node.troubles, viewStrings.silentFor(age)].filter((part) => part !== "").join(", "),
+      [stateText, ...node.troubles, stale === "unknown" ? stale : viewStrings.silentFor(age)]
+        .filter((part) => part !== "")
+        .join(", "),
       kind,
       clients.length,
       servers.length,

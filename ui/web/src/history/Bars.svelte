@@ -1,0 +1,63 @@
+<!-- How much has changed when. Periods that are not recorded are hatched. Fills its parent. -->
+<script lang="ts">
+  import { shareOf, type Bar, type Span } from "./axis";
+
+  interface Props {
+    span: Span;
+    bars: readonly Bar[];
+    gaps: readonly Span[];
+  }
+  let { span, bars, gaps }: Props = $props();
+
+  /** Minimum size of a bar, and the space between two bars, in pixels. */
+  const LEAST_PX = 2;
+  const SPACE_PX = 1.5;
+
+  let width = $state(0);
+  let height = $state(0);
+  const x = (atMs: number): number => width * shareOf(atMs, span);
+</script>
+
+<div class="bars" bind:clientWidth={width} bind:clientHeight={height} aria-hidden="true">
+  {#each gaps as { fromMs, toMs }, i (i)}
+    {#if toMs > span.fromMs && fromMs < span.toMs}
+      <span class="gap" style:left="{x(fromMs)}px" style:width="{Math.max(LEAST_PX, x(toMs) - x(fromMs))}px"
+      ></span>
+    {/if}
+  {/each}
+  <svg {width} {height}>
+    {#each bars as bar (bar.fromMs)}
+      {@const barHeight = Math.max(LEAST_PX, height * bar.height)}
+      <!-- The lower corners are cut off, so that only the upper ones are round. -->
+      <rect
+        x={x(bar.fromMs)}
+        y={height - barHeight}
+        width={Math.max(LEAST_PX, x(bar.toMs) - x(bar.fromMs) - SPACE_PX)}
+        height={barHeight + 2}
+        rx="2"
+      />
+    {/each}
+  </svg>
+</div>
+
+<style>
+  .bars,
+  svg,
+  .gap {
+    position: absolute;
+    inset: 0;
+    overflow: hidden;
+  }
+
+  .bars {
+    box-shadow: 0 1px 0 var(--line-strong);
+  }
+
+  .gap {
+    background: repeating-linear-gradient(135deg, var(--line-strong) 0 1.5px, transparent 1.5px 6px);
+  }
+
+  rect {
+    fill: light-dark(#8089a0, #66748f);
+  }
+</style>

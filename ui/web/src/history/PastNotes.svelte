@@ -1,0 +1,99 @@
+<!-- Lies over the lower edge of the map. Says what is unknown, and lists the differences between two moments. -->
+<script lang="ts">
+  import type { Session } from "../session.svelte";
+  import Icon from "../views/Icon.svelte";
+  import DifferenceList from "./DifferenceList.svelte";
+  import type { Past } from "./past.svelte";
+  import { historyStrings } from "./strings";
+  import { formatMoment } from "./times";
+
+  interface Props {
+    session: Session;
+    past: Past;
+    /** Width in pixels that a panel covers at the right. */
+    covered: number;
+    nowMs: number;
+  }
+  let { session, past, covered, nowMs }: Props = $props();
+
+  const note = $derived.by(() => {
+    const { moments } = past;
+    const unrecorded = moments.find(({ isRecorded }) => !isRecorded);
+    if (unrecorded && moments.length === 2)
+      return historyStrings.notComparable(formatMoment(unrecorded.atMs, nowMs));
+    // An empty map says this itself, unless the table covers it.
+    if (past.absence)
+      return session.nodes.size > 0 || session.state.view.table.isOpen
+        ? `${past.absence.title}. ${past.absence.text}`
+        : "";
+    const names = [...new Set(moments.flatMap(({ unknownHosts }) => unknownHosts.map(({ name }) => name)))];
+    return names.length === 0 ? "" : historyStrings.unknownHosts(names.sort(), moments.length === 2);
+  });
+</script>
+
+<div
+  class="notes"
+  class:compared={past.comparison}
+  class:table={session.state.view.table.isOpen}
+  style:inset-inline-end="{covered + 16}px"
+>
+  <div role="status">
+    {#if note !== ""}<p><Icon name="help" size={14} />{note}</p>{/if}
+  </div>
+  {#if past.comparison}
+    <DifferenceList
+      differences={past.comparison.differences}
+      onopen={({ of }) => session.open({ topologyId: session.state.view.topologyId, ...of }, true)}
+    />
+  {/if}
+</div>
+
+<style>
+  /* The notes are above the choice of lines. */
+  .notes {
+    position: absolute;
+    grid-area: 1 / 1 / 2 / 2;
+    inset-block-end: 58px;
+    inset-inline-start: 16px;
+    display: grid;
+    justify-items: start;
+    gap: 8px;
+    max-inline-size: 296px;
+    font-size: 12px;
+  }
+
+  /* The left side of the table has the names. */
+  .table {
+    inset-block-end: 16px;
+    inset-inline-start: auto;
+    justify-items: end;
+  }
+
+  p {
+    display: flex;
+    gap: 7px;
+    margin: 0;
+    padding: 8px 12px;
+    border-radius: var(--radius);
+    background: var(--surface);
+    box-shadow:
+      var(--shadow-s),
+      0 0 0 1px var(--line-strong);
+    overflow-wrap: anywhere;
+  }
+
+  p :global(svg) {
+    flex: none;
+    margin-block-start: 2px;
+    color: var(--past);
+  }
+
+  /* A narrow map has no free side. While it compares, it has no findings, so their row is free. */
+  @media (width < 760px) {
+    .compared:not(.table) {
+      inset-block: 4px auto;
+      display: flex;
+      flex-direction: column-reverse;
+    }
+  }
+</style>

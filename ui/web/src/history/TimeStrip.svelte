@@ -1,0 +1,431 @@
+<!-- The strip below the map. It says which time the page shows. Opened, it lets the user choose another one. -->
+<script lang="ts">
+  import { onMount, untrack } from "svelte";
+  import type { MapView } from "../scene/map";
+  import type { Session } from "../session.svelte";
+  import Icon from "../views/Icon.svelte";
+  import { frameShowing } from "./axis";
+  import Bars from "./Bars.svelte";
+  import { LIVE, Past, type Direction, type Marker } from "./past.svelte";
+  import Period from "./Period.svelte";
+  import { Reservations } from "./reservations";
+  import { historyStrings } from "./strings";
+  import TimeField from "./TimeField.svelte";
+  import { Timeline } from "./timeline.svelte";
+  import { formatMoment, formatTimeAgo, rfc3339 } from "./times";
+  import Track from "./Track.svelte";
+
+  interface Props {
+    session: Session;
+    map: MapView | undefined;
+    /** The current time by the peer's clock. */
+    nowMs: number;
+  }
+  let { session, map, nowMs }: Props = $props();
+
+  const [past, timeline] = untrack(() => [new Past(session), new Timeline(session)] as const);
+  const reservations = new Reservations();
+
+  let touched = $state<Marker>("at");
+  /** The marker that keys, buttons and typed times move. */
+  const active = $derived(past.markers.compare === "" ? "at" : touched);
+  const fileEnd = $derived(session.state.peer?.fileEnd ?? "");
+  const hasHistory = $derived(session.state.peer?.hasHistory === true);
+  const { overview, span, isOpen } = $derived(timeline);
+  const hasOverview = $derived(overview !== null);
+  /** The times of the markers, the earlier one first. Empty while the page is live. */
+  const timesMs = $derived(
+    Object.values(past.markers)
+      .filter((time) => time !== "")
+      .map((time) => Date.parse(time))
+      .sort((a, b) => a - b),
+  );
+  const lastMs = $derived(timesMs.at(-1));
+
+  onMount(() => {
+    timeline.isOpen = session.isPast || fileEnd !== "";
+    return past.start();
+  });
+  $effect(() => (hasHistory ? timeline.watch() : undefined));
+  // A file has no present.
+  $effect(() => {
+    if (fileEnd !== "" && !session.isPast)
+      untrack(() => session.setMoments({ ...LIVE, at: fileEnd }, "replace"));
+  });
+  $effect(() => {
+    if (map) map.reserve = session.isPast ? (request, last) => reservations.complete(request, last) : null;
+  });
+  // The period follows markers that leave it.
+  $effect(() => {
+    void [timesMs, hasOverview];
+    untrack(() => {
+      if (!overview || timeline.held) return;
+      timeline.frame = frameShowing(
+        timeline.frame,
+        timesMs.length > 0 ? timesMs : [overview.reach.toMs],
+        overview.reach,
+      );
+    });
+  });
+
+  /** What a key of the page does in the strip, if anything. */
+  export function actionOf({ key, repeat }: KeyboardEvent): (() => void) | undefined {
+    if (key === "h") return () => (timeline.isOpen = !isOpen);
+    if (key === "L" && fileEnd === "") return () => past.jump(LIVE);
+    if (!isOpen && !session.isPast) return undefined;
+    if (key === "ArrowLeft") return () => void step("earlier", repeat);
+    return key === "ArrowRight" ? () => void step("later", repeat) : undefined;
+  }
+
+  async function step(direction: Direction, continues: boolean): Promise<void> {
+    if (session.isPast) return past.step({ marker: active, direction, continues });
+    if (direction === "later" || continues) return;
+    past.jump({ at: rfc3339(await timeline.latestMs()) });
+    past.step({ marker: "at", direction, continues: true });
+  }
+
+  /** Compares the shown moment with the last one. If both would be the same, the other moment is the middle of the strip. */
+  async function toggleComparison(): Promise<void> {
+    if (past.markers.compare !== "") return past.jump({ compare: "" });
+    const latestMs = await timeline.latestMs();
+    const isEarlier = Date.parse(past.markers.at) < latestMs;
+    const middleMs = Math.round(((span?.fromMs ?? latestMs) + latestMs) / 2000) * 1000;
+    touched = isEarlier ? "compare" : "at";
+    past.jump({ at: isEarlier ? past.markers.at : rfc3339(middleMs), compare: rfc3339(latestMs) });
+  }
+</script>
+
+<section
+  class="strip"
+  class:open={isOpen}
+  class:past={session.isPast}
+  aria-label={historyStrings.history}
+  aria-busy={past.isLoading}
+>
+  {#if session.isPast}
+    <div class="tint"></div>
+  {/if}
+  <div class="head">
+    <p class="time" role="status" aria-live={timeline.held || lastMs !== undefined ? "off" : "polite"}>
+      {#if fileEnd !== ""}<span class="file" title={historyStrings.fileHint}>{historyStrings.file}</span>{/if}
+      {#if lastMs !== undefined}
+        <Icon name="clock" size={14} />
+        <span class="moment"
+          ><b>{timesMs.map((atMs) => formatMoment(atMs, nowMs)).join(" → ")}</b><span
+            class:wide={timesMs.length > 1}>, {formatTimeAgo(lastMs, nowMs)}</span
+          ></span
+        >
+      {:else if session.state.link.status === "live"}
+        <span class="state-dot"></span><b class="live">{historyStrings.live}</b>
+      {/if}
+    </p>
+    <span class="end" role="status">{past.end ? historyStrings.ends[past.end] : ""}</span>
+    {#if session.isPast && fileEnd === ""}
+      <button
+        type="button"
+        class="button back"
+        title={historyStrings.backToLiveHint}
+        onclick={() => past.jump(LIVE)}><span class="state-dot"></span>{historyStrings.backToLive}</button
+      >
+    {/if}
+    {#if isOpen}
+      <div class="tools">
+        {#each ["earlier", "later"] as const as direction (direction)}
+          <button
+            type="button"
+            class="button step {direction}"
+            aria-label={historyStrings.steps[direction]}
+            aria-disabled={past.end === direction || (direction === "later" && !session.isPast)}
+            title="{historyStrings.steps[direction]} ({direction === 'earlier' ? '←' : '→'})"
+            onclick={() => step(direction, false)}><Icon name="back" size={14} /></button
+          >
+        {/each}
+        <TimeField
+          latestMs={() => timeline.latestMs()}
+          ongo={(atMs) => past.jump({ [active]: rfc3339(atMs) })}
+        />
+        <button
+          type="button"
+          class="button"
+          aria-pressed={past.markers.compare !== ""}
+          title={historyStrings.compareHint}
+          onclick={toggleComparison}>{historyStrings.compare}</button
+        >
+      </div>
+    {/if}
+    <button
+      type="button"
+      class="toggle"
+      aria-expanded={isOpen}
+      title={historyStrings.historyHint}
+      onclick={() => (timeline.isOpen = !isOpen)}
+    >
+      {#if !isOpen && overview?.problem}
+        <span class="warn" role="img" aria-label={historyStrings.problem}><Icon name="warn" size={13} /></span
+        >
+      {/if}
+      {#if !isOpen && overview && span}
+        <span class="preview"><Bars {span} bars={timeline.bars} gaps={overview.gaps} /></span>
+      {/if}
+      <span class="name">{historyStrings.history}</span><Icon name={isOpen ? "chevron" : "up"} size={13} />
+    </button>
+  </div>
+  {#if isOpen}
+    <div class="body">
+      <div class="axis">
+        {#if span}
+          <Track
+            {past}
+            {timeline}
+            {span}
+            {nowMs}
+            bind:active={() => active, (marker) => (touched = marker)}
+            onstep={step}
+          />
+        {/if}
+      </div>
+      {#if overview && span}
+        <Period
+          {timeline}
+          {overview}
+          {span}
+          {nowMs}
+          isFile={fileEnd !== ""}
+          focusMs={Date.parse(past.markers[active]) || overview.reach.toMs}
+        />
+      {/if}
+    </div>
+  {/if}
+</section>
+
+<style>
+  /* The height does not depend on the time that is shown, because the map would move if it changed. */
+  .strip {
+    position: relative;
+    flex: none;
+    padding-inline: 16px;
+    background: var(--surface);
+    border-block-start: 1px solid var(--line);
+    font-size: 12px;
+    font-variant-numeric: tabular-nums;
+  }
+
+  .past {
+    background: var(--past-soft);
+    border-color: color-mix(in srgb, var(--past) 45%, transparent);
+  }
+
+  .tint {
+    position: fixed;
+    z-index: 3;
+    inset: 0;
+    background: light-dark(rgb(214 150 40 / 0.09), rgb(255 150 30 / 0.085));
+    box-shadow: inset 0 0 0 2px color-mix(in srgb, var(--past) 45%, transparent);
+    pointer-events: none;
+  }
+
+  .head,
+  .time,
+  .tools,
+  .toggle,
+  .back {
+    display: flex;
+    align-items: center;
+    gap: 7px;
+    white-space: nowrap;
+  }
+
+  .head {
+    gap: 0 12px;
+  }
+
+  .time {
+    min-inline-size: 0;
+    block-size: 30px;
+    margin: 0;
+    color: var(--past);
+  }
+
+  .time :global(svg),
+  .back,
+  .toggle {
+    flex: none;
+  }
+
+  .open .time {
+    block-size: 40px;
+    font-size: 13px;
+  }
+
+  .moment {
+    overflow: hidden;
+    text-overflow: ellipsis;
+  }
+
+  b {
+    font-weight: 600;
+  }
+
+  .live {
+    color: var(--ok);
+  }
+
+  .state-dot {
+    background: var(--ok);
+  }
+
+  .file {
+    padding: 1px 8px;
+    border-radius: 10px;
+    background: var(--past);
+    color: var(--surface);
+    font-size: 12px;
+    font-weight: 600;
+  }
+
+  .button {
+    flex: none;
+  }
+
+  .past .button:not(:hover, [aria-disabled="true"], [aria-pressed="true"]),
+  .past .tools :global(.field) {
+    background: var(--surface);
+  }
+
+  .button[aria-pressed="true"] {
+    background: var(--past);
+    box-shadow: none;
+    color: var(--surface);
+  }
+
+  .back {
+    block-size: 24px;
+    border-radius: 12px;
+  }
+
+  .tools {
+    flex: 0 0 300px;
+    gap: 6px;
+    min-inline-size: 0;
+  }
+
+  .end {
+    flex: 1;
+    white-space: nowrap;
+    color: var(--muted);
+  }
+
+  .step {
+    display: grid;
+    place-items: center;
+    inline-size: 28px;
+    padding: 0;
+  }
+
+  .later :global(svg) {
+    scale: -1 1;
+  }
+
+  .toggle {
+    gap: 4px;
+    block-size: 26px;
+    margin-inline-end: -6px;
+    padding-inline: 6px;
+    border-radius: var(--radius-s);
+    color: var(--muted);
+  }
+
+  /* A click anywhere on the thin strip opens it. */
+  .strip:not(.open, .past) .toggle::before {
+    content: "";
+    position: absolute;
+    inset: 0;
+  }
+
+  .toggle:hover {
+    background: var(--hover);
+    color: var(--text);
+  }
+
+  .warn {
+    display: flex;
+    color: var(--warn);
+  }
+
+  .preview {
+    position: relative;
+    inline-size: 180px;
+    block-size: 14px;
+    margin-inline: 4px 8px;
+  }
+
+  .body {
+    min-block-size: 116px;
+    padding-block-end: 8px;
+  }
+
+  .axis {
+    block-size: 76px;
+    margin-block-end: 4px;
+  }
+
+  @media (width < 760px) {
+    .strip {
+      padding-inline: 12px;
+    }
+
+    .head {
+      display: grid;
+      grid-template-columns: minmax(0, 1fr) auto auto;
+      gap: 0 6px;
+    }
+
+    .wide,
+    .past .preview {
+      display: none;
+    }
+
+    .toggle {
+      grid-area: 1 / 3;
+    }
+
+    /* The time needs the room. Screen readers still read the name. */
+    .past .name {
+      position: absolute;
+      clip-path: inset(50%);
+      inset-inline-start: 0;
+    }
+
+    .tools {
+      grid-area: 2 / 1 / 3 / 4;
+      margin-block-end: 8px;
+    }
+
+    .end {
+      position: absolute;
+      inset-block-end: calc(100% - 1px);
+      inset-inline-start: 0;
+      background: var(--past-soft);
+    }
+
+    .end:not(:empty) {
+      padding: 4px 12px;
+    }
+
+    .step {
+      inline-size: 40px;
+    }
+
+    .preview {
+      inline-size: 120px;
+    }
+
+    .body {
+      min-block-size: 124px;
+    }
+
+    .axis {
+      block-size: 62px;
+    }
+  }
+</style>

@@ -1,0 +1,57 @@
+/** Turns the answers of `GET api/history/map` into whole maps. docs/api.md describes the answers. */
+import type { StatsByEdge } from "../model/edges";
+import { LiveNodes } from "../model/live";
+import { fields, list, shownText, text, withId } from "../model/parse";
+import type { NodeSummary } from "../model/protocol";
+import { each, type Steps } from "../model/steps";
+
+export interface UnknownHost {
+  id: string;
+  name: string;
+}
+
+/** The map at one time. */
+export interface Moment {
+  /** The time as the peer has written it. */
+  time: string;
+  atMs: number;
+  /** Whether the peer recorded at this time. */
+  isRecorded: boolean;
+  /** Hosts of which the history has no data at this time. */
+  unknownHosts: readonly UnknownHost[];
+  nodes: ReadonlyMap<string, NodeSummary>;
+  edgeStats: StatsByEdge;
+}
+
+const parseUnknownHost = withId("id", (f, id): UnknownHost => ({ id, name: shownText(f["name"]) || id }));
+
+/** Follows one marker. Each answer has only the difference from the answer before it. */
+export class MomentReader {
+  /** The position of the last answer, for the next request. Empty before the first answer. */
+  position = "";
+  private readonly stream = new LiveNodes();
+  private nodes: Moment["nodes"] = new Map();
+
+  /** Returns `null` if the answer has no time. */
+  *apply(raw: unknown): Steps<Moment | null> {
+    const f = fields(raw);
+    const time = text(f?.["timestamp"]);
+    const atMs = Date.parse(time);
+    const diff = Number.isFinite(atMs) ? yield* this.stream.apply(raw, atMs) : null;
+    if (!f || !diff) return null;
+    const nodes = new Map(diff.reset ? [] : this.nodes);
+    for (const id of diff.remove) nodes.delete(id);
+    yield* each(diff.nodes, (node) => nodes.set(node.id, node));
+    this.nodes = nodes;
+    this.position = text(f["position"]);
+    const unknownHosts = list(f["unknownHosts"], parseUnknownHost);
+    return {
+      time,
+      atMs,
+      isRecorded: f["recorded"] !== false,
+      unknownHosts,
+      nodes,
+      edgeStats: diff.edgeStats,
+    };
+  }
+}
