@@ -1,14 +1,41 @@
 //! The table of relations: who has talked to whom on this host, under names that outlive containers and processes.
+//!
+//! ```text
+//! Cluster ─┬─ inventory ─▶ change log ──────────────────┬─▶ streams
+//!          │                   ▲ new relations          │
+//! usage ───┴─ observer ──▶ cache ─▶ journal ─▶ rows ────┴─▶ questions
+//! ```
+//!
+//! The *inventory* has the known containers and ports, and finds their changes. The *observer* names the two ends of each used flow.
+//! The *cache* adds up the use of each relation, and writes it with few pages per commit. The *watch* remembers when the peer ran,
+//! so that no answer takes downtime for silence.
+//!
+//! Each row has a class. If the file is full, the rows of a flood are deleted first, and those of regular relations last.
 
 mod answers;
+mod cache;
+mod change_log;
 mod end;
+mod inventory;
+mod merge;
 mod node_finder;
-#[allow(dead_code, reason = "the table follows")]
 mod observer;
+mod open_ports;
+mod questions;
+mod row;
+mod schema;
+mod state;
+mod stored_map;
+mod table;
+mod usage;
+mod watch;
 
 pub use answers::{
     Change, ChangeKind, HostAnswer, MissingRelation, OpenPort, PortUser, Reachable, RelationKey, SeenRelation,
     UnusedContainer,
 };
+pub use change_log::RecentChanges;
 pub use end::{End, EndKind};
+pub use merge::{merge_changes, merge_missing, merge_relations};
 pub use node_finder::{NodeFinder, Role};
+pub use table::{ROWS_MAX, Relations, RelationsStatus};

@@ -48,6 +48,9 @@ pub struct SeenRelation {
     /// Its ends and its port.
     #[serde(flatten)]
     pub key: RelationKey,
+    /// Whether the server's host has reported it. Otherwise the client's host has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_from_server: bool,
     /// The programs at the reporting host's end, for example `curl`. At most a few.
     pub programs: Vec<String>,
     /// The newest addresses of the other end. At most a few.

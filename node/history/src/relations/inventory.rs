@@ -1,0 +1,159 @@
+//! The containers and ports that this host is known to have. A difference between them and the facts is a change.
+//!
+//! The inventory is in the file. So a peer that starts again finds what has changed while it did not run. Its facts arrive source by
+//! source, so something counts as gone only if its source answers.
+
+mod container_changes;
+mod known_container;
+mod last_uses;
+mod port_changes;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rusqlite::Connection;
+use serde::{Deserialize, Serialize};
+use topology::Timestamp;
+use topology::fact::SourceState;
+use topology::graph::HostGraph;
+
+use super::change_log::ChangeLog;
+use super::stored_map::{Stored, StoredMap};
+use super::watch::Time;
+use container_changes::KnownContainers;
+pub(super) use known_container::is_tracked;
+pub(super) use last_uses::LastUses;
+use port_changes::KnownPorts;
+
+/// Name of the source of listeners and flows.
+const CONNECTIONS: &str = "connections";
+
+/// After this uptime, each source that exists has reported its status.
+const START_DURATION: Duration = Duration::from_secs(60);
+
+/// What the probe finds in this time after it has begun to see connections for the first time is the *baseline*: it is not new.
+const BASELINE_DURATION: Duration = Duration::from_secs(10);
+
+/// Time between two comparisons while the facts are the same, and a timeout runs.
+const TIMEOUT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The first start with this file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct FirstStart {
+    at: Timestamp,
+    has_baseline: bool,
+}
+
+/// The input of a comparison.
+#[derive(Clone, Copy, Debug)]
+struct Comparison<'a> {
+    graph: &'a HostGraph,
+    time: Time,
+    first_start: Timestamp,
+    is_baseline: bool,
+}
+
+impl Comparison<'_> {
+    /// Whether something that has begun at this time is older than the file. `None` if the time is unknown, or if the clock has
+    /// been set back too far.
+    fn is_before_first_start(&self, time: Timestamp) -> Option<bool> {
+        (time.0 > 0 && self.first_start <= self.time.now).then_some(time < self.first_start)
+    }
+}
+
+/// Whether the probe sees listeners and connections. `None` if it has not said so yet.
+pub(super) fn sees_connections(graph: &HostGraph) -> Option<bool> {
+    graph.status.sources.get(CONNECTIONS).map(|source| source.state != SourceState::Off)
+}
+
+#[derive(Debug)]
+pub(super) struct Inventory {
+    first_start: StoredMap<(), FirstStart>,
+    /// The uptime at which the baseline ends. `None` until the probe sees connections, and if an earlier run has had the baseline.
+    baseline_end: Option<Duration>,
+    containers: KnownContainers,
+    ports: KnownPorts,
+    pub(super) last_uses: LastUses,
+    /// The facts and the uptime of the last comparison.
+    compared: Option<(Arc<HostGraph>, Duration)>,
+}
+
+impl Inventory {
+    pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
+        Ok(Self {
+            first_start: StoredMap::load(connection, "first start")?,
+            baseline_end: None,
+            containers: KnownContainers::load(connection)?,
+            ports: KnownPorts::load(connection)?,
+            last_uses: LastUses::load(connection)?,
+            compared: None,
+        })
+    }
+
+    /// When the file was started. `None` before the first comparison.
+    pub(super) fn first_start(&self) -> Option<Timestamp> {
+        self.first_start.get(&()).map(|start| start.at)
+    }
+
+    /// Whether the probe still finds what has existed before the first start.
+    fn is_baseline(&self) -> bool {
+        self.first_start.get(&()).is_none_or(|start| !start.has_baseline)
+    }
+
+    /// Whether something that has happened in this run at this time belongs to the baseline.
+    pub(super) fn was_baseline(&self, at: Timestamp, time: Time) -> bool {
+        let uptime = time.uptime.saturating_sub(Duration::from_millis(time.now.0.saturating_sub(at.0)));
+        self.is_baseline() || self.baseline_end.is_some_and(|end| uptime < end)
+    }
+
+    /// Makes the next comparison the first start, because the file has lost its rows.
+    pub(super) fn start_again(&mut self) {
+        self.first_start.remove(&());
+        self.baseline_end = None;
+    }
+
+    /// Compares the inventory with the facts of this host, and adds the differences to `log`.
+    pub(super) fn compare(&mut self, graph: &Arc<HostGraph>, time: Time, log: &mut ChangeLog) {
+        let first_start = self.follow_baseline(graph, time);
+        let comparison = Comparison { graph, time, first_start, is_baseline: self.is_baseline() };
+        let (containers, ports) = self.outdated_parts(graph, time);
+        if containers {
+            self.containers.compare(comparison, log);
+            self.last_uses.set_running(self.containers.running_subjects(graph), time);
+        }
+        if ports {
+            self.ports.compare(comparison, &self.containers, log);
+            self.compared = Some((Arc::clone(graph), time.uptime));
+        }
+    }
+
+    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 4] {
+        [&mut self.first_start, &mut self.containers.known, &mut self.ports.known, &mut self.last_uses.known]
+    }
+
+    /// Begins and ends the baseline. Returns the time of the first start.
+    fn follow_baseline(&mut self, graph: &HostGraph, time: Time) -> Timestamp {
+        let has_no_probe = graph.status.sources.is_empty() || time.uptime >= START_DURATION;
+        if self.is_baseline() && sees_connections(graph).unwrap_or(has_no_probe) {
+            self.baseline_end.get_or_insert(time.uptime + BASELINE_DURATION);
+        }
+        let at = self.first_start().unwrap_or(time.now);
+        let has_baseline = !self.is_baseline() || self.baseline_end.is_some_and(|end| time.uptime >= end);
+        self.first_start.insert((), FirstStart { at, has_baseline });
+        at
+    }
+
+    /// Whether the containers, and whether the ports, must be compared again.
+    fn outdated_parts(&self, graph: &HostGraph, time: Time) -> (bool, bool) {
+        let Some((old, compared_at)) = &self.compared else { return (true, true) };
+        let is_due = time.since(*compared_at) >= TIMEOUT_INTERVAL;
+        let containers = !Arc::ptr_eq(&old.containers, &graph.containers)
+            || !Arc::ptr_eq(&old.status, &graph.status)
+            || !Arc::ptr_eq(&old.host, &graph.host)
+            || (is_due && *compared_at < START_DURATION);
+        let may_know_more_owners = self.ports.lacks_owners && !Arc::ptr_eq(&old.processes, &graph.processes);
+        let ports = !Arc::ptr_eq(&old.listeners, &graph.listeners)
+            || (is_due && (self.ports.has_timeouts() || may_know_more_owners));
+        (containers, containers || ports)
+    }
+}

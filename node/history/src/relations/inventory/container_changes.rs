@@ -1,0 +1,303 @@
+//! Finds the changes of containers and images.
+//!
+//! A container is "created" when it starts for the first time. A replacement has several steps in any order: the old container stops
+//! and is removed, and the new one starts. Each step adds its change at once. A later step retracts it.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use rusqlite::Connection;
+use topology::fact::{Container, ContainerState};
+use topology::graph::HostGraph;
+use topology::{ContainerId, Timestamp};
+
+use super::known_container::{KnownContainer, Phase, is_tracked, source_answers};
+use super::{Comparison, START_DURATION};
+use crate::relations::change_log::{ChangeId, ChangeLog};
+use crate::relations::stored_map::StoredMap;
+use crate::relations::watch::Time;
+use crate::relations::{Change, ChangeKind, End};
+
+/// Maximum number of containers. Changes of further ones are not found.
+const CONTAINERS_MAX: usize = 8192;
+
+/// Two steps belong to one replacement or restart if they happen within this time. It allows for the pull of an image.
+const STEPS_INTERVAL_MAX: Duration = Duration::from_secs(120);
+
+/// Maximum number of steps that wait for the next one.
+const STEPS_MAX: usize = 256;
+
+/// Streams get the end of a container after this time, because a successor may start.
+const END_DELAY: Duration = Duration::from_secs(3);
+
+/// The delay for streams if the other container of a replacement already exists. Docker waits 10 s for a container to stop.
+const REPLACEMENT_DELAY: Duration = Duration::from_secs(15);
+
+/// For this time after a container has started or ended, its ports can still come back.
+const SETTLING_DURATION: Duration = Duration::from_secs(30);
+
+/// The first start or the end of a container.
+#[derive(Debug)]
+struct Step {
+    id: ContainerId,
+    container: KnownContainer,
+    is_start: bool,
+    uptime: Duration,
+    changes: Vec<ChangeId>,
+}
+
+#[derive(Debug)]
+pub(super) struct KnownContainers {
+    pub(super) known: StoredMap<ContainerId, KnownContainer>,
+    /// The known containers that the facts have described in this run.
+    seen: BTreeSet<ContainerId>,
+    steps: VecDeque<Step>,
+    /// The uptime of the last start or end, by stable name.
+    changed_at: BTreeMap<End, Duration>,
+    /// The uptime at which a container was last found that is older than the file.
+    pub(super) adopted_at: Option<Duration>,
+}
+
+impl KnownContainers {
+    pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
+        let known = StoredMap::load(connection, "containers")?;
+        Ok(Self { known, seen: BTreeSet::new(), steps: VecDeque::new(), changed_at: BTreeMap::new(), adopted_at: None })
+    }
+
+    pub(super) fn compare(&mut self, comparison: Comparison<'_>, log: &mut ChangeLog) {
+        let Comparison { graph, time, .. } = comparison;
+        self.steps.retain(|step| time.since(step.uptime) <= STEPS_INTERVAL_MAX);
+        self.changed_at.retain(|_, uptime| time.since(*uptime) < SETTLING_DURATION);
+
+        let mut comparer = Comparer { containers: self, comparison, log };
+        // Containers that do not run come first. So an end sees a waiting successor, and a start sees an ended predecessor.
+        let mut present: Vec<&Container> =
+            graph.containers.values().map(|it| &**it).filter(|it| is_tracked(it)).collect();
+        present.sort_by_key(|container| (container.state != ContainerState::Created, container.created_at));
+        let (running, others): (Vec<_>, Vec<_>) = present.into_iter().partition(|it| it.state.is_running());
+        others.into_iter().for_each(|container| comparer.compare_present(container));
+        let absent = comparer.containers.known.keys().filter(|id| !graph.containers.contains_key(*id));
+        absent.cloned().collect::<Vec<_>>().iter().for_each(|id| comparer.compare_absent(id));
+        running.into_iter().for_each(|container| comparer.compare_present(container));
+    }
+
+    /// The stable names of the containers that run now.
+    pub(super) fn running_subjects(&self, graph: &HostGraph) -> BTreeSet<End> {
+        let running =
+            self.known.iter().filter(|(id, it)| it.phase == Phase::Running && graph.containers.contains_key(*id));
+        running.map(|(_, container)| container.subject.clone()).collect()
+    }
+
+    /// Whether a container with this stable name has just started or ended.
+    pub(super) fn is_settling(&self, subject: &End, time: Time) -> bool {
+        self.changed_at.get(subject).is_some_and(|uptime| time.since(*uptime) < SETTLING_DURATION)
+    }
+
+    /// Whether a container with this stable name may run, although its runtime does not describe it.
+    pub(super) fn is_undescribed(&self, subject: &End, graph: &HostGraph) -> bool {
+        let mut running = self.known.iter().filter(|(_, it)| it.phase == Phase::Running && it.subject == *subject);
+        running.any(|(id, _)| !graph.containers.get(id).is_some_and(|container| is_tracked(container)))
+    }
+}
+
+/// One comparison of the known containers with the facts.
+struct Comparer<'a> {
+    containers: &'a mut KnownContainers,
+    comparison: Comparison<'a>,
+    log: &'a mut ChangeLog,
+}
+
+impl Comparer<'_> {
+    fn compare_present(&mut self, container: &Container) {
+        let id = &container.id;
+        let old = self.containers.known.get(id);
+        if old.is_none() && self.containers.known.len() >= CONTAINERS_MAX {
+            return;
+        }
+        let new = KnownContainer::of(self.comparison.graph, container, old);
+        let has_started = old.is_some_and(|old| new.has_started_since(old));
+        let is_older_than_file =
+            self.comparison.is_before_first_start(container.created_at).unwrap_or(self.comparison.is_baseline);
+        let old_phase = old.map(|old| old.phase);
+        self.containers.known.insert(id.clone(), new.clone());
+
+        match (old_phase, new.phase) {
+            (None, _) if is_older_than_file => self.containers.adopted_at = Some(self.comparison.time.uptime),
+            (_, Phase::NotStarted) => {}
+            (None | Some(Phase::NotStarted), phase) => {
+                self.start(id, &new);
+                if phase != Phase::Running {
+                    self.end(id, &new, ChangeKind::ContainerStopped, stop_reason(container));
+                }
+            }
+            (Some(Phase::Running), Phase::Running) if !has_started => {}
+            (Some(_), Phase::Running) => self.restart(id, &new),
+            (Some(Phase::Running), _) => self.end(id, &new, ChangeKind::ContainerStopped, stop_reason(container)),
+            (Some(_), _) => {}
+        }
+        self.containers.seen.insert(id.clone());
+    }
+
+    fn compare_absent(&mut self, id: &ContainerId) {
+        let Some(mut old) = self.containers.known.get(id).cloned() else { return };
+        let Comparison { graph, time, .. } = self.comparison;
+        let was_seen = self.containers.seen.contains(id);
+        if source_answers(graph, &old.source).unwrap_or(was_seen || time.uptime >= START_DURATION) {
+            self.containers.known.remove(id);
+            if matches!(old.phase, Phase::Running | Phase::Stopped) {
+                self.end(id, &old, ChangeKind::ContainerGone, "");
+            }
+            self.containers.seen.remove(id);
+        } else if was_seen && old.phase == Phase::Running {
+            // While a runtime does not answer, the facts have only those of its containers that have processes.
+            old.phase = Phase::Stopped;
+            self.containers.known.insert(id.clone(), old.clone());
+            self.end(id, &old, ChangeKind::ContainerStopped, "its runtime does not answer");
+        }
+    }
+
+    fn start(&mut self, id: &ContainerId, new: &KnownContainer) {
+        let at = self.start_time(new);
+        if let Some((old_id, old)) = self.take_predecessor(id, new) {
+            return self.replace(&old_id, &old, new, at);
+        }
+        let delay = if self.has_counterpart(id, new, Phase::Running) { REPLACEMENT_DELAY } else { Duration::ZERO };
+        let image = self.is_only_user_of_image(id, new).then(|| self.add_image(ChangeKind::ImageNew, new, at, delay));
+        let created = self.add(ChangeKind::ContainerCreated, new, &format!("image {}", new.image), at, delay);
+        self.add_step(id, new, true, [image.flatten(), created]);
+    }
+
+    fn restart(&mut self, id: &ContainerId, container: &KnownContainer) {
+        self.take_step(|step| step.id == *id && !step.is_start);
+        let count = container.restart_count;
+        let detail = if count > 0 { format!("restart {count} by its restart policy") } else { String::new() };
+        self.add(ChangeKind::ContainerRestarted, container, &detail, self.start_time(container), Duration::ZERO);
+    }
+
+    fn end(&mut self, id: &ContainerId, old: &KnownContainer, kind: ChangeKind, detail: impl Into<String>) {
+        let now = self.comparison.time.now;
+        let was_running = self.take_step(|step| step.id == *id && !step.is_start).is_none();
+        let started_before = self.containers.steps.iter().position(|step| step.id == *id).map_or(0, |index| index + 1);
+        let later_starts = self.containers.steps.iter().skip(started_before).filter(|step| step.is_start);
+        let runs = |id: &ContainerId| self.containers.known.get(id).is_some_and(|it| it.phase == Phase::Running);
+        let successor =
+            later_starts.filter(|step| was_running && runs(&step.id)).find(|step| step.container.can_replace(old));
+        if let Some(successor) = successor.map(|step| step.id.clone())
+            && let Some(step) = self.take_step(|step| step.id == successor && step.is_start)
+        {
+            return self.replace(id, old, &step.container, now);
+        }
+        let was_seen = self.containers.seen.contains(id);
+        let detail = [detail.into(), if was_seen { String::new() } else { "noticed when scope started".to_owned() }];
+        let detail = detail.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; ");
+        let delay = if self.has_counterpart(id, old, Phase::NotStarted) { REPLACEMENT_DELAY } else { END_DELAY };
+        let ended = self.add(kind, old, &detail, now, delay);
+        let is_image_gone = kind == ChangeKind::ContainerGone && self.is_only_user_of_image(id, old);
+        let image = is_image_gone.then(|| self.add_image(ChangeKind::ImageGone, old, now, delay));
+        self.add_step(id, old, false, [ended, image.flatten()]);
+    }
+
+    fn replace(&mut self, old_id: &ContainerId, old: &KnownContainer, new: &KnownContainer, at: Timestamp) {
+        if self.containers.known.contains_key(old_id) {
+            let mut replaced = old.clone();
+            replaced.phase = Phase::Replaced;
+            self.containers.known.insert(old_id.clone(), replaced);
+        }
+        // Kubernetes restarts a container by creating another one. A machine gets another id when its host boots.
+        if new.has_same_image(old) && (new.restart_count > old.restart_count || new.image.is_empty()) {
+            self.add(ChangeKind::ContainerRestarted, new, "", at, Duration::ZERO);
+        } else {
+            self.add(ChangeKind::ContainerReplaced, new, &new.image_difference(old), at, Duration::ZERO);
+        }
+    }
+
+    /// The container that a new one replaces, if it has already ended. Retracts the changes about its end.
+    fn take_predecessor(&mut self, id: &ContainerId, new: &KnownContainer) -> Option<(ContainerId, KnownContainer)> {
+        let has_same_place = |old: &KnownContainer| old.place == new.place && new.can_replace(old);
+        let step = self.take_step(|step| !step.is_start && has_same_place(&step.container));
+        if let Some(step) = step.or_else(|| self.take_step(|step| !step.is_start && new.can_replace(&step.container))) {
+            return Some((step.id, step.container));
+        }
+        let has_ended = |id: &ContainerId, old: &KnownContainer| match old.phase {
+            Phase::Stopped => true,
+            Phase::Running => !self.comparison.graph.containers.contains_key(id),
+            Phase::NotStarted | Phase::Replaced => false,
+        };
+        let mut others = self.containers.known.iter().filter(|(other, _)| *other != id);
+        others.find(|(id, old)| has_same_place(old) && has_ended(id, old)).map(|(id, old)| (id.clone(), old.clone()))
+    }
+
+    /// Removes the newest such step, and retracts its changes.
+    fn take_step(&mut self, is_wanted: impl Fn(&Step) -> bool) -> Option<Step> {
+        let index = self.containers.steps.iter().rposition(is_wanted)?;
+        let step = self.containers.steps.remove(index)?;
+        step.changes.iter().for_each(|id| self.log.retract(*id));
+        Some(step)
+    }
+
+    fn add_step(
+        &mut self,
+        id: &ContainerId,
+        container: &KnownContainer,
+        is_start: bool,
+        changes: [Option<ChangeId>; 2],
+    ) {
+        if self.containers.steps.len() == STEPS_MAX {
+            self.containers.steps.pop_front();
+        }
+        let (uptime, changes) = (self.comparison.time.uptime, changes.into_iter().flatten().collect());
+        self.containers.steps.push_back(Step {
+            id: id.clone(),
+            container: container.clone(),
+            is_start,
+            uptime,
+            changes,
+        });
+    }
+
+    /// Whether a container in this phase can be the other one of a replacement.
+    fn has_counterpart(&self, id: &ContainerId, container: &KnownContainer, phase: Phase) -> bool {
+        let mut others = self.containers.known.iter().filter(|(other, _)| *other != id);
+        others.any(|(_, other)| other.phase == phase && other.can_replace(container))
+    }
+
+    fn is_only_user_of_image(&self, id: &ContainerId, container: &KnownContainer) -> bool {
+        let mut others =
+            self.containers.known.iter().filter(|(other, it)| *other != id && it.phase != Phase::NotStarted);
+        !container.image.is_empty() && !others.any(|(_, other)| other.has_same_image(container))
+    }
+
+    /// The fact knows the time better, for example if the peer did not run then.
+    fn start_time(&self, container: &KnownContainer) -> Timestamp {
+        let now = self.comparison.time.now;
+        let is_plausible = |at: &Timestamp| *at <= now && self.comparison.is_before_first_start(*at) == Some(false);
+        container.started_at.filter(is_plausible).unwrap_or(now)
+    }
+
+    fn add(
+        &mut self,
+        kind: ChangeKind,
+        of: &KnownContainer,
+        detail: &str,
+        at: Timestamp,
+        delay: Duration,
+    ) -> Option<ChangeId> {
+        let time = self.comparison.time;
+        self.containers.changed_at.insert(of.subject.clone(), time.uptime);
+        let change = Change { at, kind, subject: of.subject.clone(), detail: detail.to_owned(), relation: None };
+        self.log.add(change, delay, time)
+    }
+
+    fn add_image(&mut self, kind: ChangeKind, of: &KnownContainer, at: Timestamp, delay: Duration) -> Option<ChangeId> {
+        let change = Change { at, kind, subject: of.image_subject(), detail: of.image.clone(), relation: None };
+        self.log.add(change, delay, self.comparison.time)
+    }
+}
+
+fn stop_reason(container: &Container) -> String {
+    match container.state {
+        ContainerState::Exited(code) if container.oom_killed => format!("exit code {code}, out of memory"),
+        ContainerState::Exited(code) => format!("exit code {code}"),
+        _ => String::new(),
+    }
+}

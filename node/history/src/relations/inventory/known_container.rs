@@ -1,0 +1,144 @@
+//! What the inventory remembers about one container, and when one container replaces another.
+
+use serde::{Deserialize, Serialize};
+use topology::fact::{Container, ContainerState, SourceState};
+use topology::graph::HostGraph;
+use topology::{ImageId, Timestamp};
+
+use crate::relations::open_ports::is_described;
+use crate::relations::{End, EndKind};
+
+/// Whether the history follows this container. Services of systemd and the sandboxes of pods are no containers for their users.
+pub(in crate::relations) fn is_tracked(container: &Container) -> bool {
+    let is_sandbox = container.labels.get("io.kubernetes.docker.type").is_some_and(|kind| kind == "podsandbox");
+    is_described(container) && !container.id.is_service() && !is_sandbox
+}
+
+/// Whether a container runtime answers, so that its list of containers is complete. `None` if there is no such source.
+pub(super) fn source_answers(graph: &HostGraph, source: &str) -> Option<bool> {
+    let status = graph.status.sources.get(source)?;
+    // A runtime that has just stopped answering is degraded, and has no mode.
+    Some(status.state == SourceState::Ok || (status.state == SourceState::Degraded && !status.mode.is_empty()))
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Phase {
+    NotStarted,
+    Running,
+    Stopped,
+    /// It has stopped, and a change has named its successor. Its removal is no further change.
+    Replaced,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct KnownContainer {
+    pub(super) subject: End,
+    /// The part of its name that a successor has too.
+    pub(super) place: String,
+    /// The first name of its image. The runtime reports only an id when the tag has moved to a newer image.
+    pub(super) image: String,
+    image_id: Option<ImageId>,
+    /// The source that reports it.
+    pub(super) source: String,
+    pub(super) phase: Phase,
+    created_at: Timestamp,
+    pub(super) started_at: Option<Timestamp>,
+    init_pid: Option<u32>,
+    pub(super) restart_count: u64,
+}
+
+impl KnownContainer {
+    /// `old` is the same container at the last comparison. It fills the gaps of a fact that is not complete yet.
+    pub(super) fn of(graph: &HostGraph, container: &Container, old: Option<&Self>) -> Self {
+        let phase = match container.state {
+            state if state.is_running() => Phase::Running,
+            ContainerState::Created => old.map_or(Phase::NotStarted, |old| old.phase),
+            _ if old.is_some_and(|old| old.phase == Phase::Replaced) => Phase::Replaced,
+            _ => Phase::Stopped,
+        };
+        Self {
+            subject: End::of_container(graph.name(), container),
+            place: place(container),
+            image: old.map(|old| &old.image).filter(|image| !image.is_empty()).unwrap_or(&container.image).clone(),
+            image_id: container.image_id.clone().or_else(|| old?.image_id.clone()),
+            source: source(graph, container, old),
+            phase,
+            created_at: container.created_at,
+            started_at: container.started_at.or_else(|| old?.started_at),
+            init_pid: container.init_pid.or_else(|| old.filter(|_| container.started_at.is_none())?.init_pid),
+            restart_count: container.restart_count,
+        }
+    }
+
+    /// Whether the container has started since it was `old`. If the clock is set, the times in the facts move without a start.
+    pub(super) fn has_started_since(&self, old: &Self) -> bool {
+        let (Some(before), Some(now)) = (old.started_at, self.started_at) else { return false };
+        let has_moved = now.0.wrapping_sub(before.0) == self.created_at.0.wrapping_sub(old.created_at.0);
+        let has_same_process = self.init_pid.is_some() && self.init_pid == old.init_pid;
+        now != before && !has_moved && !has_same_process
+    }
+
+    pub(super) fn has_same_image(&self, other: &Self) -> bool {
+        match (&self.image_id, &other.image_id) {
+            (Some(own), Some(other)) => own == other,
+            _ => self.image == other.image,
+        }
+    }
+
+    /// Whether one container can be the successor of the other: it has the same name, or it runs another version of the same
+    /// service. A further container of the same version only scales the service.
+    pub(super) fn can_replace(&self, other: &Self) -> bool {
+        let is_other_version = self.subject.kind == EndKind::Service
+            && self.subject == other.subject
+            && repository(&self.image) == repository(&other.image)
+            && !self.has_same_image(other);
+        (self.place == other.place && self.subject.project == other.subject.project) || is_other_version
+    }
+
+    /// Says how the image differs from that of a predecessor.
+    pub(super) fn image_difference(&self, old: &Self) -> String {
+        let short = |id: &ImageId| id.as_str().chars().take(12).collect::<String>();
+        match (&old.image_id, &self.image_id) {
+            _ if old.image != self.image => format!("image {} → {}", old.image, self.image),
+            (Some(old), Some(new)) if old != new => format!("image {}, id {} → {}", self.image, short(old), short(new)),
+            _ => format!("same image {}", self.image),
+        }
+    }
+
+    /// Its image as the subject of a change.
+    pub(super) fn image_subject(&self) -> End {
+        let (name, host) = (repository(&self.image).to_owned(), self.subject.host.clone());
+        End { kind: EndKind::Image, name, project: String::new(), host }
+    }
+}
+
+fn place(container: &Container) -> String {
+    let name = container.name.as_str();
+    if let Some(pod) = container.labels.get("io.kubernetes.pod.name") {
+        return format!("{pod}/{}", container.labels.get("io.kubernetes.container.name").map_or(name, String::as_str));
+    }
+    if container.labels.contains_key("com.docker.swarm.service.name") {
+        // The name ends with the id of the task.
+        return name.rsplit_once('.').map_or(name, |(slot, _)| slot).to_owned();
+    }
+    // While Compose replaces a container, one of the two has a short id before its name.
+    let is_id = |text: &str| text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    name.split_once('_').filter(|(prefix, _)| is_id(prefix)).map_or(name, |(_, name)| name).to_owned()
+}
+
+/// The source has the name of the runtime. The exception is podman, which can also answer at Docker's socket.
+fn source(graph: &HostGraph, container: &Container, old: Option<&KnownContainer>) -> String {
+    let of_user = |runtime: &str| container.user.map_or_else(|| runtime.to_owned(), |user| format!("{runtime}-{user}"));
+    let answers = |source: &String| source_answers(graph, source) == Some(true);
+    let own = of_user(&container.runtime);
+    if container.runtime != "podman" || answers(&own) {
+        return own;
+    }
+    old.map(|old| old.source.clone()).or_else(|| Some(of_user("docker")).filter(answers)).unwrap_or(own)
+}
+
+/// The name of an image without its tag and digest.
+fn repository(image: &str) -> &str {
+    let name = image.split_once('@').map_or(image, |(name, _)| name);
+    name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(name, _)| name)
+}

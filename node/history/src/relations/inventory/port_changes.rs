@@ -1,0 +1,190 @@
+//! Finds the ports that have been opened or closed. A port that comes back soon, for example after a restart of its server, is no
+//! change.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use rusqlite::Connection;
+use serde::{Deserialize, Serialize};
+use topology::Timestamp;
+use topology::fact::Protocol;
+
+use super::container_changes::KnownContainers;
+use super::{BASELINE_DURATION, Comparison, START_DURATION, sees_connections};
+use crate::relations::change_log::ChangeLog;
+use crate::relations::open_ports::{FoundPort, open_ports};
+use crate::relations::stored_map::StoredMap;
+use crate::relations::watch::Time;
+use crate::relations::{Change, ChangeKind, End, Reachable};
+
+/// Maximum number of ports. Changes of further ones are not found.
+const PORTS_MAX: usize = 4096;
+
+/// A known port must be closed or different for this time before it is a change.
+const DIFFERENCE_DURATION_MIN: Duration = Duration::from_secs(5);
+
+/// Milliseconds per tick in the start time of a process.
+const TICK_MS: u64 = 10;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct PortKey {
+    /// The owner of the network namespace. `None` for the host's own one, where a port stays the same if another program takes it.
+    namespace: Option<End>,
+    protocol: Protocol,
+    port: u16,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct KnownPort {
+    owner: End,
+    reachable: Reachable,
+    /// The ports of the host at which it is published.
+    published: BTreeSet<u16>,
+}
+
+impl KnownPort {
+    /// Whether somebody can reach it who could not reach `old`.
+    fn is_more_open_than(&self, old: &Self) -> bool {
+        self.reachable > old.reachable || !self.published.is_subset(&old.published)
+    }
+}
+
+/// A port in the facts.
+struct CurrentPort {
+    port: KnownPort,
+    is_owner_known: bool,
+    /// When its container was created, or else its process.
+    owner_since: Timestamp,
+}
+
+#[derive(Debug)]
+pub(super) struct KnownPorts {
+    pub(super) known: StoredMap<PortKey, KnownPort>,
+    /// The known ports that the facts have had in this run.
+    seen: BTreeSet<PortKey>,
+    /// The known ports that are closed or different, each with the time at which this began.
+    differing: BTreeMap<PortKey, Time>,
+    /// Whether the facts do not name the owner of a port yet.
+    pub(super) lacks_owners: bool,
+}
+
+impl KnownPorts {
+    pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
+        let known = StoredMap::load(connection, "ports")?;
+        Ok(Self { known, seen: BTreeSet::new(), differing: BTreeMap::new(), lacks_owners: false })
+    }
+
+    /// Whether a later comparison can find a change in the same facts.
+    pub(super) fn has_timeouts(&self) -> bool {
+        !self.differing.is_empty()
+    }
+
+    pub(super) fn compare(&mut self, comparison: Comparison<'_>, containers: &KnownContainers, log: &mut ChangeLog) {
+        let current = current_ports(comparison);
+        self.lacks_owners = current.values().any(|port| !port.is_owner_known);
+        self.find_differences(&current, comparison, containers);
+        self.report_differences(&current, comparison.time, containers, log);
+
+        // A runtime that answers late shows more of what has existed before the first start.
+        let is_adopting = containers.adopted_at.is_some_and(|at| comparison.time.since(at) < BASELINE_DURATION);
+        for (key, CurrentPort { port, owner_since, .. }) in current.into_iter().filter(|(_, it)| it.is_owner_known) {
+            if !self.known.contains_key(&key) && self.known.len() < PORTS_MAX {
+                let has_old_owner = comparison.is_before_first_start(owner_since).unwrap_or(true);
+                if !(has_old_owner && (comparison.is_baseline || is_adopting)) {
+                    let change = change(ChangeKind::PortOpened, &key, &port, "", comparison.time.now);
+                    log.add(change, Duration::ZERO, comparison.time);
+                }
+                self.known.insert(key.clone(), port);
+            }
+            self.seen.extend(self.known.contains_key(&key).then_some(key));
+        }
+    }
+
+    fn find_differences(
+        &mut self,
+        current: &BTreeMap<PortKey, CurrentPort>,
+        Comparison { graph, time, .. }: Comparison<'_>,
+        containers: &KnownContainers,
+    ) {
+        let is_blind = sees_connections(graph) == Some(false);
+        let differs = |&(key, old): &(&PortKey, &KnownPort)| {
+            let is_different = match current.get(key) {
+                Some(new) => new.is_owner_known && new.port != *old,
+                None => self.seen.contains(key) || time.uptime >= START_DURATION,
+            };
+            is_different && !is_blind && !containers.is_undescribed(&old.owner, graph)
+        };
+        let since = |key: &PortKey| self.differing.get(key).copied().unwrap_or(time);
+        self.differing = self.known.iter().filter(differs).map(|(key, _)| (key.clone(), since(key))).collect();
+    }
+
+    fn report_differences(
+        &mut self,
+        current: &BTreeMap<PortKey, CurrentPort>,
+        time: Time,
+        containers: &KnownContainers,
+        log: &mut ChangeLog,
+    ) {
+        let is_lasting = |key: &PortKey, since: &mut Time| {
+            let is_settling = self.known.get(key).is_some_and(|old| containers.is_settling(&old.owner, time));
+            time.since(since.uptime) >= DIFFERENCE_DURATION_MIN && !is_settling
+        };
+        for (key, since) in self.differing.extract_if(.., is_lasting).collect::<Vec<_>>() {
+            let Some(old) = self.known.remove(&key) else { continue };
+            let new = current.get(&key).map(|new| &new.port);
+            let change = match new {
+                None => Some(change(ChangeKind::PortClosed, &key, &old, "was ", since.now)),
+                Some(new) if new.is_more_open_than(&old) => {
+                    Some(change(ChangeKind::PortOpened, &key, new, "now ", since.now))
+                }
+                Some(new) if old.is_more_open_than(new) => {
+                    Some(change(ChangeKind::PortClosed, &key, new, "now only ", since.now))
+                }
+                Some(_) => None,
+            };
+            if let Some(change) = change {
+                log.add(change, Duration::ZERO, time);
+            }
+            match new {
+                Some(new) => self.known.insert(key, new.clone()),
+                None => drop(self.seen.remove(&key)),
+            }
+        }
+    }
+}
+
+fn current_ports(comparison: Comparison<'_>) -> BTreeMap<PortKey, CurrentPort> {
+    let booted_at = comparison.graph.host.booted_at;
+    let mut ports: BTreeMap<PortKey, CurrentPort> = BTreeMap::new();
+    for found in open_ports(comparison.graph).into_iter().filter(|port| !port.is_ephemeral()) {
+        let FoundPort { row, process, container, is_in_host_network, is_owner_known } = found;
+        let started_at = process.map(|it| Timestamp(booted_at.0.saturating_add(it.id.start.saturating_mul(TICK_MS))));
+        let created_at = container.map(|container| container.created_at).filter(|at| at.0 > 0);
+        let namespace = (!is_in_host_network).then(|| row.owner.clone());
+        let key = PortKey { namespace, protocol: row.protocol, port: row.port };
+        let published = row.published.iter().map(std::net::SocketAddr::port).collect();
+        let port = KnownPort { owner: row.owner, reachable: row.reachable, published };
+        // Two programs can have one port on different addresses.
+        if ports.get(&key).is_none_or(|other| port.is_more_open_than(&other.port)) {
+            let owner_since = created_at.or(started_at).unwrap_or_default();
+            ports.insert(key, CurrentPort { port, is_owner_known, owner_since });
+        }
+    }
+    ports
+}
+
+/// A change with a detail such as `80/tcp, now reachable from other machines, published at 8080`.
+fn change(kind: ChangeKind, key: &PortKey, port: &KnownPort, tense: &str, at: Timestamp) -> Change {
+    let from = match port.reachable {
+        Reachable::Container => "its container",
+        Reachable::Host => "its host",
+        Reachable::ContainerNetworks => "container networks",
+        Reachable::Network => "other machines",
+    };
+    let mut detail = format!("{}/{}, {tense}reachable from {from}", key.port, key.protocol.as_str());
+    if !port.published.is_empty() {
+        let published: Vec<String> = port.published.iter().map(u16::to_string).collect();
+        detail = format!("{detail}, published at {}", published.join(" and "));
+    }
+    Change { at, kind, subject: port.owner.clone(), detail, relation: None }
+}

@@ -1,0 +1,117 @@
+//! A small map that is in memory, and has a copy in the file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
+
+use rusqlite::{Connection, params};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::schema::{decode, encode};
+
+/// Which of the unsaved values a transaction writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Extent {
+    /// Those that a crash must not lose.
+    Urgent,
+    /// All of them. This folds the journal into the table.
+    All,
+}
+
+/// A map that remembers which of its entries differ from their rows in the table `maps`.
+#[derive(Debug)]
+pub(super) struct StoredMap<K, V> {
+    name: &'static str,
+    entries: BTreeMap<K, V>,
+    urgent: BTreeSet<K>,
+    /// Keys with changes that can wait for [`Extent::All`].
+    deferred: BTreeSet<K>,
+}
+
+impl<K, V> Deref for StoredMap<K, V> {
+    type Target = BTreeMap<K, V>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.entries
+    }
+}
+
+impl<K: Ord + Clone + Serialize + DeserializeOwned, V: PartialEq + Serialize + DeserializeOwned> StoredMap<K, V> {
+    pub(super) fn load(connection: &Connection, name: &'static str) -> rusqlite::Result<Self> {
+        let mut query = connection.prepare("SELECT key, value FROM maps WHERE name = ?")?;
+        let entries = query.query_map([name], |row| Ok((decode(row, 0)?, decode(row, 1)?)))?;
+        let entries = entries.collect::<Result<_, _>>()?;
+        Ok(Self { name, entries, urgent: BTreeSet::new(), deferred: BTreeSet::new() })
+    }
+
+    pub(super) fn insert(&mut self, key: K, value: V) {
+        if self.entries.get(&key) != Some(&value) {
+            self.urgent.insert(key.clone());
+            self.entries.insert(key, value);
+        }
+    }
+
+    pub(super) fn remove(&mut self, key: &K) -> Option<V> {
+        let value = self.entries.remove(key)?;
+        self.deferred.remove(key);
+        // While the disk fails, removed keys add up. A row that stays in the file is removed after the next start.
+        if self.urgent.len() < 2 * self.entries.len() + 1024 {
+            self.urgent.insert(key.clone());
+        } else {
+            self.urgent.remove(key);
+        }
+        Some(value)
+    }
+
+    /// A value for a change that can wait for [`Extent::All`].
+    pub(super) fn get_deferred(&mut self, key: &K) -> Option<&mut V> {
+        let value = self.entries.get_mut(key)?;
+        if !self.deferred.contains(key) {
+            self.deferred.insert(key.clone());
+        }
+        Some(value)
+    }
+}
+
+/// State in memory that has a copy in the file. It writes values and never increments, so a write can be repeated.
+pub(super) trait Stored {
+    /// Whether a transaction of this extent has something to write.
+    fn has_unsaved(&self, extent: Extent) -> bool;
+    /// Writes the unsaved values.
+    fn save(&self, connection: &Connection, extent: Extent) -> rusqlite::Result<()>;
+    /// Called after the transaction of [`Self::save`] has succeeded.
+    fn mark_saved(&mut self, extent: Extent);
+    /// Called if the file has been replaced by an empty one.
+    fn mark_all_unsaved(&mut self);
+}
+
+impl<K: Ord + Clone + Serialize, V: Serialize> Stored for StoredMap<K, V> {
+    fn has_unsaved(&self, extent: Extent) -> bool {
+        !self.urgent.is_empty() || (extent == Extent::All && !self.deferred.is_empty())
+    }
+
+    fn save(&self, connection: &Connection, extent: Extent) -> rusqlite::Result<()> {
+        for key in self.urgent.iter().chain(self.deferred.iter().filter(|_| extent == Extent::All)) {
+            match self.entries.get(key) {
+                Some(value) => connection
+                    .prepare_cached("INSERT OR REPLACE INTO maps VALUES (?, ?, ?)")?
+                    .execute(params![self.name, encode(key), encode(value)])?,
+                None => connection
+                    .prepare_cached("DELETE FROM maps WHERE name = ? AND key = ?")?
+                    .execute(params![self.name, encode(key)])?,
+            };
+        }
+        Ok(())
+    }
+
+    fn mark_saved(&mut self, extent: Extent) {
+        self.urgent.clear();
+        if extent == Extent::All {
+            self.deferred.clear();
+        }
+    }
+
+    fn mark_all_unsaved(&mut self) {
+        self.urgent = self.entries.keys().cloned().collect();
+    }
+}

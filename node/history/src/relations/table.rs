@@ -1,0 +1,301 @@
+//! The public side of the table: it takes observations, and answers questions.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use topology::fact::Direction;
+use topology::graph::HostGraph;
+use topology::usage::FlowUsage;
+use topology::{Cluster, HostId, Timestamp};
+
+use super::observer::{Observer, Sighting};
+use super::questions::Questions;
+use super::row::{Class, Row};
+use super::schema::{SCHEMA, deleted_until};
+use super::state::State;
+use super::watch::hour_of;
+use super::{Change, HostAnswer, MissingRelation, OpenPort, RecentChanges, SeenRelation, UnusedContainer};
+use crate::database::{BYTES_MIN, Database, DatabaseError};
+
+/// Maximum number of rows in the answer of one host.
+pub const ROWS_MAX: usize = 2000;
+
+/// Maximum number of sightings that wait until the file has been read, and the host has a name.
+const WAITING_MAX: usize = 8192;
+
+/// Number of relations of each class that the observer gets after a restart.
+const RECALLED_MAX: u32 = 1000;
+
+/// The journal is folded when it has this size, or a 32nd of the size limit.
+const JOURNAL_BYTES_MAX: u64 = 1024 * 1024;
+
+/// The size and the state of the table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RelationsStatus {
+    /// The table knows nothing before this time. `None` if it has not started.
+    pub known_since: Option<Timestamp>,
+    /// Size of the file and its log.
+    pub bytes: u64,
+    /// Limit of `bytes`.
+    pub bytes_max: u64,
+    /// Why the table is incomplete, as text for people.
+    pub problem: Option<String>,
+}
+
+/// The relations, containers and ports of one host, in an SQLite file.
+///
+/// All functions except [`Self::new`] can wait for the disk. Questions also see what has not been committed. They return at most
+/// `rows_max` rows, and never more than [`ROWS_MAX`]. They fail if the file cannot be read. If it only cannot be written, the answer
+/// has a [`HostAnswer::problem`].
+#[derive(Debug)]
+pub struct Relations {
+    own: HostId,
+    table: Mutex<Table>,
+}
+
+#[derive(Debug)]
+struct Table {
+    database: Database,
+    bytes_max: u64,
+    observer: Observer,
+    /// `None` until the file has been read.
+    state: Option<State>,
+    /// Why the file could not be read.
+    read_failure: Option<String>,
+    /// The newest facts of this host. `None` until they have its name, which is part of each end.
+    graph: Option<Arc<HostGraph>>,
+    /// Sightings that `state` has not taken yet.
+    waiting: Vec<Sighting>,
+    /// The newest time that a caller has passed.
+    now: Timestamp,
+}
+
+impl Relations {
+    /// A table for the host `own`, in a file of at most `bytes_max` bytes. The file is opened on first use.
+    #[must_use]
+    pub fn new(path: PathBuf, bytes_max: u64, own: HostId) -> Self {
+        let table = Table {
+            database: Database::new(path, bytes_max, &SCHEMA),
+            bytes_max: bytes_max.max(BYTES_MIN),
+            observer: Observer::new(own.clone()),
+            state: None,
+            read_failure: None,
+            graph: None,
+            waiting: Vec::new(),
+            now: Timestamp::default(),
+        };
+        Self { own, table: Mutex::new(table) }
+    }
+
+    /// Takes the current cluster, and what the flows of this host have transferred since the last call. Must be called every few
+    /// seconds. Only the first call uses the disk.
+    pub fn observe(&self, now: Timestamp, cluster: &Cluster, usage: Vec<FlowUsage>) {
+        let mut table = self.lock();
+        table.now = now;
+        table.graph = cluster.host(&self.own).map(|host| host.graph.clone()).filter(|it| !it.host.name.is_empty());
+        if table.read_failure.is_none() {
+            // A commit tries again, and returns the error.
+            let _ = table.load();
+        }
+        let dropped = table.observer.dropped();
+        let sightings = table.observer.observe(now, cluster, usage);
+        let has_dropped = table.observer.dropped() > dropped;
+        table.advance(now, sightings);
+        if let Some(state) = table.state.as_mut().filter(|_| has_dropped) {
+            state.lost_at = state.watch.time();
+        }
+    }
+
+    /// Writes what has been observed. Must be called every [`COMMIT_INTERVAL`](crate::COMMIT_INTERVAL), because the table counts a
+    /// long time without calls as downtime.
+    ///
+    /// # Errors
+    /// If the file cannot be read or written. The next commit writes the same values again.
+    pub fn commit(&self, now: Timestamp) -> Result<(), DatabaseError> {
+        let mut table = self.lock();
+        table.load()?;
+        table.advance(now, Vec::new());
+        table.look_up()?;
+        table.save()
+    }
+
+    /// The size and the state of the table.
+    #[must_use]
+    pub fn status(&self) -> RelationsStatus {
+        let mut table = self.lock();
+        let known_since = table.read(0, |questions| Ok(questions.known_since(deleted_until(questions.file, false)?)));
+        let (known_since, problem) = match known_since {
+            Ok(known_since) => (known_since, table.problem()),
+            Err(error) => (None, Some(error.to_string())),
+        };
+        RelationsStatus { known_since, bytes: table.database.bytes(), bytes_max: table.bytes_max, problem }
+    }
+
+    /// The changes of a period, the newest first.
+    pub fn changes(
+        &self,
+        since: Timestamp,
+        until: Timestamp,
+        rows_max: usize,
+    ) -> Result<HostAnswer<Change>, DatabaseError> {
+        self.ask(rows_max, |questions| questions.changes(since, until))
+    }
+
+    /// The relations to servers outside the cluster that have begun in a period, the newest first.
+    pub fn new_outside(
+        &self,
+        since: Timestamp,
+        until: Timestamp,
+        rows_max: usize,
+    ) -> Result<HostAnswer<Change>, DatabaseError> {
+        self.ask(rows_max, |questions| questions.new_outside(since, until))
+    }
+
+    /// The relations that were seen in 90 % of the watched hours of the last week, and are silent now although both ends run. The
+    /// silence must have lasted for 10 minutes, and be clearly longer than the usual pauses of the relation.
+    pub fn missing(
+        &self,
+        now: Timestamp,
+        cluster: &Cluster,
+        rows_max: usize,
+    ) -> Result<HostAnswer<MissingRelation>, DatabaseError> {
+        self.ask(rows_max, |questions| questions.missing(now, cluster))
+    }
+
+    /// The ports that are open now, with their clients since a time. The ports that are reachable from furthest away come first.
+    pub fn ports(
+        &self,
+        since: Timestamp,
+        cluster: &Cluster,
+        rows_max: usize,
+    ) -> Result<HostAnswer<OpenPort>, DatabaseError> {
+        self.ask(rows_max, |questions| questions.ports(since, cluster.host(&self.own)))
+    }
+
+    /// The containers whose stable name has run since a time without an incoming connection, the largest first. The answer is empty
+    /// unless this peer has watched for 90 % of the period.
+    pub fn unused(
+        &self,
+        since: Timestamp,
+        cluster: &Cluster,
+        rows_max: usize,
+    ) -> Result<HostAnswer<UnusedContainer>, DatabaseError> {
+        self.ask(rows_max, |questions| Ok(questions.unused(since, cluster.host(&self.own))))
+    }
+
+    /// The relations that were used since a time. Regular ones come first, and clients from outside the cluster last.
+    pub fn relations(
+        &self,
+        since: Timestamp,
+        now: Timestamp,
+        rows_max: usize,
+    ) -> Result<HostAnswer<SeenRelation>, DatabaseError> {
+        self.ask(rows_max, |questions| questions.relations(since, now))
+    }
+
+    /// The changes after the position that an earlier call has returned, from memory. With `None`, the result has only the current
+    /// position. A position from before a restart of this peer returns all changes since the restart.
+    #[must_use]
+    pub fn changes_after(&self, after: Option<u64>) -> RecentChanges {
+        self.lock().state.as_ref().map(|state| state.log.after(after)).unwrap_or_default()
+    }
+
+    fn ask<T>(
+        &self,
+        rows_max: usize,
+        question: impl FnOnce(&Questions<'_>) -> rusqlite::Result<HostAnswer<T>>,
+    ) -> Result<HostAnswer<T>, DatabaseError> {
+        let mut table = self.lock();
+        table.load()?;
+        let now = table.now;
+        table.advance(now, Vec::new());
+        table.look_up()?;
+        if table.state.as_ref().is_some_and(|state| state.cache.has_unsaved_rows()) {
+            // A failure becomes the problem of the answer.
+            let _ = table.save();
+        }
+        let answer = table.read(rows_max.min(ROWS_MAX), question)?;
+        Ok(HostAnswer { problem: table.problem().or(answer.problem), ..answer })
+    }
+
+    /// A panic in one question must not end the history.
+    fn lock(&self) -> MutexGuard<'_, Table> {
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Table {
+    fn load(&mut self) -> Result<(), DatabaseError> {
+        if self.state.is_none() {
+            let state = self.recall().and_then(|()| State::load(&mut self.database));
+            let failure = state.as_ref().err().map(ToString::to_string);
+            if let (None, Some(error)) = (&self.read_failure, &failure) {
+                tracing::warn!(error, "relations are not stored");
+            }
+            self.read_failure = failure;
+            self.state = Some(state?);
+            self.advance(self.now, Vec::new());
+        }
+        Ok(())
+    }
+
+    /// Tells the observer the names that earlier runs have seen at each address in the last day.
+    fn recall(&mut self) -> Result<(), DatabaseError> {
+        let yesterday = hour_of(self.now).saturating_sub(24);
+        self.database.read(|file| {
+            for class in [Class::Rare, Class::Regular] {
+                let newest =
+                    "SELECT id FROM relations WHERE class = ? AND last_hour >= ? ORDER BY last_hour DESC LIMIT ?";
+                let condition = format!("id IN ({newest}) ORDER BY last_hour");
+                Row::for_each(
+                    file,
+                    &condition,
+                    (class as u8, yesterday, RECALLED_MAX),
+                    |Row { key, usage, .. }| {
+                        let direction = if key.is_incoming { Direction::Incoming } else { Direction::Outgoing };
+                        usage
+                            .addresses
+                            .iter()
+                            .for_each(|address| self.observer.recall(&key.relation, direction, *address));
+                    },
+                )?;
+            }
+            Ok(())
+        })
+    }
+
+    fn advance(&mut self, now: Timestamp, mut sightings: Vec<Sighting>) {
+        self.now = now;
+        self.waiting.append(&mut sightings);
+        match (&mut self.state, &self.graph) {
+            (Some(state), Some(graph)) => {
+                state.follow_generation(&self.database);
+                state.observe(now, graph, std::mem::take(&mut self.waiting));
+            }
+            _ => self.waiting.truncate(WAITING_MAX),
+        }
+    }
+
+    fn look_up(&mut self) -> Result<(), DatabaseError> {
+        self.state.as_mut().map_or(Ok(()), |state| state.look_up(&mut self.database))
+    }
+
+    fn save(&mut self) -> Result<(), DatabaseError> {
+        let journal_bytes_max = JOURNAL_BYTES_MAX.min(self.bytes_max / 32);
+        self.state.as_mut().map_or(Ok(()), |state| state.save(&mut self.database, journal_bytes_max))
+    }
+
+    fn read<T>(
+        &mut self,
+        rows_max: usize,
+        question: impl FnOnce(&Questions<'_>) -> rusqlite::Result<T>,
+    ) -> Result<T, DatabaseError> {
+        self.load()?;
+        let state = self.state.as_ref().expect("it has just been loaded");
+        self.database.read(|file| question(&Questions { file, state, rows_max }))
+    }
+
+    fn problem(&self) -> Option<String> {
+        self.database.problem().or_else(|| self.state.as_ref()?.problem())
+    }
+}

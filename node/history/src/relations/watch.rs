@@ -1,0 +1,201 @@
+//! The times at which this peer has watched its host. Without them, silence could not be told from downtime.
+//!
+//! Each hour of the clock in which the peer watches gets the next *serial*. An [`HourSet`] contains serials. So neither downtime nor
+//! a wrong clock pushes the real hours out of a set.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use rusqlite::Connection;
+use serde::{Deserialize, Serialize};
+use topology::Timestamp;
+
+use super::stored_map::StoredMap;
+
+pub(super) const MINUTE_MS: u64 = 60_000;
+pub(super) const HOUR_MS: u64 = 60 * MINUTE_MS;
+pub(super) const DAY_MS: u64 = 24 * HOUR_MS;
+
+/// Number of hours that are remembered: 30 days, and the current hour.
+const HOURS_MAX: u32 = 30 * 24 + 1;
+
+/// A larger difference between two readings of the clock means that it was set, or that the peer did not run.
+const STEP_MAX_MS: u64 = 5 * MINUTE_MS;
+
+/// What a larger step forward adds to [`Time::uptime`].
+const UPTIME_OF_STEP: Duration = Duration::from_secs(10);
+
+/// The present.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Time {
+    /// By the wall clock.
+    pub(super) now: Timestamp,
+    /// Time since the first reading in this run, without steps of the clock. All timeouts use this.
+    pub(super) uptime: Duration,
+}
+
+impl Time {
+    /// Time since an earlier uptime.
+    pub(super) fn since(self, uptime: Duration) -> Duration {
+        self.uptime.saturating_sub(uptime)
+    }
+}
+
+/// Number of the hour since 1970.
+pub(super) fn hour_of(time: Timestamp) -> u32 {
+    u32::try_from(time.0 / HOUR_MS).unwrap_or(u32::MAX)
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct WatchedHour {
+    serial: u32,
+    /// Bit n is set if the peer has watched in minute n.
+    minutes: u64,
+}
+
+/// The watched times of all runs.
+#[derive(Debug)]
+pub(super) struct Watch {
+    /// By [`hour_of`].
+    pub(super) hours: StoredMap<u32, WatchedHour>,
+    time: Option<Time>,
+    unbroken_since: Timestamp,
+}
+
+impl Watch {
+    pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
+        Ok(Self { hours: StoredMap::load(connection, "hours")?, time: None, unbroken_since: Timestamp(u64::MAX) })
+    }
+
+    /// Takes a reading of the clock. `is_watching` says whether the probe sees connections.
+    pub(super) fn advance(&mut self, now: Timestamp, is_watching: bool) -> Time {
+        let last = self.time.unwrap_or(Time { now, uptime: Duration::ZERO });
+        let is_step = last.now.0.abs_diff(now.0) > STEP_MAX_MS;
+        let passed = Duration::from_millis(now.0.saturating_sub(last.now.0));
+        let time = Time { now, uptime: last.uptime + if is_step { passed.min(UPTIME_OF_STEP) } else { passed } };
+        self.time = Some(time);
+        self.unbroken_since = if is_step || !is_watching { now } else { self.unbroken_since.min(now) };
+        if is_watching {
+            let from = last.now.clamp(self.unbroken_since, now);
+            (from.0 / MINUTE_MS..=now.0 / MINUTE_MS).for_each(|minute| self.add_minute(minute));
+        }
+        time
+    }
+
+    /// The last reading. `None` before the first one.
+    pub(super) fn time(&self) -> Option<Time> {
+        self.time
+    }
+
+    /// Since when the peer watches without an interruption.
+    pub(super) fn unbroken_since(&self) -> Timestamp {
+        self.unbroken_since
+    }
+
+    /// The serial of the hour of `time`. `None` if the peer has not watched in this hour.
+    pub(super) fn serial(&self, time: Timestamp) -> Option<u32> {
+        self.hours.get(&hour_of(time)).map(|hour| hour.serial)
+    }
+
+    /// The serials of those hours in a range of [`hour_of`] in which the peer has watched for at least so many minutes.
+    pub(super) fn serials(&self, hours: Range<u32>, minutes_min: u32) -> Vec<u32> {
+        let watched = self.hours.range(hours.start..hours.end.max(hours.start)).map(|(_, hour)| hour);
+        watched.filter(|hour| hour.minutes.count_ones() >= minutes_min).map(|hour| hour.serial).collect()
+    }
+
+    /// The watched part of a period, in percent. Only its last 30 days count.
+    pub(super) fn percent(&self, since: Timestamp, until: Timestamp) -> u64 {
+        let since = since.max(Timestamp(until.0.saturating_sub(30 * DAY_MS))).min(until);
+        let minutes = since.0 / MINUTE_MS..=until.0 / MINUTE_MS;
+        let is_watched = |minute: &u64| {
+            let hour = self.hours.get(&hour_of(Timestamp(minute * MINUTE_MS)));
+            hour.is_some_and(|hour| hour.minutes >> (minute % 60) & 1 == 1)
+        };
+        100 * minutes.clone().filter(is_watched).count() as u64 / (minutes.end() - minutes.start() + 1)
+    }
+
+    fn add_minute(&mut self, minute: u64) {
+        let (hour, bit) = (hour_of(Timestamp(minute * MINUTE_MS)), 1 << (minute % 60));
+        match self.hours.get(&hour) {
+            Some(known) if known.minutes & bit != 0 => {}
+            Some(_) => self.hours.get_deferred(&hour).into_iter().for_each(|known| known.minutes |= bit),
+            None => {
+                let serial = self.hours.values().map(|hour| hour.serial.saturating_add(1)).max().unwrap_or(0);
+                let oldest = self.hours.iter().find(|(_, hour)| serial - hour.serial >= HOURS_MAX);
+                if let Some(oldest) = oldest.map(|(hour, _)| *hour) {
+                    self.hours.remove(&oldest);
+                }
+                self.hours.insert(hour, WatchedHour { serial, minutes: bit });
+            }
+        }
+    }
+}
+
+/// A set of serials of hours. It forgets those that are 30 days of watching older than its newest one.
+///
+/// The fields are the number of the first word, and the words of a bitmap. So a set with one hour has one word.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct HourSet(u32, Vec<u64>);
+
+impl HourSet {
+    const WORDS_MAX: u32 = HOURS_MAX.div_ceil(64) + 1;
+
+    pub(super) fn of(serial: Option<u32>) -> Self {
+        serial.map_or_else(Self::default, |serial| Self(serial / 64, vec![1 << (serial % 64)]))
+    }
+
+    pub(super) fn contains(&self, serial: u32) -> bool {
+        self.word(serial / 64) >> (serial % 64) & 1 == 1
+    }
+
+    /// Number of `serials` that are in the set.
+    pub(super) fn count_of(&self, serials: &[u32]) -> u32 {
+        serials.iter().map(|serial| u32::from(self.contains(*serial))).sum()
+    }
+
+    pub(super) fn len(&self) -> u32 {
+        self.1.iter().map(|word| word.count_ones()).sum()
+    }
+
+    /// Adds the hours of `other`. Returns whether one of them was missing.
+    pub(super) fn add(&mut self, other: &Self) -> bool {
+        if other.words().all(|index| other.word(index) & !self.word(index) == 0) {
+            return false;
+        }
+        let end = self.words().end.max(other.words().end);
+        let first = if self.1.is_empty() { other.0 } else { self.0.min(other.0) };
+        let first = first.max(end.saturating_sub(Self::WORDS_MAX));
+        *self = Self(first, (first..end).map(|index| self.word(index) | other.word(index)).collect());
+        true
+    }
+
+    fn words(&self) -> Range<u32> {
+        self.0..self.0.saturating_add(self.1.len() as u32)
+    }
+
+    fn word(&self, index: u32) -> u64 {
+        index.checked_sub(self.0).and_then(|index| self.1.get(index as usize)).copied().unwrap_or(0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_set_has_exactly_the_added_hours_of_the_last_30_days(serials in prop::collection::vec(0..2000_u32, 1..40)) {
+            let mut set = HourSet::default();
+            for serial in &serials {
+                set.add(&HourSet::of(Some(*serial)));
+            }
+            let newest = serials.iter().copied().max().unwrap();
+            for serial in newest.saturating_sub(HOURS_MAX)..newest + 100 {
+                prop_assert_eq!(set.contains(serial), serials.contains(&serial));
+            }
+            prop_assert!(set.1.len() <= 13);
+        }
+    }
+}

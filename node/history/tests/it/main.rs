@@ -1,0 +1,4 @@
+//! Tests of the two stores through their public interfaces, with real files and virtual time.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod relations;

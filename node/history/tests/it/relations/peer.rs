@@ -1,0 +1,228 @@
+//! A peer with one table, a virtual clock, and the facts of its host.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+
+use history::relations::{Change, ROWS_MAX, Relations, SeenRelation};
+use tempfile::TempDir;
+use topology::cluster::ClusterWriter;
+use topology::fact::{
+    Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener, ListenerKey, Process,
+    Protocol, RemoteName,
+};
+use topology::graph::FactChange;
+use topology::usage::FlowUsage;
+use topology::{ContainerId, FactKey, HostId, Netns, ProcessId, Timestamp};
+
+pub(super) const SECOND: u64 = 1000;
+pub(super) const MINUTE: u64 = 60 * SECOND;
+pub(super) const HOUR: u64 = 60 * MINUTE;
+pub(super) const DAY: u64 = 24 * HOUR;
+
+/// The first start of each peer, at a full hour.
+pub(super) const START: Timestamp = Timestamp(1_800_000_000_000);
+
+const HOST_NETNS: Netns = Netns(1);
+
+/// A process, and its container if it has one.
+#[derive(Clone, Debug)]
+pub(super) struct Program {
+    pub(super) process: Process,
+    pub(super) container: Option<Container>,
+}
+
+impl Program {
+    pub(super) fn address(&self) -> IpAddr {
+        self.container.as_ref().map_or([10, 0, 0, 1].into(), |container| container.networks["net"][0])
+    }
+
+    fn netns(&self) -> Netns {
+        self.process.netns.unwrap()
+    }
+}
+
+pub(super) struct Peer {
+    pub(super) directory: TempDir,
+    pub(super) table: Relations,
+    pub(super) now: Timestamp,
+    pub(super) writer: ClusterWriter,
+    pub(super) facts: BTreeMap<FactKey, Fact>,
+    bytes_max: u64,
+    usage: Vec<FlowUsage>,
+    last_number: u32,
+}
+
+pub(super) fn own() -> HostId {
+    HostId::new("peer-a").unwrap()
+}
+
+impl Peer {
+    /// A peer that has not observed anything yet.
+    pub(super) fn with_limit(bytes_max: u64) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let table = Relations::new(directory.path().join("relations.db"), bytes_max, own());
+        let (writer, facts, usage) = Default::default();
+        let mut peer = Self { directory, table, now: START, writer, facts, bytes_max, usage, last_number: 1 };
+        let network = |name: &str, address: [u8; 4]| InterfaceAddress {
+            interface: name.into(),
+            address: address.into(),
+            prefix: 16,
+        };
+        peer.put(Fact::Host(Host {
+            name: "a".into(),
+            netns: Some(HOST_NETNS),
+            booted_at: Timestamp(START.0 - DAY),
+            networks: vec![network("eth0", [10, 0, 0, 1]), network("docker0", [172, 17, 0, 1])],
+            ..Host::default()
+        }));
+        peer
+    }
+
+    pub(super) fn new() -> Self {
+        Self::with_limit(64 << 20)
+    }
+
+    /// A peer that has watched an empty host for two minutes.
+    pub(super) fn started() -> Self {
+        let mut peer = Self::new();
+        peer.pass(2 * MINUTE);
+        peer
+    }
+
+    pub(super) fn path(&self) -> PathBuf {
+        self.directory.path().join("relations.db")
+    }
+
+    pub(super) fn put(&mut self, fact: Fact) {
+        self.facts.insert(fact.key(), fact.clone());
+        self.writer.apply(&own(), [FactChange::put(fact)]);
+    }
+
+    pub(super) fn remove(&mut self, key: &FactKey) {
+        self.facts.remove(key);
+        self.writer.apply(&own(), [FactChange::Remove(key.clone())]);
+    }
+
+    /// Starts a process on the host.
+    pub(super) fn spawn(&mut self, name: &str) -> Program {
+        self.last_number += 1;
+        let id = ProcessId { pid: self.last_number, start: (self.now.0 + DAY).saturating_sub(START.0) / 10 };
+        let process = Process { name: name.into(), netns: Some(HOST_NETNS), ..Process::new(id) };
+        self.put(Fact::Process(process.clone()));
+        Program { process, container: None }
+    }
+
+    /// Starts a container, after `change` has changed its fact. A name such as `shop-web-1` is a service of Compose.
+    pub(super) fn run_with(&mut self, name: &str, image: &str, change: impl FnOnce(&mut Container)) -> Program {
+        let Program { mut process, .. } = self.spawn(image.split(':').next().unwrap());
+        let number = self.last_number;
+        let mut container = Container {
+            name: name.into(),
+            image: image.into(),
+            runtime: "docker".into(),
+            created_at: self.now,
+            started_at: Some(self.now),
+            init_pid: Some(number),
+            networks: [("net".into(), vec![Ipv4Addr::from_bits(0xac11_0000 + number).into()])].into(),
+            ..Container::new(ContainerId::new(&format!("{number:016x}{:048}", 0)).unwrap())
+        };
+        if let [project, service, _] = name.split('-').collect::<Vec<_>>()[..] {
+            let labels = [("com.docker.compose.project", project), ("com.docker.compose.service", service)];
+            container.labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        }
+        change(&mut container);
+        (process.container, process.netns) = (Some(container.id.clone()), Some(Netns(number.into())));
+        self.put(Fact::Process(process.clone()));
+        self.put(Fact::Container(container.clone()));
+        Program { process, container: Some(container) }
+    }
+
+    pub(super) fn run(&mut self, name: &str, image: &str) -> Program {
+        self.run_with(name, image, |_| {})
+    }
+
+    /// Opens a port such as `0.0.0.0:80` or `[::]:53/udp`.
+    pub(super) fn listen(&mut self, program: &Program, at: &str) -> FactKey {
+        let (at, protocol) = at.strip_suffix("/udp").map_or((at, Protocol::Tcp), |at| (at, Protocol::Udp));
+        let at: SocketAddr = at.parse().unwrap();
+        let key = ListenerKey { netns: program.netns(), protocol, address: at.ip(), port: at.port() };
+        self.put(Fact::Listener(Listener { key, v6_only: false, owners: vec![program.process.id] }));
+        FactKey::Listener(key)
+    }
+
+    /// One connection within the host. The client sends 10 bytes, and the server 100.
+    pub(super) fn connect(&mut self, client: &Program, server: &Program, port: u16) {
+        self.flow(client, Direction::Outgoing, server.address(), port);
+        self.flow(server, Direction::Incoming, client.address(), port);
+    }
+
+    /// One connection to port 443 of a server in the Internet.
+    pub(super) fn fetch(&mut self, client: &Program, name: &str, address: [u8; 4]) {
+        let (address, names) = (address.into(), vec![name.into()]);
+        self.put(Fact::RemoteName(RemoteName { address, names, receivers: Vec::new(), reverse: None }));
+        self.flow(client, Direction::Outgoing, address, 443);
+    }
+
+    /// One connection, as one of its ends sees it.
+    pub(super) fn flow(&mut self, owner: &Program, direction: Direction, remote: IpAddr, port: u16) -> FactKey {
+        let key =
+            FlowKey { owner: FlowOwner::Process(owner.process.id), direction, protocol: Protocol::Tcp, remote, port };
+        if !self.facts.contains_key(&FactKey::Flow(key)) {
+            self.put(Fact::Flow(Flow::new(key, self.facts.len() as u32, owner.netns(), self.now)));
+        }
+        let (sent, received) = if direction == Direction::Outgoing { (10, 100) } else { (100, 10) };
+        self.usage.push(FlowUsage { connections: 1, sent, received, ..FlowUsage::new(key, owner.netns()) });
+        FactKey::Flow(key)
+    }
+
+    pub(super) fn observe(&mut self) {
+        self.table.observe(self.now, &self.writer.cluster(), std::mem::take(&mut self.usage));
+    }
+
+    /// Observes now, and again in a few steps until the time has passed. Then commits.
+    pub(super) fn pass(&mut self, ms: u64) {
+        self.observe();
+        let end = self.now.0 + ms;
+        while self.now.0 < end {
+            self.now.0 = end.min(self.now.0 + (ms / 12).clamp(SECOND, 5 * MINUTE));
+            self.observe();
+        }
+        self.table.commit(self.now).unwrap();
+    }
+
+    /// Calls `step` every five minutes, with the minute of the hour. Commits every six hours, and at the end.
+    pub(super) fn pass_hours(&mut self, hours: u64, mut step: impl FnMut(&mut Self, u64)) {
+        for index in 0..hours * 12 {
+            step(self, self.now.0 / MINUTE % 60);
+            self.observe();
+            if index % 72 == 0 {
+                self.table.commit(self.now).unwrap();
+            }
+            self.now.0 += 5 * MINUTE;
+        }
+        self.pass(0);
+    }
+
+    /// The changes since a time, the oldest first, as `Kind subject: detail`.
+    pub(super) fn changes_since(&self, since: Timestamp) -> Vec<String> {
+        self.table.changes(since, self.now, ROWS_MAX).unwrap().rows.iter().rev().map(change_text).collect()
+    }
+
+    /// The relations since the first start, sorted, as `client -> server:port connections`.
+    pub(super) fn relations(&self) -> Vec<String> {
+        let rows = self.table.relations(START, self.now, ROWS_MAX).unwrap().rows;
+        let mut rows: Vec<_> = rows.iter().map(|row| format!("{} {}", relation_text(row), row.connections)).collect();
+        rows.sort();
+        rows
+    }
+}
+
+pub(super) fn change_text(change: &Change) -> String {
+    let subject = change.relation.as_ref().map_or_else(|| change.subject.to_string(), relation_text);
+    format!("{:?} {subject}: {}", change.kind, change.detail).trim_end_matches(": ").to_owned()
+}
+
+pub(super) fn relation_text(relation: &SeenRelation) -> String {
+    format!("{} -> {}:{}", relation.key.client, relation.key.server, relation.key.port)
+}
