@@ -200,6 +200,10 @@ bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR co
 	$(if $(OLD),cd $(OLD) && cargo build --locked --release --package benches --bin bench-merge --target-dir target)
 	cargo run --locked --release --package benches --bin bench-merge -- $(if $(OLD),--against $(OLD)/target/release/bench-merge)
 
+.PHONY: bench-history
+bench-history: ## measure the time for past maps, and the cost and size of the recording
+	cargo run --locked --release --package history --example bench-history
+
 .PHONY: bench
 bench: ## run the benchmarks
 	cargo bench --locked --package benches

@@ -42,6 +42,8 @@ pub(super) struct Recorder {
     /// Has the same hosts as `cluster`.
     stays: BTreeMap<HostId, Stay>,
     next_stay: i64,
+    /// See [`FILLING_MS`].
+    filled_at: Offset,
     log_bytes: u64,
     batch: BatchWriter,
     samples: SampleWriter,
@@ -73,6 +75,7 @@ impl Recorder {
             cluster: Cluster::default(),
             stays: BTreeMap::new(),
             next_stay: 0,
+            filled_at: FILLING_MS,
             log_bytes: 0,
             batch: BatchWriter::default(),
             samples: SampleWriter::default(),
@@ -85,7 +88,8 @@ impl Recorder {
 
     /// Starts another run with the last cluster of this one.
     pub(super) fn successor(&self, now: Timestamp) -> Self {
-        Self::start(now, &self.cluster, self.run.own.clone(), self.bytes_max)
+        let started = Self::start(now, &self.cluster, self.run.own.clone(), self.bytes_max);
+        Self { filled_at: (self.filled_at - self.run.last).max(0), ..started }
     }
 
     /// Sets the time of the run. Returns `false` if the clock has jumped, so that the run must end.
@@ -117,7 +121,7 @@ impl Recorder {
         self.add_hosts(added);
 
         let change = self.changes.finish();
-        if !(change.fills_cluster && self.run.last < FILLING_MS) {
+        if !(change.fills_cluster && self.run.last < self.filled_at) {
             self.minutes.add(&mut self.run, change);
         }
         if self.samples.is_due(&self.run) {

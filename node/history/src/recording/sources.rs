@@ -23,8 +23,11 @@ const LATER_STAYS_MAX: usize = 1024;
 /// The hosts of the previous run are unknown for so many milliseconds of the next run, unless they return earlier.
 const RETURN_MS: i64 = 10 * 60_000;
 
-/// Maximum size of the decompressed rows of a moment. A host whose rows exceed it is unknown.
-const MOMENT_BYTES_MAX: usize = 512 << 20;
+/// Maximum size of the decompressed rows of a moment, for the smallest and the largest files. A host whose rows exceed it is unknown.
+const MOMENT_BYTES_MAX: [u64; 2] = [16 << 20, 512 << 20];
+
+/// Between these limits, a moment can be so many times as large as its file. So a small hostile file cannot take much memory.
+const EXPANSION_MAX: u64 = 64;
 
 /// The entries of a host at one moment: its snapshots, followed by its records. The last value of a key counts.
 #[derive(Default, PartialEq)]
@@ -142,9 +145,8 @@ impl SourceReader {
         at: Position,
     ) -> rusqlite::Result<Sources> {
         let Stays { current, mut names } = Stays::load(connection, runs, at)?;
-        let earlier = std::mem::take(&mut self.rows);
-        let mut loader =
-            Loader { connection, earlier, rows: &mut self.rows, unpacker: Unpacker::new(MOMENT_BYTES_MAX) };
+        let (earlier, unpacker) = (std::mem::take(&mut self.rows), Unpacker::new(moment_bytes_max(connection)?));
+        let mut loader = Loader { connection, earlier, rows: &mut self.rows, unpacker };
         let mut hosts = HashMap::default();
         for (stay, _) in &current {
             hosts.extend(loader.snapshots(*stay, at)?.map(|host| (*stay, host)));
@@ -155,6 +157,12 @@ impl SourceReader {
         names.retain(|peer, _| !recorded.contains_key(peer));
         Ok(Sources { recorded, unknown: names })
     }
+}
+
+fn moment_bytes_max(connection: &Connection) -> rusqlite::Result<usize> {
+    let pragma = |name| connection.pragma_query_value(None, name, |row| row.get::<_, u32>(0)).map(u64::from);
+    let [least, most] = MOMENT_BYTES_MAX;
+    Ok((pragma("page_count")? * pragma("page_size")? * EXPANSION_MAX).clamp(least, most) as usize)
 }
 
 /// The hosts of a moment that is not recorded. `at` is the nearest position that is.

@@ -32,6 +32,7 @@ pub(super) struct Store {
     ended: Vec<PendingRun>,
     /// The start of the last run that this process has written.
     newest_start: Position,
+    /// Whether the file may lack rows of the current run. The next commit writes then, even without a change.
     has_failed: bool,
     /// When and why the last run was lost.
     pause: Option<(Timestamp, String)>,
@@ -74,7 +75,7 @@ impl Store {
             let _ = self.write();
         }
         let current = self.recorder.as_ref().filter(|_| !self.has_failed).map(|recorder| &recorder.run);
-        self.database.read(|connection| {
+        let result = self.database.read(|connection| {
             let mut timeline = Timeline::load(connection)?;
             if let (Some(run), Some(current)) = (timeline.runs.last_mut(), current)
                 && current.start == Some(run.start)
@@ -82,7 +83,9 @@ impl Store {
                 (run.last, run.is_open) = (run.last.max(run.start + current.last), true);
             }
             query(connection, timeline)
-        })
+        });
+        self.has_failed |= result.is_err();
+        result
     }
 
     pub(super) fn status(&mut self) -> RecordingStatus {
@@ -118,7 +121,7 @@ impl Store {
         if let Some(recorder) = &mut self.recorder {
             recorder.finish_rows();
         }
-        if self.ended.is_empty() && !self.pending_runs().any(PendingRun::is_due) {
+        if self.ended.is_empty() && !self.pending_runs().any(|run| run.is_due() || self.has_failed) {
             return Ok(());
         }
         let Self { database, ended, recorder, newest_start, .. } = self;

@@ -1,4 +1,5 @@
 //! Tests of the two stores through their public interfaces, with real files and virtual time.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod recording;
 mod relations;
