@@ -25,10 +25,9 @@ use topology::fact::SourceState;
 use topology::search::Search;
 use topology::services::RejectedHostRules;
 use topology::sums::FetchedAddresses;
-use topology::{HostId, NodeId, ViewKind, ViewOptions};
+use topology::{HostId, NodeId, Timestamp, ViewKind, ViewOptions};
 use tracing::debug;
 
-use crate::clock::now;
 use crate::error::{ApiError, quoted};
 use crate::live::subscriber::ViewSubscriber;
 use crate::live::{LiveFormat, LiveViewKey, StatePosition, parse_metrics_interval};
@@ -39,25 +38,37 @@ use crate::metrics::{CurrentCounts, MEDIA_TYPE};
 use crate::peers::MeshReport;
 use crate::server_state::ServerState;
 use crate::shared_json::SharedJson;
-use crate::summed_addresses;
+use crate::shown::{PastTime, Shown, TIMESTAMP};
 use crate::topologies::{TopologyEntry, topologies};
-use crate::{etag, gauges};
+use crate::{etag, gauges, past};
 
 type ApiResult = Result<Response, ApiError>;
 
-/// The parameters of a query. A query that cannot be parsed counts as empty.
+/// The parameters of a query, without `timestamp`. That parameter selects a moment ([`PastTime`]), and is not an option of a view.
 pub(crate) struct Params(pub(crate) BTreeMap<String, String>);
 
 impl<S: Sync> FromRequestParts<S> for Params {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(Self(Query::try_from_uri(&parts.uri).map(|Query(params)| params).unwrap_or_default()))
+        let mut query = query_of(&parts.uri);
+        query.remove(TIMESTAMP);
+        Ok(Self(query))
     }
 }
 
-fn kind(id: &str) -> Result<ViewKind, ApiError> {
+/// All parameters of a query. A query that cannot be parsed counts as empty.
+pub(crate) fn query_of(uri: &Uri) -> BTreeMap<String, String> {
+    Query::try_from_uri(uri).map(|Query(params)| params).unwrap_or_default()
+}
+
+pub(crate) fn kind(id: &str) -> Result<ViewKind, ApiError> {
     ViewKind::from_id(id).ok_or_else(|| ApiError::NoTopology(quoted(id)))
+}
+
+/// The parameter `topology`. If it is missing, it is added, so that options that are missing in the query have their default values.
+pub(crate) fn kind_in_query(query: &mut BTreeMap<String, String>) -> Result<ViewKind, ApiError> {
+    kind(query.entry("topology".to_owned()).or_insert_with(|| ViewKind::Containers.id().to_owned()))
 }
 
 /// Removes the search `q` from a query. It is not an option of the view: without other parameters, it searches all nodes.
@@ -74,36 +85,37 @@ pub(crate) fn path_parameters<T>(path: Result<Path<T>, PathRejection>) -> Result
 pub(crate) async fn about(State(server): State<Arc<ServerState>>) -> Json<Value> {
     let about = &server.about;
     let peers = server.peers.borrow().clone();
-    Json(json!({
+    let mut answer = json!({
         "id": about.id,
         "version": about.version,
         "hostname": server.hostname(),
         "plugins": [],
-        "capabilities": { "historic_reports": false },
-        "time": now().to_string(),
+        "capabilities": { "historic_reports": server.past.is_some(), "changes": server.history.relations.is_some() },
+        "time": server.clock.now().to_string(),
         "peers": peers.lives(),
         "openMesh": peers.mesh.open,
         "meshProblems": peers.mesh.problems.len(),
-    }))
+    });
+    if let Some((from, to)) = server.file_period {
+        answer["file"] = json!({ "from": from.to_string(), "to": to.to_string() });
+    }
+    Json(answer)
 }
 
 /// `GET /api/topology`.
-pub(crate) async fn list(
-    State(server): State<Arc<ServerState>>,
-    Params(mut query): Params,
-) -> Result<Json<Vec<TopologyEntry>>, ApiError> {
+pub(crate) async fn list(shown: Shown, Params(mut query): Params) -> Result<Json<Vec<TopologyEntry>>, ApiError> {
     let search = take_search(&mut query)?;
     // The numbers of nodes depend on metrics only through a search.
     if search.is_some() {
-        gauges::fetch_for_search(&server, search.as_ref(), &ViewKind::ALL).await;
+        shown.fetch_gauges_for_search(search.as_ref(), &ViewKind::ALL).await;
     }
-    let stats = |kind| server.views.stats(kind, ViewOptions::from_query(kind, &query), search.as_ref(), now());
-    Ok(Json(server.renders.run(|| topologies(stats)).await))
+    let stats = |kind| shown.views().stats(kind, ViewOptions::from_query(kind, &query), search.as_ref(), shown.now());
+    Ok(Json(shown.server.renders.run(|| topologies(stats)).await))
 }
 
 /// `GET /api/topology/{t}`.
 pub(crate) async fn topology(
-    State(server): State<Arc<ServerState>>,
+    shown: Shown,
     path: Result<Path<String>, PathRejection>,
     Params(mut query): Params,
     headers: HeaderMap,
@@ -111,13 +123,13 @@ pub(crate) async fn topology(
     let kind = kind(&path_parameters(path)?)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
-    gauges::fetch_for_search(&server, search.as_ref(), &[kind]).await;
-    conditional(&server, &headers, || Ok(server.views.nodes(kind, options, search.as_ref(), now()))).await
+    shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
+    conditional(&shown, &headers, || Ok(shown.views().nodes(kind, options, search.as_ref(), shown.now()))).await
 }
 
 /// `GET /api/search/{t}`: the IDs of the nodes that match `q`.
 pub(crate) async fn search(
-    State(server): State<Arc<ServerState>>,
+    shown: Shown,
     path: Result<Path<String>, PathRejection>,
     Params(mut query): Params,
     headers: HeaderMap,
@@ -125,28 +137,28 @@ pub(crate) async fn search(
     let kind = kind(&path_parameters(path)?)?;
     let search = Search::parse(&query.remove("q").unwrap_or_default())?;
     let options = ViewOptions::from_query(kind, &query);
-    gauges::fetch_for_search(&server, Some(&search), &[kind]).await;
-    let result = || SharedJson::new(&server.views.search(kind, options, &search, now()));
-    Ok(if_changed(&server, &headers, server.renders.run(result).await))
+    shown.fetch_gauges_for_search(Some(&search), &[kind]).await;
+    let result = || SharedJson::new(&shown.views().search(kind, options, &search, shown.now()));
+    Ok(if_changed(&shown.server, &headers, shown.server.renders.run(result).await))
 }
 
 /// `GET /api/search/{t}/fields`: the fields that a search can contain.
 pub(crate) async fn search_fields(
-    State(server): State<Arc<ServerState>>,
+    shown: Shown,
     path: Result<Path<String>, PathRejection>,
     Params(query): Params,
     headers: HeaderMap,
 ) -> ApiResult {
     let kind = kind(&path_parameters(path)?)?;
     let options = ViewOptions::from_query(kind, &query);
-    let fields = || SharedJson::new(&server.views.search_fields(kind, options, now()));
-    Ok(if_changed(&server, &headers, server.renders.run(fields).await))
+    let fields = || SharedJson::new(&shown.views().search_fields(kind, options, shown.now()));
+    Ok(if_changed(&shown.server, &headers, shown.server.renders.run(fields).await))
 }
 
 /// `GET /api/topology/{t}/edges`. Details of a node with the ID `edges` are at `/api/topology/{t}/%65dges`, because routes
 /// match the encoded path.
 pub(crate) async fn edges(
-    State(server): State<Arc<ServerState>>,
+    shown: Shown,
     path: Result<Path<String>, PathRejection>,
     Params(mut query): Params,
     headers: HeaderMap,
@@ -154,13 +166,13 @@ pub(crate) async fn edges(
     let kind = kind(&path_parameters(path)?)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
-    gauges::fetch_for_search(&server, search.as_ref(), &[kind]).await;
-    conditional(&server, &headers, || Ok(server.views.edges(kind, options, search.as_ref(), now()))).await
+    shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
+    conditional(&shown, &headers, || Ok(shown.views().edges(kind, options, search.as_ref(), shown.now()))).await
 }
 
 /// `GET /api/edge/{source}/{target}`.
 pub(crate) async fn edge(
-    State(server): State<Arc<ServerState>>,
+    shown: Shown,
     path: Result<Path<(String, String)>, PathRejection>,
     Params(query): Params,
     headers: HeaderMap,
@@ -171,23 +183,24 @@ pub(crate) async fn edge(
         None => kind_of(&source, &target)?,
     };
     let ends: Vec<_> = [&source, &target].into_iter().filter_map(|id| NodeId::parse(kind, id)).collect();
-    gauges::fetch_for_answer(&server, &ends).await;
+    shown.fetch_gauges(&ends).await;
     let missing = || ApiError::NoEdge { kind, from: quoted(&source), to: quoted(&target) };
     let mut summing_hosts = BTreeSet::new();
     let without_addresses = || {
         let (version, edge) =
-            server.views.edge(kind, &source, &target, &FetchedAddresses::new()).ok_or_else(missing)?;
+            shown.views().edge(kind, &source, &target, &FetchedAddresses::new()).ok_or_else(missing)?;
         summing_hosts.clone_from(&edge.summing_hosts);
         Ok((version, SharedJson::new(&edge)))
     };
-    let answer = conditional(&server, &headers, without_addresses).await?;
+    let answer = conditional(&shown, &headers, without_addresses).await?;
     if summing_hosts.is_empty() {
         return Ok(answer);
     }
     // The addresses in sums change without a new version of the cluster.
-    let fetched = summed_addresses::fetch(&server, summing_hosts).await;
-    let with_addresses = || server.views.edge(kind, &source, &target, &fetched).map(|(_, edge)| SharedJson::new(&edge));
-    Ok(if_changed(&server, &headers, server.renders.run(with_addresses).await.ok_or_else(missing)?))
+    let fetched = shown.fetch_summed_addresses(summing_hosts).await;
+    let with_addresses =
+        || shown.views().edge(kind, &source, &target, &fetched).map(|(_, edge)| SharedJson::new(&edge));
+    Ok(if_changed(&shown.server, &headers, shown.server.renders.run(with_addresses).await.ok_or_else(missing)?))
 }
 
 /// Derives the topology from the IDs of an edge's ends.
@@ -199,26 +212,24 @@ fn kind_of(source: &str, target: &str) -> Result<ViewKind, ApiError> {
 }
 
 /// `GET /api/report`.
-pub(crate) async fn report(State(server): State<Arc<ServerState>>, headers: HeaderMap) -> ApiResult {
-    gauges::fetch_for_answer(&server, &[]).await;
-    conditional(&server, &headers, || Ok(server.views.report(now()))).await
+pub(crate) async fn report(shown: Shown, headers: HeaderMap) -> ApiResult {
+    shown.fetch_gauges(&[]).await;
+    conditional(&shown, &headers, || Ok(shown.views().report(shown.now()))).await
 }
 
 /// Answers 304 if the client has the current version. Otherwise calls `render`, which returns the cluster version and the
 /// document.
 async fn conditional(
-    server: &ServerState,
+    shown: &Shown,
     headers: &HeaderMap,
     render: impl FnOnce() -> Result<(u64, SharedJson), ApiError>,
 ) -> ApiResult {
-    // Versions start again when the peer restarts, so the tag also contains the start time.
-    let tag = |version: u64| format!("W/\"{:x}-{version:x}\"", server.started.0);
-    let current = tag(server.cluster.borrow().version());
+    let current = shown.etag(shown.views().version());
     if etag::is_known(headers, &current) {
         return Ok((StatusCode::NOT_MODIFIED, [(ETAG, current)]).into_response());
     }
-    let (version, document) = server.renders.run(render).await?;
-    Ok(([(ETAG, tag(version))], document).into_response())
+    let (version, document) = shown.server.renders.run(render).await?;
+    Ok(([(ETAG, shown.etag(version))], document).into_response())
 }
 
 /// Answers 304 if the client has the same document. The ETag is a hash of the document. This is for documents that have no version,
@@ -234,12 +245,9 @@ fn if_changed(server: &ServerState, headers: &HeaderMap, document: SharedJson) -
 }
 
 /// `GET /api/topology/{t}/{id}`.
-pub(crate) async fn node(
-    State(server): State<Arc<ServerState>>,
-    path: Result<Path<(String, String)>, PathRejection>,
-) -> ApiResult {
+pub(crate) async fn node(shown: Shown, path: Result<Path<(String, String)>, PathRejection>) -> ApiResult {
     let (topology, id) = path_parameters(path)?;
-    detail(&server, kind(&topology)?, &id).await
+    detail(&shown, kind(&topology)?, &id).await
 }
 
 #[derive(Serialize)]
@@ -247,17 +255,18 @@ struct NodeAnswer {
     node: Detail,
 }
 
-async fn detail(server: &Arc<ServerState>, kind: ViewKind, id: &str) -> ApiResult {
-    gauges::fetch_for_answer(server, NodeId::parse(kind, id).as_slice()).await;
+async fn detail(shown: &Shown, kind: ViewKind, id: &str) -> ApiResult {
+    shown.fetch_gauges(NodeId::parse(kind, id).as_slice()).await;
     let render = |fetched: &FetchedAddresses| {
-        let node = server.views.detail(kind, id, now(), fetched);
-        let node = node.ok_or_else(|| ApiError::NoNode { kind, id: quoted(id) })?;
+        let node = shown.views().detail(kind, id, shown.now(), fetched);
+        let mut node = node.ok_or_else(|| ApiError::NoNode { kind, id: quoted(id) })?;
+        node.controls.retain(|_| shown.is_live());
         Ok::<_, ApiError>((node.summing_hosts.clone(), SharedJson::new(&NodeAnswer { node })))
     };
-    let (summing_hosts, mut detail) = server.renders.run(|| render(&FetchedAddresses::new())).await?;
-    let fetched = summed_addresses::fetch(server, summing_hosts).await;
+    let (summing_hosts, mut detail) = shown.server.renders.run(|| render(&FetchedAddresses::new())).await?;
+    let fetched = shown.fetch_summed_addresses(summing_hosts).await;
     if !fetched.is_empty() {
-        (_, detail) = server.renders.run(|| render(&fetched)).await?;
+        (_, detail) = shown.server.renders.run(|| render(&fetched)).await?;
     }
     Ok(detail.into_response())
 }
@@ -266,6 +275,7 @@ async fn detail(server: &Arc<ServerState>, kind: ViewKind, id: &str) -> ApiResul
 pub(crate) async fn socket(
     State(server): State<Arc<ServerState>>,
     caller: Caller,
+    time: PastTime,
     path: Result<Path<String>, PathRejection>,
     Params(query): Params,
     mut request: Request,
@@ -274,11 +284,13 @@ pub(crate) async fn socket(
     refuse_search(kind, &query)?;
     let upgrade = hyper::upgrade::on(&mut request);
     let request = request.map(|_| ());
-    let Ok(accepted) = create_response(&request) else { return detail(&server, kind, "ws").await };
+    let Ok(accepted) = create_response(&request) else {
+        return detail(&Shown::at(&server, caller.client, time).await?, kind, "ws").await;
+    };
     let beat = metrics_interval(&query)?;
     let options = ViewOptions::from_query(kind, &query);
     let key = LiveViewKey { kind, options, format: LiveFormat::WeaveScope, metrics_interval: beat };
-    let subscriber = subscribe(&server, &caller, key, None)?;
+    let subscriber = subscribe(&server, &caller, time, key, None).await?;
     Ok(open_socket(&server, subscriber, upgrade, accepted, request.headers()))
 }
 
@@ -286,11 +298,11 @@ pub(crate) async fn socket(
 pub(crate) async fn live(
     State(server): State<Arc<ServerState>>,
     caller: Caller,
+    time: PastTime,
     Params(mut query): Params,
     mut request: Request,
 ) -> ApiResult {
-    // The parameter always exists, so that options that are missing in the query have their default values.
-    let kind = kind(query.entry("topology".to_owned()).or_insert_with(|| ViewKind::Containers.id().to_owned()))?;
+    let kind = kind_in_query(&mut query)?;
     refuse_search(kind, &query)?;
     let options = ViewOptions::from_query(kind, &query);
     let key = LiveViewKey { kind, options, format: LiveFormat::Numbered, metrics_interval: metrics_interval(&query)? };
@@ -299,7 +311,7 @@ pub(crate) async fn live(
     // Browsers repeat the last position in this header when they request events again.
     let last_event = request.headers().get("last-event-id").and_then(|value| value.to_str().ok());
     let since = query.get("since").map(String::as_str).or(last_event).and_then(|position| position.parse().ok());
-    let subscriber = subscribe(&server, &caller, key, since)?;
+    let subscriber = subscribe(&server, &caller, time, key, since).await?;
     if let Ok(accepted) = create_response(&request) {
         return Ok(open_socket(&server, subscriber, upgrade, accepted, request.headers()));
     }
@@ -309,7 +321,7 @@ pub(crate) async fn live(
 }
 
 /// Live views send all nodes, because their clients share them.
-fn refuse_search(kind: ViewKind, query: &BTreeMap<String, String>) -> Result<(), ApiError> {
+pub(crate) fn refuse_search(kind: ViewKind, query: &BTreeMap<String, String>) -> Result<(), ApiError> {
     match query.get("q") {
         Some(search) => Err(ApiError::SearchedLiveView { kind, search: quoted(search) }),
         None => Ok(()),
@@ -322,20 +334,27 @@ fn metrics_interval(query: &BTreeMap<String, String>) -> Result<Duration, ApiErr
     parse_metrics_interval(t).ok_or_else(|| ApiError::BadMetricsInterval(quoted(t.unwrap_or_default())))
 }
 
-/// Subscribes a client to a view. `since` is the state that the client has from an earlier subscription.
-fn subscribe(
+/// Subscribes a client to a view of the present, or of a playback that starts at `time`. `since` is the state that the client has from an
+/// earlier subscription.
+async fn subscribe(
     server: &Arc<ServerState>,
     caller: &Caller,
+    time: PastTime,
     key: LiveViewKey,
     since: Option<StatePosition>,
 ) -> Result<ViewSubscriber, ApiError> {
     let client = caller.client;
     let place = server.sockets.take(client).ok_or_else(|| ApiError::TooManySockets(server.sockets.max()))?;
-    let feed = server.live.follow(key, client, since)?;
-    gauges::fetch_for_live_view(server);
+    let (live, playback) = match time.0 {
+        Some(from) => past::play(server, client, from).await.map(|(views, playback)| (views, Some(playback)))?,
+        None => (server.live.clone(), None),
+    };
+    let feed = live.follow(key, client, since)?;
+    if playback.is_none() {
+        gauges::fetch_for_live_view(server);
+    }
     let login_end = LoginEnd::of(caller, &server.logins);
-    let (live, stop) = (server.live.clone(), server.stop.clone());
-    Ok(ViewSubscriber { live, key, feed, stop, client, login_end, place })
+    Ok(ViewSubscriber { live, key, feed, stop: server.stop.clone(), client, login_end, place, _playback: playback })
 }
 
 /// Accepts a WebSocket. `accepted` is the answer to its request.
@@ -389,6 +408,7 @@ impl<'a> Probe<'a> {
         refused: Option<&RejectedHostRules>,
         own: &str,
         peers: &MeshReport,
+        now: Timestamp,
     ) -> Self {
         let newest = entry.gauges.host().next_back();
         let sources = entry.graph.status.sources.iter().map(|(name, source)| ProbeSource {
@@ -400,7 +420,7 @@ impl<'a> Probe<'a> {
             lost: newest.and_then(|block| block.lost(name)),
         });
         let read = entry.host_samples().next_back().map(|sample| entry.clock.ours(sample.at));
-        let last_seen = if peer.as_str() == own { read.or_else(|| Some(now())) } else { peers.heard_at(peer).or(read) };
+        let last_seen = if peer.as_str() == own { read.or(Some(now)) } else { peers.heard_at(peer).or(read) };
         Self {
             id: peer,
             hostname: entry.graph.name(),
@@ -421,15 +441,15 @@ impl ProbeSource<'_> {
 }
 
 /// `GET /api/probes`.
-pub(crate) async fn probes(State(server): State<Arc<ServerState>>, Params(query): Params) -> Response {
-    let cluster = server.cluster.borrow().clone();
+pub(crate) async fn probes(shown: Shown, Params(query): Params) -> Response {
+    let cluster = shown.cluster();
     if query.contains_key("sparse") {
         return Json(cluster.hosts().len() > 0).into_response();
     }
-    let (own, peers) = (&server.about.id, server.peers.borrow().clone());
+    let (own, peers) = (&shown.server.about.id, shown.mesh());
     let probes: Vec<_> = cluster
         .hosts()
-        .map(|(peer, entry)| Probe::of(peer, entry, cluster.rejected_service_rules(peer), own, &peers))
+        .map(|(peer, entry)| Probe::of(peer, entry, cluster.rejected_service_rules(peer), own, &peers, shown.now()))
         .collect();
     SharedJson::new(&probes).into_response()
 }
@@ -447,6 +467,7 @@ pub(crate) async fn health(State(server): State<Arc<ServerState>>) -> Json<Value
 
 /// `GET /metrics`.
 pub(crate) async fn metrics(State(server): State<Arc<ServerState>>) -> Response {
+    server.store_metrics.update(&server.history).await;
     let cluster = server.cluster.borrow().clone();
     let text = server.metrics.text(&CurrentCounts {
         live_views: server.live.views(),

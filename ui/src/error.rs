@@ -11,6 +11,7 @@ use topology::search::SearchError;
 use crate::control::ControlError;
 use crate::hosted::InvitationError;
 use crate::logins::AccessError;
+use crate::past::PastError;
 use crate::remote::PeerUnreachable;
 
 /// Maximum number of characters of client input that an error message repeats.
@@ -98,6 +99,8 @@ pub(crate) enum ApiError {
     Invitation(#[from] InvitationError),
     #[error(transparent)]
     Control(#[from] ControlError),
+    #[error(transparent)]
+    Past(#[from] PastError),
 }
 
 fn known() -> String {
@@ -156,6 +159,7 @@ impl ApiError {
             Self::Control(ControlError::Failed(_)) => StatusCode::INTERNAL_SERVER_ERROR,
             Self::Access(error) => error.status(),
             Self::Invitation(error) => error.status(),
+            Self::Past(error) => error.status(),
         }
     }
 }

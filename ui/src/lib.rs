@@ -18,6 +18,8 @@
 //! The cluster contains the metrics of other hosts only while clients ask for them. The server fetches them from these hosts
 //! (`gauges`).
 //!
+//! A request can name a past moment. Its handler then gets the same kind of views, of a replay of the recording (`shown`, `past`).
+//!
 //! The state of the mesh arrives through another watch channel, as plain data ([`peers`]).
 //!
 //! One router answers requests from the network, from the local socket and from other peers. People need a login to control
@@ -52,6 +54,7 @@ mod etag;
 mod fair_limit;
 mod forward;
 mod gauges;
+mod history_stores;
 mod host_api;
 mod host_check;
 pub mod hosted;
@@ -60,6 +63,7 @@ mod login_api;
 mod logins;
 mod metrics;
 mod no_controls;
+mod past;
 mod peer_connection;
 pub mod peers;
 mod random;
@@ -69,7 +73,9 @@ mod router;
 mod server;
 mod server_state;
 mod shared_json;
+mod shown;
 mod source;
+mod store_metrics;
 mod summed_addresses;
 mod terminal;
 mod time_parameter;
@@ -94,6 +100,7 @@ pub use certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
 pub use clock::round_trips::ClockRequests;
 pub use config::{Controls, ProxyLogin};
 pub use gauges::FetchedGauges;
+pub use history_stores::History;
 pub use logins::revoked::{RevokedLogin, RevokedLogins};
 pub use no_controls::NoControls;
 pub use peers::MeshReport;
@@ -135,6 +142,7 @@ pub struct App {
     fetched_gauges: Option<mpsc::Sender<FetchedGauges>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
+    history: History,
     limits: ServerLimits,
 }
 
@@ -162,6 +170,7 @@ impl App {
             fetched_gauges: None,
             viewed_at: watch::Sender::default(),
             clock_requests: None,
+            history: History::default(),
             limits: ServerLimits::default(),
         }
     }
@@ -188,6 +197,12 @@ impl App {
     #[must_use]
     pub fn measuring_clocks(self, requests: ClockRequests) -> Self {
         Self { clock_requests: Some(requests), ..self }
+    }
+
+    /// Shows the past, and answers questions about it.
+    #[must_use]
+    pub fn with_history(self, history: History) -> Self {
+        Self { history, ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

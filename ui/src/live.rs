@@ -22,11 +22,12 @@ use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio_util::task::TaskTracker;
 use topology::{Cluster, ViewKind, ViewOptions};
 
-pub(crate) use format::{LiveFormat, LiveMessage};
+pub(crate) use format::{LiveFormat, LiveMessage, ViewMessages};
 pub(crate) use metrics_interval::parse_metrics_interval;
-pub(crate) use numbered::StatePosition;
+pub(crate) use numbered::{NumberedMessages, StatePosition};
 
 use crate::client::Client;
+use crate::clock::ViewClock;
 use crate::error::ApiError;
 use crate::fair_limit::{FairLimit, Place};
 use crate::live::view_task::LiveViewTask;
@@ -81,10 +82,11 @@ pub(crate) struct ViewSubscription {
     pub(crate) diffs: broadcast::Receiver<LiveMessage>,
 }
 
-/// All live views of a peer.
+/// All live views of one cluster: that of the peer, or that of a playback of the past.
 #[derive(Debug)]
 pub(crate) struct LiveViews {
     cluster: watch::Receiver<Cluster>,
+    clock: ViewClock,
     owners: Arc<LiveViewTasks>,
     tasks: TaskTracker,
     metrics: Arc<HttpMetrics>,
@@ -97,12 +99,13 @@ impl LiveViews {
     /// time.
     pub(crate) fn new(
         cluster: watch::Receiver<Cluster>,
+        clock: ViewClock,
         tasks: TaskTracker,
         metrics: Arc<HttpMetrics>,
         renders_max: usize,
     ) -> Self {
         let (custom_views, renders) = (FairLimit::new(CUSTOM_VIEWS_MAX), Arc::new(RenderLimiter::new(renders_max)));
-        Self { cluster, owners: Arc::default(), tasks, metrics, custom_views, renders }
+        Self { cluster, clock, owners: Arc::default(), tasks, metrics, custom_views, renders }
     }
 
     /// Subscribes to a view and starts its task if necessary. `since` is the state that the client has from an earlier subscription.
@@ -152,8 +155,15 @@ impl LiveViews {
     fn start(&self, key: LiveViewKey, place: Option<Place>, first: SubscribeRequest) -> mpsc::Sender<SubscribeRequest> {
         let (asks, inbox) = mpsc::channel(SOCKETS_MAX);
         asks.try_send(first).expect("a new queue has room");
-        let owner =
-            LiveViewTask::new(key, place, self.cluster.clone(), inbox, self.owners.clone(), self.metrics.clone());
+        let owner = LiveViewTask::new(
+            key,
+            place,
+            self.cluster.clone(),
+            self.clock,
+            inbox,
+            self.owners.clone(),
+            self.metrics.clone(),
+        );
         self.tasks.spawn(owner.run(self.renders.clone()));
         asks
     }

@@ -131,6 +131,9 @@ async fn sweep(server: &ServerState) {
         beat.tick().await;
         server.views.sweep();
         server.summed_addresses.sweep();
+        if let Some(past) = &server.past {
+            past.sweep();
+        }
     }
 }
 

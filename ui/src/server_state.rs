@@ -13,7 +13,7 @@ use topology::{Cluster, HostId, Timestamp};
 
 use crate::audit::AuditLog;
 use crate::client::TrustedProxies;
-use crate::clock::now;
+use crate::clock::{ViewClock, now};
 use crate::config::Controls;
 use crate::connection::HEADERS_DEADLINE;
 use crate::control::HostControls;
@@ -27,14 +27,16 @@ use crate::logins::failed_logins::FailedLogins;
 use crate::logins::nonces::Nonces;
 use crate::logins::one_time_codes::OneTimeCodes;
 use crate::metrics::HttpMetrics;
+use crate::past::{Past, PastError};
 use crate::remote::PeerStreams;
 use crate::render_limiter::RenderLimiter;
 use crate::server::Https;
+use crate::store_metrics::StoreMetrics;
 use crate::summed_addresses::SummedAddressLists;
 use crate::terminal::TerminalPlaces;
-use crate::view_cache::ViewCache;
+use crate::view_cache::{VIEWS_MAX, ViewCache};
 use crate::weave_scope::Pipes;
-use crate::{App, MeshReport, PeerAbout};
+use crate::{App, History, MeshReport, PeerAbout};
 
 /// Maximum number of open connections, without WebSockets. A browser uses up to six.
 const CONNECTIONS_MAX: usize = 1024;
@@ -89,6 +91,14 @@ pub(crate) struct ServerState {
     pub(crate) cluster: watch::Receiver<Cluster>,
     pub(crate) peers: watch::Receiver<Arc<MeshReport>>,
     pub(crate) started: Timestamp,
+    /// The time of `cluster`. It stands still if the server shows a file.
+    pub(crate) clock: ViewClock,
+    pub(crate) history: History,
+    /// See [`History::file_period`].
+    pub(crate) file_period: Option<(Timestamp, Timestamp)>,
+    /// `None` if there is no recording.
+    pub(crate) past: Option<Arc<Past>>,
+    pub(crate) store_metrics: StoreMetrics,
     pub(crate) views: ViewCache,
     pub(crate) summed_addresses: SummedAddressLists,
     pub(crate) live: Arc<LiveViews>,
@@ -141,6 +151,11 @@ impl ServerState {
         name.unwrap_or(&self.about.hostname).clone()
     }
 
+    /// The recording, or the error for requests that need one.
+    pub(crate) fn past(&self) -> Result<&Arc<Past>, PastError> {
+        self.past.as_ref().ok_or(PastError::NotStored)
+    }
+
     /// Reports that a client or a peer looks at the gauges of this host.
     pub(crate) fn note_viewer(&self) {
         self.viewed_at.send_replace(Some(std::time::Instant::now()));
@@ -151,12 +166,13 @@ impl ServerState {
             about,
             cluster,
             peers,
-            registry,
+            mut registry,
             access,
             controls,
             summed_addresses,
             fetched_gauges,
             viewed_at,
+            history,
             limits,
             ..
         } = app;
@@ -172,13 +188,21 @@ impl ServerState {
             nonces: Nonces::default(),
             failed: FailedLogins::default(),
         };
+        let file_period = history.file_period();
+        let clock = file_period.map_or(ViewClock::Wall, |(_, end)| ViewClock::stopped(end));
+        let store_metrics = StoreMetrics::new(&mut registry);
         let metrics = Arc::new(HttpMetrics::new(registry, &about));
         let tasks = TaskTracker::new();
         Self {
             about,
             started: now(),
-            views: ViewCache::new(cluster.clone(), metrics.clone()),
-            live: Arc::new(LiveViews::new(cluster.clone(), tasks.clone(), metrics.clone(), limits.live_renders)),
+            clock,
+            file_period,
+            past: Past::new(&history, metrics.clone()).map(Arc::new),
+            history,
+            store_metrics,
+            views: ViewCache::new(cluster.clone(), metrics.clone(), VIEWS_MAX),
+            live: Arc::new(LiveViews::new(cluster.clone(), clock, tasks.clone(), metrics.clone(), limits.live_renders)),
             summed_addresses: SummedAddressLists::new(summed_addresses),
             cluster,
             peers,

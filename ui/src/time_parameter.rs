@@ -1,5 +1,6 @@
 //! Parses the times and durations in the parameters of requests.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use topology::Timestamp;
@@ -23,7 +24,6 @@ const UNITS: [(&str, f64); 9] = [
 ///
 /// # Errors
 /// [`ApiError::BadParameter`], which names both forms.
-#[allow(dead_code, reason = "its users follow")]
 pub(crate) fn parse_time(name: &'static str, text: &str, now: Timestamp) -> Result<Timestamp, ApiError> {
     let before_now = |ago: Duration| Timestamp(now.0.saturating_sub(ago.as_millis().try_into().unwrap_or(u64::MAX)));
     // The `+` of an offset arrives as a space if the client did not escape it.
@@ -33,6 +33,15 @@ pub(crate) fn parse_time(name: &'static str, text: &str, now: Timestamp) -> Resu
         value: quoted(text),
         expected: "write a time such as 2026-01-31T14:03:20Z, or a duration before now such as 90s, 10m, 1h30m or 7d",
     })
+}
+
+/// Like [`parse_time`], for a parameter of a query. `None` if it is missing or empty.
+pub(crate) fn optional_time(
+    query: &BTreeMap<String, String>,
+    name: &'static str,
+    now: Timestamp,
+) -> Result<Option<Timestamp>, ApiError> {
+    query.get(name).filter(|text| !text.is_empty()).map(|text| parse_time(name, text, now)).transpose()
 }
 
 /// Parses a duration in the format of Go, with the further unit `d`: `1s`, `500ms`, `1m30s`, `.5s`, `7d` or `0`. Negative durations are

@@ -18,9 +18,8 @@ use topology::{Cluster, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
 use crate::metrics::HttpMetrics;
 use crate::shared_json::{RecentJson, SharedJson};
 
-/// Maximum number of cached views: six topologies with five choices of options each. If it is exceeded, the view that was
-/// unused for the longest time is removed.
-const VIEWS_MAX: usize = 30;
+/// Maximum number of cached views of the present: six topologies with five choices of options each.
+pub(crate) const VIEWS_MAX: usize = 30;
 
 /// Time for which an unused view stays in the cache. A page that polls uses its view more often than that.
 const VIEW_IDLE_MAX: Duration = Duration::from_secs(30);
@@ -58,6 +57,7 @@ struct ViewCacheSlot {
 pub(crate) struct ViewCache {
     cluster: watch::Receiver<Cluster>,
     slots: Mutex<HashMap<(ViewKind, ViewOptions), ViewCacheSlot>>,
+    views_max: usize,
     report: Mutex<RecentJson>,
     metrics: Arc<HttpMetrics>,
 }
@@ -68,8 +68,19 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl ViewCache {
-    pub(crate) fn new(cluster: watch::Receiver<Cluster>, metrics: Arc<HttpMetrics>) -> Self {
-        Self { cluster, slots: Mutex::default(), report: Mutex::default(), metrics }
+    /// A cache of at most `views_max` views. If it is full, the view that was unused for the longest time is removed.
+    pub(crate) fn new(cluster: watch::Receiver<Cluster>, metrics: Arc<HttpMetrics>, views_max: usize) -> Self {
+        Self { cluster, slots: Mutex::default(), views_max, report: Mutex::default(), metrics }
+    }
+
+    /// The newest cluster.
+    pub(crate) fn cluster(&self) -> Cluster {
+        self.cluster.borrow().clone()
+    }
+
+    /// The version of the newest cluster.
+    pub(crate) fn version(&self) -> u64 {
+        self.cluster.borrow().version()
     }
 
     /// Number of nodes and edges of the current view. With a search, only of the nodes that match.
@@ -135,7 +146,7 @@ impl ViewCache {
     /// The report of the whole cluster, and the cluster version that it shows.
     pub(crate) fn report(&self, now: Timestamp) -> (u64, SharedJson) {
         let mut report = lock(&self.report);
-        let cluster = self.cluster.borrow().clone();
+        let cluster = self.cluster();
         let version = cluster.version();
         (version, report.get(version, || SharedJson::new(&topology::report::report(cluster, now))))
     }
@@ -203,10 +214,19 @@ impl ViewCache {
         lock(&self.report).sweep();
     }
 
+    /// Removes the texts that clients share. They contain ages, which are wrong after the time has jumped.
+    pub(crate) fn forget_texts(&self) {
+        *lock(&self.report) = RecentJson::default();
+        for slot in lock(&self.slots).values() {
+            let mut kept = lock(&slot.kept);
+            (kept.nodes, kept.edges) = Default::default();
+        }
+    }
+
     fn slot(&self, kind: ViewKind, options: ViewOptions) -> Arc<Mutex<CachedView>> {
         let mut slots = lock(&self.slots);
         let key = (kind, options);
-        if !slots.contains_key(&key) && slots.len() >= VIEWS_MAX {
+        if !slots.contains_key(&key) && slots.len() >= self.views_max {
             let oldest = slots.iter().min_by_key(|(_, slot)| slot.used).map(|(key, _)| *key);
             oldest.map(|key| slots.remove(&key));
         }
@@ -220,7 +240,7 @@ impl ViewCache {
 
     /// Updates a view to the newest cluster. The caller holds the view's lock, so a view never returns to an old version.
     fn follow(&self, kept: &mut CachedView) -> Cluster {
-        let cluster = self.cluster.borrow().clone();
+        let cluster = self.cluster();
         if kept.version != Some(cluster.version()) {
             self.metrics.view_updated(kept.view.kind());
             kept.view.update(&cluster);

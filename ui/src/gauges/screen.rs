@@ -10,7 +10,6 @@ use topology::HostId;
 
 use super::demand::{HOSTS_MAX, fetch_for_screen};
 use crate::api::Params;
-use crate::clock::now;
 use crate::server_state::ServerState;
 
 /// Time for which the hosts on a screen are preferred. The page repeats its request every two seconds.
@@ -21,7 +20,7 @@ pub(crate) async fn screen(State(server): State<Arc<ServerState>>, Params(query)
     let ids = query.get("hosts").into_iter().flat_map(|ids| ids.split(','));
     let hosts: Vec<_> = ids.take(HOSTS_MAX).filter_map(|id| HostId::new(id).ok()).collect();
     fetch_for_screen(&server, &hosts, ON_SCREEN);
-    let (cluster, now) = (server.cluster.borrow().clone(), now());
+    let (cluster, now) = (server.cluster.borrow().clone(), server.clock.now());
     let live = cluster.hosts().filter(|(_, entry)| entry.life.is_live());
     let ages: Vec<_> = live.filter_map(|(_, entry)| entry.summary_age(now)).collect();
     Json(json!({ "summaryHosts": ages.len(), "summaryAgeSeconds": ages.iter().max().unwrap_or(&0) }))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::Data;
 use topology::cluster::HostEntry;
-use topology::{Cluster, HostId};
+use topology::{Cluster, HostId, Timestamp};
 
 use super::deflated_json::DeflatedJson;
 use super::numbered::{NumberedMessages, StatePosition};
@@ -57,16 +57,16 @@ impl LiveMessage {
 }
 
 /// Follows one view, and creates its messages in one format.
-pub(super) trait ViewMessages: Send {
+pub(crate) trait ViewMessages: Send {
     /// Updates the view. Returns whether there is something to send. Changed metrics count only if `trigger` is
     /// [`MessageTrigger::MetricsInterval`].
     fn update(&mut self, cluster: &Cluster, trigger: MessageTrigger) -> bool;
 
-    /// The changes of the last call of `update` that returned `true`.
-    fn changes(&mut self) -> LiveMessage;
+    /// The changes of the last call of `update` that returned `true`. Ages are those at `now`.
+    fn changes(&mut self, now: Timestamp) -> LiveMessage;
 
     /// All changes after the state `since` of a subscriber. For `None`, this is the whole view.
-    fn all_since(&mut self, since: Option<StatePosition>) -> LiveMessage;
+    fn all_since(&mut self, since: Option<StatePosition>, now: Timestamp) -> LiveMessage;
 }
 
 /// The messages of a view that shows nothing yet.

@@ -12,12 +12,11 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 use topology::summary::Summary;
-use topology::{Cluster, HostId, MetricRow, Node, NodeId, View, ViewKind, ViewOptions, condition};
+use topology::{Cluster, HostId, MetricRow, Node, NodeId, Timestamp, View, ViewKind, ViewOptions, condition};
 
 use super::deflated_json::DeflatedJson;
 use super::edge_columns::{EdgeColumns, StreamedEdges};
 use super::format::{LiveMessage, NumberedMessage, ViewMessages, newly_measured};
-use crate::clock::now;
 use crate::metrics::MessageTrigger;
 use crate::random::random_bytes;
 
@@ -73,7 +72,7 @@ struct StreamedMetric {
 }
 
 /// A view, and when its parts changed.
-pub(super) struct NumberedMessages {
+pub(crate) struct NumberedMessages {
     view: View,
     /// The cluster that the view shows.
     shown: Cluster,
@@ -90,7 +89,7 @@ pub(super) struct NumberedMessages {
 }
 
 impl NumberedMessages {
-    pub(super) fn new(kind: ViewKind, options: ViewOptions) -> Self {
+    pub(crate) fn new(kind: ViewKind, options: ViewOptions) -> Self {
         Self {
             view: View::new(kind, options),
             shown: Cluster::default(),
@@ -102,6 +101,17 @@ impl NumberedMessages {
             removed: VecDeque::new(),
             complete_after: 0,
         }
+    }
+
+    /// Whether `position` is a state of this stream.
+    pub(crate) fn has(&self, position: StatePosition) -> bool {
+        position.stream == self.newest.stream
+    }
+
+    /// Everything that a client in the state `since` lacks, before it is serialized. Ages are those at `now`.
+    pub(crate) fn document_since(&self, since: Option<StatePosition>, now: Timestamp) -> impl Serialize + use<'_> {
+        let known = since.filter(|since| self.has(*since) && since.number >= self.complete_after);
+        self.document(known.map_or(0, |since| since.number), now)
     }
 
     fn put(&mut self, node: &Node, cluster: &Cluster, changed: u64) {
@@ -145,7 +155,7 @@ impl NumberedMessages {
     }
 
     /// Everything that changed after message number `since`.
-    fn message(&self, since: u64) -> LiveMessage {
+    fn document(&self, since: u64, now: Timestamp) -> StreamMessage<'_> {
         let mut nodes: Vec<_> =
             self.view.nodes().filter_map(|node| Some((self.nodes.get(&node.id)?, &**node))).collect();
         nodes.sort_unstable_by_key(|(streamed, _)| streamed.key);
@@ -161,17 +171,20 @@ impl NumberedMessages {
             }
         }
         let newer = |(number, _): &&(u64, u32)| *number > since;
-        let text = DeflatedJson::new(&StreamMessage {
+        StreamMessage {
             position: self.newest.to_string(),
             reset: since == 0,
-            time: now().to_string(),
-            nodes: Summaries { messages: self, nodes: &nodes, since },
+            time: now.to_string(),
+            nodes: Summaries { messages: self, nodes, since, now },
             // A new client knows no nodes.
             removed: self.removed.iter().filter(newer).filter(|_| since > 0).map(|(_, key)| *key).collect(),
             metrics: metrics.into_values().collect(),
             edges: self.edges.since(since, &self.view, &self.nodes),
-        });
-        LiveMessage::Numbered(NumberedMessage { position: self.newest, text })
+        }
+    }
+
+    fn compressed(&self, document: &impl Serialize) -> LiveMessage {
+        LiveMessage::Numbered(NumberedMessage { position: self.newest, text: DeflatedJson::new(document) })
     }
 }
 
@@ -192,13 +205,12 @@ impl ViewMessages for NumberedMessages {
         differs
     }
 
-    fn changes(&mut self) -> LiveMessage {
-        self.message(self.newest.number - 1)
+    fn changes(&mut self, now: Timestamp) -> LiveMessage {
+        self.compressed(&self.document(self.newest.number - 1, now))
     }
 
-    fn all_since(&mut self, since: Option<StatePosition>) -> LiveMessage {
-        let known = since.filter(|since| since.stream == self.newest.stream && since.number >= self.complete_after);
-        self.message(known.map_or(0, |since| since.number))
+    fn all_since(&mut self, since: Option<StatePosition>, now: Timestamp) -> LiveMessage {
+        self.compressed(&self.document_since(since, now))
     }
 }
 
@@ -276,8 +288,9 @@ impl MetricColumn {
 /// a view can have thousands.
 struct Summaries<'a> {
     messages: &'a NumberedMessages,
-    nodes: &'a [(&'a StreamedNode, &'a Node)],
+    nodes: Vec<(&'a StreamedNode, &'a Node)>,
     since: u64,
+    now: Timestamp,
 }
 
 #[derive(Serialize)]
@@ -303,10 +316,9 @@ impl Summaries<'_> {
 
 impl Serialize for Summaries<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let time = now();
         serializer.collect_seq(self.changed().map(|(streamed, node)| {
             // The metrics are in columns.
-            let mut summary = Summary::compact(node, &self.messages.shown, time);
+            let mut summary = Summary::compact(node, &self.messages.shown, self.now);
             // This is the default tag, and many containers have it.
             summary.metadata.retain(|row| row.id != "docker_image_tag" || row.value != "latest");
             let created = condition::created_at(&node.subject, &self.messages.shown).map(|at| at.to_string());

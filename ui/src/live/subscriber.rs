@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::oneshot;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{LiveMessage, LiveViewKey, LiveViews, StatePosition, ViewSubscription};
 use crate::client::Client;
@@ -22,6 +22,8 @@ pub(crate) struct ViewSubscriber {
     pub(crate) login_end: LoginEnd,
     /// The place of this connection in the limit of [`SOCKETS_MAX`](super::SOCKETS_MAX) (see `FairLimit`).
     pub(crate) place: Place,
+    /// Ends the playback that the view follows. `None` for a view of the present.
+    pub(crate) _playback: Option<DropGuard>,
 }
 
 impl ViewSubscriber {

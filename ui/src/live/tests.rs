@@ -58,7 +58,7 @@ impl Scene {
         let (cluster, reader) = watch::channel(Cluster::default());
         let about = PeerAbout { id: "peer-a".into(), hostname: "a".into(), version: "1" };
         let metrics = Arc::new(HttpMetrics::new(Registry::default(), &about));
-        let live = LiveViews::new(reader, TaskTracker::new(), metrics.clone(), 1);
+        let live = LiveViews::new(reader, ViewClock::Wall, TaskTracker::new(), metrics.clone(), 1);
         let mut scene = Self { writer: ClusterWriter::default(), cluster, live, metrics };
         scene.put(Fact::Host(Host { name: "a".into(), ..Host::default() }));
         scene

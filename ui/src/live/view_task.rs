@@ -13,6 +13,7 @@ use tracing::debug;
 
 use super::format::{self, LiveFormat, LiveMessage, ViewMessages};
 use super::{LiveViewKey, LiveViewTasks, SubscribeRequest, ViewSubscription};
+use crate::clock::ViewClock;
 use crate::fair_limit::Place;
 use crate::metrics::{HttpMetrics, MessageTrigger};
 use crate::render_limiter::RenderLimiter;
@@ -35,6 +36,7 @@ pub(super) struct LiveViewTask {
     /// options, because the limit does not apply to it.
     place: Option<Place>,
     cluster: watch::Receiver<Cluster>,
+    clock: ViewClock,
     inbox: mpsc::Receiver<SubscribeRequest>,
     owners: Arc<LiveViewTasks>,
     metrics: Arc<HttpMetrics>,
@@ -58,6 +60,7 @@ impl LiveViewTask {
         key: LiveViewKey,
         place: Option<Place>,
         cluster: watch::Receiver<Cluster>,
+        clock: ViewClock,
         inbox: mpsc::Receiver<SubscribeRequest>,
         owners: Arc<LiveViewTasks>,
         metrics: Arc<HttpMetrics>,
@@ -68,6 +71,7 @@ impl LiveViewTask {
             key,
             place,
             cluster,
+            clock,
             inbox,
             owners,
             metrics,
@@ -131,7 +135,7 @@ impl LiveViewTask {
             (Some(reset), None) => reset.clone(),
             (_, since) => {
                 self.metrics.message(MessageTrigger::Reset);
-                self.messages.all_since(since)
+                self.messages.all_since(since, self.clock.now())
             }
         };
         if ask.since.is_none() {
@@ -162,7 +166,7 @@ impl LiveViewTask {
             self.metrics.message(made);
             self.quiet_until = Some(Instant::now() + BATCH_INTERVAL);
             // Fails only if the last subscriber has just left.
-            drop(self.diffs.send(self.messages.changes()));
+            drop(self.diffs.send(self.messages.changes(self.clock.now())));
         }
     }
 

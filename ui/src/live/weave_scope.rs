@@ -17,7 +17,6 @@ use topology::{Cluster, HostId, Node, NodeId, Timestamp, View, ViewKind, ViewOpt
 
 use super::format::{LiveMessage, ViewMessages, newly_measured};
 use super::numbered::StatePosition;
-use crate::clock::now;
 use crate::metrics::MessageTrigger;
 use crate::shared_json::SharedJson;
 use crate::view_cache::{JsonNodeId, sorted};
@@ -86,12 +85,12 @@ impl ViewMessages for WeaveScopeMessages {
         !self.diff.is_empty()
     }
 
-    fn changes(&mut self) -> LiveMessage {
-        message(&std::mem::take(&mut self.diff), false, &self.shown, now())
+    fn changes(&mut self, now: Timestamp) -> LiveMessage {
+        message(&std::mem::take(&mut self.diff), false, &self.shown, now)
     }
 
     /// The whole view. This format has no numbers, so the position has no effect.
-    fn all_since(&mut self, _: Option<StatePosition>) -> LiveMessage {
+    fn all_since(&mut self, _: Option<StatePosition>, now: Timestamp) -> LiveMessage {
         // The snapshot may contain newer metrics than earlier subscribers have. So the hashes of all nodes with newer
         // metrics are removed. Then the next metrics message contains these nodes, and all subscribers have the same
         // values again.
@@ -99,7 +98,7 @@ impl ViewMessages for WeaveScopeMessages {
             self.sent.remove(&node.id);
         }
         let whole = ViewDiff { added: sorted(&self.view), updated: Vec::new(), removed: Vec::new() };
-        message(&whole, true, &self.shown, now())
+        message(&whole, true, &self.shown, now)
     }
 }
 

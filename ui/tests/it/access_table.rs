@@ -15,6 +15,7 @@ use super::hosts::{
     CONTAINED_PID, HostOptions, MESH, STARTED, TestHost, TestMesh, WEB, bearer, docs, host_key, login, operator_key,
     terminal_protocols,
 };
+use super::past::Stores;
 
 /// The table is between these two lines. The rest of the file is written by hand.
 const BEGIN: &str = "<!-- This table is generated from the tests: run `make access`. -->\n";
@@ -65,7 +66,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 66] = [
+const ROWS: [Row; 71] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -83,6 +84,10 @@ const ROWS: [Row; 66] = [
     get("/api/report"),
     get("/api/probes"),
     get("/api/peers"),
+    get("/api/history"),
+    get("/api/history/map"),
+    get("/api/history/metrics/{t}/{id}"),
+    get("/api/history/export"),
     get("/api/clock"),
     get("/api/gauges"),
     get("/api/gauges/top"),
@@ -93,6 +98,7 @@ const ROWS: [Row; 66] = [
     get("/api/hosts/{host}/access"),
     get("/api/hosts/{host}/nonce"),
     get("/api/hosts/{host}/summed-addresses"),
+    get("/api/hosts/{host}/history/metrics"),
     get("/api/hosts/{host}/actions"),
     get("/api/hosts/{host}/containers/{id}/actions"),
     get("/api/hosts/{host}/processes/{pid}/actions"),
@@ -244,7 +250,7 @@ impl Sender {
     /// Replaces all placeholders except `{pipe}`.
     fn path(&self, pattern: &str) -> String {
         let [client, web] = ['a', 'b'].map(|digit| format!("{}%3B%3Ccontainer%3E", id(digit)));
-        let node = if pattern.starts_with("/api/topology") { client.as_str() } else { WEB };
+        let node = if pattern.contains("{t}") { client.as_str() } else { WEB };
         let values = [
             ("{t}", "containers"),
             ("{source}", &client),
@@ -311,7 +317,10 @@ impl Sender {
 
 /// The table, and the texts of all errors in it.
 async fn table() -> String {
-    let host = TestHost::start("peer-a", &TestMesh::default(), HostOptions::default()).await;
+    let stores = Stores::new("peer-a");
+    let options = HostOptions { history: stores.history(), ..HostOptions::default() };
+    let host = TestHost::start("peer-a", &TestMesh::default(), options).await;
+    stores.record(0, &host.served);
     let mut sender = Sender { host, clients: 0 };
     let mut errors = BTreeSet::new();
     let titles = COLUMNS.map(Column::title).join(" | ");

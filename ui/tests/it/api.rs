@@ -87,7 +87,7 @@ async fn a_renamed_host_shows_its_new_name_and_answers_under_it() {
 async fn the_peer_describes_itself() {
     let served = Served::start().await;
     let want = json!({
-        "id": "peer-a", "version": "0.1.0", "hostname": "a", "plugins": [], "capabilities": { "historic_reports": false },
+        "id": "peer-a", "version": "0.1.0", "hostname": "a", "plugins": [], "capabilities": { "historic_reports": false, "changes": false },
         "peers": { "live": 0, "suspect": 0, "gone": 0 }, "openMesh": false, "meshProblems": 0,
     });
     let mut about = served.get("/api").await.json();
@@ -141,7 +141,7 @@ async fn options_work_as_in_weave_scope() {
         ("", "client old sandbox web"),
         // With any parameter, the defaults apply to all missing options.
         ("?t=5s", "client web"),
-        ("?timestamp=", "client web"),
+        ("?unknown=", "client web"),
         ("?stopped=both", "client old web"),
         ("?stopped=stopped", "old"),
         ("?system=system", "sandbox"),

@@ -26,7 +26,7 @@ use topology::fact::{
 use topology::gauges::{Gauges, HostGauges};
 use topology::graph::FactChange;
 use topology::{Cluster, ContainerId, HostId, Netns, ProcessId, Timestamp};
-use ui::{Access, App, Controls, Listeners, MeshReport, PeerAbout, Registry, serve};
+use ui::{Access, App, Controls, History, Listeners, MeshReport, PeerAbout, Registry, serve};
 
 /// Size of an answer that the kernel cannot buffer completely. The kernel buffers up to 4 MiB at the sender (`tcp_wmem`). It
 /// buffers less at the receiver, because that buffer grows only while the client reads.
@@ -69,13 +69,14 @@ impl Drop for Served {
 impl Served {
     /// Starts a server whose cluster has one host, `a`.
     pub(crate) async fn start() -> Self {
-        Self::start_with(peer().as_str(), None, Listeners::from).await
+        Self::start_with(peer().as_str(), None, History::default(), Listeners::from).await
     }
 
-    /// Starts a server for the peer `id`, with controls and listeners.
+    /// Starts a server for the peer `id`, with controls, history and listeners.
     pub(crate) async fn start_with(
         id: &str,
         controls: Option<Controls>,
+        history: History,
         listeners: impl FnOnce(TcpListener) -> Listeners,
     ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -89,7 +90,7 @@ impl Served {
         let stop = CancellationToken::new();
         let (peers, of_mesh) = watch::channel(Arc::default());
         let access = Access { host_names: vec![hostname], trusted_proxies: Vec::new() };
-        let app = App::new(about, reader, of_mesh, Registry::default(), access);
+        let app = App::new(about, reader, of_mesh, Registry::default(), access).with_history(history);
         let app = match controls {
             Some(controls) => app.with_controls(controls),
             None => app,
@@ -107,6 +108,10 @@ impl Served {
     pub(crate) fn write(&mut self, change: impl FnOnce(&mut ClusterWriter)) {
         change(&mut self.writer);
         self.cluster.send_replace(self.writer.cluster());
+    }
+
+    pub(crate) fn cluster(&self) -> Cluster {
+        self.cluster.borrow().clone()
     }
 
     pub(crate) fn put(&mut self, fact: Fact) {

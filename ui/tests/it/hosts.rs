@@ -23,7 +23,7 @@ use ui::control::{
     TerminalSize, TerminalTarget,
 };
 use ui::remote::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
-use ui::{AuditLog, Controls, Listeners, RevokedLogins, Tls};
+use ui::{AuditLog, Controls, History, Listeners, RevokedLogins, Tls};
 
 use super::harness::{Answer, Served, ask_on};
 
@@ -67,11 +67,18 @@ pub(crate) struct HostOptions {
     pub(crate) view_without_login: bool,
     pub(crate) has_operator_key: bool,
     pub(crate) tls: Option<Tls>,
+    pub(crate) history: History,
 }
 
 impl Default for HostOptions {
     fn default() -> Self {
-        Self { limit: Level::Host, view_without_login: false, has_operator_key: false, tls: None }
+        Self {
+            limit: Level::Host,
+            view_without_login: false,
+            has_operator_key: false,
+            tls: None,
+            history: History::default(),
+        }
     }
 }
 
@@ -106,7 +113,7 @@ impl TestHost {
     /// Starts the host `id`, which begins with `peer-`.
     pub(crate) async fn start(id: &str, mesh: &TestMesh, options: HostOptions) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        let HostOptions { limit, view_without_login, has_operator_key, tls } = options;
+        let HostOptions { limit, view_without_login, has_operator_key, tls, history } = options;
         let key = host_key(id);
         let operator = operator_key(MESH);
         let verifier = LoginVerifier::new(&key, Some((MESH, operator.public())), vec![id.to_owned()]);
@@ -128,7 +135,7 @@ impl TestHost {
         let local = UnixListener::bind(directory.path().join("control.sock")).expect("a socket");
         let peers = mesh.join(id);
         let listeners = |http| Listeners { http: Some(http), tls, local: Some(local), peers: Some(peers) };
-        let served = Served::start_with(id, Some(controls), listeners).await;
+        let served = Served::start_with(id, Some(controls), history, listeners).await;
         Self { served, fake, revoked, key, id: id.to_owned(), directory }
     }
 

@@ -10,6 +10,7 @@ mod hosts;
 mod live;
 mod logins;
 mod page;
+mod past;
 mod peers;
 mod shutdown;
 mod sockets;

@@ -1,0 +1,116 @@
+//! Shows the past, from the [`Recording`] of this peer.
+//!
+//! ```text
+//!                                  ┌─ views ──── timestamp= on the routes of the map (`shown`)
+//!             ┌─ a few replays ────┤
+//!             │                    └─ streams ── /api/history/map
+//! Recording ──┼─ one replay for each playback ── timestamp= on a WebSocket
+//!             └─ queries ─────────────────────── /api/history, …/metrics, …/export
+//! ```
+//!
+//! A replay contains a whole cluster, and everybody who may see the map can ask for any moment. So there are only a few replays, and
+//! unused ones are dropped (`replays`). Clients take turns at the work with the recording, which runs on threads for blocking work
+//! (`turns`). The live views share no limit with this work.
+
+mod error;
+pub(crate) mod export;
+pub(crate) mod map;
+pub(crate) mod overview;
+mod playback;
+mod replays;
+pub(crate) mod stored_metrics;
+mod turns;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use history::recording::Recording;
+use topology::Timestamp;
+
+pub(crate) use error::PastError;
+pub(crate) use playback::play;
+pub(crate) use replays::ReplayLease;
+
+use crate::History;
+use crate::client::Client;
+use crate::error::{ApiError, quoted};
+use crate::fair_limit::FairLimit;
+use crate::metrics::HttpMetrics;
+use crate::time_parameter::optional_time;
+use export::Exports;
+use replays::Replays;
+use turns::Turns;
+
+/// The recording, and the limits on its use.
+pub(crate) struct Past {
+    recording: Arc<Recording>,
+    turns: Turns,
+    replays: Arc<Replays>,
+    playbacks: Arc<FairLimit>,
+    /// `None` if there is no directory for temporary files.
+    exports: Option<Exports>,
+}
+
+/// Maximum number of requests that work with the recording at the same time. This is half of the requests that may render, so requests
+/// for the present never wait for the past.
+const WORKERS_MAX: usize = 2;
+
+impl Past {
+    /// `None` if there is no recording.
+    pub(crate) fn new(history: &History, metrics: Arc<HttpMetrics>) -> Option<Self> {
+        let recording = history.recording.clone()?;
+        Some(Self {
+            turns: Turns::new(WORKERS_MAX),
+            replays: Replays::new(recording.clone(), metrics),
+            playbacks: FairLimit::new(playback::PLAYBACKS_MAX),
+            exports: history.export_dir.as_deref().map(Exports::new),
+            recording,
+        })
+    }
+
+    /// Waits for the turn of the client, and moves a replay to `at`.
+    pub(crate) async fn replay_at(&self, client: Client, at: Timestamp) -> Result<ReplayLease, PastError> {
+        let lease = self.replays.lease(self.turns.wait(client).await, at, None);
+        lease.run(move |replay| replay.go_to(at).map(drop)).await.map(|(lease, ())| lease)
+    }
+
+    /// Waits for the turn of the client, and runs a query.
+    async fn query<R: Send + 'static>(
+        &self,
+        client: Client,
+        query: impl FnOnce(&Recording) -> R + Send + 'static,
+    ) -> Result<R, PastError> {
+        let recording = self.recording.clone();
+        self.turns.run(client, move || query(&recording)).await
+    }
+
+    /// Frees the replays that nobody has used for some time.
+    pub(crate) fn sweep(&self) {
+        self.replays.sweep();
+    }
+}
+
+/// The parameters `from` and `to`.
+#[derive(Clone, Copy, Debug)]
+struct Period {
+    /// `None` stands for the start of the recording.
+    from: Option<Timestamp>,
+    /// At most the current time.
+    to: Timestamp,
+}
+
+impl Period {
+    fn parse(query: &BTreeMap<String, String>, now: Timestamp) -> Result<Self, ApiError> {
+        let (from, to) = (optional_time(query, "from", now)?, optional_time(query, "to", now)?);
+        if from.zip(to).is_some_and(|(from, to)| from > to) {
+            let value = quoted(query.get("from").map_or("", String::as_str));
+            return Err(ApiError::BadParameter { name: "from", value, expected: "it must not be later than `to`" });
+        }
+        Ok(Self { from, to: to.map_or(now, |to| to.min(now)) })
+    }
+
+    /// The start, which is at most `to`. `oldest` is the start of the recording.
+    fn start(self, oldest: Option<Timestamp>) -> Timestamp {
+        self.from.or(oldest).map_or(self.to, |from| from.min(self.to))
+    }
+}

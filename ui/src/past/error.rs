@@ -1,0 +1,54 @@
+//! Why the past cannot be shown.
+
+use axum::http::StatusCode;
+use history::database::DatabaseError;
+use tokio::task::JoinError;
+
+/// Why a request for the past failed.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum PastError {
+    #[error(
+        "no history is stored here; a peer stores it unless it runs with --history 0, and the hosted service stores none"
+    )]
+    NotStored,
+    #[error("cannot read the history: {0}")]
+    Unreadable(String),
+    #[error("{0} WebSockets play the past, which is the limit; close one or try again later")]
+    TooManyPlaybacks(usize),
+    #[error("this server has no directory for exports; if it shows a file, copy that file")]
+    NoExportDirectory,
+    #[error("another export is in progress; try again later")]
+    ExportInProgress,
+    #[error(
+        "an export needs {needed_mib} MiB of free space in the state directory; free some, or export from another peer"
+    )]
+    NoSpace { needed_mib: u64 },
+    #[error("nothing is recorded in this period; /api/history says which times are")]
+    EmptyPeriod,
+    #[error("cannot export the history: {0}")]
+    ExportFailed(String),
+}
+
+impl PastError {
+    pub(crate) fn status(&self) -> StatusCode {
+        match self {
+            Self::NotStored | Self::NoExportDirectory => StatusCode::CONFLICT,
+            Self::EmptyPeriod => StatusCode::NOT_FOUND,
+            Self::TooManyPlaybacks(_) | Self::ExportInProgress => StatusCode::SERVICE_UNAVAILABLE,
+            Self::NoSpace { .. } => StatusCode::INSUFFICIENT_STORAGE,
+            Self::Unreadable(_) | Self::ExportFailed(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        }
+    }
+}
+
+impl From<DatabaseError> for PastError {
+    fn from(error: DatabaseError) -> Self {
+        Self::Unreadable(error.to_string())
+    }
+}
+
+impl From<JoinError> for PastError {
+    fn from(error: JoinError) -> Self {
+        Self::Unreadable(error.to_string())
+    }
+}

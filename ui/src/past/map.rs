@@ -1,0 +1,172 @@
+//! `GET /api/history/map`: one message in the format of `/api/live` that leads to a past moment. A client that names its last position
+//! gets only the difference, whether it goes forward or back.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use axum::extract::State;
+use history::recording::{Direction, Moment, Recording};
+use serde::Serialize;
+use topology::{HostId, Timestamp, ViewKind, ViewOptions};
+
+use super::PastError;
+use super::replays::ViewedReplay;
+use crate::api::{Params, kind_in_query, refuse_search};
+use crate::client::Client;
+use crate::error::{ApiError, quoted};
+use crate::live::{NumberedMessages, StatePosition, ViewMessages as _};
+use crate::metrics::MessageTrigger;
+use crate::server_state::ServerState;
+use crate::shared_json::SharedJson;
+use crate::shown::PastTime;
+
+/// Maximum number of streams of one replay. A client whose stream was dropped gets the whole view.
+const STREAMS_MAX: usize = 4;
+
+/// Maximum number of changes that one `move` examines. If none of them alters the view, the answer shows the last one.
+const CHANGES_PER_MOVE_MAX: usize = 32;
+
+/// The streams of one replay, the least recently used first.
+#[derive(Default)]
+pub(super) struct MapStreams(VecDeque<MapStream>);
+
+/// The view of one client.
+struct MapStream {
+    view: (ViewKind, ViewOptions),
+    messages: NumberedMessages,
+}
+
+#[derive(Clone, Copy)]
+struct MapRequest {
+    view: (ViewKind, ViewOptions),
+    at: Timestamp,
+    direction: Option<Direction>,
+    since: Option<StatePosition>,
+    now: Timestamp,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct MapAnswer<'a, M> {
+    #[serde(flatten)]
+    message: M,
+    timestamp: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    at_end: bool,
+    recorded: bool,
+    unknown_hosts: Vec<UnknownHost<'a>>,
+}
+
+#[derive(Serialize)]
+struct UnknownHost<'a> {
+    id: &'a HostId,
+    name: &'a str,
+}
+
+/// `GET /api/history/map`.
+pub(crate) async fn serve(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    time: PastTime,
+    Params(query): Params,
+) -> Result<SharedJson, ApiError> {
+    let past = server.past()?;
+    let request = MapRequest::parse(query, time, server.clock.now())?;
+    let lease = past.replays.lease(past.turns.wait(client).await, request.at, request.since);
+    let recording = past.recording.clone();
+    let (_, answer) = lease.run(move |replay| request.answer(&recording, replay)).await?;
+    Ok(answer)
+}
+
+impl MapRequest {
+    fn parse(mut query: BTreeMap<String, String>, time: PastTime, now: Timestamp) -> Result<Self, ApiError> {
+        let kind = kind_in_query(&mut query)?;
+        refuse_search(kind, &query)?;
+        let direction = match query.get("move").map(String::as_str) {
+            None => None,
+            Some("earlier") => Some(Direction::Earlier),
+            Some("later") => Some(Direction::Later),
+            Some(other) => {
+                let expected = "it is `earlier` or `later`";
+                return Err(ApiError::BadParameter { name: "move", value: quoted(other), expected });
+            }
+        };
+        let since = query.get("since").and_then(|position| position.parse().ok());
+        Ok(Self {
+            view: (kind, ViewOptions::from_query(kind, &query)),
+            at: time.0.unwrap_or(now),
+            direction,
+            since,
+            now,
+        })
+    }
+
+    fn answer(self, recording: &Recording, replay: &mut ViewedReplay) -> Result<SharedJson, PastError> {
+        let mut stream = replay.streams.take(self.view, self.since);
+        let change = match self.direction {
+            Some(direction) => self.nearest_change(direction, recording, replay, &mut stream)?,
+            None => None,
+        };
+        let at = change.unwrap_or(self.at);
+        let Moment { cluster, is_recorded, unknown, .. } = replay.go_to(at)?;
+        stream.messages.update(&cluster, MessageTrigger::MetricsInterval);
+        let answer = SharedJson::new(&MapAnswer {
+            message: stream.messages.document_since(self.since, at),
+            timestamp: at.to_string(),
+            at_end: self.direction.is_some() && change.is_none(),
+            recorded: is_recorded,
+            unknown_hosts: unknown.iter().map(|host| UnknownHost { id: &host.id, name: &host.name }).collect(),
+        });
+        replay.streams.put(stream);
+        Ok(answer)
+    }
+
+    /// The nearest moment at which the view changed. The recording does not know the options of the view, so this function looks at the
+    /// view before and after each change.
+    fn nearest_change(
+        self,
+        direction: Direction,
+        recording: &Recording,
+        replay: &mut ViewedReplay,
+        stream: &mut MapStream,
+    ) -> Result<Option<Timestamp>, PastError> {
+        let next_from = |at| recording.nearest_change(at, direction, self.view.0);
+        let mut differs_at =
+            |at| replay.go_to(at).map(|moment| stream.messages.update(&moment.cluster, MessageTrigger::Structure));
+        let mut passed = self.at;
+        for _ in 0..CHANGES_PER_MOVE_MAX {
+            let Some(change) = next_from(passed)?.filter(|change| *change <= self.now) else { return Ok(None) };
+            let before = match direction {
+                Direction::Later => passed,
+                Direction::Earlier => next_from(change)?.unwrap_or_default(),
+            };
+            differs_at(before)?;
+            if differs_at(change)? {
+                return Ok(Some(change));
+            }
+            passed = change;
+        }
+        Ok(Some(passed))
+    }
+}
+
+impl MapStreams {
+    /// Whether `position` is a state of one of these streams.
+    pub(super) fn contains(&self, position: StatePosition) -> bool {
+        self.0.iter().any(|stream| stream.messages.has(position))
+    }
+
+    /// Removes and returns the stream that a client continues. Returns a new one if it is not here, or shows another view.
+    fn take(&mut self, view: (ViewKind, ViewOptions), since: Option<StatePosition>) -> MapStream {
+        let index = since.and_then(|since| self.0.iter().position(|stream| stream.messages.has(since)));
+        let continued = index.and_then(|index| self.0.remove(index)).filter(|stream| stream.view == view);
+        continued.unwrap_or_else(|| MapStream { view, messages: NumberedMessages::new(view.0, view.1) })
+    }
+
+    fn put(&mut self, stream: MapStream) {
+        if self.0.len() == STREAMS_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(stream);
+    }
+}

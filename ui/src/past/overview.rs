@@ -1,0 +1,84 @@
+//! `GET /api/history`: which times are recorded, how much changed when, and the state of both files.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::State;
+use history::recording::Recording;
+use history::relations::Relations;
+use serde_json::{Value, json};
+use topology::Timestamp;
+
+use super::Period;
+use crate::api::Params;
+use crate::client::Client;
+use crate::error::{ApiError, quoted};
+use crate::server_state::ServerState;
+
+/// The recording counts changes by the minute.
+const DEFAULT_STEP: Duration = Duration::from_secs(60);
+
+/// Maximum length of a step that a client can ask for: a year.
+const STEP_SECS_MAX: u64 = 365 * 24 * 3600;
+
+/// `GET /api/history`.
+pub(crate) async fn serve(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Json<Value>, ApiError> {
+    let (past, now) = (server.past()?, server.clock.now());
+    let period = Period::parse(&query, now)?;
+    let step = query.get("step").map_or(Ok(DEFAULT_STEP), |text| parse_step(text))?;
+    let relations = server.history.relations.clone();
+    let overview = move |recording: &Recording| overview(recording, relations.as_deref(), period, step, now);
+    Ok(Json(past.query(client, overview).await?))
+}
+
+fn parse_step(text: &str) -> Result<Duration, ApiError> {
+    text.parse().ok().filter(|seconds| *seconds <= STEP_SECS_MAX).map(Duration::from_secs).ok_or_else(|| {
+        ApiError::BadParameter {
+            name: "step",
+            value: quoted(text),
+            expected: "it is a whole number of seconds, at most a year",
+        }
+    })
+}
+
+/// If the file cannot be read, the answer has no activity and names the problem.
+fn overview(
+    recording: &Recording,
+    relations: Option<&Relations>,
+    period: Period,
+    step: Duration,
+    now: Timestamp,
+) -> Value {
+    let text = |time: Option<Timestamp>| time.map(|time| time.to_string());
+    let status = recording.status();
+    let from = period.start(status.from);
+    let (first_step, step, changes, gaps, failure) = match recording.activity(from, period.to, step) {
+        Ok(activity) => (activity.from, activity.step, activity.changes, activity.gaps, None),
+        Err(error) => (from, step, Vec::new(), Vec::new(), Some(error.to_string())),
+    };
+    let gaps = gaps.iter().map(|(from, to)| json!({ "from": from.to_string(), "to": to.to_string() }));
+    let relations = relations.map(Relations::status).map(|status| {
+        json!({
+            "knownSince": text(status.known_since),
+            "bytes": status.bytes,
+            "bytesMax": status.bytes_max,
+            "problem": status.problem,
+        })
+    });
+    json!({
+        "from": text(status.from),
+        "to": text(status.to),
+        "now": now.to_string(),
+        "bytes": status.bytes,
+        "bytesMax": status.bytes_max,
+        "problem": status.problem.or(failure),
+        "relations": relations,
+        "activity": { "from": first_step.to_string(), "stepSeconds": step.as_secs(), "changes": changes },
+        "gaps": gaps.collect::<Vec<_>>(),
+    })
+}

@@ -1,0 +1,68 @@
+//! Plays the recording in real time, for a WebSocket with `timestamp`. A playback publishes clusters as the hub does, so an ordinary live
+//! view can follow it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use history::recording::Replay;
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::sync::DropGuard;
+use topology::{Cluster, Timestamp};
+use tracing::debug;
+
+use super::{Past, PastError};
+use crate::client::Client;
+use crate::clock::ViewClock;
+use crate::live::LiveViews;
+use crate::server_state::ServerState;
+
+/// Maximum number of playbacks. Each has a replay of its own, which needs about as much memory as the live cluster.
+pub(super) const PLAYBACKS_MAX: usize = 4;
+
+/// Time between two steps of a playback. This is the default interval of the WebSocket in Weave Scope.
+const STEP: Duration = Duration::from_secs(1);
+
+/// Starts a playback at `from`. Returns its views, and a guard that ends it. The views also end if the recording cannot be read, or if
+/// another client needs the place.
+pub(crate) async fn play(
+    server: &Arc<ServerState>,
+    client: Client,
+    from: Timestamp,
+) -> Result<(Arc<LiveViews>, DropGuard), PastError> {
+    let past = server.past()?.clone();
+    let stop = server.stop.child_token();
+    let place = past.playbacks.take_until(client, stop.clone()).ok_or(PastError::TooManyPlaybacks(PLAYBACKS_MAX))?;
+    let (replay, first) = step(&past, client, Replay::new(past.recording.clone()), from).await?;
+    let (clusters, reader) = watch::channel(first);
+    let clock = server.clock.playing_from(from);
+    let playing = stop.clone().run_until_cancelled_owned(async move {
+        let _place = place;
+        let Err(error) = publish(&past, client, replay, clock, &clusters).await;
+        debug!(%error, "a playback has ended");
+    });
+    server.tasks.spawn(playing);
+    let views = LiveViews::new(reader, clock, server.tasks.clone(), server.metrics.clone(), 1);
+    Ok((Arc::new(views), stop.drop_guard()))
+}
+
+/// Publishes the cluster at the time of `clock`, until this fails.
+async fn publish(
+    past: &Past,
+    client: Client,
+    mut replay: Replay,
+    clock: ViewClock,
+    clusters: &watch::Sender<Cluster>,
+) -> Result<std::convert::Infallible, PastError> {
+    loop {
+        sleep(STEP).await;
+        let cluster;
+        (replay, cluster) = step(past, client, replay, clock.now()).await?;
+        clusters.send_replace(cluster);
+    }
+}
+
+async fn step(past: &Past, client: Client, mut replay: Replay, at: Timestamp) -> Result<(Replay, Cluster), PastError> {
+    let moved = past.turns.run(client, move || replay.go_to(at).map(|moment| (replay, moment.cluster)));
+    Ok(moved.await??)
+}

@@ -1,0 +1,226 @@
+//! The stored metrics of a node, for charts that reach back further than the gauges.
+//!
+//! Only the host of a node stores all of its metrics, so this peer asks that host. If the host does not answer, this peer uses its own
+//! recording, which has the summaries of all hosts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Json;
+use axum::body::to_bytes;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use history::recording::{Measured, Recording};
+use history::rfc3339;
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+use topology::clock_offset::ClockOffset;
+use topology::{Cluster, ContainerId, HostId, HostLiveness, NodeId, NodeSubject, Timestamp, condition};
+
+use super::{PastError, Period};
+use crate::api::{Params, kind, path_parameters};
+use crate::client::Client;
+use crate::error::{ApiError, quoted};
+use crate::peer_connection::PeerConnection;
+use crate::server_state::ServerState;
+use crate::shown::{PastTime, Shown};
+use crate::time_parameter::optional_time;
+
+/// Time for which a chart waits for another host.
+const FETCH_DEADLINE: Duration = Duration::from_secs(3);
+
+/// Maximum size of the answer of another host. A series of 500 samples has about 30 KB.
+const ANSWER_BYTES_MAX: usize = 512 * 1024;
+
+/// The answer of both routes.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredMetrics {
+    #[serde(with = "rfc3339")]
+    from: Timestamp,
+    #[serde(with = "rfc3339")]
+    to: Timestamp,
+    metrics: Vec<Series>,
+    /// Why metrics can be missing.
+    #[serde(skip_deserializing)]
+    problem: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Series {
+    id: String,
+    samples: Vec<Sample>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Sample {
+    #[serde(with = "rfc3339")]
+    date: Timestamp,
+    value: f64,
+}
+
+/// The samples that a request wants from a host.
+#[derive(Clone)]
+struct Selection {
+    measured: Measured,
+    period: Period,
+    /// When the container or process was created. Earlier samples of a pid belong to another process.
+    created: Option<Timestamp>,
+}
+
+/// `GET /api/history/metrics/{t}/{id}`.
+pub(crate) async fn of_node(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    time: PastTime,
+    path: Result<Path<(String, String)>, PathRejection>,
+    Params(query): Params,
+) -> Result<Json<StoredMetrics>, ApiError> {
+    let (topology, id) = path_parameters(path)?;
+    let (kind, own) = (kind(&topology)?, server.past()?.recording.own());
+    let period = Period::parse(&query, server.clock.now())?;
+    let node = NodeId::parse(kind, &id).ok_or_else(|| ApiError::NoNode { kind, id: quoted(&id) })?;
+    let (host, measured) = match &node {
+        NodeId::Host(host) => (host, Measured::Host),
+        NodeId::Process(host, pid) => (host, Measured::Process(*pid)),
+        NodeId::Container(id) => (own, Measured::Container(id.clone())),
+        // Groups and pseudo nodes have no metrics.
+        _ => {
+            return Ok(Json(StoredMetrics {
+                from: period.start(None),
+                to: period.to,
+                metrics: Vec::new(),
+                problem: None,
+            }));
+        }
+    };
+    let found = find_at(&server, client, &node, time.0.unwrap_or(period.to)).await?;
+    let (host, created) = found.unwrap_or_else(|| (host.clone(), None));
+    let selection = Selection { measured, period, created };
+    let mut problem = None;
+    if host != *own && !server.history.is_file {
+        match fetch(&server, &host, &selection).await {
+            Ok(metrics) => return Ok(Json(metrics)),
+            Err(reason) => problem = Some(format!("only this peer's record of the host is shown: {reason}")),
+        }
+    }
+    Ok(Json(StoredMetrics { problem, ..read(&server, client, host, selection).await? }))
+}
+
+/// `GET /api/hosts/{host}/history/metrics`.
+pub(crate) async fn of_this_host(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Json<StoredMetrics>, ApiError> {
+    let own = server.past()?.recording.own().clone();
+    let selection = Selection::parse(&query, server.clock.now())?;
+    Ok(Json(read(&server, client, own, selection).await?))
+}
+
+impl Selection {
+    fn parse(query: &BTreeMap<String, String>, now: Timestamp) -> Result<Self, ApiError> {
+        let bad = |name, text: &str, expected| ApiError::BadParameter { name, value: quoted(text), expected };
+        let measured = match (query.get("container"), query.get("pid")) {
+            (Some(id), _) => {
+                Measured::Container(ContainerId::new(id).map_err(|_| bad("container", id, "it is a full ID"))?)
+            }
+            (None, Some(pid)) => Measured::Process(pid.parse().map_err(|_| bad("pid", pid, "it is a number"))?),
+            (None, None) => Measured::Host,
+        };
+        Ok(Self { measured, period: Period::parse(query, now)?, created: optional_time(query, "created", now)? })
+    }
+
+    /// The query that [`Self::parse`] reads, with times by the clock of another host.
+    fn query(&self, clock: ClockOffset) -> String {
+        let theirs = |ours: Timestamp| ClockOffset::between(clock.ours(ours), ours).ours(ours);
+        let Period { from, to } = self.period;
+        let times = [("from", from.map(|from| from.min(to))), ("to", Some(to)), ("created", self.created)];
+        let times = times.into_iter().filter_map(|(name, time)| Some(format!("{name}={}", theirs(time?))));
+        let part = match &self.measured {
+            Measured::Host => None,
+            Measured::Container(id) => Some(format!("container={id}")),
+            Measured::Process(pid) => Some(format!("pid={pid}")),
+        };
+        times.chain(part).collect::<Vec<_>>().join("&")
+    }
+}
+
+/// The host of a node, and when the node was created if it is a container or a process.
+type Found = Option<(HostId, Option<Timestamp>)>;
+
+/// Finds a node that existed at `at`. Usually it still exists, and then no replay is needed.
+async fn find_at(server: &Arc<ServerState>, client: Client, node: &NodeId, at: Timestamp) -> Result<Found, ApiError> {
+    match find(&server.views.cluster(), node) {
+        Some((host, created)) if created <= Some(at) => Ok(Some((host, created))),
+        present => Ok(find(&Shown::at(server, client, PastTime(Some(at))).await?.cluster(), node).or(present)),
+    }
+}
+
+fn find(cluster: &Cluster, node: &NodeId) -> Found {
+    let subject = match node {
+        NodeId::Host(host) => return Some((host.clone(), None)),
+        NodeId::Process(peer, pid) => {
+            let graph = &cluster.host(peer)?.graph;
+            let (host, process) = (graph.host.clone(), graph.process(*pid)?.clone());
+            NodeSubject::Process { peer: peer.clone(), host, process, container: None }
+        }
+        NodeId::Container(id) => {
+            let hosts =
+                cluster.hosts().filter_map(|(peer, entry)| Some((peer, entry, entry.graph.containers.get(id)?)));
+            let (peer, entry, container) = hosts.min_by_key(|(_, entry, _)| entry.life != HostLiveness::Live)?;
+            NodeSubject::Container { peer: peer.clone(), host: entry.graph.host.clone(), container: container.clone() }
+        }
+        _ => return None,
+    };
+    Some((subject.peer()?.clone(), condition::created_at(&subject, cluster)))
+}
+
+/// Reads the recording of this peer.
+async fn read(
+    server: &ServerState,
+    client: Client,
+    host: HostId,
+    selection: Selection,
+) -> Result<StoredMetrics, PastError> {
+    let Selection { measured, period, created } = selection;
+    let query = move |recording: &Recording| {
+        let to = period.to;
+        let from = period.start(recording.status().from).max(created.unwrap_or_default()).min(to);
+        let metrics = recording.metrics(&host, &measured, from, to)?.into_iter().map(|series| Series {
+            id: series.id.to_owned(),
+            samples: series.samples.into_iter().map(|(date, value)| Sample { date, value }).collect(),
+        });
+        Ok(StoredMetrics { from, to, metrics: metrics.collect(), problem: None })
+    };
+    server.past()?.query(client, query).await?
+}
+
+/// Asks another host, and converts the times of its answer. The error is a text for people.
+async fn fetch(server: &ServerState, host: &HostId, selection: &Selection) -> Result<StoredMetrics, String> {
+    let clock = match server.views.cluster().host(host) {
+        Some(entry) if !matches!(entry.life, HostLiveness::Gone { .. }) => entry.clock,
+        _ => return Err("the host is gone".to_owned()),
+    };
+    let path = format!("/api/hosts/{host}/history/metrics?{}", selection.query(clock));
+    let asked = timeout(FETCH_DEADLINE, ask(server, host, path)).await;
+    let mut answer = asked.map_err(|_| format!("the host did not answer within {} s", FETCH_DEADLINE.as_secs()))??;
+    for sample in answer.metrics.iter_mut().flat_map(|series| &mut series.samples) {
+        sample.date = clock.ours(sample.date);
+    }
+    let to = selection.period.to;
+    Ok(StoredMetrics { from: clock.ours(answer.from).min(to), to, ..answer })
+}
+
+async fn ask(server: &ServerState, host: &HostId, path: String) -> Result<StoredMetrics, String> {
+    let mut peer = PeerConnection::open(server, host).await.map_err(|error| error.to_string())?;
+    let answer = peer.get(&path).await.map_err(|error| error.to_string())?;
+    match answer.status() {
+        status if status.is_success() => {}
+        status if status == PastError::NotStored.status() => return Err("the host runs with --history 0".to_owned()),
+        status => return Err(format!("the host answered with the status {status}")),
+    }
+    let body = to_bytes(answer.into_body(), ANSWER_BYTES_MAX).await.ok();
+    body.and_then(|body| serde_json::from_slice(&body).ok())
+        .ok_or_else(|| "the host sent a malformed answer".to_owned())
+}

@@ -1,0 +1,97 @@
+//! `/api/history/map`.
+
+use std::collections::BTreeMap;
+
+use super::*;
+
+/// A client that applies the messages, as the page does.
+#[derive(Default)]
+struct Page {
+    position: String,
+    nodes: BTreeMap<u64, Value>,
+}
+
+impl Page {
+    /// Requests a map and applies the message. Returns the message.
+    async fn go(&mut self, served: &Served, time: Timestamp, more: &str) -> Value {
+        let message =
+            served.get(&format!("/api/history/map?timestamp={time}&since={}{more}", self.position)).await.json();
+        self.position = message["position"].as_str().unwrap_or_else(|| panic!("{message}")).to_owned();
+        let list = |name: &str| message[name].as_array().cloned().unwrap_or_default();
+        self.nodes.retain(|key, _| message["reset"] != true && !list("removed").contains(&json!(key)));
+        self.nodes.extend(list("nodes").into_iter().map(|node| (node["key"].as_u64().expect("a key"), node)));
+        message
+    }
+
+    fn containers(&self) -> String {
+        containers(self.nodes.values())
+    }
+}
+
+#[tokio::test]
+async fn a_client_gets_only_the_difference_in_both_directions() {
+    let (served, _stores) = recorded().await;
+    let mut page = Page::default();
+    let first = page.go(&served, at(5), "").await;
+    assert_eq!(
+        (&first["reset"], &first["recorded"], &first["time"]),
+        (&json!(true), &json!(true), &first["timestamp"])
+    );
+    assert_eq!(page.containers(), "client web");
+    for (second, sent, want) in
+        [(45, "queue", "client queue web"), (15, "cache", "cache client web"), (5, "", "client web")]
+    {
+        let message = page.go(&served, at(second), "").await;
+        assert_eq!((&message["reset"], &message["timestamp"]), (&Value::Null, &json!(at(second).to_string())));
+        assert_eq!(containers(message["nodes"].as_array().into_iter().flatten()), sent);
+        assert_eq!(page.containers(), want);
+    }
+    let other_options = page.go(&served, at(5), "&stopped=both").await;
+    assert_eq!((&other_options["reset"], page.containers().as_str()), (&json!(true), "client old web"));
+}
+
+#[tokio::test]
+async fn a_page_can_follow_two_moments() {
+    let (served, _stores) = recorded().await;
+    let (mut one, mut other) = (Page::default(), Page::default());
+    one.go(&served, at(5), "").await;
+    other.go(&served, at(6), "").await;
+    assert_eq!(one.go(&served, at(15), "").await["reset"], Value::Null);
+    assert_eq!(other.go(&served, at(45), "").await["reset"], Value::Null);
+    assert_eq!([one.containers(), other.containers()], ["cache client web", "client queue web"]);
+}
+
+#[tokio::test]
+async fn a_move_skips_changes_that_the_options_hide() {
+    let (served, _stores) = recorded().await;
+    let (mut page, mut time) = (Page::default(), at(5));
+    // The change at 20 s removes a stopped container.
+    let moves = [
+        ("later", 10, false, "cache client web"),
+        ("later", 30, false, "client web"),
+        ("later", 40, false, "client queue web"),
+        ("later", 40, true, "client queue web"),
+        ("earlier", 30, false, "client web"),
+        ("earlier", 10, false, "cache client web"),
+    ];
+    for (direction, second, is_at_end, want) in moves {
+        let message = page.go(&served, time, &format!("&move={direction}")).await;
+        time = message["timestamp"].as_str().and_then(|time| time.parse().ok()).expect("a time");
+        assert_eq!((time, message["atEnd"] == true, page.containers().as_str()), (at(second), is_at_end, want));
+    }
+    let message = page.go(&served, time, "&move=later&stopped=both").await;
+    assert_eq!(message["timestamp"], at(20).to_string());
+    assert_eq!(served.get("/api/history/map?move=up").await.status, StatusCode::BAD_REQUEST);
+}
+
+#[tokio::test]
+async fn before_the_recording_a_host_is_unknown() {
+    let (served, _stores) = recorded().await;
+    let mut page = Page::default();
+    let message = page.go(&served, Timestamp(at(0).0 - 60_000), "&topology=hosts").await;
+    assert_eq!(
+        (&message["recorded"], &message["unknownHosts"]),
+        (&json!(false), &json!([{ "id": "peer-a", "name": "a" }]))
+    );
+    assert!(page.nodes.values().any(|node| node["label"] == "a"), "{message}");
+}
