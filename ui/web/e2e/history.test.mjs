@@ -105,13 +105,17 @@ test("arrow keys go from change to change, and no node moves, even after a momen
 });
 
 test("details, search, table and counts are those of the moment, and the past has no controls", async () => {
+  await page.goto(`${url}#token=${mock.controls.createToken("logs")}`);
+  await page.getByRole("button", { name: "logs", exact: true }).waitFor();
   await openLive("#/containers?columns=docker_container_uptime");
   await select("web");
   const controls = ui.details("web").getByRole("button", { name: "Logs", exact: true });
-  await controls.waitFor();
+  await controls.click();
+  const logs = page.getByRole("region", { name: "Logs: web", exact: true });
+  await logs.waitFor();
   await ui.type(iso(times.killed + 2 * MINUTE_MS));
   await ui.details("web").getByText("As it was at").waitFor();
-  assert.equal(await controls.count(), 0);
+  assert.deepEqual([await controls.count(), await logs.isVisible()], [0, false]);
   await ui.node("backup").getByText("no data for 2 min").waitFor({ state: "attached" });
 
   await select("mailer");
@@ -133,6 +137,8 @@ test("details, search, table and counts are those of the moment, and the past ha
     `${url}#/containers?time=${iso(times.start)}&edge=containers~${["api", "redis"].map((label) => history.states[0].containers.find((node) => node.label === label).id).join("~")}`,
   );
   await ui.details("api → redis").getByText("both ends report").waitFor();
+  await ui.button("Back to live").click();
+  await logs.waitFor();
   ignoreErrors("status of 404");
 });
 

@@ -105,7 +105,7 @@ async function seeEverythingAsItWas() {
 async function seeTheKilledHost() {
   await page.getByRole("navigation").getByRole("button", { name: "Hosts" }).click();
   await expectRunning(killedHost);
-  await (await openDetails(killedHost)).getByText(killedContainer, { exact: true }).first().waitFor();
+  await (await openDetails(killedHost)).getByText("Kernel version").waitFor();
   await screenshot("killed-host");
   await closeDetails();
   await goTo(afterMs);

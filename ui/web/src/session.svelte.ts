@@ -511,7 +511,10 @@ export class Session {
       isEdge ? edgeUrl(document.baseURI, card, options) : detailUrl(document.baseURI, card, options),
       signal,
     );
-    if (answer.type !== "ok" && answer.type !== "missing") return;
+    if (answer.type !== "ok" && answer.type !== "missing") {
+      if (moment !== "" && !signal.aborted) this.dispatch({ type: "detailOutdated", card });
+      return;
+    }
     const body = answer.type === "ok" ? answer.body : null;
     const action: Action = isEdge
       ? { type: "edge", card, edge: (await import("./model/edge-details")).parseEdge(body) }

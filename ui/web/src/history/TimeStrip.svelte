@@ -26,6 +26,7 @@
   const [past, timeline] = untrack(() => [new Past(session), new Timeline(session)] as const);
   const reservations = new Reservations();
 
+  let toggle = $state<HTMLElement>();
   let touched = $state<Marker>("at");
   /** The marker that keys, buttons and typed times move. */
   const active = $derived(past.markers.compare === "" ? "at" : touched);
@@ -77,6 +78,12 @@
     return key === "ArrowRight" ? () => void step("later", repeat) : undefined;
   }
 
+  /** The button for this disappears, so the focus moves to another one. */
+  function backToLive(): void {
+    past.jump(LIVE);
+    toggle?.focus();
+  }
+
   async function step(direction: Direction, continues: boolean): Promise<void> {
     if (session.isPast) return past.step({ marker: active, direction, continues });
     if (direction === "later" || continues) return;
@@ -121,11 +128,8 @@
     </p>
     <span class="end" role="status">{past.end ? historyStrings.ends[past.end] : ""}</span>
     {#if session.isPast && fileEnd === ""}
-      <button
-        type="button"
-        class="button back"
-        title={historyStrings.backToLiveHint}
-        onclick={() => past.jump(LIVE)}><span class="state-dot"></span>{historyStrings.backToLive}</button
+      <button type="button" class="button back" title={historyStrings.backToLiveHint} onclick={backToLive}
+        ><span class="state-dot"></span>{historyStrings.backToLive}</button
       >
     {/if}
     {#if isOpen}
@@ -156,6 +160,7 @@
     <button
       type="button"
       class="toggle"
+      bind:this={toggle}
       aria-expanded={isOpen}
       title={historyStrings.historyHint}
       onclick={() => (timeline.isOpen = !isOpen)}

@@ -8,7 +8,7 @@ export interface Overview {
   reach: Span;
   bytes: number;
   bytesMax: number;
-  /** Why the peer cannot write its history. Empty if it can. */
+  /** Why the peer cannot write one of the files of its history. Empty if it can. */
   problem: string;
   activity: { fromMs: number; stepMs: number; changes: number[] };
   /** The periods in which the peer did not record. */
@@ -25,7 +25,7 @@ export function parseOverview(raw: unknown, isFile: boolean): Overview | null {
     reach: { fromMs: Math.min(toMs, timestamp(f["from"]) ?? toMs), toMs },
     bytes: wholeNumber(f["bytes"]),
     bytesMax: wholeNumber(f["bytesMax"]),
-    problem: shownText(f["problem"]),
+    problem: shownText(f["problem"] ?? fields(f["relations"])?.["problem"]),
     activity: {
       fromMs: timestamp(activity["from"]) ?? 0,
       stepMs: Math.max(MINUTE_MS, number(activity["stepSeconds"]) * 1000),

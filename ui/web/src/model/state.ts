@@ -77,6 +77,8 @@ export type Action =
   | { type: "linkUp" }
   | { type: "linkLost"; retryAtMs: number }
   | { type: "diff"; topologyId: string; diff: Diff }
+  /** The details on the page are those of another moment, and the peer has not sent the right ones. */
+  | { type: "detailOutdated"; card: Card }
   | { type: "detail"; card: NodeCard; node: NodeDetail | null }
   | { type: "edge"; card: EdgeCard; edge: EdgeDetail | null };
 
@@ -131,6 +133,8 @@ export function reduce(state: State, action: Action): State {
       return { ...state, link: { status: "lost", retryAtMs: action.retryAtMs } };
     case "diff":
       return action.topologyId === state.view.topologyId ? applyDiff(state, action.diff) : state;
+    case "detailOutdated":
+      return { ...state, detail: { status: "loading", card: action.card } };
     case "detail":
       return { ...state, detail: nextDetail(state, action.card, action.node) };
     case "edge":
