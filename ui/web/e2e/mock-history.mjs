@@ -50,7 +50,7 @@ export class MockHistory {
   /** The fields that a history adds to `GET api`. */
   about() {
     const file = this.fileEndMs && { from: iso(this.states[0].atMs), to: iso(this.fileEndMs) };
-    return { capabilities: { historic_reports: true }, ...(file && { file }) };
+    return file ? { file } : {};
   }
 
   /** `undefined` if this time is not recorded. */

@@ -7,6 +7,7 @@ import { createServer } from "node:http";
 import { extname, join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 import { WebSocketServer } from "ws";
+import { MockChanges, SHOP } from "./mock-changes.mjs";
 import { MockControls, selectProtocol } from "./mock-controls.mjs";
 import { recordIncident } from "./mock-history.mjs";
 import { LiveClient } from "./mock-live.mjs";
@@ -42,6 +43,7 @@ export class MockPeer {
     /** Whether this peer sends the map as server-sent events to clients without WebSockets. */
     this.servesEvents = true;
     this.clients = new Set();
+    this.changes = new MockChanges(this);
     this.controls = new MockControls(this);
   }
 
@@ -212,13 +214,14 @@ export class MockPeer {
     const path = url.pathname.slice(this.prefix.length);
     if (await this.controls.answer(request, response, url, path)) return undefined;
     if (await this.history?.answer(request, response, url, path)) return undefined;
+    if (this.changes.answer(response, url, path)) return undefined;
     if (path === "api")
       return json(response, {
         id: "12D3Koo",
         version: "0.1.0",
         hostname: "tokyo",
         plugins: [],
-        capabilities: {},
+        capabilities: { changes: this.changes.isOn, historic_reports: this.history !== undefined },
         time: new Date(this.now()).toISOString(),
         peers: this.peerCounts(),
         openMesh: this.mesh.open,
@@ -502,6 +505,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     Number(process.argv[process.argv.indexOf(flag) + 1] || fallback) || fallback;
   const has = (flag) => process.argv.includes(flag);
   const mock = new MockPeer({ nodes: has("--nodes") ? value("--nodes", 40) : 40 });
+  if (has("--changes")) mock.changes.fill(mock.nodes.size > 4 ? SHOP : undefined);
   if (has("--cut")) mock.partition();
   if (has("--history")) recordIncident(mock);
   console.log(`mock peer at ${await mock.listen(has("--port") ? value("--port", 4040) : 4040)}`);

@@ -2,6 +2,7 @@
   import { onMount, untrack } from "svelte";
   import { Account } from "./account.svelte";
   import { Panes } from "./control/panes.svelte";
+  import type { Panel } from "./model/url";
   import { strings } from "./strings";
   import type { MapView } from "./scene/map";
   import { Session } from "./session.svelte";
@@ -35,6 +36,7 @@
 
   const { isHosted } = $derived(account);
   const isTable = $derived(session.state.view.table.isOpen);
+  const panel = $derived(session.state.view.panel);
   /** The map, if the user can see it. */
   const shownMap = $derived(isTable ? undefined : map);
 
@@ -42,7 +44,7 @@
 
   /** The panels, the table and the countdown show seconds. The map alone needs fewer ticks, which saves CPU time. */
   const tickMs = $derived(
-    session.card || session.peersOpen || isTable || session.state.link.status === "lost" ? 1000 : 5000,
+    session.card || panel !== "" || isTable || session.state.link.status === "lost" ? 1000 : 5000,
   );
   $effect(() => {
     nowMs = Date.now();
@@ -99,7 +101,8 @@
     f: () => shownMap?.viewpoint.fit(),
     t: () => shownMap?.tidy(),
     l: () => session.nextLineMode(),
-    p: () => (session.peersOpen ? closePeers() : session.setPeersOpen(true)),
+    p: () => togglePanel("peers"),
+    c: () => session.hasChanges && togglePanel("changes"),
     v: () => session.setTableOpen(!isTable),
     "+": () => shownMap?.viewpoint.zoomBy(1),
     "=": () => shownMap?.viewpoint.zoomBy(1),
@@ -108,20 +111,24 @@
   };
 
   /**
-   * Closes the peers panel if it has the focus. Otherwise does the first possible of these steps: closes the visible
-   * details, closes the peers panel, clears the search.
+   * Closes the panel below the map if it has the focus. Otherwise does the first possible of these steps: closes the visible
+   * details, closes this panel, clears the search.
    */
   function escape(): void {
-    if (session.peersOpen && (hasFocus("peers") || !session.card)) closePeers();
+    if (panel !== "" && (hasFocus(panel) || !session.card)) closePanel();
     else if (session.card) session.closeTop();
     else session.setQuery("");
   }
 
-  /** Closes the peers panel. If the focus was in the panel, it moves to the button that opens the panel. */
-  function closePeers(): void {
-    const inside = hasFocus("peers");
-    session.setPeersOpen(false);
-    if (inside) document.getElementById("peers-button")?.focus();
+  function togglePanel(wanted: Panel): void {
+    if (panel === wanted) closePanel();
+    else session.setPanel(wanted);
+  }
+
+  /** Closes the panel below the map. If the focus was in the panel, it moves to the button that opens the panel. */
+  function closePanel(): void {
+    if (hasFocus(panel)) document.getElementById(`${panel}-button`)?.focus();
+    session.setPanel("");
   }
 
   function hasFocus(id: string): boolean {
@@ -184,7 +191,14 @@
       {/if}
       {#if session.peersOpen}
         {#await import("./panels/PeersPanel.svelte") then { default: PeersPanel }}
-          <PeersPanel {session} {isHosted} {covered} nowMs={peerNowMs} onclose={closePeers} />
+          <PeersPanel {session} {isHosted} {covered} nowMs={peerNowMs} onclose={closePanel} />
+        {:catch}
+          <Outdated />
+        {/await}
+      {/if}
+      {#if session.hasChanges}
+        {#await import("./changes/Changes.svelte") then { default: Changes }}
+          <Changes {session} {covered} nowMs={peerNowMs} onclose={closePanel} />
         {:catch}
           <Outdated />
         {/await}

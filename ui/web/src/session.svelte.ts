@@ -20,7 +20,14 @@ import type { Grouping } from "./model/grouping";
 import { LiveNodes } from "./model/live";
 import { EMPTY_MODEL, nextModel } from "./model/map-model";
 import { parsePeer, parseProbes, parseTopologies, type Diff, type Topology } from "./model/protocol";
-import { idsOf, parseProblem, parseResult, parseSearchFields, type SearchField } from "./model/search";
+import {
+  idsOf,
+  parseProblem,
+  parseResult,
+  parseSearchFields,
+  type SearchField,
+  type SearchResult,
+} from "./model/search";
 import { SeriesTracker } from "./model/series";
 import { defaultTopology, filterOf, flatten, INITIAL, reduce, type Action, type State } from "./model/state";
 import { JobQueue, NEW_SLICE, type Steps } from "./model/steps";
@@ -38,6 +45,7 @@ import {
   type Card,
   type LineMode,
   type NodeCard,
+  type Panel,
   type View,
 } from "./model/url";
 
@@ -127,6 +135,11 @@ export class Session {
   liveMarks = $state.raw<ChangeMarks | null>(null);
   /** The marks that the map shows. */
   readonly marks = $derived(this.changeMarks ?? this.liveMarks);
+  /** The names of the missing edges. */
+  missingEdges = $state.raw<readonly string[]>([]);
+  readonly hasPast = $derived(this.state.peer?.hasHistory === true);
+  readonly hasChanges = $derived(this.state.peer?.hasChanges === true);
+  readonly changesOpen = $derived(this.hasChanges && this.state.view.panel === "changes");
   readonly peersOpen = $derived(this.state.view.panel === "peers");
   /** The past moment for which the page sends its requests. Empty while the page is live. */
   readonly moment = $derived(momentOf(this.state.view));
@@ -268,8 +281,21 @@ export class Session {
     if (this.state.view.cards.length > 0) this.navigate({ ...this.state.view, cards: [] });
   }
 
-  setPeersOpen(open: boolean): void {
-    this.navigate({ ...this.state.view, panel: open ? "peers" : "" });
+  /** Opens a panel below the map instead of the open one. `tab` is a tab of the panel "Changes". */
+  setPanel(panel: Panel, tab = ""): void {
+    this.navigate({ ...this.state.view, panel, tab, period: "", onlyUnused: false });
+  }
+
+  setPeriod(period: string): void {
+    this.navigate({ ...this.state.view, period }, "replace");
+  }
+
+  setOnlyUnused(onlyUnused: boolean): void {
+    this.navigate({ ...this.state.view, onlyUnused, onlyFound: false, cards: [] });
+  }
+
+  setUnused(unused: SearchResult): void {
+    this.dispatch({ type: "unused", unused });
   }
 
   /** Switches between the map and the table. */
@@ -299,7 +325,7 @@ export class Session {
   }
 
   setOnlyFound(onlyFound: boolean): void {
-    this.navigate({ ...this.state.view, onlyFound }, "replace");
+    this.navigate({ ...this.state.view, onlyFound, onlyUnused: false }, "replace");
   }
 
   /** The fields that a search can contain. Empty if the peer does not answer. */
@@ -400,6 +426,7 @@ export class Session {
     const view = {
       ...wanted,
       pathTo,
+      onlyUnused: wanted.onlyUnused && !wanted.onlyFound,
       spot: layoutOf(wanted) === layoutOf(this.state.view) ? wanted.spot : "",
     };
     const hash = formatHash(view);

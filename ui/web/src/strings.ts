@@ -23,6 +23,8 @@ export const strings = {
   showAs: "Show the nodes as",
   asMap: "Map",
   asTable: "Table",
+  changes: "Changes",
+  changesHint: "What has changed, what is missing, open ports, and unused containers (c)",
   copyLink: "Copy a link to this view",
   linkCopied: "The link is copied. It opens exactly this view.",
   linkCopiedLocal:

@@ -137,6 +137,7 @@ test("probes without sources and peers without a name are accepted", () => {
     peerCounts: { live: 0, suspect: 0, gone: 0 },
     openMesh: false,
     meshProblems: 0,
+    hasChanges: false,
   });
   expect(parsePeer("x")).toBeNull();
 });

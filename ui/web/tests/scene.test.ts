@@ -7,7 +7,8 @@ import { GroupColours, PALETTES } from "../src/scene/palette";
 import { glyphOf } from "../src/scene/glyphs";
 import { weightOfStyle } from "../src/scene/edge-style";
 import { buildDrawList, isDrawn } from "../src/scene/draw-list";
-import { changeLayer, markedEdges } from "../src/scene/change-layer";
+import { changeLayer } from "../src/scene/change-layer";
+import { MarkedEdges, middleOf } from "../src/scene/marked-edges";
 import { NO_FOCUS } from "../src/scene/focus";
 import { Scene } from "../src/scene/scene";
 import { outlineOf } from "../src/scene/shapes";
@@ -118,7 +119,7 @@ test("a marked edge is drawn once, also if the graph does not have it", () => {
   const scene = sceneOf("a>b b>c");
   const marks = marksOf("a>b:new c>a:missing c>unknown:missing");
   scene.setChanges(changeLayer(marks));
-  const marked = markedEdges(scene, marks);
+  const marked = new MarkedEdges(marks.edges).on(scene);
   expect(marked.map(({ from, to, mark }) => `${from.id}>${to.id}:${mark}`)).toEqual([
     "a>b:new",
     "c>a:missing",
@@ -128,6 +129,18 @@ test("a marked edge is drawn once, also if the graph does not have it", () => {
   scene.tick(0);
   const { edges } = buildDrawList(scene, { x: 150, y: 140, zoom: 1 }, VIEWPORT);
   expect(edges.flatMap((group) => group.edges.map(({ key }) => key))).toEqual([edgeKey("b", "c")]);
+});
+
+test("a missing edge goes around the node between its ends, and follows a dragged end", () => {
+  const scene = sceneOf("a>b b>c");
+  const [a, b, c] = scene.items.values();
+  if (!a || !b || !c) throw new Error("the scene lacks a node");
+  const edges = new MarkedEdges(marksOf("a>c:missing").edges);
+  const curve = (): Float64Array => edges.on(scene)[0]?.curve ?? directCurve(a, c);
+  expect(distanceTo(directCurve(a, c), b.x, b.y, 1000)).toBeLessThan(NODE_RADIUS);
+  expect(distanceTo(curve(), b.x, b.y, 1000)).toBeGreaterThan(NODE_RADIUS);
+  scene.drag(c, { x: -500, y: 0 });
+  expect(middleOf(curve()).x).toBeCloseTo(-250, -1);
 });
 
 test("a node that is gone is pale until the marks are removed", () => {

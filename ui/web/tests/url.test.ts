@@ -16,6 +16,14 @@ test("parsing a hash returns the original view", () => {
     EMPTY_VIEW,
     { ...EMPTY_VIEW, topologyId: "containers" },
     { ...EMPTY_VIEW, topologyId: "containers", panel: "peers", query: "stale" },
+    {
+      ...EMPTY_VIEW,
+      topologyId: "containers",
+      panel: "changes",
+      tab: "unused",
+      period: "3d",
+      onlyUnused: true,
+    },
     { ...EMPTY_VIEW, topologyId: "containers", grouping: "label:team" },
     {
       ...EMPTY_VIEW,

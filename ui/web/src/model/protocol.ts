@@ -145,6 +145,8 @@ export interface Peer {
   hasHistory: boolean;
   /** The last moment of the file that `scope show` has opened. Empty for other peers. */
   fileEnd: string;
+  /** Whether the peer answers questions about the history, such as `api/changes`. */
+  hasChanges: boolean;
 }
 
 export type SourceState = "ok" | "degraded" | "off";
@@ -294,6 +296,7 @@ export function parsePeer(raw: unknown): Peer | null {
       meshProblems: number(f["meshProblems"]),
       hasHistory: fields(f["capabilities"])?.["historic_reports"] === true,
       fileEnd: text(fields(f["file"])?.["to"]),
+      hasChanges: fields(f["capabilities"])?.["changes"] === true,
     }
   );
 }

@@ -28,7 +28,9 @@ export const LINE_MODES: readonly LineMode[] = ["plain", "connections", "traffic
 export const HOP_CHOICES = [1, 2, 3];
 
 /** The panel that is open below the map, if any. */
-export type Panel = "" | "peers";
+export type Panel = "" | "peers" | "changes";
+
+const PANELS: readonly Panel[] = ["peers", "changes"];
 
 export interface View {
   /** Empty until a topology is chosen. */
@@ -58,6 +60,11 @@ export interface View {
   /** The moment with which `at` is compared. It can be earlier or later. Empty for none. */
   compare: string;
   panel: Panel;
+  /** The tab of the panel "Changes", and its period: see `changes/questions.ts`. Empty for the default. */
+  tab: string;
+  period: string;
+  /** Whether the map leaves out the nodes that this panel does not list as unused. Never set together with `onlyFound`. */
+  onlyUnused: boolean;
   table: TableView;
 }
 
@@ -77,6 +84,9 @@ export const EMPTY_VIEW: View = {
   at: "",
   compare: "",
   panel: "",
+  tab: "",
+  period: "",
+  onlyUnused: false,
   table: DEFAULT_TABLE,
 };
 
@@ -103,6 +113,8 @@ const SPOT = "at";
 const TIME = "time";
 const COMPARE = "compare";
 const PANEL = "panel";
+const TAB = "tab";
+const PERIOD = "period";
 const RESERVED: ReadonlySet<string> = new Set([
   NODE,
   EDGE,
@@ -118,6 +130,8 @@ const RESERVED: ReadonlySet<string> = new Set([
   TIME,
   COMPARE,
   PANEL,
+  TAB,
+  PERIOD,
   ...TABLE_PARAMS,
 ]);
 
@@ -148,7 +162,10 @@ export function parseHash(hash: string): View {
     spot: params.get(SPOT) ?? "",
     at,
     compare: at && parseMoment(params.get(COMPARE)),
-    panel: params.get(PANEL) === "peers" ? "peers" : "",
+    panel: PANELS.find((panel) => panel === params.get(PANEL)) ?? "",
+    tab: params.get(TAB) ?? "",
+    period: params.get(PERIOD) ?? "",
+    onlyUnused: params.get(ONLY) === "unused",
     table: parseTable(params),
   };
 }
@@ -173,14 +190,17 @@ export function formatHash(view: View): string {
   if (view.query !== "") params.set(QUERY, view.query);
   if (view.onlyFound) params.set(ONLY, "found");
   if (view.panel !== "") params.set(PANEL, view.panel);
+  if (view.tab !== "") params.set(TAB, view.tab);
+  if (view.period !== "") params.set(PERIOD, view.period);
+  if (view.onlyUnused) params.set(ONLY, "unused");
   addTable(params, view.table);
   const search = params.toString();
   return `#/${encodeURIComponent(view.topologyId)}${search === "" ? "" : `?${search}`}`;
 }
 
 /** Views with the same result have the same layout. A spot belongs to one layout. */
-export function layoutOf({ topologyId, grouping, onlyFound, query }: View): string {
-  return [topologyId, grouping, onlyFound ? query : ""].join();
+export function layoutOf({ topologyId, grouping, onlyFound, onlyUnused, query }: View): string {
+  return [topologyId, grouping, onlyFound ? query : "", onlyUnused].join();
 }
 
 /** The moment whose state the page shows: the later one of two compared moments. Empty while the page is live. */

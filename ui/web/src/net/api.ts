@@ -87,17 +87,22 @@ export type Answer =
   | { type: "failed"; body: unknown }
   | { type: "unreachable" };
 
-/** Time limit of a request. After this time the peer counts as unreachable. */
+/** Default time limit of a request. After this time the peer counts as unreachable. */
 const TIMEOUT_MS = 10_000;
 
 /**
  * Sends one GET request. If `etag` is from an earlier response, the peer sends the body only if it has changed since then.
  * Never throws: if the peer cannot be reached, the result is `unreachable`.
  */
-export async function get(url: string, signal: AbortSignal, etag = ""): Promise<Answer> {
+export async function get(
+  url: string,
+  signal: AbortSignal,
+  etag = "",
+  timeoutMs = TIMEOUT_MS,
+): Promise<Answer> {
   try {
     const response = await fetch(url, {
-      signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
       // The browser does not add this header itself, because the peer does not allow the browser to cache responses.
       headers: { ...authorization(), ...(etag === "" ? {} : { "If-None-Match": etag }) },
     });

@@ -21,6 +21,7 @@
   import type { Session } from "../session.svelte";
   import Icon from "../views/Icon.svelte";
   import NodeIcon from "../views/NodeIcon.svelte";
+  import Outdated from "../views/Outdated.svelte";
   import NodeDetails from "./NodeDetails.svelte";
   import EdgeDetails from "./EdgeDetails.svelte";
   import EdgeTitle from "./EdgeTitle.svelte";
@@ -83,6 +84,9 @@
 
   const charts = $derived(
     session.state.peer?.hasHistory && nodeCard ? { card: nodeCard, moment } : undefined,
+  );
+  const hasDestinations = $derived(
+    session.hasChanges && !session.isPast && card?.topologyId === "containers",
   );
 
   let isRaw = $state(false);
@@ -238,7 +242,17 @@
         <RawDetails {card} {name} {moment} />
       {:else if node}
         {#key cardKey(card)}
-          <NodeDetails {node} {nowMs} {charts} onopen={(next) => session.open(next)} />
+          <NodeDetails {node} {nowMs} {charts} onopen={(next) => session.open(next)}>
+            {#snippet history()}
+              {#if hasDestinations && target}
+                {#await import("../changes/NewDestinations.svelte") then { default: NewDestinations }}
+                  <NewDestinations {session} id={node.id} host={target.host} {nowMs} />
+                {:catch}
+                  <Outdated />
+                {/await}
+              {/if}
+            {/snippet}
+          </NodeDetails>
         {/key}
       {:else if edge}
         {#key cardKey(card)}

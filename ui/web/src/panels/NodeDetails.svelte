@@ -1,4 +1,5 @@
 <script lang="ts">
+  import type { Snippet } from "svelte";
   import ChartRange from "../history/ChartRange.svelte";
   import type { Chart } from "../history/charts";
   import { CONDITION_ROWS, conditionsOf } from "../model/condition";
@@ -23,8 +24,10 @@
     /** The node and the moment whose stored metrics the user can ask for. Missing if the peer has no history. */
     charts?: { card: NodeCard; moment: string } | undefined;
     onopen: (card: Card) => void;
+    /** Further sections, below the connections. */
+    history?: Snippet;
   }
-  let { node, nowMs, charts, onopen }: Props = $props();
+  let { node, nowMs, charts, onopen, history }: Props = $props();
 
   /** Number of metrics that are shown until the user asks for more. */
   const METRICS_SHOWN = 4;
@@ -95,6 +98,8 @@
     {#if ports.more > 0}<p>{panelStrings.relationsMore(ports.more)}</p>{/if}
   </Section>
 {/if}
+
+{@render history?.()}
 
 {#if metadata.length > 0}
   <Section title={panelStrings.info}>

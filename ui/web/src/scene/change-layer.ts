@@ -2,18 +2,14 @@
  * Draws what is new, gone, changed or missing. Each mark has its own colour, shape and symbol, so that colour-blind people can
  * distinguish them. The page loads this file when it has the first marks.
  */
-import { boundsOf, directCurve, loopCurve, sample } from "../layout/curve";
 import type { Point } from "../layout/geometry";
-import { endsOf, type ChangeMark, type ChangeMarks } from "../model/change-marks";
-import type { SceneEdge, SceneNode } from "./elements";
+import type { ChangeMark, ChangeMarks } from "../model/change-marks";
+import type { SceneNode } from "./elements";
 import type { ChangeLayer, Frame } from "./frame";
 import { drawCurves } from "./lines";
+import { MarkedEdges, middleOf, type MarkedEdge } from "./marked-edges";
 import type { Palette } from "./palette";
-import type { Scene } from "./scene";
 import { trace } from "./shapes";
-
-/** An edge with a mark. It need not be an edge of the scene. */
-export type MarkedEdge = Pick<SceneEdge, "from" | "to" | "curve" | "box"> & { mark: ChangeMark };
 
 /** If more nodes or edges with marks are visible, they are drawn as dots and hairlines. More symbols would be too slow. */
 const DETAILED_MAX = 200;
@@ -34,41 +30,18 @@ const MARKS = Object.keys(LINES) as ChangeMark[];
 
 /** The ids in `marks` are those of the nodes on the map: see `foldMarks`. */
 export function changeLayer(marks: ChangeMarks): ChangeLayer {
+  const edges = new MarkedEdges(marks.edges);
   return {
     ...marks,
-    drawEdges: (frame) => drawEdges(frame, visibleEdges(frame, marks)),
+    drawEdges: (frame) => drawEdges(frame, visibleEdges(frame, edges)),
     drawNodes: (frame) => drawNodes(frame, marks),
   };
 }
 
-/** The marked edges whose ends are on the map. An edge that the layout does not know is a direct curve. */
-export function markedEdges(scene: Scene, marks: ChangeMarks): MarkedEdge[] {
-  const known = routedEdges(scene.edges, marks);
-  return [...marks.edges].flatMap(([key, mark]) => {
-    const edge = known.get(key);
-    const [from, to] = edge ? [edge.from, edge.to] : endsOf(key).map((id) => scene.items.get(id));
-    if (!from || !to || from.gone || to.gone) return [];
-    const curve = edge?.curve ?? (from === to ? loopCurve(from) : directCurve(from, to));
-    return [{ from, to, curve, box: edge?.box ?? boundsOf(curve), mark }];
-  });
-}
-
-/** The last result of {@link routedEdges} for each layout. Without it, each frame would visit all edges. */
-const routed = new WeakMap<readonly SceneEdge[], { marks: ChangeMarks; edges: Map<string, SceneEdge> }>();
-
-/** The edges of a layout that have a mark, by their key. */
-function routedEdges(all: readonly SceneEdge[], marks: ChangeMarks): ReadonlyMap<string, SceneEdge> {
-  const last = routed.get(all);
-  if (last?.marks === marks) return last.edges;
-  const edges = new Map(all.filter(({ key }) => marks.edges.has(key)).map((edge) => [edge.key, edge]));
-  routed.set(all, { marks, edges });
-  return edges;
-}
-
-function visibleEdges(frame: Frame, marks: ChangeMarks): MarkedEdge[] {
-  return markedEdges(frame.scene, marks).filter(({ box }) =>
-    isVisible(frame, { x: box.left, y: box.top }, { x: box.right, y: box.bottom }),
-  );
+function visibleEdges(frame: Frame, edges: MarkedEdges): MarkedEdge[] {
+  return edges
+    .on(frame.scene)
+    .filter(({ box }) => isVisible(frame, { x: box.left, y: box.top }, { x: box.right, y: box.bottom }));
 }
 
 /** Whether the screen shows a part of the rectangle between two map positions. */
@@ -102,11 +75,6 @@ function drawEdges(frame: Frame, edges: readonly MarkedEdge[]): void {
   for (const edge of edges) {
     if (!isPale(edge)) drawSymbol(frame, edge.mark, frame.onScreen(middleOf(edge.curve)), 0.85 * SYMBOL_PX);
   }
-}
-
-function middleOf(curve: Float64Array): Point {
-  const points = sample(curve, 2);
-  return points[points.length >> 1] ?? { x: 0, y: 0 };
 }
 
 /** Also nodes in closed boxes get their marks, so that the user sees where something has changed. */

@@ -52,7 +52,7 @@
       aria-expanded={session.peersOpen}
       aria-controls={session.peersOpen ? "peers" : undefined}
       title="{viewStrings.peersHint} (p)"
-      onclick={() => session.setPeersOpen(!session.peersOpen)}
+      onclick={() => session.setPanel(session.peersOpen ? "" : "peers")}
     >
       {#if silent > 0}
         <span class="silent"><Icon name="warn" size={13} />{viewStrings.hostsSilent(silent, hosts)}</span>

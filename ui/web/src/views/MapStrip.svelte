@@ -56,6 +56,8 @@
     void session.jobs.run(findingsOf(nodes, coarseMs)).then((found) => (findings = found));
   });
 
+  const { missingEdges } = $derived(session);
+
   function show(finding: Finding): void {
     // A group is stale only if all its members are. So the search would find nothing among the groups.
     if (finding.kind === "silent" && finding.search !== session.filterQuery) session.openTopology(topologyId);
@@ -73,6 +75,12 @@
   aria-label={viewStrings.findings}
   style:max-inline-size="calc(100% - {covered}px)"
 >
+  {#if missingEdges.length > 0}
+    {@const text = viewStrings.missingEdges(missingEdges)}
+    <button type="button" class="trouble" title={text} onclick={() => session.setPanel("changes", "missing")}
+      ><Icon name="edge" size={13} /><span>{text}</span></button
+    >
+  {/if}
   {#each findings as finding (finding.kind)}
     <button
       type="button"
@@ -87,7 +95,7 @@
 <!-- The hints have their own row, because the findings or the summary of a comparison can fill the first one. -->
 <div
   class="strip"
-  class:second={findings.length > 0 || session.changeMarks}
+  class:second={findings.length + missingEdges.length > 0 || session.changeMarks}
   style:max-inline-size="calc(100% - {covered}px)"
 >
   {#if outside > 0}

@@ -48,7 +48,9 @@
     <span>{strings.nodeCount(session.nodes.size)}</span>
     <span>{strings.edgeCount(session.graph.edgeCount)}</span>
     {#if hidden > 0}<span>{viewStrings.hiddenCount(hidden)}</span>{/if}
-    {#if session.hiddenCount > 0}<span>{viewStrings.hiddenBySearch(session.hiddenCount)}</span>{/if}
+    {#if session.hiddenCount > 0}<span
+        >{viewStrings.hiddenBySearch(session.hiddenCount, session.state.view.onlyUnused)}</span
+      >{/if}
     {#if session.state.leftOut.size > 0}<span class="warn"
         >{viewStrings.leftOut(session.state.leftOut.size)}</span
       >{/if}

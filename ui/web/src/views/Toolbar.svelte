@@ -93,6 +93,17 @@
       />
     </div>
   {/if}
+  {#if session.hasChanges}
+    <button
+      type="button"
+      id="changes-button"
+      class="button changes"
+      title={strings.changesHint}
+      aria-expanded={session.changesOpen}
+      onclick={() => session.setPanel(session.changesOpen ? "" : "changes")}
+      ><Icon name="changes" size={14} />{strings.changes}</button
+    >
+  {/if}
   <span class="space"></span>
   {#if session.groupings.length > 1 && !session.state.view.table.isOpen}
     <label class="choices">
@@ -172,6 +183,13 @@
     max-inline-size: 130px;
   }
 
+  .changes[aria-expanded="true"] {
+    background: var(--accent-soft);
+    box-shadow: inset 0 0 0 1px var(--accent);
+    color: var(--accent);
+  }
+
+  .changes,
   .options {
     display: inline-flex;
     align-items: center;

@@ -27,6 +27,7 @@ export const helpStrings = {
     ["t", "tidy up the layout, and fold all stacks"],
     ["l", "change what the thickness of the lines shows"],
     ["p", "show or hide the peers of this mesh"],
+    ["c", "show or hide changes, ports and unused containers"],
     ["v", "switch between the map and the table"],
     ["h", "open or fold the history, if the peer keeps one"],
     ["←  →", "in the history: go to the previous or next change"],
@@ -58,5 +59,6 @@ export const helpStrings = {
     "A stack represents several nodes. Pale and dashed: stopped. Two bars: paused. Hatched with a clock: no current data; the label shows the age. " +
     "Red: in trouble. +3: three more neighbours, which are pale. 37 →: 37 clients; point at the node to see their lines. " +
     "A click on the title of a box shows only its nodes. A dot: appeared in the last minute. You can drag nodes; tidying up places them again. " +
+    "Green plus: new. Amber wave: changed. Red minus: gone. A dashed red line: a usual edge is missing. " +
     "Arrows point from client to server. Nodes of the same image or program have the same colour.",
 } as const;

@@ -42,7 +42,8 @@ export const viewStrings = {
   emptyNoProbes: "No host has sent data yet. After a start this takes a few seconds.",
   emptyHidden: (nodes: number): string =>
     `${plural(nodes, "node is", "nodes are")} hidden by the options above.`,
-  emptySearch: (nodes: number): string => `The search hides ${plural(nodes, "node", "nodes")}.`,
+  emptySearch: (nodes: number, isFilter: boolean): string =>
+    `The ${isFilter ? "filter" : "search"} hides ${plural(nodes, "node", "nodes")}.`,
   showAll: "Show all nodes",
   emptyQuiet: (topology: string): string =>
     `All sources work. There is nothing in ${topology} at the moment.`,
@@ -108,11 +109,14 @@ export const viewStrings = {
     hosts.length === 1 ? `${hosts.join()} is silent` : `${hosts.length} hosts are silent`,
   inTrouble: (nodes: readonly string[]): string =>
     `${nodes.length} in trouble: ${nodes.slice(0, 3).join(" · ")}${nodes.length > 3 ? " · …" : ""}`,
+  missingEdges: (edges: readonly string[]): string =>
+    `${plural(edges.length, "edge is", "edges are")} missing: ${edges.slice(0, 2).join(" · ")}${edges.length > 2 ? " · …" : ""}`,
   newNodes: (nodes: number, minutes: number): string => `${nodes} new in the last ${minutes} min`,
   busiest: (name: string, cpu: string): string => `Busiest: ${name}, ${cpu} CPU`,
 
   hiddenCount: (hidden: number): string => `${hidden} hidden by options`,
-  hiddenBySearch: (hidden: number): string => `${hidden} hidden by the search`,
+  hiddenBySearch: (hidden: number, isFilter: boolean): string =>
+    `${hidden} hidden by the ${isFilter ? "filter" : "search"}`,
   leftOut: (more: number): string => `${plural(more, "node is", "nodes are")} not shown: the map is full`,
   zoomIn: "Zoom in",
   zoomOut: "Zoom out",

@@ -1,0 +1,205 @@
+/** Tests of the panel "Changes" and of its marks on the map, in Chromium, against a mock peer. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  assertAccessible,
+  ignoreErrors,
+  mock,
+  node,
+  open,
+  page,
+  panel,
+  places,
+  select,
+  waitForNodes,
+} from "./fixture.mjs";
+import { DAY } from "./mock-changes.mjs";
+import { MockHistory } from "./mock-history.mjs";
+
+const button = () => page.getByRole("button", { name: "Changes", exact: true });
+const changes = () => page.getByRole("region", { name: "Changes" });
+const row = (text) => changes().getByRole("row").filter({ hasText: text });
+const tab = (name) => changes().getByRole("tab", { name });
+const marked = (label, mark) => node(label).and(page.locator(`[data-mark="${mark}"]`));
+
+/** The colours of `scene/palette.ts`. */
+const [RED, GREEN] = ["c4261d", "1a7f4b"];
+
+/** Waits until the canvas has pixels of a colour, or until it has none. */
+function waitForColour(colour, isShown = true) {
+  return page.waitForFunction(
+    ([colour, isShown]) => {
+      const canvas = document.querySelector(".pane > canvas");
+      const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
+      const pixel = parseInt(`ff${colour.match(/../g).reverse().join("")}`, 16);
+      return new Uint32Array(data.buffer).includes(pixel) === isShown;
+    },
+    [colour, isShown],
+    { polling: 100 },
+  );
+}
+
+test("a peer without a history has no button and gets no questions", async () => {
+  const asked = [];
+  page.on("request", (request) => request.url().includes("api/changes") && asked.push(request.url()));
+  await open("#/containers?panel=changes");
+  await page.getByText("served by").waitFor();
+  assert.deepEqual([await button().count(), await changes().count(), asked], [0, 0, []]);
+});
+
+test("the panel lists what has changed, marks it on the map, and selects it", async () => {
+  mock.changes.fill();
+  await open();
+  const before = await places();
+  await button().focus();
+  await page.keyboard.press("Enter");
+  assert.match(await row("nginx:1.26 → nginx:1.27").innerText(), /\d\d:\d\d.*14 min ago\s+Replaced\s+web/s);
+  await marked("web", "changed").waitFor({ state: "attached" });
+  await marked("client", "new").waitFor({ state: "attached" });
+  await node("client").getByText("web (new)").waitFor({ state: "attached" });
+  await waitForColour(GREEN);
+  assert.equal(await row("old-job").getByRole("button", { name: "old-job" }).count(), 0, "it has no node");
+  await assertAccessible();
+
+  await changes().getByRole("button", { name: "10 min" }).click();
+  await changes().getByText("3 changes in the last 10 minutes").waitFor();
+  await marked("web", "changed").waitFor({ state: "detached" });
+  assert.match(page.url(), /panel=changes&period=10m/);
+  await changes().getByRole("button", { name: "client → web" }).click();
+  await page.getByRole("complementary", { name: /client.*web/ }).waitFor();
+  await row("Created").getByRole("button", { name: "client" }).click();
+  await panel("client").waitFor();
+
+  await page.keyboard.press("Escape");
+  await changes().waitFor({ state: "detached" });
+  await waitForColour(GREEN, false);
+  assert.equal(await page.evaluate(() => document.activeElement.id), "changes-button");
+  assert.deepEqual(await places(), before);
+});
+
+test("a missing edge is on the map while the panel is closed, and nothing else is asked", async () => {
+  mock.changes.fill();
+  await page.clock.install();
+  await open();
+  const finding = page.getByRole("button", { name: "1 edge is missing: web → redis" });
+  await finding.waitFor();
+  await waitForColour(RED);
+  assert.deepEqual(mock.changes.asked, ["api/changes?only=missing&topology=containers"]);
+  await finding.click();
+  assert.match(await row("web → redis").innerText(), /:6379.*166 of 168 hours.*25 min ago/s);
+
+  await page.keyboard.press("c");
+  await changes().waitFor({ state: "detached" });
+  mock.changes.rows.missing = [];
+  await page.clock.fastForward("01:01");
+  await finding.waitFor({ state: "detached" });
+  await waitForColour(RED, false);
+  assert.equal(mock.changes.asked.length, 2);
+});
+
+test("a row shows the map of its time, which has no marks of the present", async () => {
+  mock.changes.fill();
+  const { at } = mock.changes.rows.changes.find(({ kind }) => kind === "container-replaced");
+  const history = new MockHistory(mock);
+  history.record(Date.parse(at) - DAY, [mock.byName("redis")]);
+  history.record(
+    Date.parse(at) + 500,
+    ["web", "api", "redis"].map((name) => mock.byName(name)),
+  );
+  await open("#/containers?panel=changes");
+  await marked("web", "changed").waitFor({ state: "attached" });
+  await row("Replaced").getByRole("button", { name: "Map then" }).click();
+  await waitForNodes(["web", "api", "redis"]);
+  await changes().getByText("The map shows the past.").waitFor();
+  assert.equal(await page.locator("[data-mark]").count(), 0);
+  await page.goBack();
+  await marked("web", "changed").waitFor({ state: "attached" });
+});
+
+test("new destinations are in the panel and in the details of their container", async () => {
+  mock.changes.fill();
+  await open();
+  await select("api");
+  const list = panel("api").getByRole("list", { name: "New destinations" });
+  assert.match(
+    await list.innerText(),
+    /api.payments.example:443.*node · 203.0.113.7.*telemetry.example.net:8443/s,
+  );
+  assert.doesNotMatch(await list.innerText(), /ntpd/);
+  assert.ok(mock.changes.asked.some((path) => /new-outside.*host=tokyo/.test(path)));
+  await panel("api").getByRole("button", { name: "of all containers" }).click();
+  await row("ntpd").waitFor();
+  const names = await changes().getByRole("rowheader").allTextContents();
+  assert.deepEqual(
+    names.map((name) => name.trim().split(/\s/)[0]),
+    ["api", "api", "web"],
+  );
+  assert.match(await row("telemetry").innerText(), /:8443\s+203.0.113.7\s+wget/);
+});
+
+test("the keyboard reaches the ports, which can be sorted and warn of a needless publication", async () => {
+  mock.changes.fill();
+  await open("#/containers?panel=changes&tab=missing");
+  await tab("Missing").focus();
+  await page.keyboard.press("ArrowRight");
+  const ports = async () =>
+    (await changes().getByRole("rowheader").allTextContents()).map((text) => parseInt(text));
+  await row("Published, but never used from outside").getByRole("button", { name: "redis" }).waitFor();
+  assert.deepEqual(await ports(), [6379, 80, 3000, 9229]);
+  await changes().getByRole("button", { name: "Port", exact: true }).press("Enter");
+  assert.deepEqual(await ports(), [80, 3000, 6379, 9229]);
+  await row("0.0.0.0:8080").locator("summary").press("Enter");
+  await changes().getByText("client on tokyo: 1,204 connections, last 3 min ago").waitFor();
+  await page.setViewportSize({ width: 390, height: 780 });
+  await page.emulateMedia({ colorScheme: "dark" });
+  await page.locator('html[data-theme="dark"]').waitFor();
+  assert.ok(
+    await changes()
+      .getByRole("tabpanel")
+      .evaluate((body) => body.scrollWidth <= body.clientWidth),
+  );
+  await assertAccessible();
+});
+
+test("the filter shows only unused containers, on the map, in the table and from a link", async () => {
+  mock.changes.fill();
+  await open("#/containers?panel=changes&tab=unused");
+  await changes().getByText("2 containers with 512 MB of memory").waitFor();
+  const names = (name) => changes().getByRole("table", { name }).getByRole("rowheader").allInnerTexts();
+  assert.deepEqual([await names("Servers"), await names("Workers")], [["redis"], ["client"]]);
+  await changes().getByRole("button", { name: "Show only these" }).click();
+  await waitForNodes(["client", "redis"]);
+  await page.getByText("2 hidden by the filter").waitFor();
+  await page.reload();
+  await waitForNodes(["client", "redis"]);
+  await page.keyboard.press("v");
+  await page.getByRole("grid").waitFor();
+  assert.equal(await page.getByRole("grid").getByRole("rowheader").count(), 2);
+  await assertAccessible();
+  await page.keyboard.press("c");
+  await waitForNodes(["client", "web", "api", "redis"]);
+});
+
+test("an incomplete or failed answer says so", async () => {
+  mock.changes.isOn = true;
+  mock.changes.knownForMs = 2 * DAY;
+  mock.changes.envelope = {
+    omitted: 17,
+    hosts: 2,
+    silentHosts: [{ id: "k", name: "kyoto", reason: "no answer within 5 s" }],
+    problems: [{ id: "o", name: "osaka", reason: "the disk is full" }],
+  };
+  await open("#/containers?panel=changes&tab=unused");
+  await changes().getByText("It is too early to say what is unused").waitFor();
+  assert.match(
+    await changes().innerText(),
+    /kyoto did not answer.*within 5 s.*osaka is incomplete. The disk is full.*17 more rows.*began only 2 d ago.*scope unused/s,
+  );
+  mock.changes.error = "too many questions";
+  await tab("Ports").click();
+  await changes().getByText("Too many questions.").waitFor();
+  mock.changes.error = "";
+  await changes().getByRole("button", { name: "Ask again" }).click();
+  await changes().getByText("No open port was found").waitFor();
+  ignoreErrors("503");
+});

@@ -1,0 +1,240 @@
+<script lang="ts">
+  import { onMount } from "svelte";
+  import type { Session } from "../session.svelte";
+  import { strings } from "../strings";
+  import Icon from "../views/Icon.svelte";
+  import SegmentedControl from "../views/SegmentedControl.svelte";
+  import type { Change, MissingRelation } from "./answers";
+  import ChangeList from "./ChangeList.svelte";
+  import DestinationList from "./DestinationList.svelte";
+  import type { Inquiry } from "./inquiry.svelte";
+  import MissingList from "./MissingList.svelte";
+  import PortTable from "./PortTable.svelte";
+  import { QUESTIONS, TABS, type Period, type Tab } from "./questions";
+  import { changeStrings } from "./strings";
+  import UnusedList from "./UnusedList.svelte";
+
+  interface Props {
+    session: Session;
+    tab: Tab;
+    period: Period;
+    /** The question of the first or the second tab. */
+    changes: Inquiry<Change>;
+    missing: Inquiry<MissingRelation>;
+    /** The current time by the peer's clock. */
+    nowMs: number;
+    /** Width in pixels that the details panel covers at the right. */
+    covered: number;
+    onclose: () => void;
+  }
+  let { session, tab, period, changes, missing, nowMs, covered, onclose }: Props = $props();
+
+  const periods = $derived(
+    QUESTIONS[tab].periods.map((value) => ({ value, label: changeStrings.periods[value] })),
+  );
+  const missingCount = $derived(missing.report?.rows.length ?? 0);
+
+  const buttonOf = (one: Tab): HTMLElement | null => document.getElementById(`changes-tab-${one}`);
+
+  // Moves the focus into the panel if the user opened it with its button, but not if the URL of the page opened it.
+  onMount(() => {
+    if (document.activeElement?.id === "changes-button") buttonOf(tab)?.focus();
+  });
+  $effect(() => buttonOf(tab)?.scrollIntoView({ block: "nearest", inline: "nearest" }));
+
+  function onkeydown(event: KeyboardEvent): void {
+    const index = TABS.indexOf(tab);
+    const place = { ArrowLeft: index - 1, ArrowRight: (index + 1) % TABS.length, Home: 0, End: -1 }[
+      event.key
+    ];
+    const next = place === undefined || event.altKey ? undefined : TABS.at(place);
+    if (!next) return;
+    event.preventDefault();
+    session.setPanel("changes", next);
+    buttonOf(next)?.focus();
+  }
+</script>
+
+<section id="changes" aria-label={strings.changes} style:padding-inline-end="{covered}px">
+  <h2 class="hidden-visually">{strings.changes}</h2>
+  <header>
+    <div class="tabs" role="tablist" aria-label={changeStrings.tabsLabel}>
+      {#each TABS as one (one)}
+        <button
+          type="button"
+          role="tab"
+          id="changes-tab-{one}"
+          aria-selected={one === tab}
+          aria-controls="changes-body"
+          tabindex={one === tab ? 0 : -1}
+          onclick={() => session.setPanel("changes", one)}
+          {onkeydown}
+        >
+          {changeStrings.tabs[one]}
+          {#if one === "missing" && missingCount > 0}<span class="count">{missingCount}</span>{/if}
+        </button>
+      {/each}
+    </div>
+    <div class="period">
+      {#if periods.length === 1}
+        {changeStrings.fixedPeriod(period)}
+      {:else}
+        <span aria-hidden="true">{changeStrings.periodLabel}</span>
+        <SegmentedControl
+          label={changeStrings.periodLabel}
+          choices={periods}
+          chosen={[period]}
+          onchoose={(value) => session.setPeriod(value)}
+        />
+      {/if}
+    </div>
+    <button
+      type="button"
+      class="icon-button"
+      aria-label={strings.close}
+      title="{strings.close} (esc)"
+      onclick={onclose}
+    >
+      <Icon name="close" />
+    </button>
+  </header>
+  {#key tab}
+    <div id="changes-body" class="body" tabindex="0" role="tabpanel" aria-labelledby="changes-tab-{tab}">
+      {#if tab === "changes"}
+        <ChangeList {session} {period} {nowMs} inquiry={changes} />
+      {:else if tab === "outside"}
+        <DestinationList {session} {period} {nowMs} inquiry={changes} />
+      {:else if tab === "missing"}
+        <MissingList {session} {period} {nowMs} inquiry={missing} />
+      {:else if tab === "ports"}
+        <PortTable {session} {period} {nowMs} />
+      {:else}
+        <UnusedList {session} {period} {nowMs} />
+      {/if}
+    </div>
+  {/key}
+</section>
+
+<style>
+  /* The height does not depend on the rows, so that the map does not move when an answer arrives. */
+  section {
+    display: flex;
+    flex-direction: column;
+    block-size: min(40vh, 420px);
+    background: var(--surface);
+    border-block-start: 1px solid var(--line);
+    container-type: inline-size;
+  }
+
+  header {
+    display: flex;
+    align-items: center;
+    gap: 0 10px;
+    padding-inline: 7px 10px;
+    border-block-end: 1px solid var(--line);
+  }
+
+  .tabs {
+    display: flex;
+    flex: 1;
+    min-inline-size: 0;
+    overflow-x: auto;
+    scrollbar-width: none;
+  }
+
+  [role="tab"] {
+    display: flex;
+    align-items: center;
+    gap: 6px;
+    block-size: 42px;
+    padding-inline: 11px;
+    color: var(--muted);
+    font-weight: 500;
+    white-space: nowrap;
+    outline-offset: -4px;
+  }
+
+  [role="tab"]:hover {
+    color: var(--text);
+  }
+
+  [role="tab"][aria-selected="true"] {
+    background: linear-gradient(var(--accent) 0 0) bottom / calc(100% - 16px) 2px no-repeat;
+    color: var(--text);
+  }
+
+  .count {
+    min-inline-size: 18px;
+    padding-inline: 5px;
+    border-radius: 9px;
+    background: var(--danger-soft);
+    color: var(--danger);
+    font-size: 11px;
+    line-height: 18px;
+  }
+
+  .period {
+    display: flex;
+    align-items: center;
+    gap: 8px;
+    color: var(--muted);
+    font-size: 12px;
+  }
+
+  .icon-button {
+    flex: none;
+  }
+
+  .body {
+    position: relative;
+    flex: 1;
+    min-block-size: 0;
+    padding: 0 18px 12px;
+    overflow: auto;
+    overscroll-behavior: contain;
+    scrollbar-width: thin;
+    scrollbar-color: var(--line-strong) transparent;
+    outline-offset: -2px;
+  }
+
+  @media (width < 760px) {
+    section {
+      block-size: 50vh;
+    }
+  }
+
+  /* The tabs need a whole row. */
+  @container (width < 760px) {
+    header {
+      flex-wrap: wrap;
+      padding-inline: 4px;
+    }
+
+    .tabs {
+      flex-basis: 100%;
+      justify-content: space-between;
+    }
+
+    [role="tab"] {
+      gap: 3px;
+      padding-inline: 4px;
+      font-size: 12px;
+    }
+
+    [role="tab"][aria-selected="true"] {
+      background-size: calc(100% - 8px) 2px;
+    }
+
+    .period {
+      padding-inline-start: 6px;
+    }
+
+    .icon-button {
+      margin: 5px 0 5px auto;
+    }
+
+    .body {
+      padding-inline: 10px;
+    }
+  }
+</style>

@@ -1,0 +1,50 @@
+<script lang="ts">
+  import Icon from "../views/Icon.svelte";
+  import type { Note } from "./notes";
+
+  interface Props {
+    notes: readonly Note[];
+  }
+  let { notes }: Props = $props();
+</script>
+
+{#if notes.length > 0}
+  <div>
+    {#each notes as { text, isProblem }, i (i)}
+      <p class:problem={isProblem}>
+        <Icon name={isProblem ? "warn" : "clock"} size={14} /><span>{text}</span>
+      </p>
+    {/each}
+  </div>
+{/if}
+
+<style>
+  div {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 4px 6px;
+    margin-block-end: 6px;
+  }
+
+  p {
+    display: flex;
+    gap: 7px;
+    margin: 0;
+    padding: 4px 10px 4px 8px;
+    border-radius: var(--radius-s);
+    background: var(--surface-2);
+    color: var(--muted);
+    font-size: 12px;
+    overflow-wrap: anywhere;
+  }
+
+  .problem {
+    background: var(--warn-soft);
+    color: var(--warn);
+  }
+
+  p :global(svg) {
+    flex: none;
+    margin-block-start: 1px;
+  }
+</style>

@@ -1,0 +1,147 @@
+<script lang="ts">
+  import type { Session } from "../session.svelte";
+  import Icon from "../views/Icon.svelte";
+  import SortHead from "../views/SortHead.svelte";
+  import Answer from "./Answer.svelte";
+  import { parsePorts, type OpenPort } from "./answers";
+  import { Inquiry } from "./inquiry.svelte";
+  import { QUESTIONS, questionUrl, type Period } from "./questions";
+  import RowLink from "./RowLink.svelte";
+  import Rows from "./Rows.svelte";
+  import { DEFAULT_PORT_SORT, endKey, isNeedlesslyPublished, sortPorts } from "./rows";
+  import { changeStrings } from "./strings";
+
+  interface Props {
+    session: Session;
+    period: Period;
+    /** The current time by the peer's clock. */
+    nowMs: number;
+  }
+  let { session, period, nowMs }: Props = $props();
+
+  const { columns } = changeStrings;
+  const heads = (["port", "owner", "host", "reachable", "users", "lastUsed"] as const).map((id) => ({
+    id,
+    label: columns[id],
+    numeric: false,
+  }));
+
+  /** Number of clients that a row names until the user opens their list. */
+  const USERS_SHOWN = 3;
+
+  const inquiry = new Inquiry(
+    () => questionUrl(document.baseURI, "ports", period, { topology: session.state.view.topologyId }),
+    () => QUESTIONS.ports.everyMs,
+    parsePorts,
+  );
+  let sort = $state.raw(DEFAULT_PORT_SORT);
+  const rows = $derived(sortPorts(inquiry.report?.rows ?? [], sort));
+  const needless = $derived(rows.filter(isNeedlesslyPublished).length);
+
+  /** The addresses or networks at which clients reach a port. */
+  function placesOf({ published, reachable, networks, addresses }: OpenPort): string {
+    if (published.length > 0) return published.join(", ");
+    return (reachable === "container-networks" && networks.length > 0 ? networks : addresses).join(", ");
+  }
+
+  function usersOf({ users, moreUsers }: OpenPort): string {
+    const names = users.slice(0, USERS_SHOWN).map(({ client }) => client.label);
+    const more = users.length - names.length + moreUsers;
+    return names.join(", ") + (more > 0 ? ` ${changeStrings.moreUsers(more)}` : "");
+  }
+</script>
+
+{#snippet head()}<SortHead {heads} {sort} onsort={(next) => (sort = next)} />{/snippet}
+
+{#snippet warning(text: string)}
+  <span class="needless" title={changeStrings.needlessHint(period)}><Icon name="warn" size={13} />{text}</span
+  >
+{/snippet}
+
+<Answer
+  {session}
+  {inquiry}
+  {period}
+  summary={changeStrings.portsSummary(rows.length, period)}
+  empty={changeStrings.portsEmpty}
+  help={changeStrings.portsHelp}
+>
+  {#snippet tools()}
+    {#if needless > 0}{@render warning(changeStrings.needlessCount(needless))}{/if}
+  {/snippet}
+  <Rows
+    label={changeStrings.tabs.ports}
+    {head}
+    {rows}
+    keyOf={(row) => endKey(row.owner) + row.protocol + row.port}
+  >
+    {#snippet cells(row)}
+      {@const { owner, program, nodes, users, moreUsers } = row}
+      <th scope="row" class="tight"><b>{row.port}</b><span class="minor">/{row.protocol}</span></th>
+      <td>
+        <RowLink {session} {nodes} label={owner.label} />
+        {#if program !== owner.name}<span class="minor">{program}</span>{/if}
+      </td>
+      <td class="minor">{owner.host}</td>
+      <td class="line" data-title={columns.reachable}>
+        <span title={changeStrings.reachHint}>{changeStrings.reaches[row.reachable]}</span>
+        <span class="minor">{placesOf(row)}</span>
+        {#if isNeedlesslyPublished(row)}{@render warning(changeStrings.needless)}{/if}
+      </td>
+      <td>
+        {#if users.length === 0}
+          <span class="minor" data-title={columns.users}>{changeStrings.nobody}</span>
+        {:else}
+          <details>
+            <summary data-title={columns.users}>{usersOf(row)}</summary>
+            <ul class="minor">
+              {#each users as user, i (i)}<li>{changeStrings.user(user, nowMs)}</li>{/each}
+              {#if moreUsers > 0}<li>{changeStrings.moreUsers(moreUsers)}</li>{/if}
+            </ul>
+          </details>
+        {/if}
+      </td>
+      <td class="minor tight">{users[0] ? changeStrings.ago(users[0].lastSeenMs, nowMs) : ""}</td>
+    {/snippet}
+  </Rows>
+</Answer>
+
+<style>
+  b {
+    font-weight: 600;
+  }
+
+  .needless {
+    display: inline-flex;
+    align-items: baseline;
+    gap: 5px;
+    padding: 1px 9px 1px 7px;
+    border-radius: 10px;
+    background: var(--warn-soft);
+    color: var(--warn);
+    font-size: 12px;
+    font-weight: 500;
+    white-space: nowrap;
+  }
+
+  .needless :global(svg) {
+    align-self: center;
+  }
+
+  summary {
+    inline-size: fit-content;
+    border-radius: 3px;
+    cursor: pointer;
+  }
+
+  summary::marker {
+    color: var(--off);
+    font-size: 10px;
+  }
+
+  ul {
+    margin: 2px 0 0;
+    padding: 0 0 0 12px;
+    list-style: none;
+  }
+</style>

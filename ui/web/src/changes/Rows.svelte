@@ -1,0 +1,139 @@
+<script lang="ts" generics="Row">
+  import type { Snippet } from "svelte";
+  import { keyed } from "./rows";
+  import { changeStrings } from "./strings";
+
+  interface Props {
+    label: string;
+    /** The titles of the columns, or a complete `thead`. */
+    head: readonly string[] | Snippet;
+    rows: readonly Row[];
+    keyOf: (row: Row) => string;
+    /**
+     * The cells of a row. They can use the classes `minor` (small and pale), `tight` (one line) and
+     * `line` (a whole line on narrow screens). A `th` names the row.
+     */
+    cells: Snippet<[Row]>;
+  }
+  let { label, head, rows, keyOf, cells }: Props = $props();
+
+  /** Number of rows that appear at once. An answer can have thousands, and their ages change all the time. */
+  const PAGE_ROWS = 100;
+
+  let limit = $state(PAGE_ROWS);
+  const all = $derived(keyed(rows, keyOf));
+</script>
+
+<table aria-label={label} class:sortable={typeof head === "function"}>
+  {#if typeof head === "function"}
+    {@render head()}
+  {:else}
+    <thead>
+      <tr>
+        {#each head as title (title)}<th scope="col" class="title">{title}</th>{/each}
+      </tr>
+    </thead>
+  {/if}
+  <tbody>
+    {#each all.slice(0, limit) as { key, row } (key)}
+      <tr>{@render cells(row)}</tr>
+    {/each}
+  </tbody>
+</table>
+{#if rows.length > limit}
+  <button type="button" class="button" onclick={() => (limit += PAGE_ROWS)}
+    >{changeStrings.more(rows.length - limit)}</button
+  >
+{/if}
+
+<style>
+  table {
+    inline-size: 100%;
+    border-collapse: collapse;
+    font-variant-numeric: tabular-nums;
+  }
+
+  .title,
+  tbody :global(:is(th, td)) {
+    padding: 5px 0 5px 12px;
+    font-weight: 400;
+    text-align: start;
+    vertical-align: baseline;
+  }
+
+  .title:first-child,
+  tbody :global(:is(th, td):first-child) {
+    padding-inline-start: 0;
+  }
+
+  .title {
+    white-space: nowrap;
+  }
+
+  tbody tr {
+    border-block-start: 1px solid var(--line);
+  }
+
+  tbody tr:hover {
+    background: var(--surface-2);
+  }
+
+  .title,
+  tbody :global(.minor) {
+    color: var(--muted);
+    font-size: 12px;
+    font-weight: 400;
+  }
+
+  tbody :global(.tight) {
+    white-space: nowrap;
+  }
+
+  .button {
+    margin-block-start: 8px;
+  }
+
+  /* On narrow screens each row is a small card. The titles of the columns remain if they sort the rows. */
+  @container (width < 760px) {
+    table,
+    tbody {
+      display: block;
+    }
+
+    table:not(.sortable) thead {
+      position: absolute;
+      clip-path: inset(50%);
+      inline-size: 1px;
+      overflow: hidden;
+    }
+
+    table :global(tr) {
+      display: flex;
+      flex-wrap: wrap;
+      align-items: baseline;
+      gap: 2px 8px;
+      padding-block: 7px;
+    }
+
+    table :global(tr > :is(th, td):nth-child(n)) {
+      min-inline-size: 0;
+      padding: 0;
+      overflow-wrap: anywhere;
+    }
+
+    tbody :global(.line) {
+      flex-basis: 100%;
+    }
+
+    tbody :global(td:empty) {
+      display: none;
+    }
+
+    /* Without the titles of the columns, some values need their own. */
+    tbody :global([data-title]::before) {
+      content: attr(data-title) " ";
+      color: var(--muted);
+      font-size: 12px;
+    }
+  }
+</style>

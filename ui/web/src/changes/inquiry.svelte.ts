@@ -1,0 +1,42 @@
+/** Asks the peer one question again and again. */
+import { untrack } from "svelte";
+import { get, messageOf, poll } from "../net/api";
+import type { Report } from "./answers";
+
+/** The peer waits up to 20 seconds for the other hosts. */
+const TIMEOUT_MS = 30_000;
+
+/** Create this while a component starts. The requests end with the component. */
+export class Inquiry<Row> {
+  /** The newest answer. `null` until the first one arrives. A failed request does not remove it. */
+  report = $state.raw<Report<Row> | null>(null);
+  /** `null` if the last request has worked. Otherwise the peer's explanation, which can be empty. */
+  failure = $state<string | null>(null);
+  private attempt = $state(0);
+
+  /** Sends no requests while `url` returns an empty text or the page is hidden. */
+  constructor(url: () => string, everyMs: () => number, parse: (raw: unknown) => Report<Row>) {
+    const address = $derived(url());
+    $effect(() => {
+      void address;
+      this.report = null;
+      this.failure = null;
+    });
+    $effect(() => {
+      void this.attempt;
+      const asked = address;
+      if (asked === "") return undefined;
+      return poll(untrack(everyMs), async (signal) => {
+        const answer = await get(asked, signal, "", TIMEOUT_MS);
+        if (signal.aborted) return;
+        if (answer.type === "ok") this.report = parse(answer.body);
+        this.failure = answer.type === "ok" ? null : messageOf("body" in answer ? answer.body : null);
+      });
+    });
+  }
+
+  /** Asks again at once. */
+  refresh(): void {
+    this.attempt += 1;
+  }
+}

@@ -1,0 +1,182 @@
+/** The texts of the panel "Changes". */
+import { formatAge, formatBytes, plural, sentence } from "../model/format";
+import type { OpenPort, Relation } from "./answers";
+import type { Period, Tab } from "./questions";
+
+const PERIODS: Readonly<Record<Period, string>> = {
+  "10m": "10 minutes",
+  "1h": "hour",
+  "1d": "24 hours",
+  "3d": "3 days",
+  "7d": "7 days",
+  "30d": "30 days",
+};
+
+const last = (period: Period): string => `the last ${PERIODS[period]}`;
+const because = (reason: string): string => (reason === "" ? "" : ` ${sentence(reason)}`);
+
+export const changeStrings = {
+  tabsLabel: "Questions",
+  tabs: {
+    changes: "What changed",
+    outside: "New destinations",
+    missing: "Missing",
+    ports: "Ports",
+    unused: "Unused",
+  } satisfies Record<Tab, string>,
+  periodLabel: "Period",
+  fixedPeriod: (period: Period): string => `Compared with ${last(period)}`,
+  periods: {
+    "10m": "10 min",
+    "1h": "1 h",
+    "1d": "24 h",
+    "3d": "3 d",
+    "7d": "7 d",
+    "30d": "30 d",
+  } satisfies Record<Period, string>,
+
+  loading: "Asking all hosts…",
+  failed: (reason: string, hasRows: boolean): string =>
+    `The peer did not answer the question.${because(reason)}${hasRows ? " This is its last answer." : ""}`,
+  retry: "Ask again",
+  silent: (hosts: readonly string[], reason: string): string =>
+    `${hosts.join(", ")} did not answer, so ${hosts.length === 1 ? "its" : "their"} rows are missing.${because(reason)}`,
+  incomplete: (hosts: readonly string[], reason: string): string =>
+    `The history of ${hosts.join(", ")} is incomplete.${because(reason)}`,
+  omitted: (rows: number): string => `${plural(rows, "more row", "more rows")} did not fit into the answer.`,
+  shortHistory: (sinceMs: number, nowMs: number, hosts: number, period: Period): string =>
+    `The history${hosts > 1 ? " of at least one host" : ""} began only ${ago(sinceMs, nowMs)}, so it does not cover ${last(period)}.`,
+  inPast: "The map shows the past. This list is about the present.",
+  more: (rows: number): string => `Show more (${plural(rows, "row", "rows")} left)`,
+  showThen: "Map then",
+  showThenLabel: (time: string): string => `Map then, at ${time}`,
+  ago,
+  clock,
+
+  columns: {
+    time: "Time",
+    change: "Change",
+    subject: "What",
+    detail: "Details",
+    host: "Host",
+    past: "Past",
+    caller: "From",
+    destination: "Destination",
+    address: "Address",
+    process: "Process",
+    firstSeen: "First seen",
+    traffic: "Traffic",
+    edge: "Edge",
+    lastSeen: "Last seen",
+    usually: "Usually",
+    port: "Port",
+    owner: "Owner",
+    reachable: "Reachable from",
+    users: "Used by",
+    lastUsed: "Last used",
+    container: "Container",
+    image: "Image",
+    lastIncoming: "Last incoming",
+    lastOutgoing: "Last outgoing",
+    memory: "Memory",
+  },
+
+  changesSummary: (rows: number, period: Period): string =>
+    `${plural(rows, "change", "changes")} in ${last(period)}`,
+  changesEmpty: (period: Period): string => `No change was seen in ${last(period)}`,
+  changesHelp:
+    "Each host records when containers are created, replaced or stopped, when ports open or close, and when two programs connect for the first time. In a terminal: `scope changes --since 1h`",
+  kinds: {
+    "container-created": "Created",
+    "container-replaced": "Replaced",
+    "container-restarted": "Restarted",
+    "container-stopped": "Stopped",
+    "container-gone": "Removed",
+    "image-new": "New image",
+    "image-gone": "Image gone",
+    "port-opened": "Port opened",
+    "port-closed": "Port closed",
+    "relation-new": "New edge",
+  } as Readonly<Record<string, string>>,
+  otherKind: "Changed",
+
+  outsideSummary: (rows: number, period: Period): string =>
+    `${plural(rows, "new destination", "new destinations")} outside the cluster in ${last(period)}`,
+  outsideEmpty: (period: Period): string => `No new destination was seen in ${last(period)}`,
+  outsideHelp:
+    "If a container or a program connects to something outside the cluster for the first time, it appears here with the DNS name and the process. In a terminal: `scope changes --new-outside`",
+  outsidePeriod: (period: Period): string => `in ${last(period)}`,
+  outsideAll: "Show the new destinations of all containers",
+  destination: (relation: Relation): string => {
+    const { label } = relation.server;
+    if (relation.port === 0) return `${label}, ${port(relation)}`;
+    return (label.includes(":") ? `[${label}]` : label) + port(relation);
+  },
+  traffic: ({ connections, bytes }: Relation): string =>
+    plural(connections, "connection", "connections") + (bytes > 0 ? `, ${formatBytes(bytes)}` : ""),
+
+  missingSummary: (rows: number): string =>
+    `${plural(rows, "usual edge is", "usual edges are")} missing, although both ends run`,
+  missingEmpty: "No edge is known to be missing",
+  missingHelp:
+    "An edge is missing if it was seen in 90 % of the hours of the last 7 days, but not in the last 10 minutes, although both ends run. The map then shows it as a dashed red line, also while this panel is closed. In a terminal: `scope changes --missing`",
+  usually: (seen: number, hours: number): string => `in ${seen} of ${plural(hours, "hour", "hours")}`,
+  edge: ({ client, server }: Relation): string => `${client.label} → ${server.label}`,
+  port,
+
+  portsSummary: (rows: number, period: Period): string =>
+    `${plural(rows, "open port", "open ports")}, with the clients of ${last(period)}`,
+  portsEmpty: "No open port was found",
+  portsHelp:
+    "This table lists each port on which a container or a program listens, from where it can be reached, and who has used it. In a terminal: `scope ports`",
+  needless: "Published, but never used from outside",
+  needlessCount: (ports: number): string => `${ports} published, but never used from outside`,
+  needlessHint: (period: Period): string =>
+    `No other machine has connected in ${last(period)}, as far as the history goes. If none needs to, publish the port on 127.0.0.1 or not at all.`,
+  reaches: {
+    container: "its container",
+    host: "its host",
+    "container-networks": "its networks",
+    network: "other machines",
+  } satisfies Record<OpenPort["reachable"], string>,
+  reachHint: "If no firewall blocks it",
+  nobody: "nobody",
+  moreUsers: (users: number): string => `and ${users} more`,
+  user: ({ client, connections, lastSeenMs }: OpenPort["users"][number], nowMs: number): string =>
+    `${client.label}${client.host === "" ? "" : ` on ${client.host}`}: ${plural(connections, "connection", "connections")}, last ${ago(lastSeenMs, nowMs)}`,
+
+  unusedSummary: (rows: number, bytes: number, period: Period): string =>
+    `${plural(rows, "container", "containers")} with ${formatBytes(bytes)} of memory had no incoming connection in ${last(period)}`,
+  unusedEmpty: (period: Period): string => `No container was unused in ${last(period)}`,
+  unusedTooEarly: "It is too early to say what is unused",
+  unusedHelp:
+    "A container appears here if it has run for the whole period without an incoming connection. So the history must be as long as the period. In a terminal: `scope unused --days 7`",
+  unusedGroups: { servers: "Servers without clients", workers: "Workers without a port" },
+  unusedGroupHints: {
+    servers: "They listen on a port, but nobody has connected.",
+    workers: "They cannot have incoming connections, and may still do their work.",
+  },
+  onlyUnused: "Show only these",
+  notSeen: "not seen",
+} as const;
+
+/** `:443` or `:53/udp`. The history joins very many ports to port 0. */
+function port({ port, protocol }: Pick<Relation, "port" | "protocol">): string {
+  return (port === 0 ? "many ports" : `:${port}`) + (protocol === "tcp" ? "" : `/${protocol}`);
+}
+
+/** `5 min ago`. */
+function ago(atMs: number, nowMs: number): string {
+  return nowMs - atMs < 2000 ? "just now" : `${formatAge(nowMs - atMs)} ago`;
+}
+
+let day: Intl.DateTimeFormat | undefined;
+
+/** The time in the browser's time zone: `14:03:20`, or `Dec 21, 14:03` on another day. */
+function clock(atMs: number, nowMs: number): string {
+  const at = new Date(atMs);
+  const time = at.toTimeString().slice(0, 8);
+  if (at.toDateString() === new Date(nowMs).toDateString()) return time;
+  day ??= new Intl.DateTimeFormat("en", { month: "short", day: "numeric" });
+  return `${day.format(at)}, ${time.slice(0, 5)}`;
+}

@@ -1,0 +1,117 @@
+import { expect, test } from "vitest";
+import { parseChanges, parseMissing, parsePorts, parseUnused } from "../src/changes/answers";
+import { notesOf } from "../src/changes/notes";
+import { cardOf, marksOf } from "../src/changes/on-map";
+import { choiceOf, questionUrl } from "../src/changes/questions";
+import { isNeedlesslyPublished, keyed, nodesOfUnused } from "../src/changes/rows";
+import { byId, chain, marksOf as marksFrom, node } from "./fixtures";
+
+const SINCE_MS = Date.parse("2026-01-01T10:00:00Z");
+const MAP = {
+  topologyId: "containers",
+  nodes: byId([...chain("a>b a2 c"), node("old", { created: "2025-01-01T00:00:00Z" })]),
+};
+
+const about = (kind: string, ...subject: string[]) => ({ kind, nodes: { subject } });
+const relation = (client: string[], server: string[]) => ({
+  kind: "relation-new",
+  relation: {},
+  nodes: { client, server },
+});
+
+test("changes become marks of the nodes and edges on the map", () => {
+  const cases: [string, unknown[], string][] = [
+    ["a replacement", [about("container-replaced", "a", "hidden")], "a:changed"],
+    [
+      "a new container with a port",
+      [about("port-opened", "a"), about("container-created", "a"), about("port-opened", "a")],
+      "a:new",
+    ],
+    ["an older replica", [about("container-created", "a", "old")], "a:new old:changed"],
+    ["a new image", [about("image-new", "a"), about("container-replaced", "b")], "b:changed"],
+    ["only the replica that has the edge", [relation(["a2", "a"], ["b"])], "a>b:new"],
+    ["connections that have ended", [relation(["a", "a2"], ["hidden", "c"])], "a>c:new"],
+  ];
+  for (const [what, changes, marks] of cases)
+    expect(marksOf(parseChanges({ changes }).rows, [], SINCE_MS, MAP), what).toEqual(marksFrom(marks));
+});
+
+test("a new container changes its host, and a relation inside a host has no mark", () => {
+  const { rows } = parseChanges({ changes: [about("container-created", "a"), relation(["a"], ["a"])] });
+  expect(marksOf(rows, [], SINCE_MS, { ...MAP, topologyId: "hosts" })).toEqual(marksFrom("a:changed"));
+});
+
+test("a missing relation has an edge from each replica", () => {
+  const { rows } = parseMissing({ missing: [relation(["a", "a2"], ["c"])] });
+  expect(marksOf([], rows, SINCE_MS, MAP)).toEqual(marksFrom("a>c:missing a2>c:missing"));
+  expect(marksOf([], [], SINCE_MS, MAP)).toBeNull();
+});
+
+test("a row opens its edge if the map has it, and otherwise a node", () => {
+  const card = (subject: string[], client: string[], server: string[]) =>
+    cardOf({ subject, client, server }, MAP);
+  expect(card(["a"], ["a2", "a"], ["b"])).toEqual({ topologyId: "containers", source: "a", target: "b" });
+  expect(card([], ["hidden", "a"], ["c"])).toEqual({ topologyId: "containers", id: "a" });
+  expect(card([], [], [])).toBeNull();
+});
+
+test("a port is published needlessly only if it is certain that no other machine has used it", () => {
+  const from = (client: unknown) => ({ users: [{ client }] });
+  const cases: [string, object, boolean][] = [
+    ["no client", {}, true],
+    ["a client on its host", from({ kind: "service", host: "tokyo" }), true],
+    ["a client on another host", from({ kind: "service", host: "osaka" }), false],
+    ["a client outside", from({ kind: "outside" }), false],
+    ["omitted clients", { moreUsers: 1 }, false],
+    ["published on the loopback address", { reachable: "host" }, false],
+    ["not published", { published: [] }, false],
+  ];
+  const port = { owner: { host: "tokyo" }, published: ["0.0.0.0:80"], reachable: "network" };
+  for (const [what, more, expected] of cases)
+    expect(parsePorts({ ports: [{ ...port, ...more }] }).rows.map(isNeedlesslyPublished), what).toEqual([
+      expected,
+    ]);
+});
+
+test("an unused container does not stand for the other replicas of its service", () => {
+  const unused = [["1;<container>", "12;<container>"], ["nginx;<container_image>"]].map((subject) => ({
+    id: "1",
+    nodes: { subject },
+  }));
+  const ids = parseUnused({ unused }).rows.map((row) => nodesOfUnused(row).subject);
+  expect(ids).toEqual([["1;<container>"], ["nginx;<container_image>"]]);
+});
+
+test("the notes name each silent host, and a history that is shorter than the period", () => {
+  const silentHosts = ["kyoto", "osaka"].map((name) => ({ name, reason: "no route" }));
+  const report = parseChanges({
+    time: "2026-01-01T13:00:00Z",
+    knownSince: "2026-01-01T10:00:00Z",
+    hosts: 1,
+    silentHosts,
+  });
+  const silent = "kyoto, osaka did not answer, so their rows are missing. No route.";
+  expect(notesOf(report, "1h").map(({ text }) => text)).toEqual([silent]);
+  expect(notesOf(report, "1d").map(({ text }) => text)).toEqual([
+    silent,
+    "The history began only 3 h ago, so it does not cover the last 24 hours.",
+  ]);
+});
+
+test("invalid answers and addresses become empty answers and defaults", () => {
+  for (const raw of [null, 7, { changes: "x" }, { changes: [null, 3] }])
+    expect(parseChanges(raw).rows).toEqual([]);
+  expect(
+    parseChanges({ changes: [{ subject: { name: "a\u202e", project: "p" } }] }).rows[0]?.subject.label,
+  ).toBe("p/a\\u202e");
+  expect(choiceOf({ tab: "constructor", period: "30d" })).toEqual({ tab: "changes", period: "1h" });
+  expect(questionUrl("http://peer/t/a/#/hosts", "unused", "3d", { topology: "hosts" })).toBe(
+    "http://peer/t/a/api/unused?days=3&topology=hosts",
+  );
+});
+
+test("equal rows keep their keys when a new one appears at the top", () => {
+  const keys = (rows: string[]): string[] => keyed(rows, (row) => row).map(({ key }) => key);
+  expect(keys(["a", "a", "b", "a"]).slice(1)).toEqual(keys(["a", "b", "a"]));
+  expect(new Set(keys(["a", "a", "b", "a"])).size).toBe(4);
+});
