@@ -150,7 +150,7 @@ impl Inventory {
         let containers = !Arc::ptr_eq(&old.containers, &graph.containers)
             || !Arc::ptr_eq(&old.status, &graph.status)
             || !Arc::ptr_eq(&old.host, &graph.host)
-            || (is_due && *compared_at < START_DURATION);
+            || (*compared_at < START_DURATION && (is_due || time.uptime >= START_DURATION));
         let may_know_more_owners = self.ports.lacks_owners && !Arc::ptr_eq(&old.processes, &graph.processes);
         let ports = !Arc::ptr_eq(&old.listeners, &graph.listeners)
             || (is_due && (self.ports.has_timeouts() || may_know_more_owners));

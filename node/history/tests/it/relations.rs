@@ -1,5 +1,8 @@
 //! The table of relations.
 
-#[allow(dead_code, reason = "more tests follow")]
+mod containers;
+mod faults;
+mod floods;
 mod peer;
+mod ports;
 mod questions;

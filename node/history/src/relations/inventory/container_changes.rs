@@ -93,10 +93,10 @@ impl KnownContainers {
         self.changed_at.get(subject).is_some_and(|uptime| time.since(*uptime) < SETTLING_DURATION)
     }
 
-    /// Whether a container with this stable name may run, although its runtime does not describe it.
+    /// Whether the facts lack the description of a container with this stable name, because its runtime does not answer.
     pub(super) fn is_undescribed(&self, subject: &End, graph: &HostGraph) -> bool {
-        let mut running = self.known.iter().filter(|(_, it)| it.phase == Phase::Running && it.subject == *subject);
-        running.any(|(id, _)| !graph.containers.get(id).is_some_and(|container| is_tracked(container)))
+        let mut of_subject = self.known.iter().filter(|(_, it)| it.subject == *subject);
+        of_subject.any(|(id, _)| !graph.containers.get(id).is_some_and(|container| is_tracked(container)))
     }
 }
 
@@ -116,6 +116,7 @@ impl Comparer<'_> {
         }
         let new = KnownContainer::of(self.comparison.graph, container, old);
         let has_started = old.is_some_and(|old| new.has_started_since(old));
+        let is_same_run = old.is_some_and(|old| old.started_at.is_some() && old.started_at == container.started_at);
         let is_older_than_file =
             self.comparison.is_before_first_start(container.created_at).unwrap_or(self.comparison.is_baseline);
         let old_phase = old.map(|old| old.phase);
@@ -131,6 +132,8 @@ impl Comparer<'_> {
                 }
             }
             (Some(Phase::Running), Phase::Running) if !has_started => {}
+            // It has only been missing from the facts while its runtime did not answer.
+            (Some(_), Phase::Running) if is_same_run => drop(self.take_step(|step| step.id == *id && !step.is_start)),
             (Some(_), Phase::Running) => self.restart(id, &new),
             (Some(Phase::Running), _) => self.end(id, &new, ChangeKind::ContainerStopped, stop_reason(container)),
             (Some(_), _) => {}

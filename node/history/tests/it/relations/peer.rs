@@ -8,8 +8,8 @@ use history::relations::{Change, ROWS_MAX, Relations, SeenRelation};
 use tempfile::TempDir;
 use topology::cluster::ClusterWriter;
 use topology::fact::{
-    Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener, ListenerKey, Process,
-    Protocol, RemoteName,
+    Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
+    ListenerKey, Port, ProbeStatus, Process, Protocol, RemoteName, SourceState, SourceStatus,
 };
 use topology::graph::FactChange;
 use topology::usage::FlowUsage;
@@ -35,6 +35,10 @@ pub(super) struct Program {
 impl Program {
     pub(super) fn address(&self) -> IpAddr {
         self.container.as_ref().map_or([10, 0, 0, 1].into(), |container| container.networks["net"][0])
+    }
+
+    pub(super) fn container_key(&self) -> FactKey {
+        FactKey::Container(self.container.as_ref().unwrap().id.clone())
     }
 
     fn netns(&self) -> Netns {
@@ -142,6 +146,81 @@ impl Peer {
         self.run_with(name, image, |_| {})
     }
 
+    /// Changes the fact of a container.
+    pub(super) fn change(&mut self, program: &mut Program, change: impl FnOnce(&mut Container)) {
+        let container = program.container.as_mut().unwrap();
+        change(container);
+        self.put(Fact::Container(container.clone()));
+    }
+
+    pub(super) fn stop(&mut self, program: &mut Program) {
+        self.delete(program);
+        self.change(program, |container| (container.state, container.init_pid) = (ContainerState::Exited(0), None));
+    }
+
+    /// Starts a container that exists.
+    pub(super) fn start(&mut self, program: &mut Program) {
+        self.last_number += 1;
+        self.put(Fact::Process(program.process.clone()));
+        let (now, pid) = (Some(self.now), Some(self.last_number));
+        self.change(program, |it| (it.state, it.started_at, it.init_pid) = (ContainerState::Running, now, pid));
+    }
+
+    /// Removes a container with its process and its ports.
+    pub(super) fn delete(&mut self, program: &Program) {
+        let is_own = |key: &&FactKey| matches!(key, FactKey::Listener(key) if key.netns == program.netns());
+        let mut keys: Vec<FactKey> = self.facts.keys().filter(is_own).cloned().collect();
+        keys.extend([FactKey::Process(program.process.id), program.container_key()]);
+        keys.iter().for_each(|key| self.remove(key));
+    }
+
+    /// Sets the state of Docker. The connections probe works.
+    pub(super) fn set_docker(&mut self, state: SourceState) {
+        let sources = [("docker", state), ("connections", SourceState::Ok)];
+        let status = |(name, state): (&str, _)| {
+            (name.into(), SourceStatus { state, mode: String::new(), reason: String::new() })
+        };
+        self.put(Fact::Status(ProbeStatus { sources: sources.map(status).into() }));
+    }
+
+    /// Ends the peer without a commit, and starts it again after some time.
+    pub(super) fn restart(&mut self, downtime_ms: u64) {
+        self.table = Relations::new(self.path(), self.bytes_max, own());
+        self.now.0 += downtime_ms;
+    }
+
+    /// Lets the facts arrive as after a start: source by source, with some seconds between them.
+    pub(super) fn receive_facts_slowly(&mut self) {
+        let facts = std::mem::take(&mut self.facts);
+        self.writer.forget(&own());
+        let order = |fact: &Fact| match fact {
+            Fact::Host(_) => 0,
+            Fact::Listener(_) => 1,
+            Fact::Process(_) => 2,
+            Fact::Status(_) => 4,
+            _ => 3,
+        };
+        for round in 0..=4 {
+            self.pass(2 * SECOND);
+            facts.values().filter(|fact| order(fact) == round).for_each(|fact| self.put(fact.clone()));
+        }
+    }
+
+    /// Returns the changes that `action` causes within three minutes.
+    pub(super) fn changes_of(&mut self, action: impl FnOnce(&mut Self)) -> Vec<String> {
+        self.pass(3 * MINUTE);
+        self.now.0 += 1;
+        let since = self.now;
+        action(self);
+        self.pass(3 * MINUTE);
+        self.changes_since(since)
+    }
+
+    /// The changes that streams get after a position.
+    pub(super) fn streamed(&self, position: u64) -> Vec<String> {
+        self.table.changes_after(Some(position)).changes.iter().map(change_text).collect()
+    }
+
     /// Opens a port such as `0.0.0.0:80` or `[::]:53/udp`.
     pub(super) fn listen(&mut self, program: &Program, at: &str) -> FactKey {
         let (at, protocol) = at.strip_suffix("/udp").map_or((at, Protocol::Tcp), |at| (at, Protocol::Udp));
@@ -221,6 +300,11 @@ impl Peer {
 pub(super) fn change_text(change: &Change) -> String {
     let subject = change.relation.as_ref().map_or_else(|| change.subject.to_string(), relation_text);
     format!("{:?} {subject}: {}", change.kind, change.detail).trim_end_matches(": ").to_owned()
+}
+
+/// Publishes a TCP port of a container.
+pub(super) fn publish(container: &mut Container, at: &str, container_port: u16) {
+    container.ports.push(Port { container_port, protocol: Protocol::Tcp, published: Some(at.parse().unwrap()) });
 }
 
 pub(super) fn relation_text(relation: &SeenRelation) -> String {

@@ -1,8 +1,11 @@
 //! The questions about relations.
 
-use history::relations::ROWS_MAX;
+use history::relations::{ROWS_MAX, SeenRelation, merge_relations};
+use topology::Timestamp;
+use topology::fact::Direction;
+use topology::gauges::{ContainerGauges, Gauges};
 
-use super::peer::{MINUTE, Peer, START, change_text};
+use super::peer::{DAY, HOUR, MINUTE, Peer, START, change_text, own, relation_text};
 
 #[test]
 fn a_new_relation_is_one_change_with_its_current_counters() {
@@ -17,8 +20,7 @@ fn a_new_relation_is_one_change_with_its_current_counters() {
     peer.observe();
 
     assert_eq!(peer.changes_since(since), ["RelationNew shop/web -> shop/db:5432"]);
-    let streamed = peer.table.changes_after(Some(position)).changes;
-    assert_eq!(streamed.iter().map(change_text).collect::<Vec<_>>(), peer.changes_since(since));
+    assert_eq!(peer.streamed(position), peer.changes_since(since));
     let relation = peer.table.changes(since, peer.now, 10).unwrap().rows.remove(0).relation.unwrap();
     assert_eq!((relation.connections, relation.bytes_sent, relation.bytes_received), (25, 250, 2500));
     assert_eq!((relation.first_seen, relation.last_seen, relation.hours_seen), (since, peer.now, 3));
@@ -30,7 +32,7 @@ fn a_new_relation_is_one_change_with_its_current_counters() {
 fn only_destinations_after_the_first_start_are_new() {
     let mut peer = Peer::new();
     let web = peer.run("web", "curl:1");
-    peer.flow(&web, topology::fact::Direction::Outgoing, [93, 184, 0, 9].into(), 443);
+    peer.flow(&web, Direction::Outgoing, [93, 184, 0, 9].into(), 443);
     peer.fetch(&web, "old.example.com", [93, 184, 0, 1]);
     peer.pass(MINUTE);
     peer.fetch(&web, "old.example.com", [93, 184, 0, 2]);
@@ -45,4 +47,125 @@ fn only_destinations_after_the_first_start_are_new() {
         peer.relations(),
         ["web -> 93.184.0.9:443 1", "web -> new.example.com:443 1", "web -> old.example.com:443 2"]
     );
+}
+
+#[test]
+fn a_connection_that_outlives_a_restart_keeps_its_name() {
+    let mut peer = Peer::started();
+    let web = peer.run("web", "curl:1");
+    peer.fetch(&web, "api.example.com", [93, 184, 0, 1]);
+    let changes = peer.changes_of(|peer| {
+        peer.restart(MINUTE);
+        peer.remove(&topology::FactKey::RemoteName([93, 184, 0, 1].into()));
+        peer.flow(&web, Direction::Outgoing, [93, 184, 0, 1].into(), 443);
+    });
+    assert_eq!(changes, [""; 0]);
+    assert_eq!(peer.relations(), ["web -> api.example.com:443 2"]);
+}
+
+fn missing(peer: &mut Peer) -> Vec<String> {
+    let rows = peer.table.missing(peer.now, &peer.writer.cluster(), ROWS_MAX).unwrap().rows;
+    let mut rows: Vec<_> = rows.iter().map(|row| relation_text(&row.relation)).collect();
+    rows.sort();
+    rows
+}
+
+#[test]
+fn a_usual_relation_is_missing_if_it_is_silent_for_longer_than_usual_while_both_ends_run() {
+    let mut peer = Peer::started();
+    let [web, hourly, daytime, mut stopped, db] =
+        ["web", "hourly", "daytime", "stopped", "db"].map(|name| peer.run(name, "app:1"));
+    peer.listen(&db, "0.0.0.0:5432");
+    peer.pass(3 * MINUTE);
+    let traffic = |peer: &mut Peer, minute| {
+        let is_daytime = peer.now.0 / HOUR % 24 >= 4;
+        let clients = [(&web, true), (&stopped, true), (&hourly, minute == 0), (&daytime, is_daytime)];
+        clients.iter().filter(|(_, is_due)| *is_due).for_each(|(client, _)| peer.connect(client, &db, 5432));
+    };
+    peer.pass_hours(24, traffic);
+    peer.pass(HOUR);
+    assert_eq!(missing(&mut peer), [""; 0], "one day does not show what is usual");
+    peer.pass_hours(72, traffic);
+    peer.stop(&mut stopped);
+    peer.pass(4 * MINUTE);
+    assert_eq!(missing(&mut peer), [""; 0], "after 9 minutes");
+    peer.pass(2 * MINUTE);
+    assert_eq!(missing(&mut peer), ["web -> db:5432"], "after 11 minutes");
+    let row = peer.table.missing(peer.now, &peer.writer.cluster(), 1).unwrap().rows.remove(0);
+    assert_eq!((row.relation.hours_seen, row.hours), (97, 97));
+    peer.pass(HOUR);
+    assert_eq!(missing(&mut peer), ["web -> db:5432"], "the hourly job is a few minutes late");
+    peer.pass(30 * MINUTE);
+    assert_eq!(missing(&mut peer), ["hourly -> db:5432", "web -> db:5432"]);
+
+    peer.restart(DAY);
+    peer.pass(9 * MINUTE);
+    assert_eq!(missing(&mut peer), [""; 0], "downtime is no silence");
+    peer.pass(2 * MINUTE);
+    assert_eq!(missing(&mut peer), ["web -> db:5432"], "the hours of the downtime do not count");
+    peer.connect(&web, &db, 5432);
+    peer.observe();
+    assert_eq!(missing(&mut peer), [""; 0]);
+}
+
+pub(super) fn unused(peer: &mut Peer, period_ms: u64) -> Vec<String> {
+    let answer = peer.table.unused(Timestamp(peer.now.0 - period_ms), &peer.writer.cluster(), ROWS_MAX).unwrap();
+    answer.rows.into_iter().map(|row| row.name).chain(answer.problem).collect()
+}
+
+#[test]
+fn a_container_is_unused_if_its_name_has_run_for_the_whole_period_without_a_client() {
+    let mut peer = Peer::started();
+    let [worker, db, idle, mut paused] = ["worker", "db", "idle", "paused"].map(|name| peer.run(name, "app:1"));
+    peer.listen(&db, "0.0.0.0:5432");
+    peer.listen(&idle, "0.0.0.0:80");
+    peer.connect(&worker, &idle, 80);
+    let last_used = peer.now;
+    peer.pass(HOUR);
+    assert_eq!(unused(&mut peer, DAY), [""; 0], "the table is younger than the period");
+    peer.stop(&mut paused);
+    peer.pass_hours(25, |peer, _| {
+        peer.connect(&worker, &db, 5432);
+        peer.flow(&idle, Direction::Outgoing, [127, 0, 0, 1].into(), 80);
+    });
+    peer.start(&mut paused);
+    peer.run("young", "app:1");
+    peer.delete(&idle);
+    let idle = peer.run("idle", "app:2");
+    peer.listen(&idle, "0.0.0.0:80");
+    let containers = vec![idle.container.unwrap().id.prefix()];
+    let gauges = ContainerGauges { at: peer.now, containers, memory_kib: vec![2048], ..ContainerGauges::default() };
+    peer.writer.add_gauges(&own(), [Gauges::Containers(gauges)]);
+    peer.pass(MINUTE);
+
+    let rows = peer.table.unused(Timestamp(peer.now.0 - DAY), &peer.writer.cluster(), ROWS_MAX).unwrap().rows;
+    let rows: Vec<_> = rows
+        .iter()
+        .map(|it| (&*it.name, it.last_used, it.listens, it.last_outgoing.is_some(), it.memory_bytes))
+        .collect();
+    assert_eq!(rows, [("idle", Some(last_used), true, false, Some(2 << 20)), ("worker", None, false, true, None)]);
+
+    peer.restart(MINUTE);
+    peer.pass(MINUTE);
+    assert_eq!(unused(&mut peer, DAY), ["idle", "worker"], "after a restart");
+    peer.restart(18 * HOUR);
+    peer.pass(MINUTE);
+    assert_eq!(unused(&mut peer, DAY), ["scope has watched only 24 % of this period; choose a shorter one"]);
+}
+
+#[test]
+fn the_report_of_the_client_has_priority_in_a_merge() {
+    let mut peer = Peer::started();
+    let web = peer.run("web", "curl:1");
+    peer.fetch(&web, "example.com", [93, 184, 0, 1]);
+    peer.pass(MINUTE);
+    let client = peer.table.relations(START, peer.now, 1).unwrap().rows.remove(0);
+    let programs = vec!["nginx".to_owned()];
+    let server = SeenRelation { is_from_server: true, programs, published_port: Some(8443), ..client.clone() };
+    let mut other = server.clone();
+    other.key.port = 80;
+
+    let want = [SeenRelation { published_port: Some(8443), ..client.clone() }, other.clone()];
+    assert_eq!(merge_relations(vec![server.clone(), other.clone(), client.clone()]), want);
+    assert_eq!(merge_relations(vec![client, server, other]), want);
 }

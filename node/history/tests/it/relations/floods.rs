@@ -1,0 +1,122 @@
+//! Floods of relations and changes, and the size limit.
+
+use std::net::Ipv4Addr;
+
+use history::relations::ROWS_MAX;
+use topology::fact::Direction;
+
+use super::peer::{HOUR, MINUTE, Peer, Program, SECOND, START};
+use super::ports::ports;
+use super::questions::unused;
+
+/// One connection with each of `count` addresses in the Internet.
+fn flood(peer: &mut Peer, owner: &Program, direction: Direction, first: u32, count: u32) {
+    let flow = |number| peer.flow(owner, direction, Ipv4Addr::from_bits(0x5d00_0001 + number).into(), 443);
+    let flows: Vec<_> = (first..first + count).map(flow).collect();
+    peer.pass(12 * SECOND);
+    flows.iter().for_each(|key| peer.remove(key));
+}
+
+#[test]
+fn clients_from_the_internet_are_users_of_a_port_but_only_one_change() {
+    let mut peer = Peer::started();
+    let [web, monitor] = ["web", "monitor"].map(|name| peer.run(name, "app:1"));
+    peer.listen(&web, "0.0.0.0:443");
+    peer.connect(&monitor, &web, 443);
+    let changes = peer.changes_of(|peer| {
+        flood(peer, &web, Direction::Incoming, 0, 100);
+        peer.restart(MINUTE);
+        peer.pass(MINUTE);
+        flood(peer, &web, Direction::Incoming, 100, 100);
+    });
+    assert_eq!(
+        changes,
+        ["RelationNew 93.0.0.1 -> web:443: the first client from outside; further ones are not listed"]
+    );
+    let port = ports(&mut peer, START).remove(0);
+    assert_eq!((port.users.len(), port.more_users), (16, 185));
+    assert_eq!(port.users[15].client.name, "monitor");
+    let answer = peer.table.relations(START, peer.now, 10).unwrap();
+    assert_eq!((answer.rows[0].key.client.name.as_str(), answer.omitted), ("monitor", 191));
+}
+
+#[test]
+fn a_scan_leaves_room_for_the_new_destinations_of_others() {
+    let mut peer = Peer::started();
+    let [scanner, web] = ["scanner", "web"].map(|name| peer.run(name, "app:1"));
+    let changes = peer.changes_of(|peer| {
+        peer.fetch(&web, "example.com", [94, 0, 0, 1]);
+        peer.pass(SECOND);
+        flood(peer, &scanner, Direction::Outgoing, 0, 300);
+    });
+    assert_eq!(changes.len(), 1 + 50 + 1);
+    assert!(changes[51].contains("249 more of this kind since"), "{}", changes[51]);
+    let answer = peer.table.new_outside(START, peer.now, 100).unwrap();
+    assert_eq!((answer.rows[99].subject.name.as_str(), answer.omitted), ("web", 201));
+}
+
+#[test]
+fn a_crash_loop_takes_a_few_rows_and_its_newest_restart_is_listed() {
+    let mut peer = Peer::started();
+    let mut web = peer.run("web", "app:1");
+    peer.pass(MINUTE);
+    let since = peer.now;
+    for _ in 0..200 {
+        peer.now.0 += 30 * SECOND;
+        peer.stop(&mut web);
+        peer.observe();
+        peer.now.0 += SECOND;
+        peer.start(&mut web);
+        peer.observe();
+    }
+    let changes = peer.changes_since(since);
+    assert!(changes.len() <= 7, "{changes:#?}");
+    assert_eq!(
+        peer.changes_since(peer.now),
+        ["ContainerRestarted web: 194 more of this kind since 2027-01-15T08:06:06Z"]
+    );
+}
+
+#[test]
+fn a_full_file_deletes_the_rows_of_floods_and_keeps_older_relations() {
+    let mut peer = Peer::with_limit(1 << 20);
+    peer.pass(2 * MINUTE);
+    let [backup, db] = ["backup", "db"].map(|name| peer.run(name, "app:1"));
+    peer.listen(&db, "0.0.0.0:5432");
+    peer.connect(&backup, &db, 5432);
+    let servers: Vec<_> =
+        (0..16).map(|number| peer.run(&format!("server{number}{}", "x".repeat(100)), "app:1")).collect();
+    peer.pass(2 * HOUR);
+    for server in &servers {
+        peer.listen(server, "0.0.0.0:443");
+        flood(&mut peer, server, Direction::Incoming, 0, 100);
+        peer.pass(10 * MINUTE);
+    }
+    peer.pass(15 * MINUTE);
+    assert!(peer.table.status().bytes <= 1 << 20, "{:?}", peer.table.status());
+
+    let answer = peer.table.relations(START, peer.now, ROWS_MAX).unwrap();
+    assert!(answer.rows.len() < 1600 && answer.known_since > START, "{} rows", answer.rows.len());
+    assert_eq!(answer.rows[0].key.client.name, "backup");
+    assert_eq!(peer.table.status().known_since, Some(START), "all changes and all other relations are kept");
+    assert!(ports(&mut peer, START).iter().any(|port| port.users.is_empty()));
+    assert_eq!(unused(&mut peer, 4 * HOUR), ["backup", "db"], "a server whose clients were deleted is not unused");
+}
+
+#[test]
+fn a_file_that_deletes_changes_says_since_when_it_is_complete() {
+    let mut peer = Peer::with_limit(1 << 20);
+    peer.pass(2 * MINUTE);
+    let name = "x".repeat(2000);
+    let mut number = 0;
+    peer.pass_hours(20, |peer, _| {
+        number += 1;
+        let job = peer.run(&format!("{name}{number}"), "app:1");
+        peer.observe();
+        peer.delete(&job);
+    });
+    let answer = peer.table.changes(START, peer.now, ROWS_MAX).unwrap();
+    assert!(answer.known_since > START && answer.known_since < peer.now);
+    let created = peer.changes_since(answer.known_since).iter().filter(|it| it.starts_with("ContainerCreated")).count();
+    assert_eq!(created as u64, (peer.now.0 - answer.known_since.0) / (5 * MINUTE));
+}

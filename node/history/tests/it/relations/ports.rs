@@ -1,0 +1,83 @@
+//! Open ports, and their changes.
+
+use history::relations::{OpenPort, ROWS_MAX};
+use topology::Timestamp;
+
+use super::peer::{HOUR, MINUTE, Peer, SECOND, START, publish};
+
+pub(super) fn ports(peer: &mut Peer, since: Timestamp) -> Vec<OpenPort> {
+    peer.table.ports(since, &peer.writer.cluster(), ROWS_MAX).unwrap().rows
+}
+
+#[test]
+fn each_port_has_one_row_with_its_owner_and_its_reach() {
+    let mut peer = Peer::started();
+    let web =
+        peer.run_with("web", "nginx:1", |it| ["0.0.0.0:8080", "[::]:8080"].iter().for_each(|at| publish(it, at, 80)));
+    peer.run_with("admin", "app:1", |it| publish(it, "127.0.0.1:9000", 90));
+    let [proxy, redis, exporter, dig] = ["docker-proxy", "redis", "exporter", "dig"].map(|name| peer.spawn(name));
+    for at in ["0.0.0.0:80", "[::]:80", "127.0.0.1:81", "0.0.0.0:53/udp", "127.0.0.11:34567"] {
+        peer.listen(&web, at);
+    }
+    peer.listen(&proxy, "0.0.0.0:8080");
+    peer.listen(&proxy, "[::]:8080");
+    peer.listen(&redis, "127.0.0.1:8080/udp");
+    peer.listen(&exporter, "172.17.0.1:9100");
+    peer.listen(&dig, "0.0.0.0:45678/udp");
+    peer.pass(MINUTE);
+
+    let text = |it: &OpenPort| {
+        format!("{} {} {} {:?} {:?} {:?}", it.owner, it.program, it.port, it.addresses, it.published, it.reachable)
+    };
+    let want = [
+        "web nginx 80 [0.0.0.0, ::] [0.0.0.0:8080, [::]:8080] Network",
+        "web nginx 53 [0.0.0.0] [] ContainerNetworks",
+        "admin  90 [] [127.0.0.1:9000] ContainerNetworks",
+        "exporter exporter 9100 [172.17.0.1] [] ContainerNetworks",
+        "redis redis 8080 [127.0.0.1] [] Host",
+        "web nginx 81 [127.0.0.1] [] Container",
+    ];
+    assert_eq!(ports(&mut peer, START).iter().map(text).collect::<Vec<_>>(), want);
+    assert_eq!(peer.changes_since(START).iter().filter(|change| change.starts_with("PortOpened")).count(), want.len());
+}
+
+#[test]
+fn a_port_lists_its_clients_of_the_period() {
+    let mut peer = Peer::started();
+    let [web, backup, db] = ["web", "backup", "db"].map(|name| peer.run(name, "app:1"));
+    peer.listen(&db, "0.0.0.0:5432");
+    peer.connect(&backup, &db, 5432);
+    peer.pass(HOUR / 2);
+    let since = peer.now;
+    for _ in 0..2 {
+        peer.connect(&web, &db, 5432);
+        peer.pass(MINUTE);
+    }
+    let mut users = |since| {
+        let users = ports(&mut peer, since).remove(0).users;
+        users.iter().map(|user| format!("{} {}", user.client, user.connections)).collect::<Vec<_>>()
+    };
+    assert_eq!(users(START), ["web 2", "backup 1"]);
+    assert_eq!(users(since), ["web 2"]);
+}
+
+#[test]
+fn a_port_that_opens_moves_and_closes_is_a_change_unless_it_comes_back_soon() {
+    let mut peer = Peer::started();
+    let redis = peer.spawn("redis");
+    let mut key = topology::FactKey::Host;
+    let opened = peer.changes_of(|peer| key = peer.listen(&redis, "127.0.0.1:6379"));
+    assert_eq!(opened, ["PortOpened redis: 6379/tcp, reachable from its host"]);
+
+    let mut move_to = |peer: &mut Peer, at| {
+        peer.changes_of(|peer| {
+            peer.remove(&key);
+            peer.pass(2 * SECOND);
+            key = peer.listen(&redis, at);
+        })
+    };
+    assert_eq!(move_to(&mut peer, "127.0.0.1:6379"), [""; 0]);
+    assert_eq!(move_to(&mut peer, "0.0.0.0:6379"), ["PortOpened redis: 6379/tcp, now reachable from other machines"]);
+    assert_eq!(move_to(&mut peer, "[::1]:6379"), ["PortClosed redis: 6379/tcp, now only reachable from its host"]);
+    assert_eq!(peer.changes_of(|peer| peer.remove(&key)), ["PortClosed redis: 6379/tcp, was reachable from its host"]);
+}
