@@ -32,7 +32,7 @@ const RELATIONS_MAX: usize = 3 * RELATIONS_FOR_FOLD;
 /// About the size of one relation in the journal.
 const JOURNAL_BYTES_PER_RELATION: u64 = 24;
 
-/// What the next commit must write for a relation.
+/// The part of a relation that the next commit must write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Unsaved {
     Nothing,

@@ -31,7 +31,7 @@ const CONNECTIONS: &str = "connections";
 /// After this uptime, each source that exists has reported its status.
 const START_DURATION: Duration = Duration::from_secs(60);
 
-/// What the probe finds in this time after it has begun to see connections for the first time is the *baseline*: it is not new.
+/// Length of the *baseline*, which begins when the probe first sees connections. Its ports and relations are not new.
 const BASELINE_DURATION: Duration = Duration::from_secs(10);
 
 /// Time between two comparisons while the facts are the same, and a timeout runs.

@@ -106,7 +106,7 @@ impl Class {
     }
 }
 
-/// What the table knows about a relation besides its key and its usage.
+/// The columns of a relation besides its key and its usage.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RowHead {
     pub(super) id: i64,

@@ -1,4 +1,4 @@
-//! The times at which this peer has watched its host. Without them, silence could not be told from downtime.
+//! The times at which this peer has watched its host. They distinguish a silent relation from downtime of the peer.
 //!
 //! Each hour of the clock in which the peer watches gets the next *serial*. An [`HourSet`] contains serials. So neither downtime nor
 //! a wrong clock pushes the real hours out of a set.
@@ -22,7 +22,7 @@ const HOURS_MAX: u32 = 30 * 24 + 1;
 /// A larger difference between two readings of the clock means that it was set, or that the peer did not run.
 const STEP_MAX_MS: u64 = 5 * MINUTE_MS;
 
-/// What a larger step forward adds to [`Time::uptime`].
+/// A larger step forward adds only this to [`Time::uptime`].
 const UPTIME_OF_STEP: Duration = Duration::from_secs(10);
 
 /// The present.

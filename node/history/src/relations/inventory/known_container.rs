@@ -1,4 +1,4 @@
-//! What the inventory remembers about one container, and when one container replaces another.
+//! A container in the inventory, and the rules that find its restarts and its successor.
 
 use serde::{Deserialize, Serialize};
 use topology::fact::{Container, ContainerState, SourceState};
