@@ -16,7 +16,6 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
-#[allow(dead_code, reason = "its users follow")]
 pub mod database;
 pub mod recording;
 pub mod relations;
