@@ -29,6 +29,7 @@ mod bytes;
 mod entries;
 mod export;
 mod gauge_table;
+mod host_source;
 mod map_changes;
 mod metrics;
 mod pending;

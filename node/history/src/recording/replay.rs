@@ -9,9 +9,10 @@ use topology::cluster::ClusterWriter;
 use topology::gauges::GaugeHistory;
 use topology::{Cluster, HostId, Timestamp};
 
+use super::host_source::HostSource;
 use super::samples::{self, SampleReader};
 use super::schema::Based;
-use super::sources::{self, HostSource, SourceReader, Sources};
+use super::sources::{self, SourceReader, Sources};
 use super::timeline::{Run, Timeline};
 use super::{Recording, entries};
 use crate::database::DatabaseError;

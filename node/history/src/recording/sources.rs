@@ -1,7 +1,6 @@
-//! Finds the hosts of a moment, and the bytes that contain their entries. No fact is decoded here.
+//! Finds the hosts of a moment, and the bytes that contain their entries.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 
 use foldhash::HashMap;
@@ -10,7 +9,7 @@ use topology::HostId;
 
 use super::batch;
 use super::bytes::Unpacker;
-use super::entries::{self, Entry};
+use super::host_source::{HostSource, Piece};
 use super::schema::{self, Position};
 use super::timeline::Run;
 
@@ -28,56 +27,6 @@ const MOMENT_BYTES_MAX: [u64; 2] = [16 << 20, 512 << 20];
 
 /// Between these limits, a moment can be so many times as large as its file. So a small hostile file cannot take much memory.
 const EXPANSION_MAX: u64 = 64;
-
-/// The entries of a host at one moment: its snapshots, followed by its records. The last value of a key counts.
-#[derive(Default, PartialEq)]
-pub(super) struct HostSource(Vec<Piece>);
-
-/// Entries in a decompressed row.
-struct Piece {
-    row: Arc<Vec<u8>>,
-    range: Range<usize>,
-}
-
-impl Piece {
-    fn whole(row: Arc<Vec<u8>>) -> Self {
-        Self { range: 0..row.len(), row }
-    }
-
-    fn bytes(&self) -> &[u8] {
-        &self.row[self.range.clone()]
-    }
-}
-
-impl PartialEq for Piece {
-    fn eq(&self, other: &Self) -> bool {
-        std::ptr::eq(self.bytes(), other.bytes()) || self.bytes() == other.bytes()
-    }
-}
-
-impl HostSource {
-    /// A host of which only the name is known.
-    pub(super) fn unknown(name: &str) -> Self {
-        Self(vec![Piece::whole(Arc::new(entries::of_unknown_host(name)))])
-    }
-
-    /// The entries that turn `old` into this host. Each key occurs at most once.
-    pub(super) fn changes_since<'a>(&'a self, old: &'a Self) -> Vec<Entry<'a>> {
-        // For each key: its old and its new value. The order of the snapshot is kept, because sorted facts are faster to store.
-        let mut values: Vec<(&[u8], [&[u8]; 2])> = Vec::new();
-        let mut indexes: HashMap<&[u8], usize> = HashMap::default();
-        for (side, source) in [(1, self), (0, old)] {
-            for (key, value) in source.0.iter().flat_map(|piece| entries::read(piece.bytes())) {
-                let index = *indexes.entry(key).or_insert_with(|| {
-                    values.push((key, [&[], &[]]));
-                    values.len() - 1
-                });
-                values[index].1[side] = value;
-            }
-        }
-        values.into_iter().filter(|(_, [old, new])| old != new).map(|(key, [_, new])| (key, new)).collect()
-    }
-}
 
 /// The hosts of a moment.
 #[derive(Default)]
