@@ -27,7 +27,7 @@ const ROUND_MS: u64 = 2000;
 /// A peer observes its cluster at most ten times a second.
 const OBSERVATIONS_PER_ROUND: u32 = 20;
 
-/// How much a host changes.
+/// The rate of changes of a host.
 #[derive(Clone, Copy)]
 struct Load {
     name: &'static str,

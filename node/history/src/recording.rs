@@ -65,7 +65,7 @@ pub struct Recording {
     store: Mutex<Store>,
 }
 
-/// What a recording contains.
+/// The period, size and problem of a recording.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordingStatus {
     /// The earliest recorded moment. `None` if nothing is recorded.

@@ -21,7 +21,7 @@ pub(super) const MINUTE_MS: i64 = 60_000;
 /// Changes within so many milliseconds after the first one belong to one moment.
 const MOMENT_MS: i64 = 1000;
 
-/// How much the map has changed over time.
+/// The number of changes of the map over time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Activity {
     /// The start of the first step, a whole minute.

@@ -1,4 +1,4 @@
-//! What counts as a change of the map.
+//! The changes of the map: their kinds, their moments and their number.
 
 use std::time::Duration;
 
