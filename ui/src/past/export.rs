@@ -2,6 +2,7 @@
 //!
 //! The recording writes the file into a temporary directory. The server opens the file and removes the directory at once, so the kernel
 //! frees the space when the download ends, in whatever way. There is one export at a time, because each can be as large as the recording.
+//! A client on this machine can end the export of any other client, so that strangers cannot keep it from an operator.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _};
@@ -10,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
@@ -18,12 +20,16 @@ use futures_util::{Stream, TryStreamExt as _, stream};
 use history::recording::{ExportError, Recording};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
+use tokio_util::sync::CancellationToken;
 use topology::Timestamp;
 
 use super::{PastError, Period};
 use crate::api::Params;
+use crate::client::Client;
+use crate::connection::RequestConnection;
 use crate::error::ApiError;
+use crate::fair_limit::{FairLimit, Place};
 use crate::server_state::ServerState;
 
 /// Time after which the answer begins although the file is not complete, because a request has only 30 s. A later failure cannot change
@@ -43,14 +49,25 @@ const PART_BYTES: u64 = 128 * 1024;
 pub(super) struct Exports {
     /// It exists only while a file is written.
     directory: PathBuf,
-    running: Arc<Semaphore>,
+    /// Decides which client may export.
+    place: Arc<FairLimit>,
+    /// Taken while a file exists. This can be a little longer than its client has the place.
+    disk: Arc<Semaphore>,
+}
+
+/// The right to export.
+#[derive(Debug)]
+struct ExportPermit {
+    _disk: OwnedSemaphorePermit,
+    _place: Place,
 }
 
 /// A complete file that has no name any more.
 struct ExportedFile {
     file: File,
+    /// Number of bytes that have not been read yet.
     bytes: u64,
-    _running: OwnedSemaphorePermit,
+    _permit: ExportPermit,
 }
 
 impl Exports {
@@ -58,25 +75,37 @@ impl Exports {
     pub(super) fn new(parent: &Path) -> Self {
         let directory = parent.join("export.tmp");
         let _ = fs::remove_dir_all(&directory);
-        Self { directory, running: Arc::new(Semaphore::new(1)) }
+        Self { directory, place: FairLimit::new(1), disk: Arc::new(Semaphore::new(1)) }
+    }
+
+    /// Takes the place, and waits until the previous file is gone. `lost` is cancelled if another client gets the place.
+    async fn permit(&self, client: Client, lost: CancellationToken) -> Result<ExportPermit, PastError> {
+        let place = self.place.take_until(client, lost).ok_or(PastError::ExportInProgress)?;
+        let disk = self.disk.clone().acquire_owned().await.expect("the semaphore is never closed");
+        Ok(ExportPermit { _disk: disk, _place: place })
     }
 }
 
 /// `GET /api/history/export`.
-pub(crate) async fn serve(State(server): State<Arc<ServerState>>, Params(query): Params) -> Result<Response, ApiError> {
-    let past = server.past()?;
+pub(crate) async fn serve(
+    State(server): State<Arc<ServerState>>,
+    Extension(connection): Extension<RequestConnection>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Response, ApiError> {
+    let (past, answer_at) = (server.past()?, Instant::now() + ANSWER_AFTER);
     let period = Period::parse(&query, server.clock.now())?;
     let exports = past.exports.as_ref().ok_or(PastError::NoExportDirectory)?;
-    let running = exports.running.clone().try_acquire_owned().map_err(|_| PastError::ExportInProgress)?;
+    let permit = exports.permit(client, connection.end).await?;
     let (recording, directory) = (past.recording.clone(), exports.directory.clone());
     let mut writing = spawn_blocking(move || {
         let written = write(&recording, period, &directory);
         let _ = fs::remove_dir_all(&directory);
-        written.map(|(file, bytes)| ExportedFile { file, bytes, _running: running })
+        written.map(|(file, bytes)| ExportedFile { file, bytes, _permit: permit })
     });
     let disposition = format!("attachment; filename=\"{}\"", file_name(period.to));
     let headers = [(CONTENT_TYPE, "application/vnd.sqlite3".to_owned()), (CONTENT_DISPOSITION, disposition)];
-    if let Ok(written) = timeout(ANSWER_AFTER, &mut writing).await {
+    if let Ok(written) = timeout_at(answer_at, &mut writing).await {
         let file = written.map_err(failed)??;
         return Ok((headers, [(CONTENT_LENGTH, file.bytes)], Body::from_stream(file.parts())).into_response());
     }
@@ -118,18 +147,45 @@ impl ExportedFile {
     /// The content. Each part is read when the client is ready for it.
     fn parts(self) -> impl Stream<Item = io::Result<Bytes>> + Send {
         let deadline = Instant::now() + DOWNLOAD_DEADLINE;
-        stream::try_unfold(self, move |exported| async move {
-            if Instant::now() >= deadline {
-                return Err(io::ErrorKind::TimedOut.into());
+        stream::try_unfold(Some(self), move |rest| async move {
+            match rest {
+                None => Ok(None),
+                Some(_) if Instant::now() >= deadline => Err(io::ErrorKind::TimedOut.into()),
+                Some(rest) => spawn_blocking(move || rest.read_part()).await?.map(Some),
             }
-            spawn_blocking(move || exported.read_part()).await?
         })
     }
 
-    /// The next part, and the rest of the file. `None` at its end.
-    fn read_part(self) -> io::Result<Option<(Bytes, Self)>> {
-        let mut part = Vec::new();
-        (&self.file).take(PART_BYTES).read_to_end(&mut part)?;
-        Ok((!part.is_empty()).then(|| (part.into(), self)))
+    /// The next part, and the rest of the file. The export ends before its last part is sent, so the client can start the next one at once.
+    fn read_part(mut self) -> io::Result<(Bytes, Option<Self>)> {
+        let length = self.bytes.min(PART_BYTES);
+        let mut part = vec![0; length as usize];
+        self.file.read_exact(&mut part)?;
+        self.bytes -= length;
+        Ok((part.into(), (self.bytes > 0).then_some(self)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn there_is_one_export_at_a_time_and_this_machine_has_priority() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let exports = Exports::new(directory.path());
+        let [one, other] = [1, 2].map(|last| Client::at([10, 0, 0, last].into()));
+        let lost = CancellationToken::new();
+        let running = exports.permit(one, lost.clone()).await.expect("a free place");
+        let refused = exports.permit(other, CancellationToken::new()).await;
+        assert_eq!((refused.err(), lost.is_cancelled()), (Some(PastError::ExportInProgress), false));
+
+        let mut of_root = Box::pin(exports.permit(Client::LOCAL_SOCKET, CancellationToken::new()));
+        assert!((&mut of_root).now_or_never().is_none(), "the other file still exists");
+        assert!(lost.is_cancelled());
+        drop(running);
+        of_root.await.expect("the place");
     }
 }
