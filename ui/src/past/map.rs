@@ -42,6 +42,9 @@ struct MapRequest {
     at: Timestamp,
     direction: Option<Direction>,
     since: Option<StatePosition>,
+    /// Whether the metrics of unchanged nodes and of edges are updated too. This reads the flows of all hosts, which takes longer than the
+    /// rest of a step. Live views also send the structure first.
+    trigger: MessageTrigger,
     now: Timestamp,
 }
 
@@ -91,12 +94,24 @@ impl MapRequest {
                 return Err(ApiError::BadParameter { name: "move", value: quoted(other), expected });
             }
         };
+        let trigger = match query.get("only").map(String::as_str) {
+            None => MessageTrigger::MetricsInterval,
+            Some("structure") => MessageTrigger::Structure,
+            Some(other) => {
+                return Err(ApiError::BadParameter {
+                    name: "only",
+                    value: quoted(other),
+                    expected: "it is `structure`",
+                });
+            }
+        };
         let since = query.get("since").and_then(|position| position.parse().ok());
         Ok(Self {
             view: (kind, ViewOptions::from_query(kind, &query)),
             at: time.0.unwrap_or(now),
             direction,
             since,
+            trigger,
             now,
         })
     }
@@ -109,7 +124,7 @@ impl MapRequest {
         };
         let at = change.unwrap_or(self.at);
         let Moment { cluster, is_recorded, unknown, .. } = replay.go_to(at)?;
-        stream.messages.update(&cluster, MessageTrigger::MetricsInterval);
+        stream.messages.update(&cluster, self.trigger);
         let answer = SharedJson::new(&MapAnswer {
             message: stream.messages.document_since(self.since, at),
             timestamp: at.to_string(),

@@ -51,6 +51,16 @@ async fn a_client_gets_only_the_difference_in_both_directions() {
 }
 
 #[tokio::test]
+async fn the_metrics_of_edges_can_follow_the_structure() {
+    let (served, _stores) = recorded().await;
+    let mut page = Page::default();
+    let structure = page.go(&served, at(5), "&only=structure").await;
+    assert_eq!((page.containers().as_str(), &structure["edges"]), ("client web", &Value::Null));
+    let metrics = page.go(&served, at(5), "").await;
+    assert_eq!((&metrics["nodes"], &metrics["edges"]["ports"]), (&Value::Null, &json!([[80]])));
+}
+
+#[tokio::test]
 async fn a_page_can_follow_two_moments() {
     let (served, _stores) = recorded().await;
     let (mut one, mut other) = (Page::default(), Page::default());
