@@ -17,6 +17,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 pub mod database;
+pub mod policy;
 pub mod recording;
 pub mod relations;
 pub mod rfc3339;

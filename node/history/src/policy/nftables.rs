@@ -1,0 +1,201 @@
+//! A table of nftables for one host.
+//!
+//! The table has only a chain in the hook `forward`, and drops only packets from or to containers. So it cannot lock anybody out of
+//! the host. This hook comes after the translation of published ports and before masquerading, so it sees the containers' own addresses.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use topology::fact::Protocol;
+use topology::graph::HostGraph;
+use topology::sums::InternetAddresses;
+
+use super::Evidence;
+use super::text::{PolicyText, described, identifier};
+use super::workloads::Workloads;
+use crate::relations::{End, EndKind, SeenRelation};
+
+/// Maximum length of the part of a set's name that comes from its container.
+const NAME_CHARS_MAX: usize = 48;
+
+const NOTES: &str = "\
+Check them with `nft -c -f FILE`, and load them with `nft -f FILE`, only on this host. `nft delete table inet scope_policy` removes them.
+- They filter only forwarded packets of containers. Connections from and to the host itself, such as SSH, stay as they are.
+- Connections inside one bridge are filtered only after `modprobe br_netfilter`, with net.bridge.bridge-nf-call-iptables = 1.
+- The sets contain the addresses that the containers have now. Create the rules again after a container was started or replaced.
+- Outside addresses are the newest ones that were seen. The addresses behind a DNS name can change.";
+
+/// The first command lets the second one succeed if the table does not exist. `nft -f` applies a whole file at once.
+const TABLE_START: &str = "
+table inet scope_policy
+delete table inet scope_policy
+
+table inet scope_policy {";
+
+const CHAIN_START: &str = "
+\tchain forward {
+\t\ttype filter hook forward priority filter - 1; policy accept;
+\t\tct state established,related accept
+\t\ticmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
+\t\t# The container runtime asks DNS servers for its containers, so these requests may have no relation.
+\t\tip saddr @containers_v4 meta l4proto { tcp, udp } th dport 53 ip daddr != @containers_v4 accept
+\t\tip6 saddr @containers_v6 meta l4proto { tcp, udp } th dport 53 ip6 daddr != @containers_v6 accept
+";
+
+const CHAIN_END: &str = "
+\t\t# To try the rules first, replace `drop` by `log`.
+\t\tip saddr @containers_v4 counter drop
+\t\tip daddr @containers_v4 counter drop
+\t\tip6 saddr @containers_v6 counter drop
+\t\tip6 daddr @containers_v6 counter drop
+\t}
+}";
+
+/// A version of IP, with its words in nftables.
+struct Family {
+    is_v4: bool,
+    header: &'static str,
+    address_type: &'static str,
+    suffix: &'static str,
+}
+
+const FAMILIES: [Family; 2] = [
+    Family { is_v4: true, header: "ip", address_type: "ipv4_addr", suffix: "v4" },
+    Family { is_v4: false, header: "ip6", address_type: "ipv6_addr", suffix: "v6" },
+];
+
+/// The rules for the containers of one host, as a file for `nft -f`. A file is for one host only, because the containers of different
+/// hosts have the same addresses.
+#[must_use]
+pub fn nftables(evidence: &Evidence, graph: &HostGraph, internet: &InternetAddresses) -> String {
+    let (host, workloads) = (graph.name(), Workloads::of(graph));
+    let mut text = PolicyText::new(&format!("Rules of nftables for the containers of {host}."), evidence, NOTES);
+    let table = Table { host, sets: set_names(&workloads), workloads: &workloads, internet };
+    text.line(TABLE_START);
+    table.write_sets(&mut text);
+    text.line(CHAIN_START);
+    let has_container =
+        |seen: &&SeenRelation| [&seen.key.client, &seen.key.server].iter().any(|end| table.is_container(end));
+    for seen in evidence.of_host(host).into_iter().filter(has_container) {
+        text.comment("\t\t", &described(seen, host));
+        match table.rules(seen) {
+            Ok(rules) => rules.iter().for_each(|rule| text.line(&format!("\t\t{rule}"))),
+            Err(reason) => text.comment("\t\t", &format!("  no rule: {reason}")),
+        }
+    }
+    text.line(CHAIN_END);
+    text.finish()
+}
+
+struct Table<'a> {
+    host: &'a str,
+    workloads: &'a Workloads,
+    /// The names of the sets, without the suffix of their family.
+    sets: BTreeMap<&'a End, String>,
+    internet: &'a InternetAddresses,
+}
+
+/// The addresses of one end of a rule.
+enum Addresses<'a> {
+    /// Those of a workload, with the name of its sets.
+    Set(&'a str, &'a BTreeSet<IpAddr>),
+    Listed(BTreeSet<IpAddr>),
+    /// All that belong to no container of this host.
+    Any,
+}
+
+impl Table<'_> {
+    fn write_sets(&self, text: &mut PolicyText) {
+        let write = |text: &mut PolicyText, name: &str, family: &Family, elements: Option<String>| {
+            let elements = elements.map(|elements| format!(" elements = {{ {elements} }};")).unwrap_or_default();
+            text.line(&format!("\tset {name}_{} {{ type {};{elements} }}", family.suffix, family.address_type));
+        };
+        let all = self.workloads.0.values().flat_map(|workload| &workload.addresses).copied().collect();
+        for family in &FAMILIES {
+            write(text, "containers", family, family.list(&all));
+            for (end, name) in &self.sets {
+                if let Some(elements) = family.list(&self.workloads.0[*end].addresses) {
+                    write(text, name, family, Some(elements));
+                }
+            }
+        }
+    }
+
+    fn is_container(&self, end: &End) -> bool {
+        end.host == self.host && matches!(end.kind, EndKind::Service | EndKind::Container | EndKind::Image)
+    }
+
+    /// The rules that allow a relation, or why it has none.
+    fn rules(&self, seen: &SeenRelation) -> Result<Vec<String>, &'static str> {
+        let key = &seen.key;
+        if key.protocol == Protocol::Other || key.port == 0 {
+            return Err("the protocol or the ports were not recorded");
+        }
+        // The visitors of a public server change all the time.
+        let is_public =
+            key.client.kind == EndKind::Outside && seen.addresses.iter().all(|it| self.internet.contains(*it, &[]));
+        let client = if is_public { Addresses::Any } else { self.addresses(&key.client, seen)? };
+        let server = self.addresses(&key.server, seen)?;
+        // Another host translates its published port only after the packet has left this host.
+        let port = seen.published_port.filter(|_| key.server.host != self.host).unwrap_or(key.port);
+        let rule = |family: &Family| {
+            let (from, to, ip) = (client.expression(family)?, server.expression(family)?, family.header);
+            Some(format!("{ip} saddr {from} {ip} daddr {to} {} dport {port} accept", key.protocol.as_str()))
+        };
+        let rules: Vec<String> = FAMILIES.iter().filter_map(rule).collect();
+        if rules.is_empty() { Err("the ends have no addresses of the same IP version") } else { Ok(rules) }
+    }
+
+    fn addresses(&self, end: &End, seen: &SeenRelation) -> Result<Addresses<'_>, &'static str> {
+        const NOT_FILTERED: &str = "one end uses the network of the host, which is not filtered";
+        const NOT_RUNNING: &str = "one end does not run now";
+        if end.is_other_addresses() {
+            return Ok(Addresses::Any);
+        }
+        if end.host != self.host {
+            return Ok(Addresses::Listed(seen.addresses.iter().map(IpAddr::to_canonical).collect()));
+        }
+        if self.is_container(end) && !self.workloads.0.contains_key(end) {
+            return Err(NOT_RUNNING);
+        }
+        let (owner, workload) = self.workloads.in_networks(end).ok_or(NOT_FILTERED)?;
+        Ok(Addresses::Set(self.sets.get(owner).ok_or(NOT_RUNNING)?, &workload.addresses))
+    }
+}
+
+impl Addresses<'_> {
+    /// The expression that matches the addresses of a family. `None` if there are none.
+    fn expression(&self, family: &Family) -> Option<String> {
+        match self {
+            Self::Set(name, addresses) => family.list(addresses).map(|_| format!("@{name}_{}", family.suffix)),
+            Self::Listed(addresses) => family.list(addresses).map(|list| format!("{{ {list} }}")),
+            Self::Any => Some(format!("!= @containers_{}", family.suffix)),
+        }
+    }
+}
+
+impl Family {
+    /// The addresses of this family, with commas. `None` if there are none.
+    fn list(&self, addresses: &BTreeSet<IpAddr>) -> Option<String> {
+        let own: Vec<String> =
+            addresses.iter().filter(|it| it.is_ipv4() == self.is_v4).map(IpAddr::to_string).collect();
+        (!own.is_empty()).then(|| own.join(", "))
+    }
+}
+
+/// A unique name for each workload that has addresses. The prefix keeps it apart from the keywords of nftables.
+fn set_names(workloads: &Workloads) -> BTreeMap<&End, String> {
+    let mut counts = BTreeMap::<String, usize>::new();
+    let mut unique = |end: &End| {
+        let name: String = identifier(&end.to_string()).chars().take(NAME_CHARS_MAX).collect();
+        let count = counts.entry(name.clone()).or_default();
+        *count += 1;
+        if *count == 1 { format!("c_{name}") } else { format!("c{count}_{name}") }
+    };
+    workloads
+        .0
+        .iter()
+        .filter(|(_, workload)| !workload.addresses.is_empty())
+        .map(|(end, _)| (end, unique(end)))
+        .collect()
+}

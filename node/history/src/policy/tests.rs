@@ -1,0 +1,151 @@
+use std::net::IpAddr;
+
+use topology::cluster::ClusterWriter;
+use topology::fact::{Container, ContainerState, Fact, Host, Port, Protocol};
+use topology::graph::FactChange;
+use topology::{Cluster, ContainerId, HostId, Timestamp};
+
+use super::*;
+use crate::relations::{End, EndKind, RelationKey};
+
+/// A container of Compose with the address 172.18.0.`number`.
+fn service(project: &str, name: &str, number: u8) -> Container {
+    let labels = [("project", project), ("service", name)];
+    Container {
+        name: format!("{project}-{name}-1"),
+        labels: labels.map(|(label, value)| (format!("com.docker.compose.{label}"), value.to_owned())).into(),
+        networks: [("default".to_owned(), vec![IpAddr::from([172, 18, 0, number])])].into(),
+        ..Container::new(ContainerId::new(&format!("{number:064x}")).unwrap())
+    }
+}
+
+fn end(kind: EndKind, host: &str, name: &str) -> End {
+    let (project, name) = name.split_once('/').unwrap_or(("", name));
+    End { kind, name: name.into(), project: project.into(), host: host.into() }
+}
+
+fn here(name: &str) -> End {
+    end(EndKind::Service, "alpha", name)
+}
+
+fn seen(client: End, server: End, port: u16, addresses: &[&str]) -> SeenRelation {
+    SeenRelation {
+        key: RelationKey { client, server, protocol: Protocol::Tcp, port },
+        programs: Vec::new(),
+        addresses: addresses.iter().map(|address| address.parse().unwrap()).collect(),
+        published_port: None,
+        first_seen: Timestamp(0),
+        last_seen: Timestamp(0),
+        connections: 12,
+        bytes_sent: 0,
+        bytes_received: 0,
+        hours_seen: 1,
+        is_from_server: false,
+    }
+}
+
+fn cluster(containers: Vec<Container>) -> Cluster {
+    let host = Fact::Host(Host { name: "alpha".into(), ..Host::default() });
+    let facts = containers.into_iter().map(Fact::Container).chain([host]);
+    let mut writer = ClusterWriter::default();
+    writer.apply(&HostId::new("peer-a").unwrap(), facts.map(FactChange::put));
+    writer.cluster()
+}
+
+/// The policies for Compose and for nftables.
+fn policies(cluster: &Cluster, relations: Vec<SeenRelation>, warnings: &[&str]) -> [String; 2] {
+    let warnings = warnings.iter().map(|&warning| warning.to_owned()).collect();
+    let evidence = Evidence { relations, since: Timestamp(1_795_339_800_000), warnings };
+    let graph = &*cluster.hosts().next().unwrap().1.graph;
+    [compose(&evidence, &[graph], None), nftables(&evidence, graph, cluster.internet())]
+}
+
+fn shop() -> (Cluster, Vec<SeenRelation>) {
+    let published = Port { container_port: 80, protocol: Protocol::Tcp, published: "0.0.0.0:8080".parse().ok() };
+    let (api, mut db) = (service("shop", "api", 3), service("shop", "db", 4));
+    db.networks.insert("six".into(), vec!["fd00::4".parse().unwrap()]);
+    let in_mode = |container, network_mode: String| Container { network_mode, networks: [].into(), ..container };
+    let containers = vec![
+        Container { ports: vec![published], ..service("shop", "web", 2) },
+        in_mode(service("shop", "sidecar", 8), format!("container:{}", api.id)),
+        api,
+        db,
+        service("shop", "cache", 5),
+        service("shop", "idle", 6),
+        Container { state: ContainerState::Exited(0), ..service("shop", "backup", 7) },
+        in_mode(service("watch", "agent", 9), "host".into()),
+        service("watch", "scraper", 10),
+    ];
+    let outside = |name| end(EndKind::Outside, "", name);
+    let queue = seen(here("shop/api"), end(EndKind::Container, "beta", "queue"), 5672, &["10.0.0.3"]);
+    let relations = vec![
+        seen(outside("203.0.113.9"), here("shop/web"), 80, &["203.0.113.9"]),
+        seen(outside("10.0.0.77"), here("shop/web"), 80, &["10.0.0.77"]),
+        seen(here("shop/web"), here("shop/api"), 9000, &[]),
+        seen(here("shop/idle"), here("shop/idle"), 8000, &["127.0.0.1"]),
+        seen(here("shop/web"), End::other_addresses(), 443, &[]),
+        seen(here("shop/web"), End::other_addresses(), 0, &[]),
+        seen(here("shop/api"), here("shop/db"), 5432, &[]),
+        seen(here("shop/sidecar"), here("shop/cache"), 6379, &[]),
+        seen(here("shop/cache"), here("shop/db"), 5432, &[]),
+        seen(here("shop/backup"), here("shop/db"), 5432, &[]),
+        seen(here("shop/migrate"), here("shop/db"), 5432, &[]),
+        seen(here("shop/api"), outside("pay.example.com"), 443, &["198.51.100.7", "2001:db8::7"]),
+        SeenRelation { published_port: Some(15672), ..queue },
+        seen(here("watch/scraper"), here("shop/db"), 9187, &[]),
+        seen(here("watch/scraper"), here("watch/agent"), 9100, &[]),
+        seen(end(EndKind::Program, "alpha", "apt"), outside("deb.example.org"), 80, &["198.51.100.8"]),
+    ];
+    (cluster(containers), relations)
+}
+
+#[test]
+fn the_policies_of_a_shop_allow_what_was_seen() {
+    let (cluster, relations) = shop();
+    let [compose, nftables] = policies(&cluster, relations, &["beta did not answer"]);
+    insta::assert_snapshot!("compose", compose);
+    insta::assert_snapshot!("nftables", nftables);
+}
+
+#[test]
+fn the_order_of_the_relations_does_not_change_a_policy() {
+    let (cluster, relations) = shop();
+    let reversed = relations.iter().rev().cloned().collect();
+    assert_eq!(policies(&cluster, relations, &[]), policies(&cluster, reversed, &[]));
+}
+
+#[test]
+fn a_name_cannot_add_lines_to_a_policy() {
+    let evil = "x\nflush ruleset\r\u{85}\u{2028}\u{1b}\"}: [";
+    let cluster = cluster(vec![service(evil, evil, 2), service(evil, "true", 3)]);
+    let [client, server] = [evil, "true"].map(|name| End { project: evil.into(), ..here(name) });
+    let policies = policies(&cluster, vec![seen(client, server, 80, &[])], &[evil]);
+    for line in policies.iter().flat_map(|policy| policy.split('\n')) {
+        assert!(line.chars().all(|it| matches!(it, '\t' | ' '..='~')), "{line:?}");
+        assert!(line.trim_start().starts_with('#') || !line.contains("flush ruleset"), "{line:?}");
+    }
+    assert!(policies[0].contains("\n  \"true\":\n"), "{}", policies[0]);
+    assert!(policies[1].contains("tcp dport 80 accept"), "{}", policies[1]);
+}
+
+#[test]
+fn replicas_that_talk_to_each_other_are_in_no_network_that_blocks_them() {
+    let cluster = cluster(vec![service("shop", "api", 2), service("shop", "db", 3)]);
+    let relations = vec![
+        seen(here("shop/api"), here("shop/api"), 7000, &[]),
+        seen(here("shop/api"), here("shop/db"), 5432, &[]),
+        seen(here("shop/api"), end(EndKind::Outside, "", "example.com"), 443, &[]),
+    ];
+    let [compose, _] = policies(&cluster, relations, &[]);
+    assert!(compose.contains("  api:\n    networks: [api_db, api]\n") && !compose.contains("enable_icc"), "{compose}");
+}
+
+#[test]
+fn a_compose_policy_warns_if_it_has_no_project_or_too_many_networks() {
+    let [empty, _] = policies(&cluster(Vec::new()), Vec::new(), &[]);
+    assert!(empty.contains("# WARNING: no Compose project was found"), "{empty}");
+    let star = cluster((1..=32).map(|number| service("star", &format!("s{number}"), number)).collect());
+    let rays = (2..=32).map(|number| seen(here(&format!("star/s{number}")), here("star/s1"), 80, &[]));
+    let [crowded, _] = policies(&star, rays.collect(), &[]);
+    assert!(crowded.contains("# WARNING: alpha needs 31 networks"), "{crowded}");
+}
