@@ -36,6 +36,7 @@ use crate::logins::credentials::selected_protocol;
 use crate::logins::login_end::LoginEnd;
 use crate::metrics::{CurrentCounts, MEDIA_TYPE};
 use crate::peers::MeshReport;
+use crate::questions;
 use crate::server_state::ServerState;
 use crate::shared_json::SharedJson;
 use crate::shown::{PastTime, Shown, TIMESTAMP};
@@ -90,7 +91,7 @@ pub(crate) async fn about(State(server): State<Arc<ServerState>>) -> Json<Value>
         "version": about.version,
         "hostname": server.hostname(),
         "plugins": [],
-        "capabilities": { "historic_reports": server.past.is_some(), "changes": server.history.relations.is_some() },
+        "capabilities": { "historic_reports": server.past.is_some(), "changes": questions::check_possible(&server).is_ok() },
         "time": server.clock.now().to_string(),
         "peers": peers.lives(),
         "openMesh": peers.mesh.open,

@@ -12,6 +12,7 @@ use crate::control::ControlError;
 use crate::hosted::InvitationError;
 use crate::logins::AccessError;
 use crate::past::PastError;
+use crate::questions::QuestionError;
 use crate::remote::PeerUnreachable;
 
 /// Maximum number of characters of client input that an error message repeats.
@@ -101,6 +102,8 @@ pub(crate) enum ApiError {
     Control(#[from] ControlError),
     #[error(transparent)]
     Past(#[from] PastError),
+    #[error(transparent)]
+    Question(#[from] QuestionError),
 }
 
 fn known() -> String {
@@ -160,6 +163,7 @@ impl ApiError {
             Self::Access(error) => error.status(),
             Self::Invitation(error) => error.status(),
             Self::Past(error) => error.status(),
+            Self::Question(error) => error.status(),
         }
     }
 }

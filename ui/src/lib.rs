@@ -20,6 +20,8 @@
 //!
 //! A request can name a past moment. Its handler then gets the same kind of views, of a replay of the recording (`shown`, `past`).
 //!
+//! Questions such as "what has changed?" go to all hosts, and the server merges their answers (`questions`).
+//!
 //! The state of the mesh arrives through another watch channel, as plain data ([`peers`]).
 //!
 //! One router answers requests from the network, from the local socket and from other peers. People need a login to control
@@ -66,6 +68,7 @@ mod no_controls;
 mod past;
 mod peer_connection;
 pub mod peers;
+mod questions;
 mod random;
 pub mod remote;
 mod render_limiter;
@@ -143,6 +146,8 @@ pub struct App {
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
     history: History,
+    /// Whether the server may ask hosts about their history. Hosts do not answer the hosted service.
+    asks_hosts: bool,
     limits: ServerLimits,
 }
 
@@ -171,6 +176,7 @@ impl App {
             viewed_at: watch::Sender::default(),
             clock_requests: None,
             history: History::default(),
+            asks_hosts: true,
             limits: ServerLimits::default(),
         }
     }

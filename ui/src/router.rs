@@ -24,7 +24,9 @@ use crate::host_check::check_host;
 use crate::hosted::InvitationError;
 use crate::logins::{RequiredLevel, require};
 use crate::server_state::ServerState;
-use crate::{api, assets, gauges, host_api, login_api, metrics, past, summed_addresses, terminal, weave_scope};
+use crate::{
+    api, assets, gauges, host_api, login_api, metrics, past, questions, summed_addresses, terminal, weave_scope,
+};
 
 /// Time limit until an answer begins, including the wait for a render permit. A WebSocket counts as answered when it opens.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
@@ -130,10 +132,15 @@ fn map_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
         .route("/api/history", get(past::overview::serve))
         .route("/api/history/map", get(past::map::serve))
         .route("/api/history/metrics/{t}/{*id}", get(past::stored_metrics::of_node))
+        .route("/api/changes", get(questions::changes))
+        .route("/api/ports", get(questions::ports))
+        .route("/api/unused", get(questions::unused))
+        .route("/api/policy", get(questions::policy::policy))
         .route("/api/{*path}", any(api::missing))
         .route_layer(from_fn_with_state(server.clone(), limit_answers))
         // The number of these streams has its own limit.
         .route("/api/live", get(api::live))
+        .route("/api/events", get(questions::events::events))
         .route("/metrics", get(api::metrics))
         .route_layer(CompressionLayer::new())
         // There is one export at a time, and most of the file is compressed already.
@@ -152,6 +159,8 @@ fn host_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
         .route("/api/hosts/{host}/nonce", get(host_api::nonce))
         .route("/api/hosts/{host}/summed-addresses", get(summed_addresses::of_this_host))
         .route("/api/hosts/{host}/history/metrics", get(past::stored_metrics::of_this_host))
+        .route("/api/hosts/{host}/history/answer", get(questions::own_table::answer))
+        .route("/api/hosts/{host}/history/events", get(questions::own_table::events))
         .route("/api/hosts/{host}/actions", get(host_api::of_host))
         .route("/api/hosts/{host}/processes/{pid}/actions", get(host_api::of_process))
         .route("/api/hosts/{host}/containers/{id}/actions", get(host_api::of_container))

@@ -131,6 +131,7 @@ async fn sweep(server: &ServerState) {
         beat.tick().await;
         server.views.sweep();
         server.summed_addresses.sweep();
+        server.questions.sweep();
         if let Some(past) = &server.past {
             past.sweep();
         }

@@ -28,6 +28,7 @@ use crate::logins::nonces::Nonces;
 use crate::logins::one_time_codes::OneTimeCodes;
 use crate::metrics::HttpMetrics;
 use crate::past::{Past, PastError};
+use crate::questions::Questions;
 use crate::remote::PeerStreams;
 use crate::render_limiter::RenderLimiter;
 use crate::server::Https;
@@ -99,6 +100,7 @@ pub(crate) struct ServerState {
     /// `None` if there is no recording.
     pub(crate) past: Option<Arc<Past>>,
     pub(crate) store_metrics: StoreMetrics,
+    pub(crate) questions: Questions,
     pub(crate) views: ViewCache,
     pub(crate) summed_addresses: SummedAddressLists,
     pub(crate) live: Arc<LiveViews>,
@@ -173,6 +175,7 @@ impl ServerState {
             fetched_gauges,
             viewed_at,
             history,
+            asks_hosts,
             limits,
             ..
         } = app;
@@ -201,6 +204,7 @@ impl ServerState {
             past: Past::new(&history, metrics.clone()).map(Arc::new),
             history,
             store_metrics,
+            questions: Questions::new(asks_hosts),
             views: ViewCache::new(cluster.clone(), metrics.clone(), VIEWS_MAX),
             live: Arc::new(LiveViews::new(cluster.clone(), clock, tasks.clone(), metrics.clone(), limits.live_renders)),
             summed_addresses: SummedAddressLists::new(summed_addresses),

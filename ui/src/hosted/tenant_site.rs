@@ -52,6 +52,7 @@ impl TenantSite {
         };
         app.limits =
             ServerLimits { sockets: browsers_max, renders: RENDERS_MAX, live_renders: RENDERS_MAX, ..app.limits };
+        app.asks_hosts = false;
         let (clock_requests, stop) = (app.clock_requests.take(), stop.child_token());
         let server = Arc::new(ServerState::new(app, None, stop.clone()));
         let maintained = server.clone();

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::fs;
 
 use access::{Level, Login, LoginKey, SignedRequest};
+use axum::body::{Body, to_bytes};
 use futures_util::StreamExt;
 use jiff::Timestamp;
 use serde_json::json;
@@ -42,6 +43,8 @@ enum Kind {
     LoginId,
     /// A WebSocket with the map or a log.
     Socket,
+    /// Server-sent events, which have no end.
+    Events,
     /// A WebSocket with a terminal.
     Terminal,
     /// A new pipe in the path.
@@ -66,7 +69,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 71] = [
+const ROWS: [Row; 78] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -88,6 +91,11 @@ const ROWS: [Row; 71] = [
     get("/api/history/map"),
     get("/api/history/metrics/{t}/{id}"),
     get("/api/history/export"),
+    get("/api/changes"),
+    get("/api/ports"),
+    get("/api/unused"),
+    get("/api/policy"),
+    row("GET", "/api/events", Kind::Events),
     get("/api/clock"),
     get("/api/gauges"),
     get("/api/gauges/top"),
@@ -99,6 +107,8 @@ const ROWS: [Row; 71] = [
     get("/api/hosts/{host}/nonce"),
     get("/api/hosts/{host}/summed-addresses"),
     get("/api/hosts/{host}/history/metrics"),
+    get("/api/hosts/{host}/history/answer"),
+    get("/api/hosts/{host}/history/events"),
     get("/api/hosts/{host}/actions"),
     get("/api/hosts/{host}/containers/{id}/actions"),
     get("/api/hosts/{host}/processes/{pid}/actions"),
@@ -294,6 +304,12 @@ impl Sender {
             Column::ForeignOrigin => headers.push(("origin", "https://evil.example")),
             Column::ForeignHost => headers.push(("host", "evil.example")),
             _ => {}
+        }
+        if row.kind == Kind::Events {
+            let (answer, body) = self.host.served.begin(path, &headers).await.into_parts();
+            let body = if answer.status.is_success() { Body::empty() } else { Body::new(body) };
+            let body = to_bytes(body, usize::MAX).await.expect("a body");
+            return (answer.status.as_u16(), String::from_utf8_lossy(&body).into_owned());
         }
         if !matches!(row.kind, Kind::Socket | Kind::Terminal | Kind::PipeSocket) {
             let answer = self.host.served.send(row.method, path, &headers, body).await;

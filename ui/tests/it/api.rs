@@ -87,7 +87,7 @@ async fn a_renamed_host_shows_its_new_name_and_answers_under_it() {
 async fn the_peer_describes_itself() {
     let served = Served::start().await;
     let want = json!({
-        "id": "peer-a", "version": "0.1.0", "hostname": "a", "plugins": [], "capabilities": { "historic_reports": false, "changes": false },
+        "id": "peer-a", "version": "0.1.0", "hostname": "a", "plugins": [], "capabilities": { "historic_reports": false, "changes": true },
         "peers": { "live": 0, "suspect": 0, "gone": 0 }, "openMesh": false, "meshProblems": 0,
     });
     let mut about = served.get("/api").await.json();

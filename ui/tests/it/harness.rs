@@ -147,7 +147,10 @@ impl Served {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.expect("HTTP/1.1");
         // The task ends when the answer is dropped.
         tokio::spawn(connection);
-        let request = Request::builder().uri(path).header("host", self.address.to_string());
+        let mut request = Request::builder().uri(path);
+        if headers.iter().all(|(name, _)| *name != "host") {
+            request = request.header("host", self.address.to_string());
+        }
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
         sender.send_request(request.body(Body::empty()).expect("a well-formed request")).await.expect("an answer")
     }

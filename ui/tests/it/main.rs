@@ -12,6 +12,7 @@ mod logins;
 mod page;
 mod past;
 mod peers;
+mod questions;
 mod shutdown;
 mod sockets;
 mod summed_addresses;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use history::recording::Recording;
+use history::relations::Relations;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio_tungstenite::tungstenite::Error;
@@ -23,6 +24,7 @@ use super::harness::{Served, extra, id, peer};
 /// The history files of a test.
 pub(crate) struct Stores {
     recording: Arc<Recording>,
+    relations: Arc<Relations>,
     directory: TempDir,
 }
 
@@ -39,12 +41,18 @@ impl Stores {
     fn in_file(own: &str, name: &Path) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let recording = Recording::new(directory.path().join(name), 1 << 24, HostId::new(own).expect("an id"));
-        Self { recording: Arc::new(recording), directory }
+        let relations = Relations::new(directory.path().join("relations.sqlite"), 1 << 24, recording.own().clone());
+        Self { recording: Arc::new(recording), relations: Arc::new(relations), directory }
     }
 
     pub(crate) fn history(&self) -> History {
         let export_dir = Some(self.directory.path().to_owned());
-        History { recording: Some(self.recording.clone()), export_dir, ..History::default() }
+        History {
+            recording: Some(self.recording.clone()),
+            relations: Some(self.relations.clone()),
+            export_dir,
+            is_file: false,
+        }
     }
 
     /// Records the cluster of a server as the state at this second.

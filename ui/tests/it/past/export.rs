@@ -19,6 +19,8 @@ async fn an_exported_file_shows_its_period_and_has_no_present() {
     let about = shown.get("/api").await.json();
     assert_eq!(about["file"], json!({ "from": at(5).to_string(), "to": at(25).to_string() }));
     assert_eq!(about["time"], about["file"]["to"]);
+    assert_eq!(about["capabilities"]["changes"], false);
+    assert_eq!(shown.get("/api/changes").await.status, StatusCode::CONFLICT);
     assert_eq!(containers_at(&shown, "timestamp=10s").await, "cache client old sandbox web");
     assert_eq!(shown.get("/api/topology/hosts/peer-a%3B%3Chost%3E").await.json()["node"]["controls"], json!([]));
 }

@@ -1,0 +1,201 @@
+//! Questions about the history of all hosts: what has changed, what is missing, who uses a port. See [`history::relations`].
+//!
+//! ```text
+//! clients ─▶ shared answers ─▶ fan-out ══ streams of the mesh ══▶ each host reads its own table
+//!                                 └─▶ merged rows, and the hosts that did not answer
+//! ```
+//!
+//! No answer of a host is trusted. It has a size limit, and its rows are always about this host (`rows`).
+
+mod ask;
+mod error;
+pub(crate) mod events;
+mod fan_out;
+pub(crate) mod own_table;
+pub(crate) mod policy;
+mod question;
+mod rows;
+mod shared_answers;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::Response;
+use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, UnusedContainer};
+use history::rfc3339;
+use serde::Serialize;
+use tokio::sync::Semaphore;
+use topology::{Timestamp, ViewKind};
+
+use crate::api::{Params, kind};
+use crate::client::Client;
+use crate::clock::now;
+use crate::error::{ApiError, quoted};
+use crate::server_state::ServerState;
+use crate::shared_json::SharedJson;
+use crate::time_parameter::parse_time;
+use ask::AskedHost;
+pub(crate) use error::QuestionError;
+use events::FeedSlot;
+use fan_out::{HostNote, MergedAnswer, ask_all};
+use question::Question;
+use rows::{Row, RowNodes};
+use shared_answers::{SharedAnswer, SharedAnswers};
+
+/// Maximum number of hosts that are asked a question at the same time. A peer can open 128 connections for requests. Gauges use up to
+/// 96, events 8, and some must remain for controls.
+const TURNS_MAX: usize = 16;
+
+/// Maximum number of requests that read the table of this host at the same time. Further ones wait.
+const READERS_MAX: usize = 2;
+
+/// The table knows in which hours of this many days a relation was seen.
+const DAYS_MAX: u32 = 30;
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+type Query = BTreeMap<String, String>;
+
+/// What all questions of a server share.
+pub(crate) struct Questions {
+    /// `false` for a tenant of the hosted service.
+    asks_hosts: bool,
+    answers: SharedAnswers,
+    turns: Semaphore,
+    readers: Arc<Semaphore>,
+    feed: FeedSlot,
+}
+
+impl Questions {
+    pub(crate) fn new(asks_hosts: bool) -> Self {
+        Self {
+            asks_hosts,
+            answers: SharedAnswers::new(),
+            turns: Semaphore::new(TURNS_MAX),
+            readers: Arc::new(Semaphore::new(READERS_MAX)),
+            feed: FeedSlot::default(),
+        }
+    }
+
+    /// Removes expired answers.
+    pub(crate) fn sweep(&self) {
+        self.answers.sweep();
+    }
+}
+
+/// Checks that this server can ask hosts.
+pub(crate) fn check_possible(server: &ServerState) -> Result<(), QuestionError> {
+    match (server.history.is_file, server.questions.asks_hosts) {
+        (true, _) => Err(QuestionError::File),
+        (false, false) => Err(QuestionError::Hosted),
+        (false, true) => Ok(()),
+    }
+}
+
+/// `GET /api/changes`.
+pub(crate) async fn changes(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Response, ApiError> {
+    let since = time(&query, "since", "10m")?;
+    // Without an end, an error in the offset of a clock cannot hide the newest changes.
+    let until = query.get("until").map(|text| parse_time("until", text, now())).transpose()?;
+    match query.get("only").map(String::as_str) {
+        None => answer::<Change>(&server, client, Question::Changes { since, until }, &query).await,
+        Some("new-outside") => answer::<Change>(&server, client, Question::NewOutside { since, until }, &query).await,
+        Some("missing") => answer::<MissingRelation>(&server, client, Question::Missing, &query).await,
+        Some(other) => Err(bad_parameter("only", other, "it is new-outside or missing")),
+    }
+}
+
+/// `GET /api/ports`.
+pub(crate) async fn ports(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Response, ApiError> {
+    answer::<OpenPort>(&server, client, Question::Ports { since: time(&query, "since", "7d")? }, &query).await
+}
+
+/// `GET /api/unused`.
+pub(crate) async fn unused(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Response, ApiError> {
+    let text = query.get("days").map_or("7", String::as_str);
+    let days = text.parse().ok().filter(|days| (1..=DAYS_MAX).contains(days));
+    let days = days.ok_or_else(|| bad_parameter("days", text, "it is a whole number from 1 to 30"))?;
+    let since = Timestamp(now().0.saturating_sub((DAY * days).as_secs() * 1000));
+    answer::<UnusedContainer>(&server, client, Question::Unused { since }, &query).await
+}
+
+/// The merged answer of all hosts as JSON.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Document<'a, R> {
+    #[serde(with = "rfc3339")]
+    time: Timestamp,
+    /// One entry, whose key is [`Row::FIELD`].
+    #[serde(flatten)]
+    rows: BTreeMap<&'static str, Vec<RowWithNodes<'a, R>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    memory_bytes: Option<u64>,
+    omitted: u64,
+    #[serde(with = "rfc3339::option")]
+    known_since: Option<Timestamp>,
+    hosts: usize,
+    silent_hosts: &'a [HostNote],
+    problems: &'a [HostNote],
+}
+
+#[derive(Serialize)]
+struct RowWithNodes<'a, R> {
+    #[serde(flatten)]
+    row: &'a R,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    nodes: Option<RowNodes>,
+}
+
+async fn answer<R: Row>(
+    server: &ServerState,
+    client: Client,
+    question: Question,
+    query: &Query,
+) -> Result<Response, ApiError> {
+    check_possible(server)?;
+    let kind = query.get("topology").map(|id| kind(id)).transpose()?;
+    let hosts = AskedHost::selected(&server.cluster.borrow(), query.get("host").map(String::as_str))?;
+    let create = async {
+        let merged = ask_all::<R>(server, question, hosts).await;
+        SharedAnswer::Json(server.renders.run(|| document(server, &merged, kind)).await)
+    };
+    server.questions.answers.get((R::FIELD, query.clone()), client, create).await
+}
+
+fn document<R: Row>(server: &ServerState, merged: &MergedAnswer<R>, kind: Option<ViewKind>) -> SharedJson {
+    let cluster = server.cluster.borrow().clone();
+    let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
+    let rows = merged.rows.iter().map(|row| RowWithNodes { row, nodes: finder.as_ref().map(|it| row.nodes(it)) });
+    SharedJson::new(&Document {
+        time: now(),
+        rows: [(R::FIELD, rows.collect())].into(),
+        memory_bytes: R::memory_bytes(&merged.rows),
+        omitted: merged.omitted,
+        known_since: merged.known_since,
+        hosts: merged.hosts,
+        silent_hosts: &merged.silent_hosts,
+        problems: &merged.problems,
+    })
+}
+
+fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, ApiError> {
+    parse_time(name, query.get(name).map_or(default, String::as_str), now())
+}
+
+fn bad_parameter(name: &'static str, value: &str, expected: &'static str) -> ApiError {
+    ApiError::BadParameter { name, value: quoted(value), expected }
+}

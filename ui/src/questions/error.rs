@@ -1,0 +1,35 @@
+//! Why a question has no answer.
+
+use axum::http::StatusCode;
+
+/// Why a question has no answer. A host that does not answer is no error: the answer names it.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum QuestionError {
+    #[error("the hosted service cannot ask hosts about their history; use `scope open` with the service token")]
+    Hosted,
+    #[error("this peer shows a file, so it has no hosts to ask; ask a running peer")]
+    File,
+    #[error("no host has the name or the id {0:?}; `scope ps hosts` lists all")]
+    NoHost(String),
+    #[error("{0}; rules of nftables are for one host, so name it with host= or --host, by its name or its id")]
+    WhichHost(&'static str),
+    #[error("the host keeps no table of relations")]
+    NoTable,
+    #[error("the host cannot read its table of relations: {0}")]
+    Unreadable(String),
+    #[error("{0} questions are being answered, which is the limit; try again later")]
+    Busy(usize),
+}
+
+impl QuestionError {
+    pub(crate) fn status(&self) -> StatusCode {
+        match self {
+            Self::Hosted => StatusCode::FORBIDDEN,
+            Self::File | Self::NoTable => StatusCode::CONFLICT,
+            Self::NoHost(_) => StatusCode::NOT_FOUND,
+            Self::WhichHost(_) => StatusCode::BAD_REQUEST,
+            Self::Unreadable(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            Self::Busy(_) => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+}

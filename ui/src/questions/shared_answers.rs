@@ -1,0 +1,138 @@
+//! Lets clients that ask the same question at about the same time share one answer, because each answer costs a request to every host.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use axum::Extension;
+use axum::body::Bytes;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+use super::{Query, QuestionError};
+use crate::client::Client;
+use crate::error::ApiError;
+use crate::fair_limit::FairLimit;
+use crate::host_api::PLAIN_TEXT;
+use crate::shared_json::{SharedJson, StoredBytes};
+use crate::view_cache::lock;
+
+/// Maximum number of different questions that are being asked. A page asks up to five at once.
+const RUNNING_MAX: usize = 8;
+
+/// Maximum number of finished answers that are kept.
+const KEPT_MAX: usize = 16;
+
+/// Time for which a finished answer is shared.
+const LIFETIME: Duration = Duration::from_secs(2);
+
+/// The kind of rows, and the parameters as the client wrote them. So `since=10m` stays the same question while time passes.
+pub(super) type AnswerKey = (&'static str, Query);
+
+/// A finished answer. Clones share the text.
+#[derive(Clone, Debug)]
+pub(super) enum SharedAnswer {
+    Json(SharedJson),
+    Text(Bytes),
+}
+
+/// An answer with the time at which it was finished. Empty while the hosts are being asked.
+type AnswerCell = Arc<OnceCell<(Instant, SharedAnswer)>>;
+
+/// The answers that are being created, and the recent ones.
+pub(super) struct SharedAnswers {
+    cells: Mutex<BTreeMap<AnswerKey, AnswerCell>>,
+    running: Arc<FairLimit>,
+}
+
+impl SharedAnswers {
+    pub(super) fn new() -> Self {
+        Self { cells: Mutex::default(), running: FairLimit::new(RUNNING_MAX) }
+    }
+
+    /// The answer to a question. Awaits `create` only if no other request does. If that request is cancelled, another one takes over.
+    pub(super) async fn get(
+        &self,
+        key: AnswerKey,
+        client: Client,
+        create: impl Future<Output = SharedAnswer>,
+    ) -> Result<Response, ApiError> {
+        self.sweep();
+        let cell = lock(&self.cells).entry(key).or_default().clone();
+        let create = async {
+            let place = self.running.take(client).ok_or(QuestionError::Busy(RUNNING_MAX))?;
+            tokio::select! {
+                answer = create => Ok((Instant::now(), answer)),
+                () = place.lost() => Err(QuestionError::Busy(RUNNING_MAX)),
+            }
+        };
+        Ok(match cell.get_or_try_init(|| create).await?.1.clone() {
+            SharedAnswer::Json(json) => json.into_response(),
+            SharedAnswer::Text(text) => {
+                ([(CONTENT_TYPE, PLAIN_TEXT)], Extension(StoredBytes(text.len())), text).into_response()
+            }
+        })
+    }
+
+    /// Removes the answers that have expired, that exceed the limit, or that nobody waits for.
+    pub(super) fn sweep(&self) {
+        let mut kept = 0;
+        lock(&self.cells).retain(|_, cell| match cell.get() {
+            Some((finished, _)) if finished.elapsed() < LIFETIME => {
+                kept += 1;
+                kept <= KEPT_MAX
+            }
+            Some(_) => false,
+            None => Arc::strong_count(cell) > 1,
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::future::pending;
+
+    use futures_util::FutureExt as _;
+    use tokio::time::{advance, sleep};
+
+    use super::*;
+
+    const CLIENT: Client = Client::LOCAL_SOCKET;
+
+    fn key(number: usize) -> AnswerKey {
+        ("changes", [("since".to_owned(), format!("{number}m"))].into())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn equal_questions_share_an_answer_until_it_expires() {
+        let (answers, created) = (SharedAnswers::new(), Cell::new(0));
+        let ask = async |number| {
+            let create = async {
+                created.set(created.get() + 1);
+                sleep(2 * LIFETIME).await;
+                SharedAnswer::Text(Bytes::new())
+            };
+            answers.get(key(number), CLIENT, create).await.expect("an answer");
+        };
+        tokio::join!(ask(1), ask(1), ask(2));
+        ask(1).await;
+        assert_eq!(created.get(), 2);
+        advance(LIFETIME).await;
+        ask(1).await;
+        assert_eq!(created.get(), 3);
+    }
+
+    #[tokio::test]
+    async fn too_many_different_questions_are_refused_and_cancelled_ones_are_forgotten() {
+        let answers = SharedAnswers::new();
+        let mut asked: Vec<_> = (0..=RUNNING_MAX).map(|it| Box::pin(answers.get(key(it), CLIENT, pending()))).collect();
+        let errors: Vec<_> = asked.iter_mut().filter_map(|asked| asked.now_or_never()?.err()).collect();
+        assert_eq!(errors, [QuestionError::Busy(RUNNING_MAX).into()]);
+        drop(asked);
+        answers.sweep();
+        assert_eq!((lock(&answers.cells).len(), answers.running.taken()), (0, 0));
+    }
+}
