@@ -158,6 +158,10 @@ test("the keyboard reaches the ports, which can be sorted and warn of a needless
       .getByRole("tabpanel")
       .evaluate((body) => body.scrollWidth <= body.clientWidth),
   );
+  await page.setViewportSize({ width: 390, height: 380 });
+  const [inner, outer] = [await changes().boundingBox(), await page.getByRole("main").boundingBox()];
+  assert.ok(inner.height <= outer.height, "the panel fits into a low window");
+  await page.setViewportSize({ width: 390, height: 780 });
   await assertAccessible();
 });
 

@@ -279,7 +279,7 @@
     position: relative;
     display: grid;
     flex: 1;
-    grid-template-rows: minmax(0, 1fr) auto;
+    grid-template-rows: minmax(0, 1fr) minmax(0, auto);
     grid-template-columns: minmax(0, 1fr);
     /* Panes at the bottom leave room for the details. */
     min-block-size: 180px;

@@ -121,6 +121,7 @@
     display: flex;
     flex-direction: column;
     block-size: min(40vh, 420px);
+    max-block-size: 100%;
     background: var(--surface);
     border-block-start: 1px solid var(--line);
     container-type: inline-size;
