@@ -138,6 +138,8 @@ test("probes without sources and peers without a name are accepted", () => {
     openMesh: false,
     meshProblems: 0,
     hasChanges: false,
+    hasHistory: false,
+    fileEnd: "",
   });
   expect(parsePeer("x")).toBeNull();
 });

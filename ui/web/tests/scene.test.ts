@@ -213,6 +213,19 @@ test("zooming out reduces the detail, and nodes outside the screen are skipped",
   expect(at(1, 9000)).toBe("shapes 0 0 true");
 });
 
+test("a box that has only the reserved places of absent nodes is not drawn", () => {
+  const nodes = byId(chain("a>b"));
+  const placed = ["a", "absent", "b", "also absent"].map((id, i) => ({
+    id,
+    box: i < 3 ? "=one" : "=two",
+    width: 100,
+  }));
+  const areas = ["=one", "=two"].map((box) => ({ box, bounds: { left: 0, right: 1, top: 0, bottom: 1 } }));
+  const scene = new Scene();
+  finish(scene.place(placed, [], { ...replyWith(new Float64Array(8)), areas }, nodes, graphOf(nodes)));
+  expect([[...scene.items.keys()], scene.areas.map(({ title }) => title)]).toEqual([["a", "b"], ["one"]]);
+});
+
 test("boxes are closed if their nodes are too small for labels", () => {
   const nodes = byId(chain("a>b a>c b>d c>d free>d"));
   const graph = graphOf(nodes);

@@ -212,14 +212,15 @@ export class Scene {
     const areasOfBox = new Map<string, SceneArea[]>();
     for (const area of areas) areasOfBox.set(area.box, [...(areasOfBox.get(area.box) ?? []), area]);
     const items = new Map<string, SceneNode>();
-    const usedBoxes = new Set<string>();
+    /** For each box, whether one of its nodes exists. The others only have reserved places. */
+    const isUsed = new Map<string, boolean>();
     yield* each(placed, ({ id, box, width }, i) => {
       const node = nodes.get(id);
+      if (!isUsed.get(box)) isUsed.set(box, node !== undefined);
       if (!node) return;
       const to = { x: reply.xy[2 * i] ?? 0, y: reply.xy[2 * i + 1] ?? 0 };
       const item = this.items.get(id) ?? this.newItem(node, to);
       items.set(id, item);
-      usedBoxes.add(box);
       moved = this.put(item, node, to, graph) || moved;
       item.width = width;
       item.area = areasOfBox.get(box)?.find(({ bounds }) => contains(bounds, cellAt(to, width))) ?? null;
@@ -231,7 +232,7 @@ export class Scene {
     for (const [id, item] of items) this.items.set(id, item);
     for (const item of this.items.values()) item.gone = !nodes.has(item.id);
     this.edges = connected;
-    this.areas = areas.filter(({ box }) => usedBoxes.has(box));
+    this.areas = areas.filter(({ box }) => isUsed.get(box) ?? true);
     this.graph = graph;
     if (this.held) this.drag(this.held, this.held.to);
     if (moved) this.moveStart = this.reducedMotion ? null : "next";
