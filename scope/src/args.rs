@@ -11,6 +11,7 @@ mod list;
 mod login;
 mod mesh;
 mod parse;
+mod questions;
 mod running_peer;
 mod serve;
 mod service;
@@ -31,11 +32,15 @@ pub(crate) use list::{EdgesArgs, Listed, PsArgs};
 pub(crate) use login::{
     LOGIN_DURATION, LOGIN_DURATION_MAX, LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs,
 };
+pub(crate) use questions::{
+    AskArgs, ChangesArgs, EventsArgs, ExportArgs, PolicyArgs, PolicyFormat, PortsArgs, UnusedArgs,
+};
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
 pub(crate) use serve::ServeArgs;
 pub(crate) use service::ServiceArgs;
 pub(crate) use systemd::{InstallArgs, UninstallArgs};
 pub(crate) use tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
+pub(crate) use time::PastTime;
 
 /// A live map of your containers, processes and hosts, and of the connections between them
 ///
@@ -53,6 +58,7 @@ Examples:
   sudo scope login                print a link with which you can control this host
   sudo scope status               show what works, what does not, and why
   sudo scope doctor db1           check this host and the network between it and db1
+  sudo scope changes --since 1h   list what has changed on all hosts in the last hour
   sudo scope logs -f web          follow the logs of the container web
   sudo scope stop                 stop the peer on this host
 
@@ -127,6 +133,50 @@ pub(crate) enum CliCommand {
     ///
     /// Examples: `scope edges`; `scope edges web`.
     Edges(EdgesArgs),
+    /// List what has changed on all hosts: containers, images, ports and connections
+    ///
+    /// Each host keeps its own history, and this command asks all of them. A connection is new if its two ends have not talked on this
+    /// port before. A replaced container keeps its connections. The exit code is 3 if a host has not answered or rows are missing.
+    ///
+    /// Examples: `scope changes --since 2h`; `scope changes --new-outside --since 1d` for new destinations in the Internet; `scope
+    /// changes --missing` for connections that have stopped.
+    Changes(ChangesArgs),
+    /// List the open ports of all hosts, from where they can be reached, and who uses them
+    ///
+    /// The ports that other machines can reach come first. scope does not know your firewalls. The exit code is 3 if a host has not
+    /// answered or rows are missing.
+    ///
+    /// Examples: `scope ports`; `scope ports --host db1 --since 30d`.
+    Ports(PortsArgs),
+    /// List running containers to which nobody has connected for some days, and their memory
+    ///
+    /// A container is listed only if its host has watched it for the whole period. A worker never has incoming connections, so check
+    /// its outgoing ones before you remove it. The exit code is 3 if a host has not answered or rows are missing.
+    ///
+    /// Example: `scope unused --days 14`.
+    Unused(UnusedArgs),
+    /// Print the changes of all hosts, one in each line, and follow them
+    ///
+    /// The oldest change comes first. Hosts that do not answer are named on standard error. Without --follow, the exit code is then 3.
+    ///
+    /// Examples: `scope events -f`; `scope events -f --json | jq .subject.name`.
+    Events(EventsArgs),
+    /// Print network rules that allow the connections that were seen, and no others
+    ///
+    /// This changes nothing. Read the rules before you apply them: they forbid everything that did not happen in the period, for
+    /// example a monthly backup. Comments say how often each connection was seen. The exit code is 3 if the rules have a warning, for
+    /// example because the history is shorter than the period.
+    ///
+    /// Examples: `scope policy --project shop`; `scope policy --format nftables --since 30d > policy.nft`.
+    Policy(PolicyArgs),
+    /// Write a period of the map's history into one file, which `scope show` opens on any machine
+    ///
+    /// The file contains all that the map has shown of all hosts, including command lines. Only you can read it. The command prints its
+    /// path.
+    ///
+    /// Examples: `sudo scope export --from 2h incident.sqlite`; `sudo scope export --from 2026-11-22T09:00:00Z --to
+    /// 2026-11-22T10:00:00Z`.
+    Export(ExportArgs),
     /// Print the logs of a container
     ///
     /// In a terminal, control characters other than colors are escaped.

@@ -185,8 +185,8 @@ async fn send_input(mut to_host: SplitSink<PeerWebSocket, Message>, mut resized:
     }
 }
 
-/// Waits for a signal that would end this program, so that the terminal can be restored first. Returns the exit code.
-fn end_signal() -> Result<impl Future<Output = i32>> {
+/// Waits for a signal that would end this program, so that the caller can clean up first. Returns the exit code.
+pub(crate) fn end_signal() -> Result<impl Future<Output = i32>> {
     let numbers = [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTERM];
     let signals = numbers.into_iter().filter(|number| !is_ignored(*number));
     let signals = signals.map(|number| Ok((number, wait_for(SignalKind::from_raw(number))?)));

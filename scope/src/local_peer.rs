@@ -132,12 +132,18 @@ impl LocalPeer {
     /// Sends a request and reads the answer, which is a JSON document.
     pub(crate) async fn json<T: DeserializeOwned>(&self, request: ApiRequest) -> Result<T> {
         let path = request.path.clone();
+        serde_json::from_slice(&self.bytes(request).await?).with_context(|| {
+            format!("cannot read the answer of {path}: does the running peer have another version than this program?")
+        })
+    }
+
+    /// Sends a request and reads the whole answer.
+    pub(crate) async fn bytes(&self, request: ApiRequest) -> Result<Bytes> {
+        let path = request.path.clone();
         let body = Limited::new(self.send(request).await?.into_body(), ANSWER_BYTES_MAX);
         let body = timeout(ANSWER_TIMEOUT, body.collect()).await.context("the peer stopped answering")?;
         let body = body.map_err(|error| anyhow!("the answer of {path} is incomplete: {error}"))?;
-        serde_json::from_slice(&body.to_bytes()).with_context(|| {
-            format!("cannot read the answer of {path}: does the running peer have another version than this program?")
-        })
+        Ok(body.to_bytes())
     }
 
     /// Sends a request. The caller reads the body of the answer.

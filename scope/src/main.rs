@@ -3,11 +3,15 @@
 mod age;
 mod announcement;
 mod args;
+mod changes;
 mod container;
 mod detach;
 mod doctor;
 mod edges;
+mod events;
 mod exec;
+mod export;
+mod host_answers;
 mod host_names;
 mod host_requests;
 mod launch;
@@ -23,6 +27,8 @@ mod nodes;
 mod open;
 mod peer_container;
 mod percent;
+mod policy;
+mod ports;
 mod printable;
 mod ps;
 mod question;
@@ -41,6 +47,7 @@ mod table;
 mod target;
 mod tenant;
 mod terminal_messages;
+mod unused;
 mod version;
 
 use std::io::{self, Write};
@@ -81,6 +88,12 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Open(open) => open::open(*open)?,
         CliCommand::Ps(wanted) => ps::ps(&wanted)?,
         CliCommand::Edges(wanted) => edges::edges(&wanted)?,
+        CliCommand::Changes(wanted) => return changes::changes(&wanted),
+        CliCommand::Ports(wanted) => return ports::ports(&wanted),
+        CliCommand::Unused(wanted) => return unused::unused(&wanted),
+        CliCommand::Events(wanted) => return events::events(&wanted),
+        CliCommand::Policy(wanted) => return policy::policy(&wanted),
+        CliCommand::Export(wanted) => return export::export(&wanted),
         CliCommand::Logs(wanted) => logs::logs(&wanted)?,
         CliCommand::Exec(command) => return exec::exec(&command).map(ExitCode::from),
         CliCommand::Container(command) => container::container(command)?,

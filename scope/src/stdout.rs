@@ -10,13 +10,18 @@ use crate::printable::escaped;
 /// Prints a line, which may contain text of other hosts. A closed pipe (`scope status | head -1`) is no error. `println!`
 /// would panic on a closed pipe and end the peer.
 pub(crate) fn print_line(line: impl Display) -> Result<()> {
+    print_line_if_read(line).map(drop)
+}
+
+/// Like [`print_line`], for output without an end. Returns `false` if the reader has closed the pipe.
+pub(crate) fn print_line_if_read(line: impl Display) -> Result<bool> {
     write(&mut io::stdout().lock(), &line).context("cannot write to standard output")
 }
 
-fn write(to: &mut impl Write, line: &impl Display) -> io::Result<()> {
+fn write(to: &mut impl Write, line: &impl Display) -> io::Result<bool> {
     match writeln!(to, "{}", escaped(&line.to_string())).and_then(|()| to.flush()) {
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
-        written => written,
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
+        written => written.map(|()| true),
     }
 }
 
@@ -28,7 +33,7 @@ mod tests {
     fn a_closed_pipe_is_no_error_but_a_full_disk_is() {
         let (reader, mut closed) = io::pipe().expect("a pipe");
         drop(reader);
-        write(&mut closed, &"line").expect("a closed pipe is no error");
+        assert!(!write(&mut closed, &"line").expect("a closed pipe is no error"));
         let mut full = std::fs::File::options().write(true).open("/dev/full").expect("Linux always has it");
         assert_eq!(write(&mut full, &"line").expect_err("the disk is full").kind(), ErrorKind::StorageFull);
         let mut text = Vec::new();

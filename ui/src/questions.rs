@@ -58,7 +58,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 type Query = BTreeMap<String, String>;
 
-/// What all questions of a server share.
+/// The limits, answers and events that all questions of a server share.
 pub(crate) struct Questions {
     /// `false` for a tenant of the hosted service.
     asks_hosts: bool,

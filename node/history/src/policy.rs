@@ -21,7 +21,7 @@ pub use nftables::nftables;
 /// The beginning of each line that says why a policy may forbid connections that are needed.
 pub const WARNING: &str = "# WARNING: ";
 
-/// What a policy is made from.
+/// The input of a policy.
 #[derive(Clone, Debug)]
 pub struct Evidence {
     /// The relations of the period, in any order.

@@ -1,8 +1,10 @@
 //! Times on the command line.
 
+use std::fmt;
 use std::time::Duration;
 
-use jiff::{Span, SpanRelativeTo, Timestamp};
+use jiff::{Span, SpanRelativeTo};
+use topology::Timestamp;
 
 /// Parses a duration such as `90d`, `12h` or `1h30m`.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
@@ -13,16 +15,46 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     positive.ok_or_else(|| "give a duration, as in `90d`, `12h` or `30m`".to_owned())
 }
 
-/// Parses a time such as `2026-11-22T09:30:00Z`, or a duration before now such as `10m`. For a time, returns the
-/// seconds since 1970. For a duration, returns its seconds as a negative number. The host that answers subtracts them
-/// from its own time, because the clock of this machine can be wrong.
-pub(super) fn past(text: &str) -> Result<i64, String> {
-    if let Ok(time) = text.parse::<Timestamp>() {
-        return Ok(time.as_second().max(0));
+/// A time in the past. The peer that answers subtracts a duration from its own time, because the clock of this machine can be wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PastTime {
+    At(Timestamp),
+    Ago(Duration),
+}
+
+impl PastTime {
+    /// The time that this means at the time `now`.
+    pub(crate) fn before(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::At(time) => time,
+            Self::Ago(ago) => Timestamp(now.0.saturating_sub(ago.as_secs().saturating_mul(1000))),
+        }
     }
-    let ago = duration(text).ok().and_then(|ago| i64::try_from(ago.as_secs()).ok());
-    ago.map(|seconds| -seconds)
-        .ok_or_else(|| "give a duration, as in `10m`, or a time, as in `2026-11-22T09:30:00Z`".to_owned())
+}
+
+/// Writes a parameter of the API, which needs no escaping.
+impl fmt::Display for PastTime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::At(time) => write!(f, "{time}"),
+            Self::Ago(ago) => write!(f, "{}s", ago.as_secs()),
+        }
+    }
+}
+
+/// Parses a time such as `2026-11-22T09:30:00Z`, or a duration before now such as `10m`.
+pub(super) fn past_time(text: &str) -> Result<PastTime, String> {
+    let time = text.parse().map(PastTime::At).or_else(|_| duration(text).map(PastTime::Ago));
+    time.map_err(|_| "give a duration, as in `10m`, or a time, as in `2026-11-22T09:30:00Z`".to_owned())
+}
+
+/// Like [`past_time`], in the form for logs: the seconds since 1970, or the seconds of a duration as a negative number.
+pub(super) fn past(text: &str) -> Result<i64, String> {
+    let signed = |seconds| i64::try_from(seconds).unwrap_or(i64::MAX);
+    Ok(match past_time(text)? {
+        PastTime::At(time) => signed(time.0 / 1000),
+        PastTime::Ago(ago) => -signed(ago.as_secs()),
+    })
 }
 
 #[cfg(test)]
@@ -54,5 +86,7 @@ mod tests {
         assert_eq!(past("2026-11-22T10:30:00+01:00"), Ok(1_795_339_800));
         assert_eq!(past("10m"), Ok(-600));
         assert!(past("yesterday").is_err());
+        let parameters = ["2026-11-22T10:30:00+01:00", "2w"].map(|text| past_time(text).expect("a time").to_string());
+        assert_eq!(parameters, ["2026-11-22T09:30:00Z", "1209600s"]);
     }
 }

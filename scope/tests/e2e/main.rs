@@ -37,6 +37,7 @@ mod peer_container;
 mod pod_controls;
 mod pods;
 mod public_server;
+mod questions;
 mod remote_controls;
 mod reverse_proxy;
 mod runtimes;

@@ -1,4 +1,4 @@
-//! What one peer asks another one, and its form in a query.
+//! The question of one peer to another one, and its form in a query.
 
 use topology::{ClockOffset, Timestamp};
 

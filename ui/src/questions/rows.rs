@@ -1,4 +1,4 @@
-//! What the asking peer does with each kind of row: checks it, converts its times, merges it and finds its nodes.
+//! The kinds of rows. The asking peer sets their host, converts their times, merges them and finds their nodes.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
