@@ -1,7 +1,7 @@
 //! The program on a host. It connects the probes, the mesh, the cluster and the web page.
 //!
-//! [`run`] runs a peer. It loads the peer's identity and starts the network, the [hub](hub), the configured probes and
-//! the web server. The hub publishes the facts of this host and builds the cluster from the facts of all hosts.
+//! [`run`] runs a peer. It loads the peer's identity and starts the network, the [hub](hub), the configured probes,
+//! the history and the web server. The hub publishes the facts of this host and builds the cluster from the facts of all hosts.
 //!
 //! [`tenant`] runs the peer that a service has in the mesh of one customer.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
@@ -11,6 +11,8 @@ mod control_config;
 mod control_setup;
 mod demo;
 pub mod doctor;
+mod exported_history;
+mod history_thread;
 mod hub;
 mod membership;
 mod metrics;
@@ -24,8 +26,10 @@ pub mod tenant;
 
 pub use control_config::{ControlConfig, PemCertificate, ProxyLogin};
 pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
+pub use exported_history::{ExportedHistory, ExportedHistoryError};
 pub use gossip::{secret, state_dir};
 pub use gossip_net::{discovery, service};
+pub use history_thread::HistoryConfig;
 pub use membership::{Membership, MeshConfig, ServiceConfig};
 pub use probe;
 pub use probes::ProbeConfig;
@@ -56,6 +60,7 @@ use topology::{Cluster, HostId};
 
 use control_setup::ControlSetup;
 use demo::{DemoChannels, DemoTask};
+use history_thread::HistoryThread;
 use hub::{Hub, HubChannels, MapChannels};
 use membership::{Joined, Joiner};
 use metrics::PeerMetrics;
@@ -97,6 +102,8 @@ pub struct Config {
     pub control: ControlConfig,
     /// How the peer reaches other peers.
     pub mesh: Membership,
+    /// How much the peer remembers.
+    pub history: HistoryConfig,
     /// Shows a synthetic cluster with this number of containers instead of the hosts of the mesh.
     pub demo: Option<u32>,
     /// Version of this program.
@@ -207,7 +214,7 @@ async fn run_with_key(
     let sums = connections::SumChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
     let (viewed_at, viewers) = watch::channel(None);
     let usage = connections::UsageQueue::default();
-    let threads = if let Some(config) = &config.probes {
+    let mut threads = if let Some(config) = &config.probes {
         let viewers = probe::Viewers::new(viewers);
         let channels =
             ProbeChannels { updates, runtime_containers, flows_to_mark, sums, usage: usage.clone(), viewers };
@@ -227,10 +234,13 @@ async fn run_with_key(
         Some(containers) => start_demo(containers, peers, &stop, &mut tasks),
         None => (cluster, peers),
     };
+    let stores = history_thread::stores(config, &peer);
+    let history = HistoryThread { stores: stores.clone(), cluster: cluster.clone(), usage };
+    threads.extend(history.spawn(stop.clone()).map_err(RunError::Thread)?);
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);
     // The hosts of a demo have no peers that could send gauges.
     let app = if config.demo.is_some() { app } else { app.fetching_gauges(gauges) };
-    let app = app.reporting_viewers(viewed_at).measuring_clocks(clock_requests);
+    let app = app.reporting_viewers(viewed_at).measuring_clocks(clock_requests).with_history(stores);
     ready(&peer);
     tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
     let result = until_stopped(&mut tasks, &stop).await;

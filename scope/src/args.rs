@@ -15,6 +15,7 @@ mod questions;
 mod running_peer;
 mod serve;
 mod service;
+mod stored_history;
 mod systemd;
 mod tenant;
 mod time;
@@ -38,6 +39,7 @@ pub(crate) use questions::{
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
 pub(crate) use serve::ServeArgs;
 pub(crate) use service::ServiceArgs;
+pub(crate) use stored_history::ShowArgs;
 pub(crate) use systemd::{InstallArgs, UninstallArgs};
 pub(crate) use tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 pub(crate) use time::PastTime;
@@ -177,6 +179,13 @@ pub(crate) enum CliCommand {
     /// Examples: `sudo scope export --from 2h incident.sqlite`; `sudo scope export --from 2026-11-22T09:00:00Z --to
     /// 2026-11-22T10:00:00Z`.
     Export(ExportArgs),
+    /// Open a file of `scope export` in a browser on this machine
+    ///
+    /// The page shows each moment of the file, and compares two moments. This needs no root, no network and no running peer.
+    /// Ctrl-C ends it.
+    ///
+    /// Example: `scope show incident.scope`.
+    Show(ShowArgs),
     /// Print the logs of a container
     ///
     /// In a terminal, control characters other than colors are escaped.

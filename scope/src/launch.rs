@@ -97,6 +97,7 @@ async fn run(launch: LaunchArgs) -> Result<()> {
             Some(service) => Membership::Service(service),
             None => Membership::Peers(mesh(&launch, &hostname)?),
         },
+        history: launch.history.config(),
         demo: launch.demo,
         version: env!("CARGO_PKG_VERSION"),
     };

@@ -38,6 +38,7 @@ mod secret;
 mod secret_file;
 mod serve;
 mod service_connection;
+mod show;
 mod size;
 mod status;
 mod stdout;
@@ -94,6 +95,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Events(wanted) => return events::events(&wanted),
         CliCommand::Policy(wanted) => return policy::policy(&wanted),
         CliCommand::Export(wanted) => return export::export(&wanted),
+        CliCommand::Show(wanted) => show::show(&wanted)?,
         CliCommand::Logs(wanted) => logs::logs(&wanted)?,
         CliCommand::Exec(command) => return exec::exec(&command).map(ExitCode::from),
         CliCommand::Container(command) => container::container(command)?,

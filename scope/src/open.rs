@@ -5,7 +5,7 @@
 //!
 //! With a service token, the peer gets the map from a hosted service. The service relays the requests to the hosts, but cannot read them.
 
-mod browser;
+pub(crate) mod browser;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -68,6 +68,8 @@ async fn run(args: OpenArgs) -> Result<()> {
                 discovery: discovery::Config { peers: args.hosts, dns: None },
             }),
         },
+        // The map of other people's hosts does not stay on this machine.
+        history: node::HistoryConfig::default(),
         demo: None,
         version: env!("CARGO_PKG_VERSION"),
     };
@@ -96,7 +98,7 @@ fn unused(mut running: RunningPeerArgs) -> Result<RunningPeerArgs> {
 }
 
 /// Prefers the usual port, so that bookmarks and the login in the browser stay valid.
-async fn listen() -> std::io::Result<TcpListener> {
+pub(crate) async fn listen() -> std::io::Result<TcpListener> {
     match TcpListener::bind((Ipv4Addr::LOCALHOST, HTTP_PORT)).await {
         Ok(listener) => Ok(listener),
         Err(_) => TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await,

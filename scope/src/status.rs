@@ -1,5 +1,6 @@
 //! `scope status`: asks the peer on this host for its state and prints it.
 
+mod history;
 mod mesh;
 mod sources;
 
@@ -33,8 +34,10 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
         }
         Ok(answers)
     })?;
+    // A peer of an older version has no history.
+    let history: Value = block_on(peer.get("/api/history")).unwrap_or_default();
     if wanted.json {
-        return print_line(json!({ "about": about, "peers": peers, "probes": probes }));
+        return print_line(json!({ "about": about, "history": history, "peers": peers, "probes": probes }));
     }
     print_line(format_args!("scope {} on {}, process {}", text(&about, "version"), text(&about, "hostname"), run.pid))?;
     print_line(format_args!("peer   {}", text(&about, "id")))?;
@@ -53,6 +56,7 @@ pub(crate) fn status(wanted: &StatusArgs) -> Result<()> {
         let figures = format!("{}, {}", count(nodes, "node"), count(edges, "edge"));
         print_line(format_args!("view   {:<11} {figures}", text(topology, "name")))?;
     }
+    history::lines(&history).iter().try_for_each(print_line)?;
     sources::lines(&probes, &about["id"]).iter().try_for_each(print_line)
 }
 

@@ -17,6 +17,7 @@ use super::control::ControlArgs;
 use super::mesh::MeshArgs;
 use super::running_peer::RunningPeerArgs;
 use super::service::ServiceHostArgs;
+use super::stored_history::StoredHistoryArgs;
 use super::web_page::AccessArgs;
 use super::{Cli, CliCommand};
 
@@ -52,6 +53,9 @@ pub(crate) struct LaunchArgs {
 
     #[command(flatten)]
     pub(crate) service: ServiceHostArgs,
+
+    #[command(flatten)]
+    pub(crate) history: StoredHistoryArgs,
 
     // The heading applies to all further flags.
     #[command(flatten, next_help_heading = "This host")]

@@ -25,7 +25,7 @@ const REQUEST_BYTES_MAX: usize = 16 << 10;
 
 /// Starts the browser with a link. Returns `false` if this is not possible, for example because there is no graphical
 /// desktop.
-pub(super) async fn open(link: String) -> bool {
+pub(crate) async fn open(link: String) -> bool {
     let has_desktop = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
     has_desktop && start(link).await.is_ok()
 }

@@ -24,6 +24,7 @@ struct Reports {
     waiting: Vec<FlowUsage>,
     per_namespace: BTreeMap<Netns, usize>,
     dropped: u64,
+    is_closed: bool,
 }
 
 impl UsageQueue {
@@ -41,8 +42,16 @@ impl UsageQueue {
         self.reports().dropped
     }
 
+    /// Says that nobody reads the reports. The queue then keeps no new ones.
+    pub fn close(&self) {
+        self.reports().is_closed = true;
+    }
+
     pub(super) fn add(&self, usage: Vec<FlowUsage>) {
         let reports = &mut *self.reports();
+        if reports.is_closed {
+            return;
+        }
         for usage in usage {
             let free = REPORTS_MAX - reports.waiting.len();
             if reports.per_namespace.get(&usage.netns).copied().unwrap_or_default() < free {
@@ -86,5 +95,8 @@ mod tests {
         assert_eq!(queue.dropped(), REPORTS_MAX as u64 / 2);
         queue.add(vec![usage(Netns(1))]);
         assert_eq!(queue.take().len(), 1);
+        queue.close();
+        queue.add(vec![usage(Netns(1))]);
+        assert_eq!(queue.take(), []);
     }
 }

@@ -45,6 +45,7 @@ impl RunningPeer {
             access: ui::Access::default(),
             control,
             mesh,
+            history: crate::HistoryConfig::default(),
             demo: None,
             version: "test",
         };

@@ -1,0 +1,133 @@
+//! The thread that passes each new cluster to the two stores of [`history`], and writes them to the disk.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use gossip::state_dir::{StateDir, StateDirError};
+use history::COMMIT_INTERVAL;
+use history::recording::Recording;
+use history::relations::Relations;
+use probe::connections::UsageQueue;
+use probe::schedule::read_clocks;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio_util::sync::CancellationToken;
+use topology::{Cluster, HostId};
+use tracing::warn;
+
+use crate::Config;
+
+const RELATIONS_FILE: &str = "relations.sqlite";
+const RECORDING_FILE: &str = "history.sqlite";
+
+/// Made-up hosts must not get into the history of real ones. Each demo starts with an empty file.
+const DEMO_RECORDING_FILE: &str = "demo-history.sqlite";
+
+/// Minimum time between two clusters that the stores get. So a state of the map that lasts shorter can be missing in the history.
+const OBSERVE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Size limits of the two files, in bytes. Zero switches a file off.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct HistoryConfig {
+    /// For the table of this host's relations.
+    pub relations_bytes_max: u64,
+    /// For the recording of the map.
+    pub recording_bytes_max: u64,
+}
+
+/// Creates the stores of a peer. Their files are opened later, so a problem of the disk does not prevent the start.
+pub(crate) fn stores(config: &Config, own: &HostId) -> ui::History {
+    let HistoryConfig { relations_bytes_max, recording_bytes_max } = config.history;
+    let directory = &config.state_dir;
+    for suffix in ["-wal", ""] {
+        // If this fails, the file only takes space.
+        let _ = directory.remove(&format!("{DEMO_RECORDING_FILE}{suffix}"));
+    }
+    let recording_file = if config.demo.is_some() { DEMO_RECORDING_FILE } else { RECORDING_FILE };
+    let recording = (recording_bytes_max > 0).then(|| safe_path(directory, recording_file)).flatten();
+    let has_relations = relations_bytes_max > 0 && config.probes.is_some();
+    let relations = has_relations.then(|| safe_path(directory, RELATIONS_FILE)).flatten();
+    ui::History {
+        relations: relations.map(|path| Arc::new(Relations::new(path, relations_bytes_max, own.clone()))),
+        recording: recording.map(|path| Arc::new(Recording::new(path, recording_bytes_max, own.clone()))),
+        export_dir: Some(directory.path().to_owned()),
+        is_file: false,
+    }
+}
+
+/// `None` if another user may control the file. SQLite would follow a link.
+fn safe_path(directory: &StateDir, name: &str) -> Option<PathBuf> {
+    if let Err(error @ StateDirError::UnsafeFile { .. }) = directory.append(name) {
+        warn!(%error, "this part of the history is off");
+        return None;
+    }
+    Some(directory.path_of(name))
+}
+
+/// Feeds the stores.
+pub(crate) struct HistoryThread {
+    pub(crate) stores: ui::History,
+    pub(crate) cluster: watch::Receiver<Cluster>,
+    pub(crate) usage: UsageQueue,
+}
+
+impl HistoryThread {
+    /// Starts the thread, unless both stores are off. It writes once more after `stop` is cancelled.
+    pub(crate) fn spawn(self, stop: CancellationToken) -> io::Result<Option<thread::JoinHandle<()>>> {
+        if self.stores.relations.is_none() {
+            self.usage.close();
+        }
+        if self.stores.relations.is_none() && self.stores.recording.is_none() {
+            return Ok(None);
+        }
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+        thread::Builder::new()
+            .name("scope-history".to_owned())
+            .spawn(move || runtime.block_on(self.run(stop)))
+            .map(Some)
+    }
+
+    async fn run(mut self, stop: CancellationToken) {
+        let (mut commit_at, mut dropped) = (Instant::now(), 0);
+        loop {
+            self.observe();
+            let now = Instant::now();
+            if now >= commit_at {
+                commit_at = now + COMMIT_INTERVAL;
+                self.commit();
+                if std::mem::replace(&mut dropped, self.usage.dropped()) < dropped {
+                    warn!("some connections are missing in the table of relations, because it was too slow");
+                }
+            }
+            if stop.run_until_cancelled(self.wait(now + OBSERVE_INTERVAL, commit_at)).await.is_none() {
+                return self.commit();
+            }
+        }
+    }
+
+    /// Waits for a new cluster, but at least until `earliest`, and at most until `latest`.
+    async fn wait(&mut self, earliest: Instant, latest: Instant) {
+        let is_open = !matches!(timeout_at(latest, self.cluster.changed()).await, Ok(Err(_)));
+        sleep_until(if is_open { earliest.min(latest) } else { latest }).await;
+    }
+
+    fn observe(&mut self) {
+        let (now, cluster) = (read_clocks().at, self.cluster.borrow_and_update().clone());
+        if let Some(relations) = &self.stores.relations {
+            relations.observe(now, &cluster, self.usage.take());
+        }
+        if let Some(recording) = &self.stores.recording {
+            recording.observe(now, &cluster);
+        }
+    }
+
+    /// A store reports a failure itself, and keeps its changes for the next attempt.
+    fn commit(&self) {
+        let now = read_clocks().at;
+        let _ = self.stores.relations.as_ref().map(|relations| relations.commit(now));
+        let _ = self.stores.recording.as_ref().map(|recording| recording.commit(now));
+    }
+}
