@@ -20,6 +20,7 @@ mod dist;
 mod doctor;
 mod edges;
 mod gauges;
+mod history;
 mod identity;
 mod joining;
 mod large_packets;

@@ -1,0 +1,157 @@
+//! Tests the map of past moments on real hosts: in the API, on the page, in an exported file, and on a disk that is full.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+use std::thread;
+
+use jiff::Timestamp;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use crate::harness::api::{Api, MAP_BOUND, View};
+use crate::harness::dockerd::Dockerd;
+use crate::harness::host::Host;
+use crate::harness::image::IMAGE;
+use crate::harness::lab::lab;
+use crate::harness::logs;
+use crate::harness::mesh::{MEET_BOUND, Mesh, lives, stale};
+use crate::harness::peer::{self, BINARY, Peer, STATE_DIR};
+use crate::harness::process::Process;
+use crate::harness::sockets::Awaited;
+use crate::harness::wait::{ensure, wait_for};
+use crate::page::look;
+
+const WEB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web");
+
+const NEW_IMAGE: &str = "demo/busybox:2";
+
+#[test]
+fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_were() {
+    let lab = lab!();
+    let hosts = Vec::from(["alpha", "beta", "gamma"].map(|name| lab.host(name)));
+    let [beta, gamma] = thread::scope(|scope| {
+        [&hosts[1], &hosts[2]].map(|host| scope.spawn(|| Dockerd::start(host))).map(|it| it.join().expect("it starts"))
+    });
+    beta.run_server("db", &[], 5432);
+    beta.run_server("web", &[], 80);
+    let client = format!("nc {} 5432; exec sleep 1000", beta.address("db", "bridge", "IPAddress"));
+    beta.run("api", &["--interactive"], &["sh", "-c", &client]);
+    beta.wait_socket("api", Awaited::ConnectionTo(5432));
+    gamma.run_server("cache", &[], 6379);
+    let mut mesh = Mesh::on(hosts, &[]);
+    mesh.wait_met(MEET_BOUND);
+    let api = mesh.peers[0].api();
+
+    let as_before = |view: &View| view.has_exactly(&["db", "web", "api", "cache"], &[("api", "db")]);
+    let before = recorded(&api, as_before);
+    beta.docker(&["exec", "api", "killall", "nc"]);
+    beta.docker(&["tag", IMAGE, NEW_IMAGE]);
+    beta.docker(&["rm", "--force", "web"]);
+    beta.docker(&["run", "--detach", "--name", "web", NEW_IMAGE, "nc", "-ll", "-p", "80", "-e", "cat"]);
+    gamma.run_server("last-words", &[], 1);
+    api.wait_view("containers", |view| view.has(&["last-words"]));
+    mesh.peers[2].process().signal(Signal::KILL);
+    let after = wait_for("a map without the edge", 2 * MAP_BOUND, || {
+        record(&api, |view| {
+            view.has_exactly(&["db", "web", "api", "cache", "last-words"], &[])?;
+            ensure(stale(view.find("cache")?).is_some(), || "the host of cache is live".to_owned())
+        })
+    });
+
+    let (url, screenshots) = (api.url(), logs::directory());
+    let past = json!({
+        "url": url, "before": before, "after": after, "killedHost": "gamma", "killedContainer": "cache", "edge": ["api", "db"],
+        "replacedContainer": "web", "oldImage": IMAGE, "newImage": NEW_IMAGE, "screenshots": screenshots,
+    });
+    look(Command::new("node").arg(format!("{WEB}/e2e/live-history.mjs")).arg(past.to_string()));
+    let changes = json!({
+        "url": url, "replacedContainer": "web", "newImage": NEW_IMAGE, "silentHost": "gamma", "portOwner": "db", "port": 5432,
+        "portUser": "api", "screenshots": screenshots,
+    });
+    look(Command::new("node").arg(format!("{WEB}/e2e/live-changes.mjs")).arg(changes.to_string()));
+
+    // The history survives the end of the peer that has recorded it. While this peer did not run, the hosts are unknown.
+    mesh.peers[0].process().signal(Signal::KILL);
+    wait_for("the end of the peer", MEET_BOUND, || ensure(api.json("/healthz").is_err(), || "it answers".to_owned()));
+    let between = Timestamp::now();
+    mesh.peers[0] = Peer::launch(&mesh.hosts[0], &[]);
+    as_before(&at(&api, "containers", before).expect("the past")).expect("the map as it was");
+    let hosts = lives(&at(&api, "hosts", between).expect("the past"));
+    assert_eq!(hosts["beta"].as_deref(), Some("unknown"), "{hosts:?}");
+
+    let exported = peer::run(&mesh.hosts[0], "export", &["--from", &before.to_string(), "/run/incident.scope"]);
+    assert!(exported.status.success(), "{exported:?}");
+    let (_program, file) = show(&mesh.hosts[0], "/run/incident.scope");
+    as_before(&at(&file, "containers", before).expect("the file")).expect("the map as it was");
+    at(&file, "containers", after).and_then(|view| view.has(&["last-words"])).expect("the end of the killed host");
+    assert_eq!(file.with_token(None).get("/api/topology").map(|(status, _)| status), Ok(401));
+}
+
+#[test]
+fn a_full_disk_is_reported_and_does_not_stop_the_peer() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    host.run("mkdir", &[STATE_DIR]);
+    host.run("mount", &["-t", "tmpfs", "-o", "size=100m,mode=700", "tmpfs", STATE_DIR]);
+    let peer = Peer::launch(&host, &["--no-docker", "--no-ebpf"]);
+    let api = peer.api();
+    wait_problem(&api, None);
+
+    let filler = format!("{STATE_DIR}/filler");
+    host.run("sh", &["-c", &format!("cat /dev/zero > {filler} || true")]);
+    wait_problem(&api, Some("the disk is full"));
+    let status = String::from_utf8_lossy(&peer::run(&host, "status", &[]).stdout).into_owned();
+    assert!(status.contains("history.sqlite: the disk is full"), "{status}");
+    let during = Timestamp::now();
+
+    host.run("rm", &[&filler]);
+    wait_problem(&api, None);
+    let hosts = at(&api, "hosts", during).expect("the past");
+    assert_eq!(lives(&hosts)["alpha"], None, "the peer has kept the changes in memory");
+}
+
+/// Waits until the map is accepted, and returns a time at which the history has such a map.
+#[track_caller]
+fn recorded(api: &Api, accept: impl Fn(&View) -> Result<(), String>) -> Timestamp {
+    wait_for("a recorded map", MAP_BOUND, || record(api, &accept))
+}
+
+/// Checks the map of a second ago. Newer moments can still change.
+fn record(api: &Api, accept: impl Fn(&View) -> Result<(), String>) -> Result<Timestamp, String> {
+    let time = Timestamp::from_second(Timestamp::now().as_second() - 1).expect("a valid time");
+    accept(&at(api, "containers", time)?).map(|()| time)
+}
+
+fn at(api: &Api, topology: &str, time: Timestamp) -> Result<View, String> {
+    api.view(&format!("{topology}?pseudo=hide&timestamp={time}"))
+}
+
+/// Waits until the recording has a problem with this text, or has data and no problem.
+#[track_caller]
+fn wait_problem(api: &Api, wanted: Option<&str>) {
+    wait_for("the state of the history", MAP_BOUND, || {
+        let history = api.json("/api/history")?;
+        let is_wanted = match (wanted, history["problem"].as_str()) {
+            (Some(wanted), Some(problem)) => problem.contains(wanted),
+            (None, None) => history["to"] != Value::Null,
+            _ => false,
+        };
+        ensure(is_wanted, || history.to_string())
+    });
+}
+
+/// Opens a file of a host with `scope show`, outside of all hosts.
+fn show(host: &Host, file: &str) -> (Process, Api) {
+    let copy = logs::directory().join("incident.scope");
+    std::fs::copy(host.namespaces().path(file), &copy).expect("the file exists");
+    let (output, writer) = std::io::pipe().expect("a pipe");
+    // A `Process` is the child of another program.
+    let mut command = Command::new("unshare");
+    command.args(["--fork", BINARY, "show", "--no-browser"]).arg(copy).stdin(Stdio::null()).stdout(writer);
+    let program = Process::spawn(command);
+    let link = BufReader::new(output).lines().map_while(Result::ok).find(|line| line.contains("#token="));
+    let link = link.expect("the program prints a link");
+    let (url, token) = link.trim().split_once("#token=").expect("a link with a token");
+    let api = Api::below(url.trim_end_matches('/').to_owned(), std::net::Ipv4Addr::LOCALHOST, None);
+    (program, api.with_token(Some(token.to_owned())))
+}
