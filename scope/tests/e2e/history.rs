@@ -34,8 +34,11 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
     });
     beta.run_server("db", &[], 5432);
     beta.run_server("web", &[], 80);
-    let client = format!("nc {} 5432; exec sleep 1000", beta.address("db", "bridge", "IPAddress"));
-    beta.run("api", &["--interactive"], &["sh", "-c", &client]);
+    let client = format!(
+        "sleep 1000 | nc {} 5432 & echo $! > /client; exec sleep 1000",
+        beta.address("db", "bridge", "IPAddress")
+    );
+    beta.run("api", &[], &["sh", "-c", &client]);
     beta.wait_socket("api", Awaited::ConnectionTo(5432));
     gamma.run_server("cache", &[], 6379);
     let mut mesh = Mesh::on(hosts, &[]);
@@ -44,7 +47,7 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
 
     let as_before = |view: &View| view.has_exactly(&["db", "web", "api", "cache"], &[("api", "db")]);
     let before = recorded(&api, as_before);
-    beta.docker(&["exec", "api", "killall", "nc"]);
+    beta.docker(&["exec", "api", "sh", "-c", "kill $(cat /client)"]);
     beta.docker(&["tag", IMAGE, NEW_IMAGE]);
     beta.docker(&["rm", "--force", "web"]);
     beta.docker(&["run", "--detach", "--name", "web", NEW_IMAGE, "nc", "-ll", "-p", "80", "-e", "cat"]);
