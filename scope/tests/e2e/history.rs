@@ -34,6 +34,11 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
     });
     beta.run_server("db", &[], 5432);
     beta.run_server("web", &[], 80);
+    let mut mesh = Mesh::on(hosts, &["--no-ebpf"]);
+    mesh.wait_met(MEET_BOUND);
+    let api = mesh.peers[0].api();
+    api.wait_view("containers", |view| view.has(&["db", "web"]));
+    // These containers start later, so that the arrow keys find a change before the incident.
     let client = format!(
         "sleep 1000 | nc {} 5432 & echo $! > /client; exec sleep 1000",
         beta.address("db", "bridge", "IPAddress")
@@ -41,9 +46,6 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
     beta.run("api", &[], &["sh", "-c", &client]);
     beta.wait_socket("api", Awaited::ConnectionTo(5432));
     gamma.run_server("cache", &[], 6379);
-    let mut mesh = Mesh::on(hosts, &[]);
-    mesh.wait_met(MEET_BOUND);
-    let api = mesh.peers[0].api();
 
     let as_before = |view: &View| view.has_exactly(&["db", "web", "api", "cache"], &[("api", "db")]);
     let before = recorded(&api, as_before);
@@ -119,9 +121,9 @@ fn recorded(api: &Api, accept: impl Fn(&View) -> Result<(), String>) -> Timestam
     wait_for("a recorded map", MAP_BOUND, || record(api, &accept))
 }
 
-/// Checks the map of a second ago. Newer moments can still change.
+/// Checks the map of two seconds ago. So the arrow keys do not take the next change as a part of the last one.
 fn record(api: &Api, accept: impl Fn(&View) -> Result<(), String>) -> Result<Timestamp, String> {
-    let time = Timestamp::from_second(Timestamp::now().as_second() - 1).expect("a valid time");
+    let time = Timestamp::from_second(Timestamp::now().as_second() - 2).expect("a valid time");
     accept(&at(api, "containers", time)?).map(|()| time)
 }
 
