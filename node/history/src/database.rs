@@ -31,6 +31,9 @@ const CACHE_KIB: u64 = 256;
 /// The log is copied into the file when it has this size, or a sixteenth of the size limit.
 const LOG_BYTES_MAX: u64 = 2 * 1024 * 1024;
 
+/// Maximum number of pages by which one transaction shrinks a file. So the log stays small, and readers do not wait long.
+const SHRINK_PAGES_MAX: u64 = 1024;
+
 /// The tables of a file.
 #[derive(Debug)]
 pub(crate) struct Schema {
@@ -157,10 +160,17 @@ impl Database {
 
     fn try_write<T>(&mut self, change: impl FnOnce(&Transaction<'_>) -> rusqlite::Result<T>) -> Result<T, Cause> {
         let (pages_max, delete_oldest) = (self.pages_max(), self.schema.delete_oldest);
+        let file_pages_max = (self.bytes_max - 2 * self.log_bytes()) / PAGE_BYTES;
         let transaction = self.connection()?.transaction()?;
+        let goal = pages_max.max(used_pages(&transaction)?.saturating_sub(SHRINK_PAGES_MAX));
         let result = change(&transaction)?;
-        while used_pages(&transaction)? > pages_max && delete_oldest(&transaction)? {}
+        while used_pages(&transaction)? > goal && delete_oldest(&transaction)? {}
+        let has_shrunk = shrink(&transaction, file_pages_max)?;
         transaction.commit()?;
+        if has_shrunk {
+            // The file gets its new size when the log is copied. If this fails, a later checkpoint does it.
+            let _ = self.connection()?.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)");
+        }
         Ok(result)
     }
 
@@ -204,7 +214,8 @@ impl Database {
         let (log_bytes, log_pages) = (self.log_bytes(), self.log_bytes() / PAGE_BYTES);
         // With an exclusive lock, the log needs no shared memory. Access to mapped memory can end the process if the disk is full.
         connection.execute_batch(&format!(
-            "PRAGMA locking_mode = EXCLUSIVE; PRAGMA page_size = {PAGE_BYTES}; PRAGMA journal_mode = WAL;
+            "PRAGMA locking_mode = EXCLUSIVE; PRAGMA page_size = {PAGE_BYTES}; PRAGMA auto_vacuum = INCREMENTAL;
+             PRAGMA journal_mode = WAL;
              PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = {log_pages}; PRAGMA journal_size_limit = {};
              PRAGMA cache_size = -{CACHE_KIB}; PRAGMA temp_store = MEMORY; PRAGMA trusted_schema = OFF;",
             log_bytes + log_bytes / 8,
@@ -251,9 +262,23 @@ impl Schema {
     }
 }
 
+/// Returns free pages to the disk if the file has more than `pages_max`, for example after its limit was lowered. Returns whether it
+/// has.
+fn shrink(connection: &Connection, pages_max: u64) -> rusqlite::Result<bool> {
+    let excess = count(connection, "PRAGMA page_count")?.saturating_sub(pages_max).min(SHRINK_PAGES_MAX);
+    if excess > 0 {
+        // Each row of the result frees one page.
+        connection.pragma(None, "incremental_vacuum", excess.cast_signed(), |_| Ok(()))?;
+    }
+    Ok(excess > 0)
+}
+
 fn used_pages(connection: &Connection) -> rusqlite::Result<u64> {
-    let count = |sql| connection.prepare_cached(sql)?.query_row([], |row| row.get::<_, u32>(0));
-    Ok(count("PRAGMA page_count")?.saturating_sub(count("PRAGMA freelist_count")?).into())
+    Ok(count(connection, "PRAGMA page_count")?.saturating_sub(count(connection, "PRAGMA freelist_count")?))
+}
+
+fn count(connection: &Connection, sql: &str) -> rusqlite::Result<u64> {
+    connection.prepare_cached(sql)?.query_row([], |row| row.get::<_, u32>(0)).map(u64::from)
 }
 
 /// Zero if the file does not exist.
@@ -265,4 +290,42 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut path = path.as_os_str().to_owned();
     path.push(suffix);
     path.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    static SCHEMA: Schema = Schema {
+        application_id: 1,
+        version: 1,
+        sql: "CREATE TABLE rows (id INTEGER PRIMARY KEY, bytes BLOB)",
+        delete_oldest: |file| Ok(file.execute("DELETE FROM rows WHERE id = (SELECT min(id) FROM rows)", [])? > 0),
+    };
+
+    fn add(database: &mut Database, bytes: u32) {
+        database.write(|file| file.execute("INSERT INTO rows (bytes) VALUES (zeroblob(?))", [bytes])).unwrap();
+    }
+
+    #[test]
+    fn a_file_shrinks_to_a_lower_limit_and_keeps_its_newest_rows() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = |bytes_max| Database::new(directory.path().join("file"), bytes_max, &SCHEMA);
+        let mut database = open(64 * BYTES_MIN);
+        (0..50).for_each(|_| add(&mut database, 200_000));
+        assert!(database.bytes() > 9 * BYTES_MIN);
+        database = open(BYTES_MIN);
+        (0..4).for_each(|_| add(&mut database, 1));
+        assert!(database.bytes() <= BYTES_MIN, "{} bytes", database.bytes());
+        let oldest = database.read(|file| count(file, "SELECT min(id) FROM rows")).unwrap();
+        assert!((45..50).contains(&oldest), "{oldest}");
+    }
+
+    #[test]
+    fn a_large_transaction_does_not_leave_a_large_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut database = Database::new(directory.path().join("file"), BYTES_MIN, &SCHEMA);
+        add(&mut database, 3_000_000);
+        assert!(database.bytes() <= BYTES_MIN, "{} bytes", database.bytes());
+    }
 }

@@ -75,9 +75,10 @@ pub(crate) fn operations() -> u64 {
     DISK.with_borrow(|disk| disk.operations)
 }
 
-/// Frees space on the disk, if it has become full.
-pub(crate) fn repair() {
-    DISK.with_borrow_mut(|disk| disk.plan.take_if(|(first, fault)| *fault == Fault::Full && *first < disk.operations));
+/// Frees space on the disk. Returns whether it has been full.
+pub(crate) fn repair() -> bool {
+    DISK.with_borrow_mut(|disk| disk.plan.take_if(|(first, fault)| *fault == Fault::Full && *first < disk.operations))
+        .is_some()
 }
 
 /// Cuts the power, ends the `program`, and switches the power on again. The disk works from then on.

@@ -75,10 +75,10 @@ fn run<S: Store>(plan: Option<(u64, Fault)>, survivors: Survivors) -> Run {
     vfs::install();
     disk::reset(plan);
     let (store, mut host) = (S::open(&path), Host::default());
-    let (mut committed, mut failures) = (0, 0);
+    let (mut committed, mut failures, mut has_room_again) = (0, 0, false);
     for step in 1..=COMMITS {
         if step == REPAIRED_BEFORE {
-            disk::repair();
+            has_room_again = disk::repair();
         }
         if host.step(&store).is_ok() {
             committed = step;
@@ -89,6 +89,9 @@ fn run<S: Store>(plan: Option<(u64, Fault)>, survivors: Survivors) -> Run {
             Some((_, Fault::Full | Fault::PowerLoss)) => assert!(store.has_problem(), "{case}: no report"),
             _ => assert_eq!(failures, 1, "{case}: the store works again after one error"),
         }
+    }
+    if has_room_again {
+        assert_eq!(committed, COMMITS, "{case}: the store works again");
     }
     let operations = disk::operations();
     disk::cut_power(store, survivors);
