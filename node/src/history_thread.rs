@@ -103,6 +103,7 @@ impl HistoryThread {
                 }
             }
             if stop.run_until_cancelled(self.wait(now + OBSERVE_INTERVAL, commit_at)).await.is_none() {
+                self.observe();
                 return self.commit();
             }
         }

@@ -18,6 +18,7 @@ use topology::fact::SourceState;
 use topology::graph::HostGraph;
 
 use super::change_log::ChangeLog;
+use super::open_ports::FoundPort;
 use super::stored_map::{Stored, StoredMap};
 use super::watch::Time;
 use container_changes::KnownContainers;
@@ -125,6 +126,11 @@ impl Inventory {
             self.ports.compare(comparison, &self.containers, log);
             self.compared = Some((Arc::clone(graph), time.uptime));
         }
+    }
+
+    /// Whether a port belongs to a server. `false` for the socket of a UDP client, and while this is uncertain.
+    pub(super) fn is_server(&self, port: &FoundPort<'_>) -> bool {
+        self.ports.is_server(port)
     }
 
     pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 4] {

@@ -18,6 +18,9 @@ const DOCKER_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 /// By default, Linux gives clients the ports from this one upwards.
 const EPHEMERAL_PORT_MIN: u16 = 32768;
 
+/// Some resolvers choose the port of each query themselves, from this one upwards (RFC 6056, section 3.2).
+const RANDOM_PORT_MIN: u16 = 1024;
+
 /// An open port. All its addresses, of IPv4 and IPv6, are in one row.
 #[derive(Debug)]
 pub(super) struct FoundPort<'a> {
@@ -31,9 +34,14 @@ pub(super) struct FoundPort<'a> {
 }
 
 impl FoundPort<'_> {
-    /// Whether this is probably the socket of a UDP client.
+    /// Whether this can be the socket of a UDP client. It looks like that of a server, but most are closed soon.
+    pub(super) fn may_be_client(&self) -> bool {
+        self.row.protocol == Protocol::Udp && self.row.port >= RANDOM_PORT_MIN && self.row.published.is_empty()
+    }
+
+    /// Whether this is probably the socket of a UDP client, even if it stays open.
     pub(super) fn is_ephemeral(&self) -> bool {
-        self.row.protocol == Protocol::Udp && self.row.port >= EPHEMERAL_PORT_MIN && self.row.published.is_empty()
+        self.may_be_client() && self.row.port >= EPHEMERAL_PORT_MIN
     }
 }
 

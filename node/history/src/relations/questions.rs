@@ -122,7 +122,7 @@ impl Questions<'_> {
         let mut ports = Vec::new();
         for mut port in found.into_iter().take(self.rows_max) {
             self.add_users(&mut port.row, since)?;
-            if !(port.is_ephemeral() && port.row.users.is_empty()) {
+            if self.state.inventory.is_server(&port) || !port.row.users.is_empty() {
                 ports.push(port.row);
             }
         }
@@ -140,7 +140,7 @@ impl Questions<'_> {
             return answer;
         }
         let graph = &host.graph;
-        let ports = open_ports(graph).into_iter().filter(|port| !port.is_ephemeral());
+        let ports = open_ports(graph).into_iter().filter(|port| self.state.inventory.is_server(port));
         let listening: BTreeSet<End> = ports.map(|port| port.row.owner).collect();
         let running = graph.containers.values().filter(|it| it.state.is_running() && is_tracked(it));
         let unused = running.filter_map(|container| {

@@ -23,6 +23,9 @@ const PORTS_MAX: usize = 4096;
 /// A known port must be closed or different for this time before it is a change.
 const DIFFERENCE_DURATION_MIN: Duration = Duration::from_secs(5);
 
+/// A port that may belong to a client counts only after this time. DNS queries give up earlier.
+const CLIENT_DURATION_MAX: Duration = Duration::from_secs(30);
+
 /// Milliseconds per tick in the start time of a process.
 const TICK_MS: u64 = 10;
 
@@ -32,6 +35,12 @@ pub(super) struct PortKey {
     namespace: Option<End>,
     protocol: Protocol,
     port: u16,
+}
+
+impl PortKey {
+    fn of(FoundPort { row, is_in_host_network, .. }: &FoundPort<'_>) -> Self {
+        Self { namespace: (!is_in_host_network).then(|| row.owner.clone()), protocol: row.protocol, port: row.port }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,8 +62,17 @@ impl KnownPort {
 struct CurrentPort {
     port: KnownPort,
     is_owner_known: bool,
+    may_be_client: bool,
     /// When its container was created, or else its process.
     owner_since: Timestamp,
+}
+
+/// A port in the facts that is not known yet.
+#[derive(Clone, Copy, Debug)]
+struct Candidate {
+    since: Time,
+    /// `false` if it has been open before the table began.
+    is_new: bool,
 }
 
 #[derive(Debug)]
@@ -64,6 +82,8 @@ pub(super) struct KnownPorts {
     seen: BTreeSet<PortKey>,
     /// The known ports that are closed or different, each with the time at which this began.
     differing: BTreeMap<PortKey, Time>,
+    /// The ports that wait for [`CLIENT_DURATION_MAX`]. The facts limit their number.
+    candidates: BTreeMap<PortKey, Candidate>,
     /// Whether the facts do not name the owner of a port yet.
     pub(super) lacks_owners: bool,
 }
@@ -71,12 +91,22 @@ pub(super) struct KnownPorts {
 impl KnownPorts {
     pub(super) fn load(connection: &Connection) -> rusqlite::Result<Self> {
         let known = StoredMap::load(connection, "ports")?;
-        Ok(Self { known, seen: BTreeSet::new(), differing: BTreeMap::new(), lacks_owners: false })
+        Ok(Self {
+            known,
+            seen: BTreeSet::new(),
+            differing: BTreeMap::new(),
+            candidates: BTreeMap::new(),
+            lacks_owners: false,
+        })
     }
 
     /// Whether a later comparison can find a change in the same facts.
     pub(super) fn has_timeouts(&self) -> bool {
-        !self.differing.is_empty()
+        !(self.differing.is_empty() && self.candidates.is_empty())
+    }
+
+    pub(super) fn is_server(&self, port: &FoundPort<'_>) -> bool {
+        !port.may_be_client() || self.known.contains_key(&PortKey::of(port))
     }
 
     pub(super) fn compare(&mut self, comparison: Comparison<'_>, containers: &KnownContainers, log: &mut ChangeLog) {
@@ -87,14 +117,21 @@ impl KnownPorts {
 
         // A runtime that answers late shows more of what has existed before the first start.
         let is_adopting = containers.adopted_at.is_some_and(|at| comparison.time.since(at) < BASELINE_DURATION);
-        for (key, CurrentPort { port, owner_since, .. }) in current.into_iter().filter(|(_, it)| it.is_owner_known) {
+        let (time, mut earlier) = (comparison.time, std::mem::take(&mut self.candidates));
+        for (key, current) in current.into_iter().filter(|(_, it)| it.is_owner_known) {
             if !self.known.contains_key(&key) && self.known.len() < PORTS_MAX {
-                let has_old_owner = comparison.is_before_first_start(owner_since).unwrap_or(true);
-                if !(has_old_owner && (comparison.is_baseline || is_adopting)) {
-                    let change = change(ChangeKind::PortOpened, &key, &port, "", comparison.time.now);
-                    log.add(change, Duration::ZERO, comparison.time);
+                let has_old_owner = comparison.is_before_first_start(current.owner_since).unwrap_or(true);
+                let is_new = !(has_old_owner && (comparison.is_baseline || is_adopting));
+                let candidate = earlier.remove(&key).unwrap_or(Candidate { since: time, is_new });
+                if current.may_be_client && time.since(candidate.since.uptime) < CLIENT_DURATION_MAX {
+                    self.candidates.insert(key, candidate);
+                    continue;
                 }
-                self.known.insert(key.clone(), port);
+                if candidate.is_new {
+                    let change = change(ChangeKind::PortOpened, &key, &current.port, "", candidate.since.now);
+                    log.add(change, Duration::ZERO, time);
+                }
+                self.known.insert(key.clone(), current.port);
             }
             self.seen.extend(self.known.contains_key(&key).then_some(key));
         }
@@ -157,17 +194,16 @@ fn current_ports(comparison: Comparison<'_>) -> BTreeMap<PortKey, CurrentPort> {
     let booted_at = comparison.graph.host.booted_at;
     let mut ports: BTreeMap<PortKey, CurrentPort> = BTreeMap::new();
     for found in open_ports(comparison.graph).into_iter().filter(|port| !port.is_ephemeral()) {
-        let FoundPort { row, process, container, is_in_host_network, is_owner_known } = found;
+        let (key, may_be_client) = (PortKey::of(&found), found.may_be_client());
+        let FoundPort { row, process, container, is_owner_known, .. } = found;
         let started_at = process.map(|it| Timestamp(booted_at.0.saturating_add(it.id.start.saturating_mul(TICK_MS))));
         let created_at = container.map(|container| container.created_at).filter(|at| at.0 > 0);
-        let namespace = (!is_in_host_network).then(|| row.owner.clone());
-        let key = PortKey { namespace, protocol: row.protocol, port: row.port };
         let published = row.published.iter().map(std::net::SocketAddr::port).collect();
         let port = KnownPort { owner: row.owner, reachable: row.reachable, published };
         // Two programs can have one port on different addresses.
         if ports.get(&key).is_none_or(|other| port.is_more_open_than(&other.port)) {
             let owner_since = created_at.or(started_at).unwrap_or_default();
-            ports.insert(key, CurrentPort { port, is_owner_known, owner_since });
+            ports.insert(key, CurrentPort { port, is_owner_known, may_be_client, owner_since });
         }
     }
     ports

@@ -42,6 +42,20 @@ fn each_port_has_one_row_with_its_owner_and_its_reach() {
 }
 
 #[test]
+fn the_sockets_of_dns_queries_are_no_open_ports() {
+    let mut peer = Peer::started();
+    let resolver = peer.spawn("resolver");
+    for port in [1024, 13484, 30801, 45678] {
+        let socket = peer.listen(&resolver, &format!("0.0.0.0:{port}/udp"));
+        peer.pass(10 * SECOND);
+        assert_eq!(ports(&mut peer, START), []);
+        peer.remove(&socket);
+    }
+    peer.pass(MINUTE);
+    assert_eq!(peer.changes_since(START), [""; 0]);
+}
+
+#[test]
 fn a_port_lists_its_clients_of_the_period() {
     let mut peer = Peer::started();
     let [web, backup, db] = ["web", "backup", "db"].map(|name| peer.run(name, "app:1"));
