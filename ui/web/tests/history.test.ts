@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { barsOf, frameAround, frameShowing, spanOf, ticksOf, timeAt } from "../src/history/axis";
 import { parseCharts } from "../src/history/charts";
 import { compare } from "../src/history/compare";
@@ -62,6 +62,14 @@ test("a typed time is an age, a time of day or a date", () => {
     ]),
   ];
   for (const [typed, want] of cases) expect(parseTypedTime(typed, NOW), typed).toBe(want);
+});
+
+test("a typed time of day is the last such time, also when the clocks change", () => {
+  vi.stubEnv("TZ", "Europe/Berlin");
+  const read = (now: string): string => rfc3339(parseTypedTime("02:30", Date.parse(now)) ?? 0).slice(0, 16);
+  const times = ["2026-10-25T01:40Z", "2026-10-25T01:10Z", "2026-03-29T00:45Z"].map(read);
+  vi.unstubAllEnvs();
+  expect(times).toEqual(["2026-10-25T01:30", "2026-10-25T00:30", "2026-03-28T01:30"]);
 });
 
 test("the address keeps two moments, and ignores times that depend on the time zone", () => {

@@ -75,10 +75,14 @@ function parseAgo(text: string, nowMs: number): number | null {
 function parseTimeOfDay(text: string, nowMs: number): number | null {
   const match = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
   if (!match) return null;
-  const date = new Date(nowMs);
-  date.setHours(Number(match[1]), Number(match[2]), Number(match[3] ?? 0), 0);
-  if (date.getTime() > nowMs) date.setDate(date.getDate() - 1);
-  return date.getTime();
+  const [hours, minutes, now] = [Number(match[1]), Number(match[2]), new Date(nowMs)];
+  const onDay = (day: number): number =>
+    new Date(now.getFullYear(), now.getMonth(), day, hours, minutes, Number(match[3] ?? 0)).getTime();
+  // When summer time ends, an hour occurs twice. When it begins, an hour does not occur.
+  const times = [0, 1, 2]
+    .map((days) => onDay(now.getDate() - days))
+    .flatMap((atMs) => [atMs + HOUR_MS, atMs]);
+  return times.find((atMs) => atMs <= nowMs && new Date(atMs).getHours() === hours) ?? null;
 }
 
 /** `NaN` if the text is no date. Browsers accept nearly any text with a number, so the form is checked first. */
