@@ -148,7 +148,7 @@ impl Database {
         self.failure.clone().or_else(|| self.is_disk_nearly_full.then(nearly_full))
     }
 
-    /// Grows when a damaged file is replaced by an empty one. What the caller remembers about the rows is wrong then.
+    /// Grows when a damaged or deleted file is replaced by an empty one. What the caller remembers about the rows is wrong then.
     pub(crate) fn generation(&self) -> u64 {
         self.generation
     }
@@ -159,6 +159,11 @@ impl Database {
     }
 
     fn try_write<T>(&mut self, change: impl FnOnce(&Transaction<'_>) -> rusqlite::Result<T>) -> Result<T, Cause> {
+        // If somebody has deleted the file, its space is free only after it is closed.
+        if self.connection.take_if(|_| self.path.try_exists().is_ok_and(|exists| !exists)).is_some() {
+            self.generation += 1;
+            return Err(io::Error::from(io::ErrorKind::NotFound).into());
+        }
         let (pages_max, delete_oldest) = (self.pages_max(), self.schema.delete_oldest);
         let file_pages_max = (self.bytes_max - 2 * self.log_bytes()) / PAGE_BYTES;
         let transaction = self.connection()?.transaction()?;
@@ -319,6 +324,17 @@ mod tests {
         assert!(database.bytes() <= BYTES_MIN, "{} bytes", database.bytes());
         let oldest = database.read(|file| count(file, "SELECT min(id) FROM rows")).unwrap();
         assert!((45..50).contains(&oldest), "{oldest}");
+    }
+
+    #[test]
+    fn a_deleted_file_is_created_again() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut database = Database::new(directory.path().join("file"), BYTES_MIN, &SCHEMA);
+        add(&mut database, 1);
+        fs::remove_file(&database.path).unwrap();
+        assert!(database.write(|_| Ok(())).is_err());
+        add(&mut database, 1);
+        assert_eq!((database.generation(), database.path.exists(), database.problem()), (1, true, None));
     }
 
     #[test]

@@ -132,10 +132,8 @@ impl Questions<'_> {
     pub(super) fn unused(&self, since: Timestamp, host: Option<&HostEntry>) -> HostAnswer<UnusedContainer> {
         let mut answer = self.answer(Vec::new(), 0, Timestamp(0));
         let (Some(host), Some(time)) = (host, self.state.watch.time()) else { return answer };
-        let percent = self.state.watch.percent(since, time.now);
-        if percent < WATCHED_PERCENT_MIN {
+        if let Some(problem) = self.unwatched(since, time.now) {
             // If the table is younger than the period, `known_since` is the explanation.
-            let problem = format!("scope has watched only {percent} % of this period; choose a shorter one");
             answer.problem = (answer.known_since <= since).then_some(problem);
             return answer;
         }
@@ -175,13 +173,27 @@ impl Questions<'_> {
             relations.extend(rows.into_iter().map(|row| self.seen(row, &serials)).filter(|it| it.last_seen >= since));
             relations = merge_relations(relations);
         }
-        Ok(self.answer(relations, omitted, deleted_until(self.file, true)?))
+        let mut answer = self.answer(relations, omitted, deleted_until(self.file, true)?);
+        answer.problem = self.unwatched(since, now).filter(|_| answer.known_since <= since);
+        Ok(answer)
+    }
+
+    /// A text for people, if this peer has not run for too much of a period.
+    fn unwatched(&self, since: Timestamp, now: Timestamp) -> Option<String> {
+        let percent = self.state.watch.percent(since, now);
+        (percent < WATCHED_PERCENT_MIN)
+            .then(|| format!("scope has watched only {percent} % of this period; choose a shorter one"))
     }
 
     /// The time since which the table is complete, if rows until `deleted_until` may be missing.
     pub(super) fn known_since(&self, deleted_until: Timestamp) -> Option<Timestamp> {
         let known_since = self.state.inventory.first_start()?.max(deleted_until);
-        Some(self.state.watch.time().map_or(known_since, |time| known_since.min(time.now)))
+        let Some(time) = self.state.watch.time().filter(|time| time.now < known_since) else {
+            return Some(known_since);
+        };
+        // The clock has been set back, so only the start of this run is certain.
+        let run_start = time.now.0.saturating_sub(u64::try_from(time.uptime.as_millis()).unwrap_or(u64::MAX));
+        Some(if deleted_until > time.now { time.now } else { Timestamp(run_start) })
     }
 
     /// Lists the most important clients of a port. The number of the others includes the whole hour of `since`.

@@ -145,3 +145,12 @@ fn a_clock_that_is_wrong_by_years_for_a_while_wipes_nothing_and_reports_nothing(
         assert_eq!(unused(&mut peer, 2 * HOUR), ["web"]);
     }
 }
+
+#[test]
+fn the_relations_of_a_period_say_if_the_peer_has_not_run_in_it() {
+    let (mut peer, ..) = peer_with_relation();
+    peer.restart(6 * DAY);
+    peer.pass(MINUTE);
+    let problem = peer.table.relations(Timestamp(peer.now.0 - 5 * DAY), peer.now, ROWS_MAX).unwrap().problem;
+    assert!(problem.as_ref().is_some_and(|text| text.contains("watched only 0 %")), "{problem:?}");
+}
