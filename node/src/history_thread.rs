@@ -119,6 +119,9 @@ impl HistoryThread {
         let (now, cluster) = (read_clocks().at, self.cluster.borrow_and_update().clone());
         if let Some(relations) = &self.stores.relations {
             relations.observe(now, &cluster, self.usage.take());
+            if self.usage.take_loss() {
+                relations.note_loss();
+            }
         }
         if let Some(recording) = &self.stores.recording {
             recording.observe(now, &cluster);

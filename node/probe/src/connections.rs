@@ -299,6 +299,9 @@ impl ConnectionProbe {
         self.channels.sums.send_addresses(&mut self.tracker, now);
         let name_of = |address| usage_queue::only_name(&self.channels.sums.names, address, now.clock);
         self.channels.usage.add(self.tracker.take_usage(name_of));
+        if self.tracker.is_cut() {
+            self.channels.usage.note_loss();
+        }
         if self.tracker.waits_for_processes() || self.owners.found_unlisted_process() {
             self.channels.nudge_processes.trigger_round_after(PROCESS_SCAN_DELAY);
         }

@@ -291,10 +291,13 @@ impl FlowTable {
     /// Counts a new connection, and adds its usage. See [`Self::count`] for the arguments.
     pub(super) fn add(&mut self, connection: &CountedConnection, is_new: bool, read_at: Option<Instant>) {
         self.count(connection, is_new, read_at);
-        // The previous run of this peer can have reported the bytes that the first round finds.
+        // The previous run of this peer can have reported the connections and bytes that the first round finds.
         let is_first_round = self.rated_at.is_none();
-        let info = if is_first_round { TcpInfo::default() } else { connection.info };
-        self.add_usage(connection, TrafficTotals::of_one(info));
+        if is_first_round {
+            self.note_open(connection);
+        } else {
+            self.add_usage(connection, connection.totals());
+        }
     }
 
     /// Removes a connection with its usage, as if it had never been counted.
@@ -344,6 +347,7 @@ impl FlowTable {
             self.leave_out(before);
             self.count(after, false, read_at);
             self.add_usage(after, after.totals().minus(reported));
+            self.note_open(after);
             return;
         }
         self.add_usage(after, after.totals().minus(before.totals()));

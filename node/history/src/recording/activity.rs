@@ -10,7 +10,7 @@ use super::bytes::{Reader, put_number, put_signed};
 use super::map_changes::{MapChange, level};
 use super::pending::{PendingRun, Row};
 use super::schema::{Offset, Position};
-use super::timeline::Period;
+use super::timeline::{Period, Timeline};
 use crate::database::DatabaseError;
 
 /// Maximum number of steps in an [`Activity`].
@@ -71,7 +71,7 @@ impl Recording {
     }
 
     /// The nearest moment before or after `at` at which a view of this kind has changed. Changes within a second count as one, and
-    /// the result is the time of the last of them. The start and the end of a run are no changes.
+    /// the result is the time of the last of them. The moment at which a new run has got its first facts counts as a change.
     ///
     /// # Errors
     /// If the file cannot be read.
@@ -86,13 +86,17 @@ impl Recording {
             Direction::Later => at.0.checked_add(1).map(|from| (Timestamp(from), Timestamp(u64::MAX))),
         };
         let Some((from, to)) = range else { return Ok(None) };
-        self.store().query(to, |connection, timeline| {
+        let search = |connection: &Connection, timeline: Timeline| {
             let mut periods = timeline.periods(from, to);
             if direction == Direction::Earlier {
                 periods.reverse();
             }
             periods.iter().find_map(|it| first_change(connection, it, direction, level(kind)).transpose()).transpose()
-        })
+        };
+        // Pending changes must be written only if they can be the result, or a part of its moment.
+        let mut store = self.store();
+        let stored = if direction == Direction::Later { store.query(Timestamp(0), search)? } else { None };
+        store.query(stored.map_or(to, |found| Timestamp(found.0.saturating_add_signed(MOMENT_MS))), search)
     }
 }
 
@@ -135,11 +139,13 @@ struct ChangeMoment {
     first: Offset,
     last: Offset,
     levels: u8,
+    /// Whether the changes fill the cluster of a new run. They count as one however long this takes.
+    is_filling: bool,
 }
 
 impl MinuteWriter {
-    /// Adds a change at the current time of the run.
-    pub(super) fn add(&mut self, run: &mut PendingRun, change: MapChange) {
+    /// Adds a change at the current time of the run. If it only fills the cluster, it is a moment, but no activity.
+    pub(super) fn add(&mut self, run: &mut PendingRun, change: MapChange, is_filling: bool) {
         if change.count == 0 {
             return;
         }
@@ -148,11 +154,14 @@ impl MinuteWriter {
             self.flush(run);
             *self = Self::default();
         }
-        match self.moments.last_mut().filter(|moment| now - moment.first < MOMENT_MS) {
+        let continues =
+            |it: &&mut ChangeMoment| it.is_filling == is_filling && (is_filling || now - it.first < MOMENT_MS);
+        match self.moments.last_mut().filter(continues) {
             Some(moment) => (moment.last, moment.levels) = (now, moment.levels | change.levels),
-            None => self.moments.push(ChangeMoment { first: now, last: now, levels: change.levels }),
+            None => self.moments.push(ChangeMoment { first: now, last: now, levels: change.levels, is_filling }),
         }
-        (self.changes, self.is_new) = (self.changes.saturating_add(change.count), true);
+        let count = if is_filling { 0 } else { change.count };
+        (self.changes, self.is_new) = (self.changes.saturating_add(count), true);
     }
 
     /// Passes the minute to the run as a row. It replaces the previous row of this minute.

@@ -1,8 +1,8 @@
 //! Numbers and byte strings in the blobs of a recording, and their compression. A blob can come from a stranger's file, so reading
 //! returns `None` for malformed bytes.
 
-/// Maximum size of a decompressed blob. This is far more than the facts of any host.
-const PLAIN_BYTES_MAX: usize = 64 << 20;
+/// Maximum size of a decompressed blob. The mesh accepts 16 MiB of facts from one host, and their lengths need some more.
+pub(super) const PLAIN_BYTES_MAX: usize = 17 << 20;
 
 /// Appends a number in LEB128: seven bits per byte, the lowest first.
 pub(super) fn put_number(bytes: &mut Vec<u8>, mut number: u64) {

@@ -21,7 +21,7 @@ const SILENCE_MAX_MS: i64 = 2 * 60_000;
 /// If the clock goes back by at most so many milliseconds, the time of the run stands still until the clock has caught up.
 const STEP_BACK_MAX_MS: i64 = 2000;
 
-/// The cluster of a new peer is empty, and fills within so many milliseconds. This is no change of the map.
+/// The cluster of a new peer is empty, and fills within so many milliseconds. This counts as one moment, and as no activity.
 const FILLING_MS: i64 = 15_000;
 
 /// A moment needs at most so many bytes of the log, before compression. In a large mesh, the limit is the size of all snapshots.
@@ -29,6 +29,15 @@ const REPLAYED_BYTES: u64 = 4 << 20;
 
 /// A further host is recorded only if the full snapshots use less than the size limit divided by this number.
 const SNAPSHOTS_SHARE: u64 = 8;
+
+/// If the full snapshots would use more than the size limit divided by this number, the largest hosts are omitted.
+const LARGEST_SHARE: u64 = 4;
+
+/// A host is measured again when its records have reached the size limit divided by this number.
+const UNMEASURED_SHARE: u64 = 16;
+
+/// After so many milliseconds, the recorder checks again whether there is room for an omitted host.
+const ADMISSION_INTERVAL_MS: i64 = 5 * 60_000;
 
 /// Maximum number of stored characters of a host's name.
 const NAME_CHARS_MAX: usize = 255;
@@ -57,6 +66,8 @@ struct Stay {
     since: Offset,
     /// `None` if the file has no room for the host.
     snapshots: Option<Snapshots>,
+    /// When a host without snapshots is checked next.
+    admission_at: Offset,
 }
 
 impl Stay {
@@ -106,24 +117,27 @@ impl Recorder {
     /// Records the differences to the previous cluster.
     pub(super) fn observe(&mut self, cluster: &Cluster) {
         let earlier = std::mem::replace(&mut self.cluster, cluster.clone());
-        let (mut old_hosts, mut added) = (earlier.hosts().peekable(), Vec::new());
+        let (mut old_hosts, mut records) = (earlier.hosts().peekable(), Vec::new());
         for (peer, new) in cluster.hosts() {
             while let Some((_, old)) = old_hosts.next_if(|(old_peer, _)| *old_peer < peer) {
                 self.remove_host(old);
             }
             match old_hosts.next_if(|(old_peer, _)| *old_peer == peer) {
                 Some((_, old)) if std::ptr::eq(old, new) => {}
-                Some((_, old)) => self.update_host(old, new),
-                None => added.push(new),
+                Some((_, old)) => records.extend(self.update_host(old, new).map(|record| (peer, record))),
+                None => self.begin_stay(new, self.run.last),
             }
         }
         old_hosts.for_each(|(_, old)| self.remove_host(old));
-        self.add_hosts(added);
+        self.omit_largest_hosts(cluster);
+        for (peer, record) in records {
+            self.log(peer, &record);
+        }
+        self.admit_hosts(cluster);
 
         let change = self.changes.finish();
-        if !(change.fills_cluster && self.run.last < self.filled_at) {
-            self.minutes.add(&mut self.run, change);
-        }
+        let is_filling = change.fills_cluster && self.run.last < self.filled_at;
+        self.minutes.add(&mut self.run, change, is_filling);
         if self.samples.is_due(&self.run) {
             let others = cluster.hosts().filter(|(peer, _)| **peer != self.run.own);
             let others = others.filter_map(|(peer, host)| Some((self.stays.get(peer)?.number, host)));
@@ -154,42 +168,69 @@ impl Recorder {
         self.stays.len() - self.snapshots().count()
     }
 
-    fn add_hosts(&mut self, mut hosts: Vec<&HostEntry>) {
-        if hosts.is_empty() {
-            return;
-        }
-        hosts.sort_by_key(|host| host.graph.peer != self.run.own);
-        let mut used: u64 = self.snapshots().map(|snapshots| snapshots.full.packed_bytes).sum();
-        for host in hosts {
-            let mut stay = Stay { number: self.next_stay, since: self.run.last, snapshots: None };
-            self.next_stay += 1;
-            self.run.push(stay.row(host, None));
-            if used < self.bytes_max / SNAPSHOTS_SHARE || host.graph.peer == self.run.own {
-                let (snapshots, row) = Snapshots::start(stay.number, host, self.progress());
-                used += snapshots.full.packed_bytes;
+    /// The host is omitted until [`Self::admit_hosts`] finds room for it.
+    fn begin_stay(&mut self, host: &HostEntry, admission_at: Offset) {
+        let stay = Stay { number: self.next_stay, since: self.run.last, snapshots: None, admission_at };
+        self.next_stay += 1;
+        self.run.push(stay.row(host, None));
+        self.stays.insert(host.graph.peer.clone(), stay);
+    }
+
+    /// Starts to record the omitted hosts for which there is room. The own host comes first, and always has room.
+    fn admit_hosts(&mut self, cluster: &Cluster) {
+        let (now, mut used) = (self.progress(), self.host_bytes());
+        let hosts = self.stays.values_mut().zip(cluster.hosts());
+        let mut due: Vec<_> = hosts.filter(|(it, _)| it.snapshots.is_none() && it.admission_at <= now.offset).collect();
+        due.sort_by_key(|(_, (peer, _))| **peer != self.run.own);
+        for (stay, (peer, host)) in due {
+            stay.admission_at = now.offset + ADMISSION_INTERVAL_MS;
+            let is_own = *peer == self.run.own;
+            if !is_own && used >= self.bytes_max / SNAPSHOTS_SHARE {
+                continue;
+            }
+            let (snapshots, row) = Snapshots::start(stay.number, host, now);
+            if is_own || used + snapshots.host_bytes <= self.bytes_max / LARGEST_SHARE {
+                used += snapshots.host_bytes;
                 stay.snapshots = Some(snapshots);
                 self.run.push(row);
                 self.changes.add_host(host);
             }
-            self.stays.insert(host.graph.peer.clone(), stay);
         }
     }
 
-    fn update_host(&mut self, old: &HostEntry, new: &HostEntry) {
-        let Some(stay) = self.stays.get_mut(&new.graph.peer) else { return };
+    /// Stops to record the largest hosts if the hosts have grown too much. Their rows would push all history out of the file.
+    fn omit_largest_hosts(&mut self, cluster: &Cluster) {
+        while self.host_bytes() > self.bytes_max / LARGEST_SHARE {
+            let others = self.stays.values().zip(cluster.hosts()).filter(|(_, (peer, _))| **peer != self.run.own);
+            let sizes = others.filter_map(|(stay, (_, host))| Some((stay.snapshots.as_ref()?.host_bytes, host)));
+            let Some((_, largest)) = sizes.max_by_key(|(bytes, _)| *bytes) else { return };
+            self.remove_host(largest);
+            self.begin_stay(largest, self.run.last + ADMISSION_INTERVAL_MS);
+        }
+    }
+
+    /// Returns the record with the differences. `None` if there are none, or if the host is omitted.
+    fn update_host(&mut self, old: &HostEntry, new: &HostEntry) -> Option<Vec<u8>> {
+        let stay = self.stays.get_mut(&new.graph.peer)?;
         if old.graph.name() != new.graph.name() {
             self.run.push(stay.row(new, None));
         }
-        let Some(snapshots) = &mut stay.snapshots else { return };
+        let snapshots = stay.snapshots.as_mut()?;
         let keys = if Arc::ptr_eq(&old.graph, &new.graph) { Vec::new() } else { new.graph.changed_keys(&old.graph) };
         self.changes.update_host(old, new, &keys);
         let mut record = Vec::new();
         entries::put_facts(&mut record, new, &keys);
         entries::put_condition(&mut record, new, Some(old));
         snapshots.note(keys);
-        if !record.is_empty() {
+        snapshots.follow_size(new, &record, self.bytes_max / UNMEASURED_SHARE);
+        (!record.is_empty()).then_some(record)
+    }
+
+    /// Adds a record to the log, unless its host has just been omitted.
+    fn log(&mut self, peer: &HostId, record: &[u8]) {
+        if let Some(stay) = self.stays.get(peer).filter(|stay| stay.snapshots.is_some()) {
             self.log_bytes += record.len() as u64;
-            self.batch.add(&mut self.run, stay.number, &record);
+            self.batch.add(&mut self.run, stay.number, record);
         }
     }
 
@@ -203,6 +244,11 @@ impl Recorder {
 
     fn snapshots(&self) -> impl Iterator<Item = &Snapshots> {
         self.stays.values().filter_map(|stay| stay.snapshots.as_ref())
+    }
+
+    /// Compressed size of all recorded hosts.
+    fn host_bytes(&self) -> u64 {
+        self.snapshots().map(|snapshots| snapshots.host_bytes).sum()
     }
 
     fn progress(&self) -> Progress {

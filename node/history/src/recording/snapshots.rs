@@ -34,6 +34,10 @@ pub(super) struct Snapshots {
     changed: Option<BTreeSet<FactKey>>,
     /// Compressed size of all partial snapshots since the last full one.
     partial_bytes: u64,
+    /// Compressed size of all entries of the host, when it was last measured.
+    pub(super) host_bytes: u64,
+    /// Size of the records of the host since then, before compression.
+    unmeasured_bytes: u64,
 }
 
 /// The place and size of a full snapshot.
@@ -42,20 +46,29 @@ pub(super) struct FullSnapshot {
     offset: Offset,
     facts: usize,
     pub(super) plain_bytes: u64,
-    pub(super) packed_bytes: u64,
+    packed_bytes: u64,
 }
 
 impl Snapshots {
     /// Takes a full snapshot.
     pub(super) fn start(stay: i64, host: &HostEntry, now: Progress) -> (Self, Row) {
-        let keys = host.graph.changed_keys(&HostGraph::new(host.graph.peer.clone()));
+        let keys = all_keys(host);
         let plain = encode(host, &keys);
         let entries = bytes::pack(&plain);
         let (plain_bytes, packed_bytes) = (plain.len() as u64, entries.len() as u64);
         let full = FullSnapshot { offset: now.offset, facts: keys.len(), plain_bytes, packed_bytes };
         // Steps of 256 divided by the golden ratio spread any number of hosts evenly.
         let wait = 256 - u16::from((stay as u8).wrapping_mul(159));
-        let snapshots = Self { stay, taken: now, wait, full, changed: Some(BTreeSet::new()), partial_bytes: 0 };
+        let snapshots = Self {
+            stay,
+            taken: now,
+            wait,
+            full,
+            changed: Some(BTreeSet::new()),
+            partial_bytes: 0,
+            host_bytes: packed_bytes,
+            unmeasured_bytes: 0,
+        };
         (snapshots, Row::Snapshot { offset: now.offset, stay, base: now.offset, entries })
     }
 
@@ -65,6 +78,14 @@ impl Snapshots {
         changed.extend(keys);
         if changed.len() > self.full.facts / 2 {
             self.changed = None;
+        }
+    }
+
+    /// Notes a record of the host. After each `interval_bytes` of records, it measures the host again.
+    pub(super) fn follow_size(&mut self, host: &HostEntry, record: &[u8], interval_bytes: u64) {
+        self.unmeasured_bytes += record.len() as u64;
+        if self.unmeasured_bytes >= interval_bytes {
+            (self.host_bytes, self.unmeasured_bytes) = (bytes::pack(&encode(host, &all_keys(host))).len() as u64, 0);
         }
     }
 
@@ -90,6 +111,10 @@ impl Snapshots {
         (self.taken, self.wait) = (now, 256);
         row
     }
+}
+
+fn all_keys(host: &HostEntry) -> Vec<FactKey> {
+    host.graph.changed_keys(&HostGraph::new(host.graph.peer.clone()))
 }
 
 fn encode<'a>(host: &HostEntry, keys: impl IntoIterator<Item = &'a FactKey>) -> Vec<u8> {

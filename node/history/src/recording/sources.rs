@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use foldhash::HashMap;
-use rusqlite::{Connection, OptionalExtension as _};
+use rusqlite::{Connection, MAIN_DB, OptionalExtension as _};
 use topology::HostId;
 
 use super::batch;
-use super::bytes::Unpacker;
+use super::bytes::{PLAIN_BYTES_MAX, Unpacker};
 use super::host_source::{HostSource, Piece};
 use super::schema::{self, Position};
 use super::timeline::Run;
@@ -22,11 +22,24 @@ const LATER_STAYS_MAX: usize = 1024;
 /// The hosts of the previous run are unknown for so many milliseconds of the next run, unless they return earlier.
 const RETURN_MS: i64 = 10 * 60_000;
 
-/// Maximum size of the decompressed rows of a moment, for the smallest and the largest files. A host whose rows exceed it is unknown.
-const MOMENT_BYTES_MAX: [u64; 2] = [16 << 20, 512 << 20];
+/// Maximum size of the entries of one host at one moment: a snapshot, and as many changes. A larger host is unknown.
+const HOST_BYTES_MAX: usize = 2 * PLAIN_BYTES_MAX;
 
-/// Between these limits, a moment can be so many times as large as its file. So a small hostile file cannot take much memory.
-const EXPANSION_MAX: u64 = 64;
+/// The decompressed rows of a moment can have this size, however small the file is.
+const MOMENT_BYTES_MIN: u64 = 16 << 20;
+
+/// Limits the decompressed rows of a moment. The hosts whose rows exceed it are unknown.
+struct MomentLimit {
+    /// The rows can be so many times as large as the file.
+    expansion: u64,
+    bytes_max: u64,
+}
+
+/// For the file that this peer writes. The mesh accepts as many bytes from all hosts.
+const OWN_LIMIT: MomentLimit = MomentLimit { expansion: 64, bytes_max: 512 << 20 };
+
+/// An exported file can be hostile, and decoded facts need several times as much memory as their rows.
+const EXPORT_LIMIT: MomentLimit = MomentLimit { expansion: 16, bytes_max: 128 << 20 };
 
 /// The hosts of a moment.
 #[derive(Default)]
@@ -101,6 +114,7 @@ impl SourceReader {
             hosts.extend(loader.snapshots(*stay, at)?.map(|host| (*stay, host)));
         }
         loader.add_records(&mut hosts, runs.1.start, at)?;
+        hosts.retain(|_, (_, source)| source.0.iter().map(|piece| piece.range.len()).sum::<usize>() <= HOST_BYTES_MAX);
         let recorded = current.into_iter().filter_map(|(stay, peer)| Some((peer, hosts.remove(&stay)?.1)));
         let recorded: BTreeMap<_, _> = recorded.collect();
         names.retain(|peer, _| !recorded.contains_key(peer));
@@ -110,8 +124,9 @@ impl SourceReader {
 
 fn moment_bytes_max(connection: &Connection) -> rusqlite::Result<usize> {
     let pragma = |name| connection.pragma_query_value(None, name, |row| row.get::<_, u32>(0)).map(u64::from);
-    let [least, most] = MOMENT_BYTES_MAX;
-    Ok((pragma("page_count")? * pragma("page_size")? * EXPANSION_MAX).clamp(least, most) as usize)
+    let limit = if connection.is_readonly(MAIN_DB)? { EXPORT_LIMIT } else { OWN_LIMIT };
+    Ok((pragma("page_count")? * pragma("page_size")? * limit.expansion).clamp(MOMENT_BYTES_MIN, limit.bytes_max)
+        as usize)
 }
 
 /// The hosts of a moment that is not recorded. `at` is the nearest position that is.

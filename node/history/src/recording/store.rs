@@ -50,7 +50,11 @@ impl Store {
         self.advance(now);
         match &mut self.recorder {
             Some(recorder) => recorder.observe(cluster),
-            None if self.pause.is_none() => self.recorder = Some(Recorder::start(now, cluster, own.clone(), bytes_max)),
+            None if self.pause.is_none() => {
+                // The new run gets one attempt with the larger memory limit, because its snapshots can exceed the smaller one.
+                self.has_failed = false;
+                self.recorder = Some(Recorder::start(now, cluster, own.clone(), bytes_max));
+            }
             None => {}
         }
         self.limit_memory();

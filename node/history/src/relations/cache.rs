@@ -143,6 +143,8 @@ impl RelationCache {
             let is_second_row = is_incoming && self.relations.contains_key(&outgoing);
             let key = RowKey { is_incoming, ..outgoing };
             let cached = self.relations.get_mut(&key).expect("the key is from this map");
+            // The probe does not count the connections that were open at its start.
+            cached.usage.counters.connections = cached.usage.counters.connections.max(1);
             let (usage, is_baseline) = (&cached.usage, cached.is_baseline);
             let (class, is_new_outside) = admit(UnknownRelation { key: &key, usage, is_baseline, is_second_row })?;
             cached.head = Some(RowHead { id: self.next_id, class, is_new_outside });

@@ -15,6 +15,9 @@ use topology::view::options::image_name;
 
 use generated_names::{is_generated, workload};
 
+/// The start of the name of [`End::several_clients`].
+const SEVERAL_CLIENTS: &str = "several clients on ";
+
 /// One end of a relation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -43,7 +46,7 @@ pub enum EndKind {
     Image,
     /// All processes of a program that run in no container.
     Program,
-    /// A host, or an unknown process on it.
+    /// A host, an unknown process on it, or several clients on it that a server cannot tell apart.
     Host,
     /// Something outside the cluster. The name is its DNS name, or its address if it has none.
     Outside,
@@ -112,6 +115,17 @@ impl End {
     #[must_use]
     pub fn is_other_addresses(&self) -> bool {
         self.kind == EndKind::Outside && self.name == OTHER_ADDRESSES
+    }
+
+    /// Stands for several known clients on one host, whose connections the server cannot tell apart. It only has their counters,
+    /// and each of these clients has a relation too.
+    pub(crate) fn several_clients(host_name: &str) -> Self {
+        Self { name: format!("{SEVERAL_CLIENTS}{host_name}"), ..Self::of_host(host_name) }
+    }
+
+    /// Whether this is [`Self::several_clients`].
+    pub(crate) fn is_several_clients(&self) -> bool {
+        self.kind == EndKind::Host && self.name.strip_prefix(SEVERAL_CLIENTS) == Some(&self.host)
     }
 
     /// Whether the end exists and runs now on a live host. True for an end outside the cluster. To ask for many ends, use a

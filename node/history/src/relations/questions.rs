@@ -98,6 +98,7 @@ impl Questions<'_> {
                 && 100 * usage.hours.count_of(&week) >= USUAL_PERCENT * hours
                 // Nobody knows whether an outside client runs.
                 && key.relation.client.kind != EndKind::Outside
+                && !key.relation.client.is_several_clients()
         };
         let mut silent = Vec::new();
         if hours >= WATCHED_HOURS_MIN {
@@ -112,7 +113,9 @@ impl Questions<'_> {
             silent.retain(|row| nodes.runs(&row.key.relation.client) && nodes.runs(&row.key.relation.server));
         }
         let missing = silent.iter().map(|row| MissingRelation { relation: row.key.seen(&row.usage, &week), hours });
-        Ok(self.answer(merge_missing(missing.collect()), 0, deleted_until(self.file, false)?))
+        let silent_since = silent.iter().map(|row| row.usage.counters.last_seen).min();
+        let problem = silent_since.and_then(|since| self.state.loss_since(since));
+        Ok(HostAnswer { problem, ..self.answer(merge_missing(missing.collect()), 0, deleted_until(self.file, false)?) })
     }
 
     pub(super) fn ports(&self, since: Timestamp, host: Option<&HostEntry>) -> Answer<OpenPort> {
@@ -158,7 +161,8 @@ impl Questions<'_> {
         });
         let mut unused: Vec<_> = unused.collect();
         unused.sort_by_key(|container| (Reverse(container.memory_bytes), container.name.clone()));
-        self.answer(unused, 0, Timestamp(0))
+        let problem = self.state.loss_since(since).filter(|_| !unused.is_empty());
+        HostAnswer { problem, ..self.answer(unused, 0, Timestamp(0)) }
     }
 
     pub(super) fn relations(&self, since: Timestamp, now: Timestamp) -> Answer<SeenRelation> {
@@ -170,7 +174,8 @@ impl Questions<'_> {
             let values = (class as u8, hour_of(since));
             let rows = Row::select(self.file, &format!("{condition} ORDER BY last_hour DESC LIMIT {limit}"), values)?;
             omitted += Row::count(self.file, condition, values)?.saturating_sub(rows.len() as u64);
-            relations.extend(rows.into_iter().map(|row| self.seen(row, &serials)).filter(|it| it.last_seen >= since));
+            let rows = rows.into_iter().filter(|row| !row.key.relation.client.is_several_clients());
+            relations.extend(rows.map(|row| self.seen(row, &serials)).filter(|it| it.last_seen >= since));
             relations = merge_relations(relations);
         }
         let mut answer = self.answer(relations, omitted, deleted_until(self.file, true)?);

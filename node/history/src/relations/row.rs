@@ -50,11 +50,11 @@ impl RowKey {
 /// contains the numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Class {
-    /// The client is outside the cluster. A public port can have millions of these.
+    /// The client is in the Internet. A public port can have millions of these.
     OutsideClient = 0,
     /// Its local end had too many new relations at that time, for example in a port scan.
     Flood = 1,
-    /// The server is an outside address without a name.
+    /// The remote end is an outside address without a name: any server, or a client in a private network.
     Address = 2,
     /// Any other relation, in its first hours of use.
     Rare = 3,
@@ -68,22 +68,22 @@ impl Class {
 
     /// The class of a new relation that is not part of a flood.
     pub(super) fn of(key: &RowKey) -> Self {
-        match key.remote() {
-            end if end.is_other_addresses() => Self::Rare,
-            End { kind: EndKind::Outside, .. } if key.is_incoming => Self::OutsideClient,
-            End { kind: EndKind::Outside, name, .. } if name.parse::<IpAddr>().is_ok() => Self::Address,
-            _ => Self::Rare,
+        let remote = key.remote();
+        if remote.kind != EndKind::Outside || remote.is_other_addresses() {
+            return Self::Rare;
+        }
+        let address = remote.name.parse().ok();
+        match address {
+            _ if key.is_incoming && !address.is_some_and(is_private) => Self::OutsideClient,
+            Some(_) => Self::Address,
+            None => Self::Rare,
         }
     }
 
     /// The class of a relation of this class that has been used so much.
     pub(super) fn after(self, usage: &Usage) -> Self {
-        let is_private = |address: &IpAddr| match address.to_canonical() {
-            IpAddr::V4(address) => address.is_private(),
-            IpAddr::V6(address) => address.is_unique_local(),
-        };
         let hours_min = match self {
-            Self::OutsideClient if !usage.addresses.iter().all(is_private) => return self,
+            Self::OutsideClient => return self,
             Self::Flood => 72,
             _ => 3,
         };
@@ -103,6 +103,13 @@ impl Class {
             Self::Rare => 30 * 24,
             Self::Regular => 90 * 24,
         }
+    }
+}
+
+fn is_private(address: IpAddr) -> bool {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.is_private(),
+        IpAddr::V6(address) => address.is_unique_local(),
     }
 }
 

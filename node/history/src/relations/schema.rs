@@ -11,7 +11,7 @@ use crate::database::Schema;
 
 /// Times are milliseconds since 1970, and blobs are CBOR.
 pub(super) static SCHEMA: Schema = Schema {
-    application_id: i32::from_be_bytes(*b"ScRe"),
+    application_id: i32::from_be_bytes(*b"ScRl"),
     version: 1,
     sql: "
         -- See row.rs. The indexes have the hour of last_seen, because this column is always up to date.

@@ -14,9 +14,9 @@ use super::change_log::ChangeLog;
 use super::inventory::{Inventory, sees_connections};
 use super::observer::Sighting;
 use super::row::{Class, Row, RowKey, encode_end};
-use super::stored_map::{Extent, Stored};
+use super::stored_map::{Extent, Stored, StoredMap};
 use super::usage::Usage;
-use super::watch::{Time, Watch};
+use super::watch::{MINUTE_MS, Time, Watch};
 use super::{Change, ChangeKind, EndKind, SeenRelation};
 use crate::database::{Database, DatabaseError};
 
@@ -36,8 +36,10 @@ pub(super) struct State {
     generation: u64,
     /// The uptime of the last fold.
     folded_at: Duration,
-    /// When a sighting last found no room.
-    pub(super) lost_at: Option<Time>,
+    /// When connections were last left out in this run.
+    lost_at: Option<Time>,
+    /// The same for all runs, rounded up to a minute.
+    last_loss: StoredMap<(), Timestamp>,
 }
 
 impl State {
@@ -46,8 +48,9 @@ impl State {
             Ok((Watch::load(file)?, Inventory::load(file)?, RelationCache::load(file)?, ChangeLog::load(file)?))
         })?;
         cache.iter().for_each(|(key, usage)| inventory.last_uses.add(&key.relation, usage.counters.last_seen));
+        let last_loss = database.read(|file| StoredMap::load(file, "last loss"))?;
         let generation = database.generation();
-        Ok(Self { watch, inventory, cache, log, generation, folded_at: Duration::ZERO, lost_at: None })
+        Ok(Self { watch, inventory, cache, log, generation, folded_at: Duration::ZERO, lost_at: None, last_loss })
     }
 
     /// Takes the time, the facts of this host, and the relations that were used since the last call.
@@ -59,10 +62,24 @@ impl State {
             let usage = Usage::of(&sighting, &self.watch);
             let key = RowKey { relation: sighting.key, is_incoming: sighting.seen_from == Direction::Incoming };
             if !self.cache.add(key, usage, self.inventory.was_baseline(sighting.at, time), &self.watch) {
-                self.lost_at = Some(time);
+                self.note_loss();
             }
         }
         self.log.release(time);
+    }
+
+    /// Notes that some connections have just been left out because of a limit.
+    pub(super) fn note_loss(&mut self) {
+        self.lost_at = self.watch.time();
+        if let Some(time) = self.lost_at {
+            self.last_loss.insert((), Timestamp(time.now.0.div_ceil(MINUTE_MS).saturating_mul(MINUTE_MS)));
+        }
+    }
+
+    /// Why something may have been used since this time although the table does not show it.
+    pub(super) fn loss_since(&self, since: Timestamp) -> Option<String> {
+        let until = self.last_loss.get(&()).filter(|until| **until >= since)?;
+        Some(format!("this host had too many connections until {until}, and some were not counted; rows may be wrong"))
     }
 
     /// Finds out which of the recently used relations are new.
@@ -110,7 +127,8 @@ impl State {
     }
 
     fn stored_parts(&mut self) -> Vec<&mut dyn Stored> {
-        let mut parts: Vec<&mut dyn Stored> = vec![&mut self.watch.hours, &mut self.cache, &mut self.log];
+        let mut parts: Vec<&mut dyn Stored> =
+            vec![&mut self.watch.hours, &mut self.cache, &mut self.log, &mut self.last_loss];
         parts.extend(self.inventory.stored_parts());
         parts
     }
@@ -130,9 +148,9 @@ impl Admission<'_> {
     fn admit(&mut self, relation: &UnknownRelation<'_>) -> rusqlite::Result<(Class, bool)> {
         let UnknownRelation { key, usage, is_baseline, is_second_row } = *relation;
         let class = Class::of(key);
-        let is_outside_client = key.relation.client.kind == EndKind::Outside;
+        let is_outside_client = class == Class::OutsideClient || key.relation.client.is_other_addresses();
         let is_further_client = is_outside_client && !self.is_first_outside_client(key)?;
-        if is_baseline || is_second_row || is_further_client {
+        if is_baseline || is_second_row || is_further_client || key.relation.client.is_several_clients() {
             return Ok((class, false));
         }
         let detail = if is_outside_client { "the first client from outside; further ones are not listed" } else { "" };

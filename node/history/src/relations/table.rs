@@ -102,8 +102,13 @@ impl Relations {
         let has_dropped = table.observer.dropped() > dropped;
         table.advance(now, sightings);
         if let Some(state) = table.state.as_mut().filter(|_| has_dropped) {
-            state.lost_at = state.watch.time();
+            state.note_loss();
         }
+    }
+
+    /// Notes that the usage of the last [`Self::observe`] was incomplete. Answers that depend on this time get a problem.
+    pub fn note_loss(&self) {
+        self.lock().state.iter_mut().for_each(State::note_loss);
     }
 
     /// Writes what has been observed. Must be called every [`COMMIT_INTERVAL`](crate::COMMIT_INTERVAL), because the table counts a

@@ -24,6 +24,7 @@ struct Reports {
     waiting: Vec<FlowUsage>,
     per_namespace: BTreeMap<Netns, usize>,
     dropped: u64,
+    has_loss: bool,
     is_closed: bool,
 }
 
@@ -40,6 +41,16 @@ impl UsageQueue {
     #[must_use]
     pub fn dropped(&self) -> u64 {
         self.reports().dropped
+    }
+
+    /// Whether usage was lost since the last call: reports were dropped, or the tracker had no room for some flows.
+    #[must_use]
+    pub fn take_loss(&self) -> bool {
+        std::mem::take(&mut self.reports().has_loss)
+    }
+
+    pub(super) fn note_loss(&self) {
+        self.reports().has_loss = true;
     }
 
     /// Says that nobody reads the reports. The queue then keeps no new ones.
@@ -59,6 +70,7 @@ impl UsageQueue {
                 reports.waiting.push(usage);
             } else {
                 reports.dropped += 1;
+                reports.has_loss = true;
             }
         }
     }
@@ -93,6 +105,7 @@ mod tests {
         let taken = queue.take();
         assert_eq!((taken.len(), taken.last()), (REPORTS_MAX / 2 + 1, Some(&usage(Netns(2)))));
         assert_eq!(queue.dropped(), REPORTS_MAX as u64 / 2);
+        assert_eq!([queue.take_loss(), queue.take_loss()], [true, false]);
         queue.add(vec![usage(Netns(1))]);
         assert_eq!(queue.take().len(), 1);
         queue.close();

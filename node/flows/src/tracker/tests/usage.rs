@@ -75,11 +75,19 @@ fn a_connection_without_a_cookie_is_reported_once() {
 }
 
 #[test]
-fn bytes_from_before_the_start_of_the_peer_are_left_out() {
+fn connections_and_bytes_from_before_the_start_of_the_peer_are_left_out() {
     let mut world = World::new(EndSource::Ebpf);
     world.round(0.0, &[(WEB, "7 172.17.0.2:4000 > 10.9.9.1:80 9000 9000")], vec![]);
     world.round(5.0, &[(WEB, "7 172.17.0.2:4000 > 10.9.9.1:80 9010 9020")], vec![]);
-    assert_eq!(usage(&mut world), ["7 - 10.9.9.1: 1 10 20"]);
+    assert_eq!(usage(&mut world), ["7 - 10.9.9.1: 0 10 20"]);
+}
+
+#[test]
+fn an_idle_connection_of_the_first_round_is_reported_with_its_process() {
+    let mut world = World::new(EndSource::Ebpf);
+    world.round(0.0, &[(WEB, "- 172.17.0.2:4000 > 10.9.9.1:80 10 20")], vec![]);
+    world.round(1.0, &[(WEB, "7 172.17.0.2:4000 > 10.9.9.1:80 10 20")], vec![]);
+    assert_eq!(usage(&mut world), ["7 - 10.9.9.1: 0 0 0"]);
 }
 
 #[test]

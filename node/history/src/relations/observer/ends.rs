@@ -53,7 +53,7 @@ pub(super) struct FoundEnds {
     pub(super) origin: Origin,
     pub(super) program: Option<Arc<str>>,
     pub(super) published_port: Option<u16>,
-    /// The clients among which the usage cannot be divided. `relation` has their host.
+    /// The clients among which the usage cannot be divided. `relation` has [`End::several_clients`] then.
     pub(super) clients: Vec<Arc<End>>,
 }
 
@@ -233,9 +233,10 @@ impl<'a> Search<'a> {
         let is_in_container =
             usage.key.remote.to_canonical().is_loopback() && host.graph.host.netns != Some(usage.netns);
         let around = match clients.as_slice() {
+            [] if is_in_container => self.names.of_namespace(&host.graph, usage.netns),
+            [] => None,
             [_] => clients.pop(),
-            _ if is_in_container => self.names.of_namespace(&host.graph, usage.netns),
-            _ => None,
+            _ => Some(self.names.shared(End::several_clients(host.graph.name()))),
         };
         match around.or_else(|| self.names.of_party(&Party::Host(host.graph.peer.clone()), None)) {
             Some(end) => self.confirmed(end, FoundEnds { clients, ..ends }, usage),

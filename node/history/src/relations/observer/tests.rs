@@ -142,8 +142,11 @@ fn a_server_finds_its_clients_behind_the_address_of_their_host() {
 
     let job = world.container("b", service("job", 20, "172.17.2.3"));
     world.connect(job, "10.0.0.1:5432");
-    let want =
-        ["in shop/job@b > postgres@a:5432 x0", "in shop/web@b > postgres@a:5432 x0", "in b@b > postgres@a:5432 x1"];
+    let want = [
+        "in shop/job@b > postgres@a:5432 x0",
+        "in shop/web@b > postgres@a:5432 x0",
+        "in several clients on b@b > postgres@a:5432 x1",
+    ];
     assert_eq!(world.observe(vec![usage]), want);
 }
 

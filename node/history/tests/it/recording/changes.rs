@@ -52,7 +52,7 @@ fn each_view_has_only_the_changes_that_it_shows() {
 }
 
 #[test]
-fn the_nearest_change_joins_a_second_and_skips_restarts() {
+fn the_nearest_change_joins_a_second_and_the_first_facts_of_a_run() {
     let mut peer = Peer::with_hosts(&["a", "b"], MIB);
     peer.put("a", [container("web")]);
     peer.commit();
@@ -63,7 +63,7 @@ fn the_nearest_change_joins_a_second_and_skips_restarts() {
     peer.commit();
     peer.restart_after(MINUTE);
     peer.add_host("a");
-    peer.wait(2 * SECOND);
+    let filled = peer.wait(2 * SECOND);
     peer.put("a", [container("web")]);
     let removed = peer.wait(2 * SECOND);
     peer.remove("a", container_key("web"));
@@ -72,8 +72,8 @@ fn the_nearest_change_joins_a_second_and_skips_restarts() {
         let next = |at: &Timestamp| peer.recording.nearest_change(*at, direction, ViewKind::Containers).unwrap();
         std::iter::successors(next(&from), next).take(9).collect::<Vec<_>>()
     };
-    assert_eq!(walk(Timestamp(0), Later), [both, silent, removed]);
-    assert_eq!(walk(Timestamp(u64::MAX), Earlier), [removed, silent, both]);
+    assert_eq!(walk(Timestamp(0), Later), [START, both, silent, filled, removed]);
+    assert_eq!(walk(Timestamp(u64::MAX), Earlier), [removed, filled, silent, both, START]);
 }
 
 #[test]
@@ -91,4 +91,18 @@ fn the_activity_counts_the_changes_of_each_step() {
     assert_eq!((activity(61).step.as_secs(), activity(61).changes), (120, vec![3, 0, 1]));
     assert_eq!(activity(u64::MAX).changes, [4]);
     assert_eq!(peer.recording.activity(peer.now, START, Duration::ZERO).unwrap().changes, [0_u32; 0]);
+}
+
+#[test]
+fn a_step_to_a_stored_change_writes_nothing() {
+    let mut peer = Peer::with_hosts(&["a"], MIB);
+    let stored = peer.now;
+    peer.put("a", [container("web")]);
+    let pending = peer.run_for(MINUTE);
+    peer.put("a", [container("db")]);
+    let log = || std::fs::read(peer.directory.path().join("map.db-wal")).unwrap();
+    let (before, next) = (log(), |at| peer.recording.nearest_change(at, Later, ViewKind::Containers).unwrap());
+    assert_eq!(next(START), Some(stored));
+    assert!(log() == before);
+    assert_eq!(next(stored), Some(pending));
 }

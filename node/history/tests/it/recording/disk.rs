@@ -119,12 +119,40 @@ fn a_file_that_is_damaged_while_in_use_is_replaced_by_a_complete_one() {
     let length = bytes.len();
     bytes[length - 4096..].fill(0xff);
     fs::write(&peer.path, bytes).unwrap();
-    peer.add_host("a");
+    peer.change(|_| {});
     peer.run_for(MINUTE);
+    peer.add_host("a");
     peer.put("a", [container("db")]);
     assert!(peer.recording.commit(peer.now).is_err());
 
     peer.commit();
     peer.restart_after(0);
     assert_eq!((peer.recording.status().from, peer.map(peer.now).as_str()), (Some(peer.now), "host-a(db)"));
+}
+
+#[test]
+fn a_recording_with_large_snapshots_resumes_after_a_failure() {
+    let mut peer = Peer::with_file("missing/map.db", 64 * MIB);
+    peer.put("a", (0..16).map(|number| large_container(&format!("c{number}"), 150_000, number)));
+    assert!(peer.recording.commit(peer.now).is_err());
+    fs::create_dir(peer.path.parent().unwrap()).unwrap();
+    peer.run_for(MINUTE);
+    peer.change(|_| {});
+    assert_eq!((peer.recording.status().from, peer.recording.status().problem), (Some(peer.now), None));
+}
+
+#[test]
+fn a_host_that_grows_too_much_is_omitted_until_it_fits_again() {
+    let mut peer = Peer::with_hosts(&["a", "b", "c"], MIB);
+    let names: Vec<_> = (0..9).map(|number| format!("c{number}")).collect();
+    peer.put("b", (0..).zip(&names).map(|(seed, name)| large_container(name, 120_000, seed)));
+    let large = peer.run_for(6 * MINUTE);
+    peer.change(|_| {});
+    assert!(peer.recording.status().problem.unwrap().contains("no room for 1 of the hosts"));
+    names.iter().for_each(|name| peer.remove("b", container_key(name)));
+    peer.run_for(5 * MINUTE);
+    peer.change(|_| {});
+    let all = "host-a() host-b() host-c()";
+    assert_eq!([START, large, peer.now].map(|at| peer.map(at)), [all, "host-a() host-b unknown() host-c()", all]);
+    assert_eq!(peer.recording.status().problem, None);
 }

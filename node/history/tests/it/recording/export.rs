@@ -168,3 +168,13 @@ fn hosts_with_malformed_or_huge_rows_are_unknown() {
         assert_eq!(query_all(Recording::open_export(&path).unwrap()), want, "{column}");
     }
 }
+
+#[test]
+fn a_padded_file_cannot_have_a_larger_host_than_the_mesh_accepts() {
+    let peer = incident();
+    let path = export(&peer, 17, 28);
+    edit(&path, "INSERT INTO samples VALUES (1, 1, zeroblob(3000000))");
+    let entries = zstd::bulk::compress(&vec![0xff; 18 << 20], 1).unwrap();
+    rusqlite::Connection::open(&path).unwrap().execute("UPDATE snapshots SET entries = ?", [entries]).unwrap();
+    assert_eq!(query_all(Recording::open_export(&path).unwrap()), "host-a unknown() host-b unknown()");
+}

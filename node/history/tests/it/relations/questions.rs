@@ -98,6 +98,11 @@ fn a_usual_relation_is_missing_if_it_is_silent_for_longer_than_usual_while_both_
     peer.pass(30 * MINUTE);
     assert_eq!(missing(&mut peer), ["hourly -> db:5432", "web -> db:5432"]);
 
+    peer.table.note_loss();
+    peer.pass(2 * HOUR);
+    let problem = peer.table.missing(peer.now, &peer.writer.cluster(), 1).unwrap().problem;
+    assert!(problem.unwrap().contains("too many connections"));
+
     peer.restart(DAY);
     peer.pass(9 * MINUTE);
     assert_eq!(missing(&mut peer), [""; 0], "downtime is no silence");
@@ -168,4 +173,47 @@ fn the_report_of_the_client_has_priority_in_a_merge() {
     let want = [SeenRelation { published_port: Some(8443), ..client.clone() }, other.clone()];
     assert_eq!(merge_relations(vec![server.clone(), other.clone(), client.clone()]), want);
     assert_eq!(merge_relations(vec![client, server, other]), want);
+}
+
+#[test]
+fn an_unused_container_is_uncertain_if_usage_was_lost_in_the_period() {
+    let mut peer = Peer::started();
+    peer.run("idle", "app:1");
+    peer.pass(HOUR);
+    peer.table.note_loss();
+    peer.pass(2 * HOUR);
+    peer.restart(0);
+    peer.pass(MINUTE);
+    assert_eq!(unused(&mut peer, HOUR), ["idle"]);
+    assert!(unused(&mut peer, 3 * HOUR)[1].contains("too many connections"));
+}
+
+#[test]
+fn each_new_client_in_a_private_network_is_a_change() {
+    let mut peer = Peer::started();
+    let db = peer.run("db", "app:1");
+    peer.listen(&db, "0.0.0.0:5432");
+    let changes = peer.changes_of(|peer| {
+        for last in [1, 2] {
+            peer.flow(&db, Direction::Incoming, [192, 168, 0, last].into(), 5432);
+            peer.pass(MINUTE);
+        }
+    });
+    assert_eq!(changes, ["RelationNew 192.168.0.1 -> db:5432", "RelationNew 192.168.0.2 -> db:5432"]);
+}
+
+#[test]
+fn clients_that_share_an_address_have_no_common_relation() {
+    let mut peer = Peer::started();
+    let [backup, web, db] = ["backup", "web", "db"].map(|name| peer.spawn(name));
+    peer.listen(&db, "0.0.0.0:5432");
+    let changes = peer.changes_of(|peer| {
+        for (program, direction) in
+            [(&backup, Direction::Outgoing), (&web, Direction::Outgoing), (&db, Direction::Incoming)]
+        {
+            peer.flow(program, direction, [127, 0, 0, 1].into(), 5432);
+        }
+    });
+    assert_eq!((changes.len(), changes.iter().all(|it| it.ends_with("-> db:5432"))), (2, true), "{changes:?}");
+    assert_eq!(peer.relations(), ["backup -> db:5432 1", "web -> db:5432 1"]);
 }
