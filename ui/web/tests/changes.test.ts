@@ -3,7 +3,7 @@ import { parseChanges, parseMissing, parsePorts, parseUnused } from "../src/chan
 import { notesOf } from "../src/changes/notes";
 import { cardOf, marksOf } from "../src/changes/on-map";
 import { choiceOf, questionUrl } from "../src/changes/questions";
-import { isNeedlesslyPublished, keyed, nodesOfUnused } from "../src/changes/rows";
+import { isNeedlesslyPublished, keyed, needlessPorts, nodesOfUnused } from "../src/changes/rows";
 import { byId, chain, marksOf as marksFrom, node } from "./fixtures";
 
 const SINCE_MS = Date.parse("2026-01-01T10:00:00Z");
@@ -45,6 +45,20 @@ test("a missing relation has an edge from each replica", () => {
   const { rows } = parseMissing({ missing: [relation(["a", "a2"], ["c"])] });
   expect(marksOf([], rows, SINCE_MS, MAP)).toEqual(marksFrom("a>c:missing a2>c:missing"));
   expect(marksOf([], [], SINCE_MS, MAP)).toBeNull();
+});
+
+test("an edge that is on the map is not missing", () => {
+  const { rows } = parseMissing({ missing: [relation(["a"], ["b"])] });
+  expect(marksOf([], rows, SINCE_MS, MAP)).toBeNull();
+});
+
+test("no port is needless while the history is shorter than the period", () => {
+  const report = parsePorts({
+    time: "2026-11-22T12:00:00Z",
+    knownSince: "2026-11-20T12:00:00Z",
+    ports: [{ published: ["0.0.0.0:80"], reachable: "network" }],
+  });
+  expect([needlessPorts(report, "1d").size, needlessPorts(report, "7d").size]).toEqual([1, 0]);
 });
 
 test("a row opens its edge if the map has it, and otherwise a node", () => {

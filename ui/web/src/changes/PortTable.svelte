@@ -8,7 +8,7 @@
   import { QUESTIONS, questionUrl, type Period } from "./questions";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
-  import { DEFAULT_PORT_SORT, endKey, isNeedlesslyPublished, sortPorts } from "./rows";
+  import { DEFAULT_PORT_SORT, endKey, needlessPorts, sortPorts } from "./rows";
   import { changeStrings } from "./strings";
 
   interface Props {
@@ -36,7 +36,7 @@
   );
   let sort = $state.raw(DEFAULT_PORT_SORT);
   const rows = $derived(sortPorts(inquiry.report?.rows ?? [], sort));
-  const needless = $derived(rows.filter(isNeedlesslyPublished).length);
+  const needless = $derived(needlessPorts(inquiry.report, period));
 
   /** The addresses or networks at which clients reach a port. */
   function placesOf({ published, reachable, networks, addresses }: OpenPort): string {
@@ -67,7 +67,7 @@
   help={changeStrings.portsHelp}
 >
   {#snippet tools()}
-    {#if needless > 0}{@render warning(changeStrings.needlessCount(needless))}{/if}
+    {#if needless.size > 0}{@render warning(changeStrings.needlessCount(needless.size))}{/if}
   {/snippet}
   <Rows
     label={changeStrings.tabs.ports}
@@ -86,7 +86,7 @@
       <td class="line" data-title={columns.reachable}>
         <span title={changeStrings.reachHint}>{changeStrings.reaches[row.reachable]}</span>
         <span class="minor">{placesOf(row)}</span>
-        {#if isNeedlesslyPublished(row)}{@render warning(changeStrings.needless)}{/if}
+        {#if needless.has(row)}{@render warning(changeStrings.needless)}{/if}
       </td>
       <td>
         {#if users.length === 0}

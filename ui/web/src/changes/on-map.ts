@@ -37,8 +37,9 @@ export function marksOf(
     }
   }
   for (const row of missing) {
-    const pairs = pairsOf(row.nodes, map).slice(0, MISSING_EDGES_MAX);
-    for (const pair of pairs) edges.set(edgeKey(...pair), "missing");
+    // An edge can stand for many relations. While the map has it, only the list shows that one of them is missing.
+    const absent = pairsOf(row.nodes, map).filter((pair) => !isOnMap(pair, map));
+    for (const pair of absent.slice(0, MISSING_EDGES_MAX)) edges.set(edgeKey(...pair), "missing");
   }
   return nodes.size + edges.size === 0 ? null : { nodes, edges };
 }

@@ -6,9 +6,12 @@ import {
   type End,
   type OpenPort,
   type Relation,
+  type Report,
   type RowNodes,
   type UnusedContainer,
 } from "./answers";
+import { isShorter } from "./notes";
+import type { Period } from "./questions";
 
 export type Destination = Change & { relation: Relation };
 
@@ -38,6 +41,11 @@ export function byCaller(changes: readonly Change[]): Caller[] {
 export function isNeedlesslyPublished({ published, reachable, users, moreUsers, owner }: OpenPort): boolean {
   const isLocal = users.every(({ client }) => client.kind !== "outside" && client.host === owner.host);
   return published.length > 0 && reachable === "network" && moreUsers === 0 && isLocal;
+}
+
+/** The ports that get a warning. There are none while the history is shorter than the period. */
+export function needlessPorts(report: Report<OpenPort> | null, period: Period): ReadonlySet<OpenPort> {
+  return new Set(report && !isShorter(report, period) ? report.rows.filter(isNeedlesslyPublished) : []);
 }
 
 const PORT_KEYS: Readonly<Record<string, (port: OpenPort) => number | string>> = {

@@ -45,6 +45,8 @@ interface Cursor {
   /** The time that the marker had for `moment`. */
   time: string;
   moment: Moment | null;
+  /** Whether `moment` comes from a step, which leaves out the metrics of edges because they are slow to compute. */
+  lacksMetrics: boolean;
 }
 
 export class Past {
@@ -168,11 +170,14 @@ export class Past {
     const url = this.url();
     const step = this.steps.shift();
     if (step) await this.takeStep(step);
+    // The round after the last step gets the metrics.
+    if (step) this.isOutdated = true;
     const moments: Moment[] = [];
     for (const marker of ["at", "compare"] as const) {
       const [cursor, time] = [this.cursorOf(marker), this.markers[marker]];
       if (time === "") continue;
-      const answer = cursor.time === time ? null : await this.read(cursor, time, {});
+      const isCurrent = cursor.time === time && (step !== undefined || !cursor.lacksMetrics);
+      const answer = isCurrent ? null : await this.read(cursor, time, {});
       if (!cursor.moment) return this.fail(answer);
       moments.push(cursor.moment);
     }
@@ -188,7 +193,7 @@ export class Past {
   private async takeStep({ marker, direction, continues }: Step): Promise<void> {
     const [cursor, from] = [this.cursorOf(marker), this.markers[marker]];
     if (from === "") return;
-    const answer = await this.read(cursor, from, { move: direction });
+    const answer = await this.read(cursor, from, { move: direction, only: "structure" });
     // The user may have moved the marker meanwhile.
     if (answer.type !== "ok" || !cursor.moment || this.markers[marker] !== from) return;
     const { steps } = this;
@@ -199,12 +204,17 @@ export class Past {
   }
 
   /** Moves a cursor to a time, or with `move` to the change beside it. If this fails, the cursor has no moment. */
-  private async read(cursor: Cursor, time: string, more: { move?: Direction }): Promise<Answer> {
+  private async read(
+    cursor: Cursor,
+    time: string,
+    more: { move?: Direction; only?: "structure" },
+  ): Promise<Answer> {
     const { position } = cursor.reader;
     const url = this.url({ timestamp: time, ...more, ...(position && { since: position }) });
     const answer = await get(url, this.off.signal);
     cursor.moment =
       answer.type === "ok" ? await this.session.jobs.run(cursor.reader.apply(answer.body)) : null;
+    cursor.lacksMetrics = more.only !== undefined;
     cursor.time = cursor.moment ? (more.move ? cursor.moment.time : time) : "";
     return answer;
   }
@@ -218,7 +228,7 @@ export class Past {
     this.describe(
       [],
       null,
-      reason || (answer?.type === "missing" ? historyStrings.noHistory : historyStrings.noAnswer),
+      reason || (answer?.type === "missing" ? historyStrings.noTopology : historyStrings.noAnswer),
     );
     this.retryTimer = setTimeout(() => void this.load(), RETRY_MS);
   }
@@ -237,7 +247,13 @@ export class Past {
   private cursorOf(marker: Marker): Cursor {
     const [cursor, url] = [this.cursors[marker], this.url()];
     if (cursor?.url === url) return cursor;
-    return (this.cursors[marker] = { url, reader: new MomentReader(), time: "", moment: null });
+    return (this.cursors[marker] = {
+      url,
+      reader: new MomentReader(),
+      time: "",
+      moment: null,
+      lacksMetrics: false,
+    });
   }
 
   private url(more: Options = {}): string {

@@ -41,7 +41,7 @@ export const historyStrings = {
 
   failedTitle: "This moment cannot be shown",
   noAnswer: "The peer does not answer. The page tries again.",
-  noHistory: "This peer keeps no history, or it does not know this topology.",
+  noTopology: "This peer does not know this topology.",
   unrecordedTitle: "This moment is not recorded",
   unrecordedText:
     "The peer did not run at this time, or its history does not reach back so far. Another peer may have recorded it.",
