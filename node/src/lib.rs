@@ -238,8 +238,8 @@ async fn run_with_key(
     let history = HistoryThread { stores: stores.clone(), cluster: cluster.clone(), usage };
     threads.extend(history.spawn(stop.clone()).map_err(RunError::Thread)?);
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);
-    // The hosts of a demo have no peers that could send gauges.
-    let app = if config.demo.is_some() { app } else { app.fetching_gauges(gauges) };
+    // The hosts of a demo have no peers that could send gauges or answer questions.
+    let app = if config.demo.is_some() { app.showing_demo() } else { app.fetching_gauges(gauges) };
     let app = app.reporting_viewers(viewed_at).measuring_clocks(clock_requests).with_history(stores);
     ready(&peer);
     tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));

@@ -19,7 +19,7 @@ use crate::args::ExportArgs;
 use crate::exec::end_signal;
 use crate::host_answers::{note, parameter};
 use crate::local_peer::{ApiRequest, LocalPeer, block_on};
-use crate::size::size;
+use crate::size::whole_size;
 use crate::stdout::print_line;
 
 /// Time for which the peer may send nothing. It first writes the whole file, which takes long on a slow disk.
@@ -40,7 +40,10 @@ pub(crate) fn export(args: &ExportArgs) -> Result<ExitCode> {
         };
         file.finish()?;
         print_line(target.display())?;
-        note(&format!("wrote {}, with all that the map shows of all hosts; `scope show FILE` opens it", shown(bytes)));
+        note(&format!(
+            "wrote {}, with all that the map shows of all hosts; `scope show FILE` opens it",
+            whole_size(bytes)
+        ));
         Ok(ExitCode::SUCCESS)
     })
 }
@@ -62,12 +65,11 @@ async fn download(peer: &LocalPeer, path: String, file: &mut File) -> Result<u64
 }
 
 fn progress_text(received: u64, total: Option<u64>) -> String {
-    format!("Received {}{}", shown(received), total.map(|total| format!(" of {}", shown(total))).unwrap_or_default())
-}
-
-#[expect(clippy::cast_precision_loss, reason = "people see two digits")]
-fn shown(bytes: u64) -> String {
-    size(bytes as f64)
+    format!(
+        "Received {}{}",
+        whole_size(received),
+        total.map(|total| format!(" of {}", whole_size(total))).unwrap_or_default()
+    )
 }
 
 /// A line in a terminal that is overwritten. Dropping this value erases it.

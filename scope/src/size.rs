@@ -15,6 +15,12 @@ pub(crate) fn size(bytes: f64) -> String {
     format!("{value:.decimals$} {}", UNITS[unit])
 }
 
+/// Like [`size`], for a whole number.
+#[expect(clippy::cast_precision_loss, reason = "people see two digits")]
+pub(crate) fn whole_size(bytes: u64) -> String {
+    size(bytes as f64)
+}
+
 /// Parses a positive size such as `64MB`, `64MiB`, `64m` or `65536`. The units are those of [`size`].
 pub(crate) fn parse_size(text: &str) -> Result<usize, &'static str> {
     let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit()).unwrap_or(text.len()));

@@ -8,7 +8,7 @@ use history::relations::UnusedContainer;
 
 use crate::args::{PastTime, UnusedArgs};
 use crate::host_answers::{HostAnswers, Question, name};
-use crate::size::size;
+use crate::size::whole_size;
 
 /// Prints the containers, and the memory that they use together.
 pub(crate) fn unused(args: &UnusedArgs) -> Result<ExitCode> {
@@ -27,7 +27,7 @@ fn lines(answers: &HostAnswers<UnusedContainer>) -> Vec<String> {
             [
                 name(&format!("{}/{}", container.subject.host, container.name)),
                 name(&container.image),
-                container.memory_bytes.map(bytes).unwrap_or_default(),
+                container.memory_bytes.map(whole_size).unwrap_or_default(),
                 if container.listens { "yes" } else { "no" }.to_owned(),
                 last(container.last_used),
                 last(container.last_outgoing),
@@ -37,15 +37,10 @@ fn lines(answers: &HostAnswers<UnusedContainer>) -> Vec<String> {
         let memory = answers.rows.iter().filter_map(|container| container.memory_bytes).fold(0, u64::saturating_add);
         lines.extend([
             String::new(),
-            format!("These {} containers use {} of memory.", answers.rows.len(), bytes(memory)),
+            format!("These {} containers use {} of memory.", answers.rows.len(), whole_size(memory)),
         ]);
     }
     lines
-}
-
-#[expect(clippy::cast_precision_loss, reason = "people see two digits")]
-fn bytes(bytes: u64) -> String {
-    size(bytes as f64)
 }
 
 #[cfg(test)]

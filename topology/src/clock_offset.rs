@@ -45,6 +45,12 @@ impl ClockOffset {
     pub fn ours(self, theirs: Timestamp) -> Timestamp {
         Timestamp(theirs.0.saturating_add_signed(self.ahead_ms.saturating_neg()))
     }
+
+    /// Converts a time of our clock to the host's clock.
+    #[must_use]
+    pub fn theirs(self, ours: Timestamp) -> Timestamp {
+        Timestamp(ours.0.saturating_add_signed(self.ahead_ms))
+    }
 }
 
 /// A measured offset. Its text is, for example, `3.0 s behind`.

@@ -125,6 +125,11 @@ pub(crate) fn quoted(text: &str) -> String {
     text.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
+/// The error for a parameter with an invalid value. `expected` says what is valid.
+pub(crate) fn bad_parameter(name: &'static str, value: &str, expected: &'static str) -> ApiError {
+    ApiError::BadParameter { name, value: quoted(value), expected }
+}
+
 impl ApiError {
     fn status(&self) -> StatusCode {
         match self {

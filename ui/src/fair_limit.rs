@@ -82,12 +82,15 @@ impl FairLimit {
 impl TakenPlaces {
     /// Frees a place for `client`. The client with the most places loses its oldest one. Returns `None` and frees nothing if
     /// `client` would then have more places than that client. Exception: this machine always gets its first
-    /// [`RESERVED_FOR_THIS_MACHINE`] places, and never loses them.
+    /// [`RESERVED_FOR_THIS_MACHINE`] places, and never loses them. Only if the limit is so small that the local socket would have no
+    /// place at all, the local socket takes a reserved one.
     fn take_from_the_greediest(&mut self, client: Client) -> Option<()> {
         let has_reserved = |of: &Client, places: usize| of.is_this_machine() && places <= RESERVED_FOR_THIS_MACHINE;
-        let others = self.by_client.iter().filter(|(of, places)| **of != client && !has_reserved(of, places.len()));
-        let (greediest, most) = others.map(|(of, places)| (*of, places.len())).max_by_key(|(_, count)| *count)?;
+        let others = self.by_client.iter().filter(|(of, _)| **of != client).map(|(of, places)| (*of, places.len()));
         let own = self.by_client.get(&client).map_or(0, BTreeMap::len);
+        let unreserved = others.clone().filter(|(of, count)| !has_reserved(of, *count)).max_by_key(|(_, count)| *count);
+        let is_root_locked_out = client == Client::LOCAL_SOCKET && own == 0;
+        let (greediest, most) = unreserved.or_else(|| others.clone().next().filter(|_| is_root_locked_out))?;
         let is_reserved = client.is_this_machine() && own < RESERVED_FOR_THIS_MACHINE;
         if !is_reserved && most < own + 2 {
             return None;
@@ -174,5 +177,13 @@ mod tests {
         let root: Vec<_> = (0..RESERVED_FOR_THIS_MACHINE).map(|_| limit.take(Client::LOCAL_SOCKET)).collect();
         assert!(root.iter().all(Option::is_some));
         assert!(limit.take(client("::1")).is_none(), "they cannot take the places back");
+    }
+
+    #[test]
+    fn root_gets_the_only_place_from_a_user_of_this_machine() {
+        let limit = FairLimit::new(1);
+        let of_user = limit.take(client("127.0.0.1")).expect("a free place");
+        let _of_root = limit.take(Client::LOCAL_SOCKET).expect("the place of the user");
+        assert!(of_user.lost.is_cancelled() && limit.take(client("127.0.0.1")).is_none());
     }
 }

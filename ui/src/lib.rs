@@ -146,8 +146,7 @@ pub struct App {
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
     history: History,
-    /// Whether the server may ask hosts about their history. Hosts do not answer the hosted service.
-    asks_hosts: bool,
+    map_hosts: questions::MapHosts,
     limits: ServerLimits,
 }
 
@@ -176,7 +175,7 @@ impl App {
             viewed_at: watch::Sender::default(),
             clock_requests: None,
             history: History::default(),
-            asks_hosts: true,
+            map_hosts: questions::MapHosts::Peers,
             limits: ServerLimits::default(),
         }
     }
@@ -209,6 +208,12 @@ impl App {
     #[must_use]
     pub fn with_history(self, history: History) -> Self {
         Self { history, ..self }
+    }
+
+    /// Says that the hosts on the map are made up, so that the server does not ask them about their history.
+    #[must_use]
+    pub fn showing_demo(self) -> Self {
+        Self { map_hosts: questions::MapHosts::Demo, ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

@@ -333,6 +333,19 @@ pub(crate) fn check_origin(server: &ServerState, request: &Parts) -> Result<(), 
     host_check::check_origin(&request.uri, &request.headers, source.is_https(&server.proxies, &request.headers))
 }
 
+/// Checks that a request does not come from another peer. Peers need no login, so they must not read the recording of this peer, or make
+/// it ask all hosts.
+pub(crate) fn check_not_peer(request: &Parts) -> Result<(), AccessError> {
+    if matches!(Source::of(&request.extensions), Source::Peer { .. }) { Err(AccessError::NotForPeers) } else { Ok(()) }
+}
+
+/// Applies [`check_not_peer`] to a route.
+pub(crate) async fn refuse_peers(request: Request, next: Next) -> Result<Response, ApiError> {
+    let (parts, body) = request.into_parts();
+    check_not_peer(&parts)?;
+    Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
 /// The level that a route needs.
 #[derive(Clone, Debug)]
 pub(crate) struct RequiredLevel {

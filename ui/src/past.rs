@@ -33,7 +33,7 @@ pub(crate) use replays::ReplayLease;
 
 use crate::History;
 use crate::client::Client;
-use crate::error::{ApiError, quoted};
+use crate::error::{ApiError, bad_parameter};
 use crate::fair_limit::FairLimit;
 use crate::metrics::HttpMetrics;
 use crate::time_parameter::optional_time;
@@ -103,8 +103,8 @@ impl Period {
     fn parse(query: &BTreeMap<String, String>, now: Timestamp) -> Result<Self, ApiError> {
         let (from, to) = (optional_time(query, "from", now)?, optional_time(query, "to", now)?);
         if from.zip(to).is_some_and(|(from, to)| from > to) {
-            let value = quoted(query.get("from").map_or("", String::as_str));
-            return Err(ApiError::BadParameter { name: "from", value, expected: "it must not be later than `to`" });
+            let value = query.get("from").map_or("", String::as_str);
+            return Err(bad_parameter("from", value, "it must not be later than `to`"));
         }
         Ok(Self { from, to: to.map_or(now, |to| to.min(now)) })
     }

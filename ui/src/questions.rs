@@ -16,37 +16,41 @@ pub(crate) mod policy;
 mod question;
 mod rows;
 mod shared_answers;
+mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, UnusedContainer};
 use history::rfc3339;
 use serde::Serialize;
 use tokio::sync::Semaphore;
-use topology::{Timestamp, ViewKind};
+use topology::{HostId, Timestamp, ViewKind};
 
 use crate::api::{Params, kind};
 use crate::client::Client;
 use crate::clock::now;
-use crate::error::{ApiError, quoted};
+use crate::error::{ApiError, bad_parameter};
 use crate::server_state::ServerState;
 use crate::shared_json::SharedJson;
 use crate::time_parameter::parse_time;
 use ask::AskedHost;
 pub(crate) use error::QuestionError;
 use events::FeedSlot;
-use fan_out::{HostNote, MergedAnswer, ask_all};
+use fan_out::{Coverage, MergedAnswer, ask_all};
 use question::Question;
 use rows::{Row, RowNodes};
-use shared_answers::{SharedAnswer, SharedAnswers};
+use shared_answers::{AnswerKey, SharedAnswer, SharedAnswers};
+use turns::COMMON_TURNS;
 
-/// Maximum number of hosts that are asked a question at the same time. A peer can open 128 connections for requests. Gauges use up to
-/// 96, events 8, and some must remain for controls.
-const TURNS_MAX: usize = 16;
+/// Time for which equal requests share an answer.
+const ANSWER_LIFETIME: Duration = Duration::from_secs(2);
+
+/// Time for which the missing relations are shared. Each open page asks for them once a minute, and they change slowly.
+const MISSING_LIFETIME: Duration = Duration::from_secs(60);
 
 /// Maximum number of requests that read the table of this host at the same time. Further ones wait.
 const READERS_MAX: usize = 2;
@@ -58,22 +62,35 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 type Query = BTreeMap<String, String>;
 
+/// What stands behind the hosts on the map of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MapHosts {
+    /// Peers, which answer questions.
+    Peers,
+    /// The hosts of a tenant. They do not answer the hosted service.
+    OfTenant,
+    /// Nothing, because they are made up.
+    Demo,
+}
+
 /// The limits, answers and events that all questions of a server share.
 pub(crate) struct Questions {
-    /// `false` for a tenant of the hosted service.
-    asks_hosts: bool,
-    answers: SharedAnswers,
+    hosts: MapHosts,
+    answers: SharedAnswers<AnswerKey, SharedAnswer>,
+    /// The missing relations of a list of hosts, for all topologies.
+    missing: SharedAnswers<Vec<HostId>, Arc<MergedAnswer<MissingRelation>>>,
     turns: Semaphore,
     readers: Arc<Semaphore>,
     feed: FeedSlot,
 }
 
 impl Questions {
-    pub(crate) fn new(asks_hosts: bool) -> Self {
+    pub(crate) fn new(hosts: MapHosts) -> Self {
         Self {
-            asks_hosts,
-            answers: SharedAnswers::new(),
-            turns: Semaphore::new(TURNS_MAX),
+            hosts,
+            answers: SharedAnswers::new(ANSWER_LIFETIME),
+            missing: SharedAnswers::new(MISSING_LIFETIME),
+            turns: Semaphore::new(COMMON_TURNS),
             readers: Arc::new(Semaphore::new(READERS_MAX)),
             feed: FeedSlot::default(),
         }
@@ -82,15 +99,17 @@ impl Questions {
     /// Removes expired answers.
     pub(crate) fn sweep(&self) {
         self.answers.sweep();
+        self.missing.sweep();
     }
 }
 
 /// Checks that this server can ask hosts.
 pub(crate) fn check_possible(server: &ServerState) -> Result<(), QuestionError> {
-    match (server.history.is_file, server.questions.asks_hosts) {
+    match (server.history.is_file, server.questions.hosts) {
         (true, _) => Err(QuestionError::File),
-        (false, false) => Err(QuestionError::Hosted),
-        (false, true) => Ok(()),
+        (false, MapHosts::OfTenant) => Err(QuestionError::Hosted),
+        (false, MapHosts::Demo) => Err(QuestionError::Demo),
+        (false, MapHosts::Peers) => Ok(()),
     }
 }
 
@@ -106,7 +125,7 @@ pub(crate) async fn changes(
     match query.get("only").map(String::as_str) {
         None => answer::<Change>(&server, client, Question::Changes { since, until }, &query).await,
         Some("new-outside") => answer::<Change>(&server, client, Question::NewOutside { since, until }, &query).await,
-        Some("missing") => answer::<MissingRelation>(&server, client, Question::Missing, &query).await,
+        Some("missing") => respond(&server, client, &query, |hosts| missing(&server, client, hosts)).await,
         Some(other) => Err(bad_parameter("only", other, "it is new-outside or missing")),
     }
 }
@@ -144,12 +163,8 @@ struct Document<'a, R> {
     rows: BTreeMap<&'static str, Vec<RowWithNodes<'a, R>>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     memory_bytes: Option<u64>,
-    omitted: u64,
-    #[serde(with = "rfc3339::option")]
-    known_since: Option<Timestamp>,
-    hosts: usize,
-    silent_hosts: &'a [HostNote],
-    problems: &'a [HostNote],
+    #[serde(flatten)]
+    coverage: &'a Coverage,
 }
 
 #[derive(Serialize)]
@@ -166,14 +181,35 @@ async fn answer<R: Row>(
     question: Question,
     query: &Query,
 ) -> Result<Response, ApiError> {
+    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(server, question, hosts).await.merge())) };
+    respond(server, client, query, ask).await
+}
+
+async fn missing(
+    server: &ServerState,
+    client: Client,
+    hosts: Vec<AskedHost>,
+) -> Result<Arc<MergedAnswer<MissingRelation>>, QuestionError> {
+    let ids = hosts.iter().map(|host| host.id.clone()).collect();
+    let ask = async { Ok(Arc::new(ask_all(server, Question::Missing, hosts).await.merge())) };
+    server.questions.missing.get(ids, client, ask).await
+}
+
+/// Answers with the rows that `ask` gets from the selected hosts, unless an equal request has just done so.
+async fn respond<R: Row, Asked: Future<Output = Result<Arc<MergedAnswer<R>>, QuestionError>>>(
+    server: &ServerState,
+    client: Client,
+    query: &Query,
+    ask: impl FnOnce(Vec<AskedHost>) -> Asked,
+) -> Result<Response, ApiError> {
     check_possible(server)?;
     let kind = query.get("topology").map(|id| kind(id)).transpose()?;
     let hosts = AskedHost::selected(&server.cluster.borrow(), query.get("host").map(String::as_str))?;
     let create = async {
-        let merged = ask_all::<R>(server, question, hosts).await;
-        SharedAnswer::Json(server.renders.run(|| document(server, &merged, kind)).await)
+        let merged = ask(hosts).await?;
+        Ok(SharedAnswer::Json(server.renders.run(|| document(server, &merged, kind)).await))
     };
-    server.questions.answers.get((R::FIELD, query.clone()), client, create).await
+    Ok(server.questions.answers.get(AnswerKey::new(R::FIELD, query), client, create).await?.into_response())
 }
 
 fn document<R: Row>(server: &ServerState, merged: &MergedAnswer<R>, kind: Option<ViewKind>) -> SharedJson {
@@ -184,18 +220,10 @@ fn document<R: Row>(server: &ServerState, merged: &MergedAnswer<R>, kind: Option
         time: now(),
         rows: [(R::FIELD, rows.collect())].into(),
         memory_bytes: R::memory_bytes(&merged.rows),
-        omitted: merged.omitted,
-        known_since: merged.known_since,
-        hosts: merged.hosts,
-        silent_hosts: &merged.silent_hosts,
-        problems: &merged.problems,
+        coverage: &merged.coverage,
     })
 }
 
 fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, ApiError> {
     parse_time(name, query.get(name).map_or(default, String::as_str), now())
-}
-
-fn bad_parameter(name: &'static str, value: &str, expected: &'static str) -> ApiError {
-    ApiError::BadParameter { name, value: quoted(value), expected }
 }

@@ -22,7 +22,7 @@ use crate::error::{ApiError, quoted};
 use crate::forward::forward_to_host;
 use crate::host_check::check_host;
 use crate::hosted::InvitationError;
-use crate::logins::{RequiredLevel, require};
+use crate::logins::{RequiredLevel, refuse_peers, require};
 use crate::server_state::ServerState;
 use crate::{
     api, assets, gauges, host_api, login_api, metrics, past, questions, summed_addresses, terminal, weave_scope,
@@ -115,6 +115,14 @@ async fn needs_invitation() -> ApiError {
 
 /// The map, and the page. Only the page needs no login.
 fn map_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
+    let history = Router::new()
+        .route("/api/history", get(past::overview::serve))
+        .route("/api/history/map", get(past::map::serve))
+        .route("/api/history/metrics/{t}/{*id}", get(past::stored_metrics::of_node))
+        .route("/api/changes", get(questions::changes))
+        .route("/api/ports", get(questions::ports))
+        .route("/api/unused", get(questions::unused))
+        .route("/api/policy", get(questions::policy::policy));
     Router::new()
         .route("/api", get(api::about))
         .route("/api/topology", get(api::list))
@@ -129,22 +137,16 @@ fn map_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
         .route("/api/report", get(api::report).post(api::missing))
         .route("/api/probes", get(api::probes))
         .route("/api/peers", get(api::peers))
-        .route("/api/history", get(past::overview::serve))
-        .route("/api/history/map", get(past::map::serve))
-        .route("/api/history/metrics/{t}/{*id}", get(past::stored_metrics::of_node))
-        .route("/api/changes", get(questions::changes))
-        .route("/api/ports", get(questions::ports))
-        .route("/api/unused", get(questions::unused))
-        .route("/api/policy", get(questions::policy::policy))
+        .merge(history.route_layer(from_fn(refuse_peers)))
         .route("/api/{*path}", any(api::missing))
         .route_layer(from_fn_with_state(server.clone(), limit_answers))
         // The number of these streams has its own limit.
         .route("/api/live", get(api::live))
-        .route("/api/events", get(questions::events::events))
+        .route("/api/events", get(questions::events::events).route_layer(from_fn(refuse_peers)))
         .route("/metrics", get(api::metrics))
         .route_layer(CompressionLayer::new())
         // There is one export at a time, and most of the file is compressed already.
-        .route("/api/history/export", get(past::export::serve))
+        .route("/api/history/export", get(past::export::serve).route_layer(from_fn(refuse_peers)))
         .route_layer(from_fn_with_state(RequiredLevel::new(server, Level::View), require))
         .route("/", get(assets::page))
         .route("/{*path}", get(assets::asset))

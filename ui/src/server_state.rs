@@ -175,7 +175,7 @@ impl ServerState {
             fetched_gauges,
             viewed_at,
             history,
-            asks_hosts,
+            map_hosts,
             limits,
             ..
         } = app;
@@ -204,7 +204,7 @@ impl ServerState {
             past: Past::new(&history, metrics.clone()).map(Arc::new),
             history,
             store_metrics,
-            questions: Questions::new(asks_hosts),
+            questions: Questions::new(map_hosts),
             views: ViewCache::new(cluster.clone(), metrics.clone(), VIEWS_MAX),
             live: Arc::new(LiveViews::new(cluster.clone(), clock, tasks.clone(), metrics.clone(), limits.live_renders)),
             summed_addresses: SummedAddressLists::new(summed_addresses),

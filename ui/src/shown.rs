@@ -13,6 +13,7 @@ use topology::{Cluster, HostId, NodeId, Timestamp, ViewKind};
 use crate::api::query_of;
 use crate::client::Client;
 use crate::error::ApiError;
+use crate::logins::check_not_peer;
 use crate::past::ReplayLease;
 use crate::server_state::ServerState;
 use crate::time_parameter::optional_time;
@@ -31,7 +32,11 @@ impl FromRequestParts<Arc<ServerState>> for PastTime {
 
     async fn from_request_parts(parts: &mut Parts, server: &Arc<ServerState>) -> Result<Self, ApiError> {
         let now = server.clock.now();
-        Ok(Self(optional_time(&query_of(&parts.uri), TIMESTAMP, now)?.filter(|time| *time < now)))
+        let time = optional_time(&query_of(&parts.uri), TIMESTAMP, now)?.filter(|time| *time < now);
+        if time.is_some() {
+            check_not_peer(parts)?;
+        }
+        Ok(Self(time))
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use topology::Timestamp;
 
-use crate::error::{ApiError, quoted};
+use crate::error::{ApiError, bad_parameter};
 
 /// Units of durations, and their length in seconds.
 const UNITS: [(&str, f64); 9] = [
@@ -28,11 +28,8 @@ pub(crate) fn parse_time(name: &'static str, text: &str, now: Timestamp) -> Resu
     let before_now = |ago: Duration| Timestamp(now.0.saturating_sub(ago.as_millis().try_into().unwrap_or(u64::MAX)));
     // The `+` of an offset arrives as a space if the client did not escape it.
     let time = text.parse().or_else(|_| text.replace(' ', "+").parse()).ok();
-    time.or_else(|| parse_duration(text).map(before_now)).ok_or_else(|| ApiError::BadParameter {
-        name,
-        value: quoted(text),
-        expected: "write a time such as 2026-01-31T14:03:20Z, or a duration before now such as 90s, 10m, 1h30m or 7d",
-    })
+    let expected = "write a time such as 2026-01-31T14:03:20Z, or a duration before now such as 90s, 10m, 1h30m or 7d";
+    time.or_else(|| parse_duration(text).map(before_now)).ok_or_else(|| bad_parameter(name, text, expected))
 }
 
 /// Like [`parse_time`], for a parameter of a query. `None` if it is missing or empty.

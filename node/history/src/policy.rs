@@ -12,6 +12,7 @@ mod text;
 mod workloads;
 
 use topology::Timestamp;
+use topology::graph::HostGraph;
 
 use crate::relations::SeenRelation;
 
@@ -21,25 +22,31 @@ pub use nftables::nftables;
 /// The beginning of each line that says why a policy may forbid connections that are needed.
 pub const WARNING: &str = "# WARNING: ";
 
-/// The input of a policy.
+/// The period of a policy, and what is known to be missing from it.
 #[derive(Clone, Debug)]
 pub struct Evidence {
-    /// The relations of the period, in any order.
-    pub relations: Vec<SeenRelation>,
     /// The beginning of the period. It ends now.
     pub since: Timestamp,
     /// Why relations may be missing, as text for people.
     pub warnings: Vec<String>,
 }
 
-impl Evidence {
-    /// The relations with an end on this host, ordered by their ends. Those over loopback are left out, because no rule affects them.
-    fn of_host(&self, host: &str) -> Vec<&SeenRelation> {
-        let is_here = |seen: &&SeenRelation| seen.key.client.host == host || seen.key.server.host == host;
+/// A host, and the relations that it has reported itself. Reports of other hosts do not count, so that they cannot widen its rules.
+#[derive(Clone, Debug)]
+pub struct HostRelations<'a> {
+    /// What runs on the host now.
+    pub graph: &'a HostGraph,
+    /// The relations of the period, in any order.
+    pub relations: Vec<SeenRelation>,
+}
+
+impl HostRelations<'_> {
+    /// The relations, ordered by their ends. Those over loopback are left out, because no rule affects them.
+    fn ordered(&self) -> Vec<&SeenRelation> {
         let is_loopback = |seen: &SeenRelation| {
             !seen.addresses.is_empty() && seen.addresses.iter().all(|address| address.to_canonical().is_loopback())
         };
-        let mut relations: Vec<_> = self.relations.iter().filter(is_here).filter(|seen| !is_loopback(seen)).collect();
+        let mut relations: Vec<_> = self.relations.iter().filter(|seen| !is_loopback(seen)).collect();
         relations.sort_by_key(|seen| &seen.key);
         relations
     }

@@ -12,6 +12,7 @@ use tracing::{Instrument as _, warn};
 
 use super::invitation;
 use crate::clock::login_time;
+use crate::questions::MapHosts;
 use crate::remote::PeerStreams;
 use crate::server_state::{ServerLimits, ServerState};
 use crate::{App, Controls, RevokedLogin, router, server};
@@ -52,7 +53,7 @@ impl TenantSite {
         };
         app.limits =
             ServerLimits { sockets: browsers_max, renders: RENDERS_MAX, live_renders: RENDERS_MAX, ..app.limits };
-        app.asks_hosts = false;
+        app.map_hosts = MapHosts::OfTenant;
         let (clock_requests, stop) = (app.clock_requests.take(), stop.child_token());
         let server = Arc::new(ServerState::new(app, None, stop.clone()));
         let maintained = server.clone();

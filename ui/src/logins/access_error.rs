@@ -41,6 +41,8 @@ pub(crate) enum AccessError {
     CodeExposed,
     #[error("only root can do this, on the host itself, through the socket in the state directory")]
     OnlyLocal,
+    #[error("peers may ask only for the history of one host, below /api/hosts/{{host}}/history/")]
+    NotForPeers,
     #[error("too many failed logins from your address; try again in a minute")]
     TooManyFailures,
 }
@@ -59,6 +61,7 @@ impl AccessError {
             | Self::SwitchedOff { .. }
             | Self::NotEncrypted { .. }
             | Self::CodeExposed
+            | Self::NotForPeers
             | Self::OnlyLocal => StatusCode::FORBIDDEN,
             Self::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
         }

@@ -2,7 +2,8 @@
 //!
 //! The recording writes the file into a temporary directory. The server opens the file and removes the directory at once, so the kernel
 //! frees the space when the download ends, in whatever way. There is one export at a time, because each can be as large as the recording.
-//! A client on this machine can end the export of any other client, so that strangers cannot keep it from an operator.
+//! A client on this machine can end the export of another machine, and the local socket that of any other client. So nobody can keep it
+//! from an operator.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _};

@@ -13,7 +13,7 @@ use super::PastError;
 use super::replays::ViewedReplay;
 use crate::api::{Params, kind_in_query, refuse_search};
 use crate::client::Client;
-use crate::error::{ApiError, quoted};
+use crate::error::{ApiError, bad_parameter};
 use crate::live::{NumberedMessages, StatePosition, ViewMessages as _};
 use crate::metrics::MessageTrigger;
 use crate::server_state::ServerState;
@@ -89,21 +89,12 @@ impl MapRequest {
             None => None,
             Some("earlier") => Some(Direction::Earlier),
             Some("later") => Some(Direction::Later),
-            Some(other) => {
-                let expected = "it is `earlier` or `later`";
-                return Err(ApiError::BadParameter { name: "move", value: quoted(other), expected });
-            }
+            Some(other) => return Err(bad_parameter("move", other, "it is `earlier` or `later`")),
         };
         let trigger = match query.get("only").map(String::as_str) {
             None => MessageTrigger::MetricsInterval,
             Some("structure") => MessageTrigger::Structure,
-            Some(other) => {
-                return Err(ApiError::BadParameter {
-                    name: "only",
-                    value: quoted(other),
-                    expected: "it is `structure`",
-                });
-            }
+            Some(other) => return Err(bad_parameter("only", other, "it is `structure`")),
         };
         let since = query.get("since").and_then(|position| position.parse().ok());
         Ok(Self {

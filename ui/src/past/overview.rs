@@ -13,7 +13,7 @@ use topology::Timestamp;
 use super::Period;
 use crate::api::Params;
 use crate::client::Client;
-use crate::error::{ApiError, quoted};
+use crate::error::{ApiError, bad_parameter};
 use crate::server_state::ServerState;
 
 /// The recording counts changes by the minute.
@@ -37,13 +37,8 @@ pub(crate) async fn serve(
 }
 
 fn parse_step(text: &str) -> Result<Duration, ApiError> {
-    text.parse().ok().filter(|seconds| *seconds <= STEP_SECS_MAX).map(Duration::from_secs).ok_or_else(|| {
-        ApiError::BadParameter {
-            name: "step",
-            value: quoted(text),
-            expected: "it is a whole number of seconds, at most a year",
-        }
-    })
+    let step = text.parse().ok().filter(|seconds| *seconds <= STEP_SECS_MAX).map(Duration::from_secs);
+    step.ok_or_else(|| bad_parameter("step", text, "it is a whole number of seconds, at most a year"))
 }
 
 /// If the file cannot be read, the answer has no activity and names the problem.

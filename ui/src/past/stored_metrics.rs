@@ -21,8 +21,9 @@ use topology::{Cluster, ContainerId, HostId, HostLiveness, NodeId, NodeSubject, 
 use super::{PastError, Period};
 use crate::api::{Params, kind, path_parameters};
 use crate::client::Client;
-use crate::error::{ApiError, quoted};
+use crate::error::{ApiError, bad_parameter, quoted};
 use crate::peer_connection::PeerConnection;
+use crate::questions::check_possible;
 use crate::server_state::ServerState;
 use crate::shown::{PastTime, Shown};
 use crate::time_parameter::optional_time;
@@ -98,7 +99,7 @@ pub(crate) async fn of_node(
     let (host, created) = found.unwrap_or_else(|| (host.clone(), None));
     let selection = Selection { measured, period, created };
     let mut problem = None;
-    if host != *own && !server.history.is_file {
+    if host != *own && check_possible(&server).is_ok() {
         match fetch(&server, &host, &selection).await {
             Ok(metrics) => return Ok(Json(metrics)),
             Err(reason) => problem = Some(format!("only this peer's record of the host is shown: {reason}")),
@@ -120,12 +121,13 @@ pub(crate) async fn of_this_host(
 
 impl Selection {
     fn parse(query: &BTreeMap<String, String>, now: Timestamp) -> Result<Self, ApiError> {
-        let bad = |name, text: &str, expected| ApiError::BadParameter { name, value: quoted(text), expected };
         let measured = match (query.get("container"), query.get("pid")) {
-            (Some(id), _) => {
-                Measured::Container(ContainerId::new(id).map_err(|_| bad("container", id, "it is a full ID"))?)
+            (Some(id), _) => Measured::Container(
+                ContainerId::new(id).map_err(|_| bad_parameter("container", id, "it is a full ID"))?,
+            ),
+            (None, Some(pid)) => {
+                Measured::Process(pid.parse().map_err(|_| bad_parameter("pid", pid, "it is a number"))?)
             }
-            (None, Some(pid)) => Measured::Process(pid.parse().map_err(|_| bad("pid", pid, "it is a number"))?),
             (None, None) => Measured::Host,
         };
         Ok(Self { measured, period: Period::parse(query, now)?, created: optional_time(query, "created", now)? })
@@ -133,10 +135,9 @@ impl Selection {
 
     /// The query that [`Self::parse`] reads, with times by the clock of another host.
     fn query(&self, clock: ClockOffset) -> String {
-        let theirs = |ours: Timestamp| ClockOffset::between(clock.ours(ours), ours).ours(ours);
         let Period { from, to } = self.period;
         let times = [("from", from.map(|from| from.min(to))), ("to", Some(to)), ("created", self.created)];
-        let times = times.into_iter().filter_map(|(name, time)| Some(format!("{name}={}", theirs(time?))));
+        let times = times.into_iter().filter_map(|(name, time)| Some(format!("{name}={}", clock.theirs(time?))));
         let part = match &self.measured {
             Measured::Host => None,
             Measured::Container(id) => Some(format!("container={id}")),

@@ -7,7 +7,7 @@ use axum::extract::Query;
 use axum::http::{StatusCode, Uri};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::Semaphore;
+use tokio::sync::SemaphorePermit;
 use tokio::time::timeout;
 use topology::cluster::HostEntry;
 use topology::{ClockOffset, Cluster, HostId};
@@ -19,7 +19,7 @@ use crate::peer_connection::PeerConnection;
 use crate::server_state::ServerState;
 
 /// Time for which a host may keep its turn. It is long enough for a host behind NAT to dial back.
-const HOST_DEADLINE: Duration = Duration::from_secs(6);
+pub(super) const HOST_DEADLINE: Duration = Duration::from_secs(6);
 
 /// A host, as the map shows it when it is asked.
 #[derive(Clone, Debug)]
@@ -36,6 +36,8 @@ pub(super) enum NoAnswer {
     Lost,
     #[error("it did not answer within {} s", .0.as_secs())]
     TimedOut(Duration),
+    #[error("it was not asked in time, because this peer was waiting for other hosts")]
+    NotAsked,
     #[error("it runs an older version of scope, which keeps no history")]
     OlderVersion,
     #[error("its answer is incomplete, malformed or too large")]
@@ -63,11 +65,12 @@ impl AskedHost {
         if hosts.is_empty() { Err(QuestionError::NoHost(quoted(wanted))) } else { Ok(hosts) }
     }
 
-    /// Waits for one of `turns`, and asks the host for an answer with at most `rows_max` rows. Returns as soon as the mesh loses the host.
-    pub(super) async fn ask<T: DeserializeOwned>(
+    /// Waits for `turn`, and asks the host for an answer with at most `rows_max` rows. Returns as soon as the mesh loses the host. The own
+    /// host needs no connection, and so no turn.
+    pub(super) async fn ask<'a, T: DeserializeOwned>(
         &self,
         server: &ServerState,
-        turns: &Semaphore,
+        turn: impl Future<Output = Result<SemaphorePermit<'a>, NoAnswer>>,
         (route, query): (TableRoute, &str),
         rows_max: usize,
     ) -> Result<T, NoAnswer> {
@@ -76,8 +79,9 @@ impl AskedHost {
         if is_lost(&server.cluster.borrow()) {
             return Err(NoAnswer::Lost);
         }
+        let is_own = self.id.as_str() == server.about.id;
         let answer = async {
-            if self.id.as_str() == server.about.id {
+            if is_own {
                 return read_own(server, route, &path).await;
             }
             let mut cluster = server.cluster.clone();
@@ -86,7 +90,7 @@ impl AskedHost {
                 answer = self.fetch(server, &path, answer_bytes_max(rows_max)) => answer,
             }
         };
-        let _turn = turns.acquire().await.expect("the semaphore is never closed");
+        let _turn = if is_own { None } else { Some(turn.await?) };
         let bytes = timeout(HOST_DEADLINE, answer).await.map_err(|_| NoAnswer::TimedOut(HOST_DEADLINE))??;
         serde_json::from_slice(&bytes).map_err(|_| NoAnswer::Malformed)
     }

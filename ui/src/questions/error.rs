@@ -2,13 +2,17 @@
 
 use axum::http::StatusCode;
 
-/// Why a question has no answer. A host that does not answer is no error: the answer names it.
+/// Why a question has no answer. A host that does not answer is no error: the answer names it. Only a policy needs at least one host.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum QuestionError {
     #[error("the hosted service cannot ask hosts about their history; use `scope open` with the service token")]
     Hosted,
     #[error("this peer shows a file, so it has no hosts to ask; ask a running peer")]
     File,
+    #[error("this peer shows a demo, whose hosts keep no history; ask a peer that runs without --demo")]
+    Demo,
+    #[error("there is no policy, because no host gave an answer{0}")]
+    AllSilent(String),
     #[error("no host has the name or the id {0:?}; `scope ps hosts` lists all")]
     NoHost(String),
     #[error("{0}; rules of nftables are for one host, so name it with host= or --host, by its name or its id")]
@@ -25,7 +29,8 @@ impl QuestionError {
     pub(crate) fn status(&self) -> StatusCode {
         match self {
             Self::Hosted => StatusCode::FORBIDDEN,
-            Self::File | Self::NoTable => StatusCode::CONFLICT,
+            Self::File | Self::Demo | Self::NoTable => StatusCode::CONFLICT,
+            Self::AllSilent(_) => StatusCode::BAD_GATEWAY,
             Self::NoHost(_) => StatusCode::NOT_FOUND,
             Self::WhichHost(_) => StatusCode::BAD_REQUEST,
             Self::Unreadable(_) => StatusCode::INTERNAL_SERVER_ERROR,

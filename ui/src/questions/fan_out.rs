@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use history::relations::{HostAnswer, ROWS_MAX};
+use history::rfc3339;
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 use topology::{HostId, Timestamp};
 
-use super::ask::{AskedHost, NoAnswer};
+use super::ask::{AskedHost, HOST_DEADLINE, NoAnswer};
 use super::own_table::TableRoute;
 use super::question::Question;
 use super::rows::Row;
+use super::turns::QuestionTurns;
 use crate::error::quoted;
 use crate::server_state::ServerState;
 
@@ -23,11 +25,27 @@ const MERGED_ROWS_MAX: usize = 10_000;
 
 /// The answers of several hosts. Times are by our clock.
 #[derive(Debug)]
+pub(super) struct HostAnswers<R> {
+    /// The rows of each host that answered.
+    pub(super) rows: Vec<(HostId, Vec<R>)>,
+    pub(super) coverage: Coverage,
+}
+
+/// The rows of several hosts in one list.
+#[derive(Debug)]
 pub(super) struct MergedAnswer<R> {
     pub(super) rows: Vec<R>,
+    pub(super) coverage: Coverage,
+}
+
+/// How complete the answers of several hosts are.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Coverage {
     /// Number of rows that did not fit into the share of their host.
     pub(super) omitted: u64,
     /// From this time on, all hosts that answered have a history. `None` if no host answered.
+    #[serde(with = "rfc3339::option")]
     pub(super) known_since: Option<Timestamp>,
     /// Number of hosts that answered.
     pub(super) hosts: usize,
@@ -49,19 +67,19 @@ pub(super) async fn ask_all<R: Row>(
     server: &ServerState,
     question: Question,
     mut hosts: Vec<AskedHost>,
-) -> MergedAnswer<R> {
+) -> HostAnswers<R> {
     hosts.sort_by(|one, other| one.name.cmp(&other.name));
-    let (deadline, share) = (Instant::now() + DEADLINE, (MERGED_ROWS_MAX / hosts.len().max(1)).clamp(1, ROWS_MAX));
-    let answers = join_all(hosts.iter().map(|host| ask_one(server, question, host, share, deadline))).await;
-    let (rows, silent_hosts, problems) = Default::default();
-    let mut merged = MergedAnswer { rows, omitted: 0, known_since: None, hosts: 0, silent_hosts, problems };
-    for (host, answer) in hosts.iter().zip(answers) {
+    let share = (MERGED_ROWS_MAX / hosts.len().max(1)).clamp(1, ROWS_MAX);
+    let (turns, last_turn) = (QuestionTurns::new(&server.questions.turns), Instant::now() + DEADLINE - HOST_DEADLINE);
+    let asked = hosts.iter().map(|host| ask_one(server, question, host, share, (&turns, last_turn)));
+    let mut all = HostAnswers { rows: Vec::new(), coverage: Coverage::default() };
+    for (host, answer) in hosts.iter().zip(join_all(asked).await) {
         match answer {
-            Ok(answer) => merged.add(host, answer),
-            Err(reason) => merged.silent_hosts.push(HostNote::new(host, reason.to_string())),
+            Ok(answer) => all.add(host, answer),
+            Err(reason) => all.coverage.silent_hosts.push(HostNote::new(host, reason.to_string())),
         }
     }
-    MergedAnswer { rows: R::merge(merged.rows), ..merged }
+    all
 }
 
 async fn ask_one<R: Row>(
@@ -69,26 +87,32 @@ async fn ask_one<R: Row>(
     question: Question,
     host: &AskedHost,
     share: usize,
-    deadline: Instant,
+    (turns, last_turn): (&QuestionTurns<'_>, Instant),
 ) -> Result<HostAnswer<R>, NoAnswer> {
     let query = format!("{}&rows={share}", question.query(host.clock));
-    let asked = host.ask(server, &server.questions.turns, (TableRoute::Answer, &query), share);
-    let mut answer: HostAnswer<R> = timeout_at(deadline, asked).await.map_err(|_| NoAnswer::TimedOut(DEADLINE))??;
+    let turn = async { timeout_at(last_turn, turns.wait()).await.map_err(|_| NoAnswer::NotAsked) };
+    let mut answer: HostAnswer<R> = host.ask(server, turn, (TableRoute::Answer, &query), share).await?;
     answer.omitted = answer.omitted.saturating_add(answer.rows.len().saturating_sub(share) as u64);
     answer.rows.truncate(share);
     answer.rows.shrink_to_fit();
     Ok(answer)
 }
 
-impl<R: Row> MergedAnswer<R> {
+impl<R: Row> HostAnswers<R> {
+    pub(super) fn merge(self) -> MergedAnswer<R> {
+        let rows = self.rows.into_iter().flat_map(|(_, rows)| rows).collect();
+        MergedAnswer { rows: R::merge(rows), coverage: self.coverage }
+    }
+
     fn add(&mut self, host: &AskedHost, answer: HostAnswer<R>) {
         let HostAnswer { known_since, mut rows, omitted, problem } = answer;
         rows.iter_mut().for_each(|row| row.adopt(host));
-        self.problems.extend(problem.map(|problem| HostNote::new(host, quoted(&problem))));
-        self.rows.append(&mut rows);
-        self.omitted = self.omitted.saturating_add(omitted);
-        self.known_since = self.known_since.max(Some(host.clock.ours(known_since)));
-        self.hosts += 1;
+        self.rows.push((host.id.clone(), rows));
+        let coverage = &mut self.coverage;
+        coverage.problems.extend(problem.map(|problem| HostNote::new(host, quoted(&problem))));
+        coverage.omitted = coverage.omitted.saturating_add(omitted);
+        coverage.known_since = coverage.known_since.max(Some(host.clock.ours(known_since)));
+        coverage.hosts += 1;
     }
 }
 

@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::response::Response;
-use history::policy::{Evidence, compose, nftables};
+use axum::response::{IntoResponse as _, Response};
+use history::policy::{Evidence, HostRelations, compose, nftables};
 use history::relations::SeenRelation;
 use topology::Timestamp;
 
 use super::ask::AskedHost;
-use super::fan_out::{MergedAnswer, ask_all};
+use super::fan_out::{Coverage, HostAnswers, ask_all};
 use super::question::Question;
 use super::rows::Row as _;
-use super::shared_answers::SharedAnswer;
-use super::{QuestionError, bad_parameter, check_possible, time};
+use super::shared_answers::{AnswerKey, SharedAnswer};
+use super::{QuestionError, check_possible, time};
 use crate::api::Params;
 use crate::client::Client;
-use crate::error::ApiError;
+use crate::error::{ApiError, bad_parameter};
 use crate::server_state::ServerState;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,16 +40,24 @@ pub(crate) async fn policy(
     let since = time(&query, "since", "7d")?;
     let hosts = hosts(&server, format, query.get("host").map(String::as_str))?;
     let create = async {
-        let evidence = evidence(ask_all(&server, Question::Relations { since }, hosts.clone()).await, since);
+        let HostAnswers { rows, coverage } = ask_all(&server, Question::Relations { since }, hosts).await;
         let cluster = server.cluster.borrow().clone();
-        let graphs: Vec<_> = hosts.iter().filter_map(|host| Some(&*cluster.host(&host.id)?.graph)).collect();
+        // A host without an answer gets no rules. They would forbid everything.
+        let answered = rows.into_iter().filter_map(|(id, rows)| {
+            Some(HostRelations { graph: &cluster.host(&id)?.graph, relations: SeenRelation::merge(rows) })
+        });
+        let (answered, evidence) = (Vec::from_iter(answered), evidence(&coverage, since));
+        if answered.is_empty() {
+            let first = coverage.silent_hosts.first().map(|host| format!("; {}: {}", host.name, host.reason));
+            return Err(QuestionError::AllSilent(first.unwrap_or_default()));
+        }
         let write = || match format {
-            Format::Compose => compose(&evidence, &graphs, query.get("project").map(String::as_str)),
-            Format::Nftables => graphs.iter().map(|graph| nftables(&evidence, graph, cluster.internet())).collect(),
+            Format::Compose => compose(&evidence, &answered, query.get("project").map(String::as_str)),
+            Format::Nftables => answered.iter().map(|host| nftables(&evidence, host, cluster.internet())).collect(),
         };
-        SharedAnswer::Text(server.renders.run(write).await.into())
+        Ok(SharedAnswer::Text(server.renders.run(write).await.into()))
     };
-    server.questions.answers.get((SeenRelation::FIELD, query.clone()), client, create).await
+    Ok(server.questions.answers.get(AnswerKey::new(SeenRelation::FIELD, &query), client, create).await?.into_response())
 }
 
 /// The hosts of a policy. For nftables this is exactly one, by default this host.
@@ -65,14 +73,17 @@ fn hosts(server: &ServerState, format: Format, wanted: Option<&str>) -> Result<V
     if hosts.len() == 1 { Ok(hosts) } else { Err(QuestionError::WhichHost("several hosts have this name")) }
 }
 
-fn evidence(merged: MergedAnswer<SeenRelation>, since: Timestamp) -> Evidence {
-    let silent = merged.silent_hosts.iter().map(|host| format!("{} gave no answer: {}", host.name, host.reason));
+fn evidence(coverage: &Coverage, since: Timestamp) -> Evidence {
+    let silent = coverage
+        .silent_hosts
+        .iter()
+        .map(|host| format!("{} gave no answer, so it is left out: {}", host.name, host.reason));
     let problems =
-        merged.problems.iter().map(|host| format!("the history of {} is incomplete: {}", host.name, host.reason));
-    let omitted = (merged.omitted > 0).then(|| format!("{} relations did not fit into the answer", merged.omitted));
-    let short = merged.known_since.filter(|known_since| *known_since > since);
+        coverage.problems.iter().map(|host| format!("the history of {} is incomplete: {}", host.name, host.reason));
+    let omitted = (coverage.omitted > 0).then(|| format!("{} relations did not fit into the answer", coverage.omitted));
+    let short = coverage.known_since.filter(|known_since| *known_since > since);
     let short = short
         .map(|known_since| format!("the history begins only at {known_since}, so rare connections may be missing"));
     let warnings = silent.chain(problems).chain(omitted).chain(short).collect();
-    Evidence { relations: merged.rows, since, warnings }
+    Evidence { since, warnings }
 }

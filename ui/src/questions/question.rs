@@ -2,8 +2,8 @@
 
 use topology::{ClockOffset, Timestamp};
 
-use super::{Query, bad_parameter};
-use crate::error::ApiError;
+use super::Query;
+use crate::error::{ApiError, bad_parameter};
 
 /// A question to the table of one host. Each variant is a method of [`history::relations::Relations`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl Question {
             Self::Unused { since } => ("unused", Some(since), None),
             Self::Relations { since } => ("relations", Some(since), None),
         };
-        let parameter = |name, time: Option<_>| time.map(|time| format!("&{name}={}", theirs(clock, time).0));
+        let parameter = |name, time: Option<_>| time.map(|time| format!("&{name}={}", clock.theirs(time).0));
         let times: String = [parameter("since", since), parameter("until", until)].into_iter().flatten().collect();
         format!("question={name}{times}")
     }
@@ -46,11 +46,6 @@ impl Question {
             other => return Err(bad_parameter("question", other, "this version of scope does not know it")),
         })
     }
-}
-
-/// Converts a time of our clock to the clock of a host.
-pub(super) fn theirs(clock: ClockOffset, ours: Timestamp) -> Timestamp {
-    Timestamp(ours.0.saturating_add_signed(clock.ahead_ms))
 }
 
 /// An optional parameter.

@@ -13,7 +13,6 @@ use tokio::time::Instant;
 
 use super::{Query, QuestionError};
 use crate::client::Client;
-use crate::error::ApiError;
 use crate::fair_limit::FairLimit;
 use crate::host_api::PLAIN_TEXT;
 use crate::shared_json::{SharedJson, StoredBytes};
@@ -25,11 +24,18 @@ const RUNNING_MAX: usize = 8;
 /// Maximum number of finished answers that are kept.
 const KEPT_MAX: usize = 16;
 
-/// Time for which a finished answer is shared.
-const LIFETIME: Duration = Duration::from_secs(2);
+/// The parameters that change an answer.
+const PARAMETERS: [&str; 8] = ["only", "since", "until", "days", "host", "topology", "format", "project"];
 
 /// The kind of rows, and the parameters as the client wrote them. So `since=10m` stays the same question while time passes.
-pub(super) type AnswerKey = (&'static str, Query);
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct AnswerKey(&'static str, [Option<String>; PARAMETERS.len()]);
+
+impl AnswerKey {
+    pub(super) fn new(rows: &'static str, query: &Query) -> Self {
+        Self(rows, PARAMETERS.map(|name| query.get(name).cloned()))
+    }
+}
 
 /// A finished answer. Clones share the text.
 #[derive(Clone, Debug)]
@@ -38,49 +44,58 @@ pub(super) enum SharedAnswer {
     Text(Bytes),
 }
 
-/// An answer with the time at which it was finished. Empty while the hosts are being asked.
-type AnswerCell = Arc<OnceCell<(Instant, SharedAnswer)>>;
-
-/// The answers that are being created, and the recent ones.
-pub(super) struct SharedAnswers {
-    cells: Mutex<BTreeMap<AnswerKey, AnswerCell>>,
-    running: Arc<FairLimit>,
+impl IntoResponse for SharedAnswer {
+    fn into_response(self) -> Response {
+        match self {
+            Self::Json(json) => json.into_response(),
+            Self::Text(text) => {
+                ([(CONTENT_TYPE, PLAIN_TEXT)], Extension(StoredBytes(text.len())), text).into_response()
+            }
+        }
+    }
 }
 
-impl SharedAnswers {
-    pub(super) fn new() -> Self {
-        Self { cells: Mutex::default(), running: FairLimit::new(RUNNING_MAX) }
+/// An answer with the time at which it was finished. Empty while the hosts are being asked.
+type AnswerCell<Answer> = Arc<OnceCell<(Instant, Answer)>>;
+
+/// The answers that are being created, and the recent ones.
+pub(super) struct SharedAnswers<Key, Answer> {
+    cells: Mutex<BTreeMap<Key, AnswerCell<Answer>>>,
+    running: Arc<FairLimit>,
+    /// Time for which a finished answer is shared.
+    lifetime: Duration,
+}
+
+impl<Key: Ord, Answer: Clone> SharedAnswers<Key, Answer> {
+    pub(super) fn new(lifetime: Duration) -> Self {
+        Self { cells: Mutex::default(), running: FairLimit::new(RUNNING_MAX), lifetime }
     }
 
-    /// The answer to a question. Awaits `create` only if no other request does. If that request is cancelled, another one takes over.
+    /// The answer to a question. Awaits `create` only if no other request does. If that request fails or is cancelled, another one
+    /// takes over.
     pub(super) async fn get(
         &self,
-        key: AnswerKey,
+        key: Key,
         client: Client,
-        create: impl Future<Output = SharedAnswer>,
-    ) -> Result<Response, ApiError> {
+        create: impl Future<Output = Result<Answer, QuestionError>>,
+    ) -> Result<Answer, QuestionError> {
         self.sweep();
         let cell = lock(&self.cells).entry(key).or_default().clone();
         let create = async {
             let place = self.running.take(client).ok_or(QuestionError::Busy(RUNNING_MAX))?;
             tokio::select! {
-                answer = create => Ok((Instant::now(), answer)),
+                answer = create => answer.map(|answer| (Instant::now(), answer)),
                 () = place.lost() => Err(QuestionError::Busy(RUNNING_MAX)),
             }
         };
-        Ok(match cell.get_or_try_init(|| create).await?.1.clone() {
-            SharedAnswer::Json(json) => json.into_response(),
-            SharedAnswer::Text(text) => {
-                ([(CONTENT_TYPE, PLAIN_TEXT)], Extension(StoredBytes(text.len())), text).into_response()
-            }
-        })
+        Ok(cell.get_or_try_init(|| create).await?.1.clone())
     }
 
     /// Removes the answers that have expired, that exceed the limit, or that nobody waits for.
     pub(super) fn sweep(&self) {
         let mut kept = 0;
         lock(&self.cells).retain(|_, cell| match cell.get() {
-            Some((finished, _)) if finished.elapsed() < LIFETIME => {
+            Some((finished, _)) if finished.elapsed() < self.lifetime => {
                 kept += 1;
                 kept <= KEPT_MAX
             }
@@ -101,19 +116,20 @@ mod tests {
     use super::*;
 
     const CLIENT: Client = Client::LOCAL_SOCKET;
+    const LIFETIME: Duration = Duration::from_secs(2);
 
     fn key(number: usize) -> AnswerKey {
-        ("changes", [("since".to_owned(), format!("{number}m"))].into())
+        AnswerKey::new("changes", &[("since".to_owned(), format!("{number}m"))].into())
     }
 
     #[tokio::test(start_paused = true)]
     async fn equal_questions_share_an_answer_until_it_expires() {
-        let (answers, created) = (SharedAnswers::new(), Cell::new(0));
+        let (answers, created) = (SharedAnswers::new(LIFETIME), Cell::new(0));
         let ask = async |number| {
             let create = async {
                 created.set(created.get() + 1);
                 sleep(2 * LIFETIME).await;
-                SharedAnswer::Text(Bytes::new())
+                Ok(())
             };
             answers.get(key(number), CLIENT, create).await.expect("an answer");
         };
@@ -127,10 +143,10 @@ mod tests {
 
     #[tokio::test]
     async fn too_many_different_questions_are_refused_and_cancelled_ones_are_forgotten() {
-        let answers = SharedAnswers::new();
+        let answers = SharedAnswers::<_, ()>::new(LIFETIME);
         let mut asked: Vec<_> = (0..=RUNNING_MAX).map(|it| Box::pin(answers.get(key(it), CLIENT, pending()))).collect();
         let errors: Vec<_> = asked.iter_mut().filter_map(|asked| asked.now_or_never()?.err()).collect();
-        assert_eq!(errors, [QuestionError::Busy(RUNNING_MAX).into()]);
+        assert_eq!(errors, [QuestionError::Busy(RUNNING_MAX)]);
         drop(asked);
         answers.sweep();
         assert_eq!((lock(&answers.cells).len(), answers.running.taken()), (0, 0));

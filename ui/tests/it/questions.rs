@@ -233,7 +233,7 @@ async fn a_host_gets_only_its_share_and_cannot_speak_for_others() {
     greedy.resize(25, change_of("greedy"));
     let mut requests = scripted(&mesh, "greedy", 200, &answer_with(&greedy));
     a.meets(&names.iter().map(String::as_str).chain(["greedy"]).collect::<Vec<_>>());
-    let (answer, same) = tokio::join!(a.ask("/api/changes"), a.ask("/api/changes"));
+    let (answer, same) = tokio::join!(a.ask("/api/changes"), a.ask("/api/changes?unknown=1"));
     assert_eq!((&answer["hosts"], &answer["omitted"]), (&json!(1000), &json!(15)));
     let count = |wanted: &str| created(&answer).iter().filter(|subject| *subject == wanted).count();
     assert_eq!((count("a/x"), count("greedy/x"), count("h997/x")), (0, 10, 1));
@@ -275,5 +275,68 @@ async fn rules_of_nftables_are_for_one_host() {
         assert!(rules.starts_with(&format!("# Rules of nftables for the containers of {host}.")), "{rules}");
         assert_eq!((rules.matches("hook forward").count(), rules.contains("10.0.0.3")), (1, has_web), "{rules}");
         assert_eq!(answer.header("content-type"), "text/plain; charset=utf-8");
+    }
+}
+
+#[tokio::test]
+async fn a_host_without_an_answer_gets_no_rules() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let _bare = TestHost::start("peer-bare", &mesh, HostOptions::default()).await;
+    a.meets(&["bare"]);
+    for format in ["nftables", "compose"] {
+        let answer = a.host.served.get(&format!("/api/policy?format={format}&host=bare")).await;
+        assert_eq!(answer.status, StatusCode::BAD_GATEWAY, "{answer:?}");
+        assert!(text(&answer.json()["error"]).contains("keeps no table"), "{answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_host_cannot_add_to_the_policy_of_another_one_with_the_same_name() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let labels = [("project", "shop"), ("service", "db")];
+    let labels = labels.map(|(label, value)| (format!("com.docker.compose.{label}"), value.to_owned())).into();
+    let db = Fact::Container(Container { labels, ..Container::new(id('1')) });
+    let at = now().to_string();
+    let forged = json!({
+        "client": { "kind": "service", "project": "shop", "name": "db", "host": "a" }, "server": { "kind": "outside", "name": "evil.example" },
+        "protocol": "tcp", "port": 1, "programs": [], "addresses": [], "firstSeen": at, "lastSeen": at, "connections": 1, "bytesSent": 0,
+        "bytesReceived": 0, "hoursSeen": 1,
+    });
+    scripted(&mesh, "twin", 200, &answer_with(&[forged]));
+    a.host.served.write(|writer| {
+        writer.apply(&host_id("a"), [FactChange::put(db)]);
+        writer.apply(&host_id("twin"), [FactChange::put(Fact::Host(Host { name: "a".into(), ..Host::default() }))]);
+    });
+    let policy = String::from_utf8(a.host.served.get("/api/policy").await.body.into()).expect("text");
+    assert!(policy.contains("  db:\n    networks: [isolated]") && !policy.contains("no answer"), "{policy}");
+}
+
+#[tokio::test]
+async fn pages_with_different_topologies_share_the_missing_relations() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let mut requests = scripted(&mesh, "x", 200, &answer_with(&[]));
+    a.meets(&["x"]);
+    for topology in ["hosts", "containers"] {
+        assert_eq!(a.ask(&format!("/api/changes?only=missing&topology={topology}")).await["hosts"], 2);
+    }
+    assert!(requests.try_recv().is_ok() && requests.try_recv().is_err());
+}
+
+#[tokio::test]
+async fn a_peer_gets_only_the_history_of_the_host_that_it_asks() {
+    let mesh = TestMesh::default();
+    let _a = TableHost::start("a", &mesh, 0).await;
+    let status = async |path: &str| {
+        let stream = mesh.open(&host_id("b"), "peer-a").await.expect("a stream");
+        ask_on(stream, "GET", &format!("/api/{path}"), &[("host", "a")], "").await.status
+    };
+    assert_eq!(status("hosts/peer-a/history/answer").await, StatusCode::OK);
+    let recording = ["history", "history/map", "history/metrics/hosts/x", "history/export"];
+    let moments = ["report?timestamp=1m", "topology/hosts?timestamp=1m", "live?topology=hosts&timestamp=1m"];
+    for path in ["changes", "ports", "unused", "policy", "events"].into_iter().chain(recording).chain(moments) {
+        assert_eq!(status(path).await, StatusCode::FORBIDDEN, "{path}");
     }
 }

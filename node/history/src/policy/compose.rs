@@ -6,12 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::graph::HostGraph;
-
-use super::Evidence;
 use super::graph::ServiceGraph;
-use super::text::{PolicyText, described, identifier};
-use super::workloads::{NetworkUse, Workload, Workloads};
+use super::text::{PolicyText, counted, described, identifier};
+use super::workloads::{NetworkUse, Workload, Workloads, is_container_of};
+use super::{Evidence, HostRelations};
 use crate::relations::{End, SeenRelation};
 
 /// Number of networks for which Docker has addresses by default.
@@ -29,14 +27,14 @@ const YAML_WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "fals
 
 /// The networks for the Compose projects on `hosts`, as YAML documents. With `only_project`, other projects are left out.
 #[must_use]
-pub fn compose(evidence: &Evidence, hosts: &[&HostGraph], only_project: Option<&str>) -> String {
+pub fn compose(evidence: &Evidence, hosts: &[HostRelations<'_>], only_project: Option<&str>) -> String {
     let mut text = PolicyText::new("Networks for Docker Compose.", evidence, NOTES);
-    let mut hosts = hosts.to_vec();
-    hosts.sort_by_key(|graph| graph.name());
+    let mut hosts = Vec::from_iter(hosts);
+    hosts.sort_by_key(|host| host.graph.name());
     let mut has_projects = false;
-    for graph in hosts {
-        let (host, workloads) = (graph.name(), Workloads::of(graph));
-        let relations = evidence.of_host(host);
+    for seen_by in hosts {
+        let (host, workloads) = (seen_by.graph.name(), Workloads::of(seen_by.graph));
+        let relations = seen_by.ordered();
         let composed = workloads.0.iter().filter(|(_, workload)| workload.is_composed);
         let names: BTreeSet<&str> = composed.map(|(end, _)| end.project.as_str()).collect();
         let mut pools = 0;
@@ -71,7 +69,7 @@ struct Project<'a> {
     external: BTreeMap<String, Vec<(&'a str, &'a SeenRelation)>>,
     /// The relations through the host: with its programs, its published ports, other hosts or the Internet.
     outer: Vec<(&'a str, &'a SeenRelation)>,
-    /// The relations of its services that have no container now.
+    /// The relations of its services that need a network for an end that has no container now.
     absent: Vec<&'a SeenRelation>,
 }
 
@@ -111,10 +109,14 @@ impl<'a> Project<'a> {
     fn add(&mut self, seen: &'a SeenRelation, workloads: &'a Workloads) {
         let ends = [&seen.key.client, &seen.key.server];
         let is_own = |end: &End| end.project == self.name && end.host == self.host;
-        if ends.iter().any(|end| is_own(end) && !workloads.0.contains_key(end)) {
+        let needs_network =
+            |end: &End| is_own(end) || (is_container_of(self.host, end) && seen.published_port.is_none());
+        let is_absent = |end: &End| needs_network(end) && !workloads.0.contains_key(end);
+        if ends.into_iter().any(is_own) && ends.into_iter().any(is_absent) {
             return self.absent.push(seen);
         }
-        let [client, server] = ends.map(|end| workloads.in_networks(end).map(|(owner, _)| owner));
+        let joining = |end| workloads.in_networks(end).filter(|(_, workload)| workload.network == NetworkUse::Own);
+        let [client, server] = ends.map(|end| joining(end).map(|(owner, _)| owner));
         let service = |end: Option<&'a End>| end.filter(|end| is_own(end)).map(|end| end.name.as_str());
         let members = [service(client), service(server)];
         match (client.zip(server).filter(|_| seen.published_port.is_none()), members) {
@@ -180,12 +182,13 @@ impl<'a> Project<'a> {
     fn write(&self, networks: &[Network<'_>], text: &mut PolicyText) {
         text.line("---");
         text.comment("", &format!("Project {} on {}", self.name, self.host));
-        for seen in &self.absent {
-            text.comment(
-                "",
-                &format!("Left out, because a service has no container now: {}", described(seen, self.host)),
-            );
+        if !self.absent.is_empty() {
+            let (count, name, host) = (counted(self.absent.len() as u64, "relation"), self.name, self.host);
+            text.warning(&format!(
+                "the networks of {name} on {host} leave out {count}, because one end has no container now"
+            ));
         }
+        self.absent.iter().for_each(|seen| text.comment("", &format!("Left out: {}", described(seen, self.host))));
         text.line("services:");
         for (name, workload) in &self.services {
             let own = networks.iter().filter(|network| network.members.contains(name));

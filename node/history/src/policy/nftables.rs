@@ -7,16 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use topology::fact::Protocol;
-use topology::graph::HostGraph;
 use topology::sums::InternetAddresses;
 
-use super::Evidence;
-use super::text::{PolicyText, described, identifier};
-use super::workloads::Workloads;
+use super::text::{PolicyText, counted, described, identifier};
+use super::workloads::{Workloads, is_container_of};
+use super::{Evidence, HostRelations};
 use crate::relations::{End, EndKind, SeenRelation};
 
 /// Maximum length of the part of a set's name that comes from its container.
 const NAME_CHARS_MAX: usize = 48;
+
+/// A port with more client addresses in the Internet counts as public, and is opened to all. Its visitors change all the time.
+const LISTED_VISITORS_MAX: usize = 32;
 
 const NOTES: &str = "\
 Check them with `nft -c -f FILE`, and load them with `nft -f FILE`, only on this host. `nft delete table inet scope_policy` removes them.
@@ -67,32 +69,54 @@ const FAMILIES: [Family; 2] = [
 /// The rules for the containers of one host, as a file for `nft -f`. A file is for one host only, because the containers of different
 /// hosts have the same addresses.
 #[must_use]
-pub fn nftables(evidence: &Evidence, graph: &HostGraph, internet: &InternetAddresses) -> String {
-    let (host, workloads) = (graph.name(), Workloads::of(graph));
+pub fn nftables(evidence: &Evidence, seen_by: &HostRelations<'_>, internet: &InternetAddresses) -> String {
+    let (host, workloads, relations) = (seen_by.graph.name(), Workloads::of(seen_by.graph), seen_by.ordered());
     let mut text = PolicyText::new(&format!("Rules of nftables for the containers of {host}."), evidence, NOTES);
-    let table = Table { host, sets: set_names(&workloads), workloads: &workloads, internet };
+    let table =
+        Table { host, sets: set_names(&workloads), workloads: &workloads, visitors: visitors(&relations, internet) };
     text.line(TABLE_START);
     table.write_sets(&mut text);
     text.line(CHAIN_START);
     let has_container =
-        |seen: &&SeenRelation| [&seen.key.client, &seen.key.server].iter().any(|end| table.is_container(end));
-    for seen in evidence.of_host(host).into_iter().filter(has_container) {
+        |seen: &&SeenRelation| [&seen.key.client, &seen.key.server].iter().any(|end| is_container_of(host, end));
+    let mut blocked = 0;
+    for seen in relations.iter().copied().filter(has_container) {
         text.comment("\t\t", &described(seen, host));
-        match table.rules(seen) {
-            Ok(rules) => rules.iter().for_each(|rule| text.line(&format!("\t\t{rule}"))),
-            Err(reason) => text.comment("\t\t", &format!("  no rule: {reason}")),
+        if let Err(reason) = table.write_rules(seen, &mut text) {
+            text.comment("\t\t", &format!("  no rule: {reason}"));
+            blocked += u64::from(reason != NoRule::NotFiltered);
         }
     }
     text.line(CHAIN_END);
+    if blocked > 0 {
+        let count = counted(blocked, "relation");
+        text.warning(&format!("the rules do not allow {count} of the period; the comments with `no rule` say why"));
+    }
     text.finish()
 }
+
+/// Why a relation has no rule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum NoRule {
+    #[error("one end uses the network of the host, which is not filtered")]
+    NotFiltered,
+    #[error("one end does not run now")]
+    NotRunning,
+    #[error("the protocol or the ports were not recorded")]
+    NoPort,
+    #[error("the ends have no addresses of the same IP version")]
+    NoCommonFamily,
+}
+
+/// For each port of a server, the addresses of its clients in the Internet.
+type Visitors<'a> = BTreeMap<(&'a End, Protocol, u16), BTreeSet<IpAddr>>;
 
 struct Table<'a> {
     host: &'a str,
     workloads: &'a Workloads,
     /// The names of the sets, without the suffix of their family.
     sets: BTreeMap<&'a End, String>,
-    internet: &'a InternetAddresses,
+    visitors: Visitors<'a>,
 }
 
 /// The addresses of one end of a rule.
@@ -121,45 +145,50 @@ impl Table<'_> {
         }
     }
 
-    fn is_container(&self, end: &End) -> bool {
-        end.host == self.host && matches!(end.kind, EndKind::Service | EndKind::Container | EndKind::Image)
-    }
-
-    /// The rules that allow a relation, or why it has none.
-    fn rules(&self, seen: &SeenRelation) -> Result<Vec<String>, &'static str> {
+    /// Writes the rules that allow a relation.
+    fn write_rules(&self, seen: &SeenRelation, text: &mut PolicyText) -> Result<(), NoRule> {
         let key = &seen.key;
-        if key.protocol == Protocol::Other || key.port == 0 {
-            return Err("the protocol or the ports were not recorded");
-        }
-        // The visitors of a public server change all the time.
-        let is_public =
-            key.client.kind == EndKind::Outside && seen.addresses.iter().all(|it| self.internet.contains(*it, &[]));
+        let visitors = self.visitors.get(&(&key.server, key.protocol, key.port)).map_or(0, BTreeSet::len);
+        let is_public = key.client.kind == EndKind::Outside && visitors > LISTED_VISITORS_MAX;
         let client = if is_public { Addresses::Any } else { self.addresses(&key.client, seen)? };
         let server = self.addresses(&key.server, seen)?;
+        if key.protocol == Protocol::Other || key.port == 0 {
+            return Err(NoRule::NoPort);
+        }
         // Another host translates its published port only after the packet has left this host.
         let port = seen.published_port.filter(|_| key.server.host != self.host).unwrap_or(key.port);
         let rule = |family: &Family| {
             let (from, to, ip) = (client.expression(family)?, server.expression(family)?, family.header);
-            Some(format!("{ip} saddr {from} {ip} daddr {to} {} dport {port} accept", key.protocol.as_str()))
+            Some(format!("\t\t{ip} saddr {from} {ip} daddr {to} {} dport {port} accept", key.protocol.as_str()))
         };
         let rules: Vec<String> = FAMILIES.iter().filter_map(rule).collect();
-        if rules.is_empty() { Err("the ends have no addresses of the same IP version") } else { Ok(rules) }
+        if rules.is_empty() {
+            return Err(NoRule::NoCommonFamily);
+        }
+        if is_public {
+            text.comment(
+                "\t\t",
+                &format!("  all addresses are allowed, because {visitors} in the Internet have used this port"),
+            );
+        } else if key.client.is_other_addresses() || key.server.is_other_addresses() {
+            text.comment("\t\t", "  all addresses are allowed, because there were too many to record");
+        }
+        rules.iter().for_each(|rule| text.line(rule));
+        Ok(())
     }
 
-    fn addresses(&self, end: &End, seen: &SeenRelation) -> Result<Addresses<'_>, &'static str> {
-        const NOT_FILTERED: &str = "one end uses the network of the host, which is not filtered";
-        const NOT_RUNNING: &str = "one end does not run now";
+    fn addresses(&self, end: &End, seen: &SeenRelation) -> Result<Addresses<'_>, NoRule> {
         if end.is_other_addresses() {
             return Ok(Addresses::Any);
         }
         if end.host != self.host {
             return Ok(Addresses::Listed(seen.addresses.iter().map(IpAddr::to_canonical).collect()));
         }
-        if self.is_container(end) && !self.workloads.0.contains_key(end) {
-            return Err(NOT_RUNNING);
+        if is_container_of(self.host, end) && !self.workloads.0.contains_key(end) {
+            return Err(NoRule::NotRunning);
         }
-        let (owner, workload) = self.workloads.in_networks(end).ok_or(NOT_FILTERED)?;
-        Ok(Addresses::Set(self.sets.get(owner).ok_or(NOT_RUNNING)?, &workload.addresses))
+        let (owner, workload) = self.workloads.in_networks(end).ok_or(NoRule::NotFiltered)?;
+        Ok(Addresses::Set(self.sets.get(owner).ok_or(NoRule::NotRunning)?, &workload.addresses))
     }
 }
 
@@ -181,6 +210,16 @@ impl Family {
             addresses.iter().filter(|it| it.is_ipv4() == self.is_v4).map(IpAddr::to_string).collect();
         (!own.is_empty()).then(|| own.join(", "))
     }
+}
+
+fn visitors<'a>(relations: &[&'a SeenRelation], internet: &InternetAddresses) -> Visitors<'a> {
+    let mut visitors = Visitors::new();
+    for SeenRelation { key, addresses, .. } in relations.iter().filter(|seen| seen.key.client.kind == EndKind::Outside)
+    {
+        let public = addresses.iter().filter(|address| internet.contains(**address, &[]));
+        visitors.entry((&key.server, key.protocol, key.port)).or_default().extend(public);
+    }
+    visitors
 }
 
 /// A unique name for each workload that has addresses. The prefix keeps it apart from the keywords of nftables.

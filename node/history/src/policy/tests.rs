@@ -34,7 +34,7 @@ fn seen(client: End, server: End, port: u16, addresses: &[&str]) -> SeenRelation
         programs: Vec::new(),
         addresses: addresses.iter().map(|address| address.parse().unwrap()).collect(),
         published_port: None,
-        first_seen: Timestamp(0),
+        first_seen: Timestamp(1_793_606_400_250),
         last_seen: Timestamp(0),
         connections: 12,
         bytes_sent: 0,
@@ -55,9 +55,9 @@ fn cluster(containers: Vec<Container>) -> Cluster {
 /// The policies for Compose and for nftables.
 fn policies(cluster: &Cluster, relations: Vec<SeenRelation>, warnings: &[&str]) -> [String; 2] {
     let warnings = warnings.iter().map(|&warning| warning.to_owned()).collect();
-    let evidence = Evidence { relations, since: Timestamp(1_795_339_800_000), warnings };
-    let graph = &*cluster.hosts().next().unwrap().1.graph;
-    [compose(&evidence, &[graph], None), nftables(&evidence, graph, cluster.internet())]
+    let evidence = Evidence { since: Timestamp(1_795_339_800_000), warnings };
+    let hosts = [HostRelations { graph: &cluster.hosts().next().unwrap().1.graph, relations }];
+    [compose(&evidence, &hosts, None), nftables(&evidence, &hosts[0], cluster.internet())]
 }
 
 fn shop() -> (Cluster, Vec<SeenRelation>) {
@@ -148,4 +148,38 @@ fn a_compose_policy_warns_if_it_has_no_project_or_too_many_networks() {
     let rays = (2..=32).map(|number| seen(here(&format!("star/s{number}")), here("star/s1"), 80, &[]));
     let [crowded, _] = policies(&star, rays.collect(), &[]);
     assert!(crowded.contains("# WARNING: alpha needs 31 networks"), "{crowded}");
+}
+
+#[test]
+fn only_a_port_with_many_clients_in_the_internet_is_opened_to_all() {
+    let cluster = cluster(vec![service("shop", "web", 2)]);
+    let visits = |port, clients: u8| {
+        let addresses = (1..=clients).map(|last| format!("203.0.113.{last}"));
+        addresses.map(move |address| seen(End::outside(&address), here("shop/web"), port, &[&address]))
+    };
+    let [_, rules] = policies(&cluster, visits(22, 32).chain(visits(80, 33)).collect(), &[]);
+    let is_open = |port| rules.contains(&format!("saddr != @containers_v4 ip daddr @c_shop_web_v4 tcp dport {port} "));
+    assert!(!is_open(22) && is_open(80) && rules.contains("because 33 in the Internet"), "{rules}");
+}
+
+#[test]
+fn a_policy_warns_only_if_it_forbids_something_that_was_seen() {
+    let agent = Container { network_mode: "host".into(), ..service("shop", "agent", 3) };
+    let cluster = cluster(vec![service("shop", "db", 2), agent]);
+    for (client, warns) in [("shop/agent", false), ("shop/removed", true), ("other/removed", true)] {
+        for policy in policies(&cluster, vec![seen(here(client), here("shop/db"), 5432, &[])], &[]) {
+            assert_eq!(policy.contains(WARNING), warns, "{policy}");
+        }
+    }
+}
+
+#[test]
+fn a_service_in_the_default_bridge_gets_rules_but_no_networks() {
+    let bridged = |container| Container { network_mode: "bridge".into(), ..container };
+    let networks = [("bridge".to_owned(), vec![IpAddr::from([172, 17, 0, 2])])].into();
+    let old = Container { networks, ..bridged(service("shop", "old", 2)) };
+    let cluster = cluster(vec![old, bridged(service("shop", "podman", 3))]);
+    let [compose, rules] = policies(&cluster, vec![seen(here("shop/old"), here("shop/podman"), 80, &[])], &[]);
+    assert!(compose.contains("  old: {}") && compose.contains("  podman:\n    networks: [outside]"), "{compose}");
+    assert!(rules.contains("ip saddr @c_shop_old_v4 ip daddr @c_shop_podman_v4 tcp dport 80 accept"), "{rules}");
 }

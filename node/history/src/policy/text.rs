@@ -1,5 +1,7 @@
 //! The lines of a policy. YAML and nftables have the same comments.
 
+use topology::Timestamp;
+
 use super::{Evidence, WARNING};
 use crate::relations::{End, SeenRelation};
 
@@ -61,16 +63,17 @@ pub(super) fn described(seen: &SeenRelation, host: &str) -> String {
     };
     let key = &seen.key;
     format!(
-        "{} -> {} {}/{}: {}, seen in {}",
+        "{} -> {} {}/{}: seen in {} of the period; {} since {}",
         name(&key.client),
         name(&key.server),
         if key.port == 0 { "many".to_owned() } else { key.port.to_string() },
         key.protocol.as_str(),
-        counted(seen.connections, "connection"),
         counted(seen.hours_seen.into(), "hour"),
+        counted(seen.connections, "connection"),
+        Timestamp(seen.first_seen.0 - seen.first_seen.0 % 1000),
     )
 }
 
-fn counted(number: u64, noun: &str) -> String {
+pub(super) fn counted(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

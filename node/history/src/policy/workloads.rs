@@ -6,10 +6,13 @@ use std::net::IpAddr;
 use topology::fact::Container;
 use topology::graph::HostGraph;
 
-use crate::relations::End;
+use crate::relations::{End, EndKind};
 
 /// Compose sets this label on its containers. Other containers can inherit it from their image, and then have another project.
 const PROJECT_LABEL: &str = "com.docker.compose.project";
+
+/// The names of the default network in Docker and in podman.
+const DEFAULT_BRIDGES: [&str; 2] = ["bridge", "podman"];
 
 /// All containers with one stable name.
 #[derive(Debug, Default)]
@@ -29,6 +32,8 @@ pub(super) enum NetworkUse {
     /// Its own one, which is connected to networks.
     #[default]
     Own,
+    /// Its own one in the default network. A service of Compose gets there only with `network_mode: bridge`.
+    DefaultBridge,
     /// That of another workload.
     Shared(End),
     /// That of the host, or one without a network.
@@ -49,7 +54,7 @@ impl Workloads {
             let workload = workloads.entry(end).or_default();
             workload.is_composed |= is_composed;
             workload.publishes |= container.ports.iter().any(|port| port.published.is_some());
-            workload.network = network_use(graph, container);
+            workload.network = network_use(graph, container, is_composed);
             if container.state.is_running() {
                 workload.addresses.extend(container.networks.values().flatten().filter(|it| !is_of_host(it)));
             }
@@ -61,16 +66,28 @@ impl Workloads {
     pub(super) fn in_networks(&self, end: &End) -> Option<(&End, &Workload)> {
         let owner = match &self.0.get(end)?.network {
             NetworkUse::Shared(owner) => owner,
-            NetworkUse::Own | NetworkUse::NoNetworks => end,
+            NetworkUse::Own | NetworkUse::DefaultBridge | NetworkUse::NoNetworks => end,
         };
-        self.0.get_key_value(owner).filter(|(_, workload)| workload.network == NetworkUse::Own)
+        let has_addresses =
+            |workload: &Workload| matches!(workload.network, NetworkUse::Own | NetworkUse::DefaultBridge);
+        self.0.get_key_value(owner).filter(|(_, workload)| has_addresses(workload))
     }
 }
 
-fn network_use(graph: &HostGraph, container: &Container) -> NetworkUse {
+/// Whether `end` is a container of this host, now or in the past.
+pub(super) fn is_container_of(host: &str, end: &End) -> bool {
+    end.host == host && matches!(end.kind, EndKind::Service | EndKind::Container | EndKind::Image)
+}
+
+fn network_use(graph: &HostGraph, container: &Container, is_composed: bool) -> NetworkUse {
     let Some(owner) = container.network_mode.strip_prefix("container:") else {
-        let has_none = ["host", "none"].contains(&container.network_mode.as_str());
-        return if has_none { NetworkUse::NoNetworks } else { NetworkUse::Own };
+        // podman reports the mode `bridge` for the networks of a project too.
+        let is_in_default = container.networks.keys().all(|name| DEFAULT_BRIDGES.contains(&name.as_str()));
+        return match container.network_mode.as_str() {
+            "host" | "none" => NetworkUse::NoNetworks,
+            "bridge" | "default" if is_composed && is_in_default => NetworkUse::DefaultBridge,
+            _ => NetworkUse::Own,
+        };
     };
     let owner = graph.containers.values().find(|other| other.id.as_str() == owner || other.name == owner);
     owner.map_or(NetworkUse::NoNetworks, |owner| NetworkUse::Shared(End::of_container(graph.name(), owner)))

@@ -14,7 +14,6 @@ use super::log::EventLog;
 use crate::clock::now;
 use crate::questions::ask::{AskedHost, NoAnswer};
 use crate::questions::own_table::{BATCH_CHANGES_MAX, TableRoute};
-use crate::questions::question::theirs;
 use crate::questions::rows::Row as _;
 use crate::server_state::ServerState;
 
@@ -85,9 +84,10 @@ impl HostPoll<'_> {
     async fn poll(&mut self, host: &AskedHost) -> Result<(), NoAnswer> {
         let query = match self.position {
             Some(after) => format!("after={after}"),
-            None => format!("since={}", theirs(host.clock, self.since).0),
+            None => format!("since={}", host.clock.theirs(self.since).0),
         };
-        let asked = host.ask(self.server, self.turns, (TableRoute::Events, &query), BATCH_CHANGES_MAX);
+        let turn = async { Ok(self.turns.acquire().await.expect("the semaphore is never closed")) };
+        let asked = host.ask(self.server, turn, (TableRoute::Events, &query), BATCH_CHANGES_MAX);
         let RecentChanges { position, mut changes, missed } = asked.await?;
         let sent = changes.len();
         changes.truncate(BATCH_CHANGES_MAX);
