@@ -40,8 +40,8 @@ const CHAIN_START: &str = "
 \t\tct state established,related accept
 \t\ticmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
 \t\t# The container runtime asks DNS servers for its containers, so these requests may have no relation.
-\t\tip saddr @containers_v4 meta l4proto { tcp, udp } th dport 53 ip daddr != @containers_v4 accept
-\t\tip6 saddr @containers_v6 meta l4proto { tcp, udp } th dport 53 ip6 daddr != @containers_v6 accept
+\t\tip saddr @containers_v4 meta l4proto { tcp, udp } th dport 53 accept
+\t\tip6 saddr @containers_v6 meta l4proto { tcp, udp } th dport 53 accept
 ";
 
 const CHAIN_END: &str = "
@@ -88,6 +88,17 @@ pub fn nftables(evidence: &Evidence, seen_by: &HostRelations<'_>, internet: &Int
         }
     }
     text.line(CHAIN_END);
+    let may_lack_addresses = |seen: &&&SeenRelation| {
+        is_container_of(host, &seen.key.client)
+            && seen.key.server.kind == EndKind::Outside
+            && !seen.key.server.is_other_addresses()
+            && seen.addresses.len() >= SeenRelation::ADDRESSES_MAX
+    };
+    let changing = relations.iter().filter(may_lack_addresses).count() as u64;
+    if changing > 0 {
+        let count = counted(changing, "destination");
+        text.warning(&format!("the rules allow only the newest addresses of {count} with many addresses"));
+    }
     if blocked > 0 {
         let count = counted(blocked, "relation");
         text.warning(&format!("the rules do not allow {count} of the period; the comments with `no rule` say why"));

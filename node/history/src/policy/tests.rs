@@ -183,3 +183,14 @@ fn a_service_in_the_default_bridge_gets_rules_but_no_networks() {
     assert!(compose.contains("  old: {}") && compose.contains("  podman:\n    networks: [outside]"), "{compose}");
     assert!(rules.contains("ip saddr @c_shop_old_v4 ip daddr @c_shop_podman_v4 tcp dport 80 accept"), "{rules}");
 }
+
+#[test]
+fn the_rules_warn_if_a_destination_has_more_addresses_than_the_table_keeps() {
+    let cluster = cluster(vec![service("shop", "web", 2)]);
+    let addresses = ["203.0.113.1", "203.0.113.2", "203.0.113.3", "203.0.113.4"];
+    for (count, warns) in [(3, false), (SeenRelation::ADDRESSES_MAX, true)] {
+        let relation = seen(here("shop/web"), End::outside("cdn.example"), 443, &addresses[..count]);
+        let [_, rules] = policies(&cluster, vec![relation], &[]);
+        assert_eq!(rules.contains(WARNING), warns, "{rules}");
+    }
+}

@@ -74,6 +74,11 @@ pub struct SeenRelation {
     pub hours_seen: u32,
 }
 
+impl SeenRelation {
+    /// Maximum number of addresses that a relation keeps.
+    pub const ADDRESSES_MAX: usize = super::usage::NAMES_MAX;
+}
+
 /// Something that has changed on a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -10,7 +10,7 @@ use super::observer::Sighting;
 use super::watch::{DAY_MS, HOUR_MS, HourSet, MINUTE_MS, Watch, hour_of};
 
 /// Number of programs, and of addresses, that a relation keeps. These are the newest ones.
-const NAMES_MAX: usize = 4;
+pub(super) const NAMES_MAX: usize = 4;
 
 /// A shorter time without connections is no pause.
 const PAUSE_MIN_MS: u64 = 5 * MINUTE_MS;
