@@ -184,7 +184,7 @@ pub(crate) enum CliCommand {
     /// The page shows each moment of the file, and compares two moments. This needs no root, no network and no running peer.
     /// Ctrl-C ends it.
     ///
-    /// Example: `scope show incident.scope`.
+    /// Example: `scope show incident.sqlite`.
     Show(ShowArgs),
     /// Print the logs of a container
     ///

@@ -18,7 +18,8 @@ const MISSING_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
     if args.missing {
         let (path, since) = ("/api/changes?only=missing".to_owned(), PastTime::Ago(MISSING_PERIOD));
-        return Question { path, since, if_empty: "no regular connection is missing" }.print(&args.ask, missing_lines);
+        return Question { path, since, if_empty: "no connection is known to be missing" }
+            .print(&args.ask, missing_lines);
     }
     let mut question = changes_since(args.since);
     question.path += &parameter("until", args.until);
@@ -63,7 +64,7 @@ fn kind_name(kind: ChangeKind) -> &'static str {
         ChangeKind::ContainerStopped => "stopped",
         ChangeKind::ContainerGone => "removed",
         ChangeKind::ImageNew => "new image",
-        ChangeKind::ImageGone => "image gone",
+        ChangeKind::ImageGone => "image unused",
         ChangeKind::PortOpened => "port opened",
         ChangeKind::PortClosed => "port closed",
         ChangeKind::RelationNew => "new connection",

@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use topology::Timestamp;
 
-use crate::age::age;
+use crate::age::{age, precise_age};
 use crate::args::{AskArgs, PastTime};
 use crate::local_peer::{LocalPeer, block_on};
 use crate::percent::encoded;
@@ -93,7 +93,13 @@ impl<Row> HostAnswers<Row> {
     /// Prints the notes about the answer, and returns the exit code.
     pub(crate) fn explain(&self, question: &Question) -> ExitCode {
         self.notes(question).iter().for_each(|text| note(text));
-        if self.is_complete() { ExitCode::SUCCESS } else { INCOMPLETE.into() }
+        if self.hosts == 0 {
+            ExitCode::FAILURE
+        } else if self.is_complete() {
+            ExitCode::SUCCESS
+        } else {
+            INCOMPLETE.into()
+        }
     }
 
     fn is_complete(&self) -> bool {
@@ -105,11 +111,8 @@ impl<Row> HostAnswers<Row> {
         let needed = question.since.before(self.time);
         if let Some(known) = self.known_since.filter(|known| *known > needed) {
             let whose = if self.hosts > 1 { "the shortest history of a host" } else { "the history" };
-            notes.push(format!(
-                "{whose} reaches back {}, but the question needs {}",
-                self.age(known),
-                self.age(needed)
-            ));
+            let [known, needed] = [known, needed].map(|then| precise_age(self.time_since(then)));
+            notes.push(format!("{whose} reaches back {known}, but the question needs {needed}"));
         }
         if self.hosts == 0 {
             notes.push("no host has answered".to_owned());
@@ -129,7 +132,11 @@ impl<Row> HostAnswers<Row> {
 
     /// The time from `then` until the answer.
     pub(crate) fn age(&self, then: Timestamp) -> String {
-        age(Duration::from_secs(then.seconds_until(self.time)))
+        age(self.time_since(then))
+    }
+
+    fn time_since(&self, then: Timestamp) -> Duration {
+        Duration::from_secs(then.seconds_until(self.time))
     }
 
     /// The table of the rows, with its header.

@@ -104,7 +104,7 @@ impl Period {
         let (from, to) = (optional_time(query, "from", now)?, optional_time(query, "to", now)?);
         if from.zip(to).is_some_and(|(from, to)| from > to) {
             let value = query.get("from").map_or("", String::as_str);
-            return Err(bad_parameter("from", value, "it must not be later than `to`"));
+            return Err(bad_parameter("from", value, "the period must not begin after its end"));
         }
         Ok(Self { from, to: to.map_or(now, |to| to.min(now)) })
     }

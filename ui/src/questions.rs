@@ -122,6 +122,10 @@ pub(crate) async fn changes(
     let since = time(&query, "since", "10m")?;
     // Without an end, an error in the offset of a clock cannot hide the newest changes.
     let until = query.get("until").map(|text| parse_time("until", text, now())).transpose()?;
+    if until.is_some_and(|until| until < since) {
+        let text = query.get("until").map_or("", String::as_str);
+        return Err(bad_parameter("until", text, "the period must not end before `since`, which is 10m by default"));
+    }
     match query.get("only").map(String::as_str) {
         None => answer::<Change>(&server, client, Question::Changes { since, until }, &query).await,
         Some("new-outside") => answer::<Change>(&server, client, Question::NewOutside { since, until }, &query).await,
@@ -224,6 +228,9 @@ fn document<R: Row>(server: &ServerState, merged: &MergedAnswer<R>, kind: Option
     })
 }
 
+/// The beginning of a period.
 fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, ApiError> {
-    parse_time(name, query.get(name).map_or(default, String::as_str), now())
+    let (text, now) = (query.get(name).map_or(default, String::as_str), now());
+    let start = parse_time(name, text, now)?;
+    if start > now { Err(bad_parameter(name, text, "the period must not begin in the future")) } else { Ok(start) }
 }

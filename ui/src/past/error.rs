@@ -23,7 +23,7 @@ pub(crate) enum PastError {
         "an export needs {needed_mib} MiB of free space in the state directory; free some, or export from another peer"
     )]
     NoSpace { needed_mib: u64 },
-    #[error("nothing is recorded in this period; /api/history says which times are")]
+    #[error("nothing is recorded in this period; `scope status` says when the history begins")]
     EmptyPeriod,
     #[error("cannot export the history: {0}")]
     ExportFailed(String),

@@ -8,9 +8,10 @@ use axum::extract::State;
 use history::recording::Recording;
 use history::relations::Relations;
 use serde_json::{Value, json};
+use tokio::task::spawn_blocking;
 use topology::Timestamp;
 
-use super::Period;
+use super::{PastError, Period};
 use crate::api::Params;
 use crate::client::Client;
 use crate::error::{ApiError, bad_parameter};
@@ -22,16 +23,21 @@ const DEFAULT_STEP: Duration = Duration::from_secs(60);
 /// Maximum length of a step that a client can ask for: a year.
 const STEP_SECS_MAX: u64 = 365 * 24 * 3600;
 
-/// `GET /api/history`.
+/// `GET /api/history`. A peer without a recording answers only with the state of its table of relations.
 pub(crate) async fn serve(
     State(server): State<Arc<ServerState>>,
     client: Client,
     Params(query): Params,
 ) -> Result<Json<Value>, ApiError> {
+    let relations = server.history.relations.clone();
+    if server.history.recording.is_none() {
+        let relations = relations.ok_or(PastError::NotStored)?;
+        let state = spawn_blocking(move || table_state(&relations)).await.map_err(PastError::from)?;
+        return Ok(Json(json!({ "bytes": 0, "bytesMax": 0, "relations": state })));
+    }
     let (past, now) = (server.past()?, server.clock.now());
     let period = Period::parse(&query, now)?;
     let step = query.get("step").map_or(Ok(DEFAULT_STEP), |text| parse_step(text))?;
-    let relations = server.history.relations.clone();
     let overview = move |recording: &Recording| overview(recording, relations.as_deref(), period, step, now);
     Ok(Json(past.query(client, overview).await?))
 }
@@ -57,14 +63,6 @@ fn overview(
         Err(error) => (from, step, Vec::new(), Vec::new(), Some(error.to_string())),
     };
     let gaps = gaps.iter().map(|(from, to)| json!({ "from": from.to_string(), "to": to.to_string() }));
-    let relations = relations.map(Relations::status).map(|status| {
-        json!({
-            "knownSince": text(status.known_since),
-            "bytes": status.bytes,
-            "bytesMax": status.bytes_max,
-            "problem": status.problem,
-        })
-    });
     json!({
         "from": text(status.from),
         "to": text(status.to),
@@ -72,8 +70,18 @@ fn overview(
         "bytes": status.bytes,
         "bytesMax": status.bytes_max,
         "problem": status.problem.or(failure),
-        "relations": relations,
+        "relations": relations.map(table_state),
         "activity": { "from": first_step.to_string(), "stepSeconds": step.as_secs(), "changes": changes },
         "gaps": gaps.collect::<Vec<_>>(),
+    })
+}
+
+fn table_state(relations: &Relations) -> Value {
+    let status = relations.status();
+    json!({
+        "knownSince": status.known_since.map(|time| time.to_string()),
+        "bytes": status.bytes,
+        "bytesMax": status.bytes_max,
+        "problem": status.problem,
     })
 }

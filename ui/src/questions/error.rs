@@ -17,7 +17,7 @@ pub(crate) enum QuestionError {
     NoHost(String),
     #[error("{0}; rules of nftables are for one host, so name it with host= or --host, by its name or its id")]
     WhichHost(&'static str),
-    #[error("the host keeps no table of relations")]
+    #[error("the host keeps no table of relations; start it without --relations 0")]
     NoTable,
     #[error("the host cannot read its table of relations: {0}")]
     Unreadable(String),

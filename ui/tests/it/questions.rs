@@ -168,6 +168,8 @@ async fn each_question_has_its_own_list() {
     let wrong = [
         ("changes?only=x", 400),
         ("changes?since=x", 400),
+        ("changes?since=1m&until=5m", 400),
+        ("changes?since=2999-01-01T00:00:00Z", 400),
         ("unused?days=31", 400),
         ("policy?format=x", 400),
         ("ports?topology=x", 404),
@@ -176,6 +178,14 @@ async fn each_question_has_its_own_list() {
     for (path, status) in wrong {
         assert_eq!(a.host.served.get(&format!("/api/{path}")).await.status, status, "{path}");
     }
+}
+
+#[tokio::test]
+async fn a_host_without_a_recording_reports_the_state_of_its_table() {
+    let mesh = TestMesh::default();
+    let a = TableHost::start("a", &mesh, 0).await;
+    let history = a.ask("/api/history").await;
+    assert_eq!((&history["bytesMax"], &history["relations"]["bytesMax"]), (&json!(0), &json!(1 << 24)), "{history}");
 }
 
 #[tokio::test]

@@ -90,6 +90,7 @@ test("arrow keys go from change to change, and no node moves, even after a momen
 
   await ui.type("42m");
   await page.getByRole("heading", { name: "This moment is not recorded" }).waitFor();
+  await ui.slider().and(page.locator(":focus")).waitFor();
   await ui.button("Previous change").click();
   await expectMap(START);
   await ui.slider().press("ArrowLeft");

@@ -85,7 +85,7 @@ export const changeStrings = {
     `${plural(rows, "change", "changes")} in ${last(period)}`,
   changesEmpty: (period: Period): string => `No change was seen in ${last(period)}`,
   changesHelp:
-    "Each host records when containers are created, replaced or stopped, when ports open or close, and when two programs connect for the first time. In a terminal: `scope changes --since 1h`",
+    "Each host records when containers are created, replaced or stopped, when ports open or close, and when two programs connect for the first time. An image is unused when its last container was removed. In a terminal: `scope changes --since 1h`",
   kinds: {
     "container-created": "Created",
     "container-replaced": "Replaced",
@@ -93,7 +93,7 @@ export const changeStrings = {
     "container-stopped": "Stopped",
     "container-gone": "Removed",
     "image-new": "New image",
-    "image-gone": "Image gone",
+    "image-gone": "Image unused",
     "port-opened": "Port opened",
     "port-closed": "Port closed",
     "relation-new": "New edge",

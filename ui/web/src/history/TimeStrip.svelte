@@ -27,6 +27,7 @@
   const reservations = new Reservations();
 
   let toggle = $state<HTMLElement>();
+  let track = $state<{ focus: () => void }>();
   let touched = $state<Marker>("at");
   /** The marker that keys, buttons and typed times move. */
   const active = $derived(past.markers.compare === "" ? "at" : touched);
@@ -84,6 +85,12 @@
     toggle?.focus();
   }
 
+  /** The focus leaves the field, because the keys of the page do not work in it. */
+  function goToTyped(atMs: number): void {
+    past.jump({ [active]: rfc3339(atMs) });
+    track?.focus();
+  }
+
   async function step(direction: Direction, continues: boolean): Promise<void> {
     if (session.isPast) return past.step({ marker: active, direction, continues });
     if (direction === "later" || continues) return;
@@ -96,7 +103,9 @@
     if (past.markers.compare !== "") return past.jump({ compare: "" });
     const latestMs = await timeline.latestMs();
     const isEarlier = Date.parse(past.markers.at) < latestMs;
-    const middleMs = Math.round(((span?.fromMs ?? latestMs) + latestMs) / 2000) * 1000;
+    // The strip shows at least a minute, so it can begin before the history.
+    const firstMs = Math.max(span?.fromMs ?? latestMs, overview?.reach.fromMs ?? 0);
+    const middleMs = Math.max(firstMs, Math.round((firstMs + latestMs) / 2000) * 1000);
     touched = isEarlier ? "compare" : "at";
     past.jump({ at: isEarlier ? past.markers.at : rfc3339(middleMs), compare: rfc3339(latestMs) });
   }
@@ -144,10 +153,7 @@
             onclick={() => step(direction, false)}><Icon name="back" size={14} /></button
           >
         {/each}
-        <TimeField
-          latestMs={() => timeline.latestMs()}
-          ongo={(atMs) => past.jump({ [active]: rfc3339(atMs) })}
-        />
+        <TimeField latestMs={() => timeline.latestMs()} ongo={goToTyped} />
         <button
           type="button"
           class="button"
@@ -180,6 +186,7 @@
       <div class="axis">
         {#if span}
           <Track
+            bind:this={track}
             {past}
             {timeline}
             {span}

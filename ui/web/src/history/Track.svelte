@@ -52,6 +52,11 @@
     return `${formatMoment(atMs, nowMs)} · ${what}`;
   }
 
+  /** Moves the focus to the active marker. */
+  export function focus(): void {
+    track?.querySelector<HTMLElement>(`.${active}`)?.focus();
+  }
+
   function press(event: PointerEvent): void {
     if (event.button !== 0) return;
     const offsetOf = (marker: Marker): number => x(timeOf(marker)) - pointerX(event);
@@ -60,7 +65,7 @@
     drag = { offsetPx: isOnMarker ? offsetOf(active) : 0, hasMoved: false };
     timeline.held = span;
     track?.setPointerCapture(event.pointerId);
-    track?.querySelector<HTMLElement>(`.${active}`)?.focus();
+    focus();
     if (!isOnMarker) point(event);
   }
 
