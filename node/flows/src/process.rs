@@ -30,6 +30,18 @@ impl ProcessTable {
         self.rows.get(&id.pid).is_some_and(|row| row.id == id)
     }
 
+    /// The start time of the oldest process in each network namespace except `host`.
+    pub(crate) fn first_starts(&self, host: Option<Netns>) -> BTreeMap<Netns, u64> {
+        let mut starts = BTreeMap::new();
+        for row in self.rows.values().filter(|row| row.netns != host) {
+            if let Some(netns) = row.netns {
+                let first = starts.entry(netns).or_insert(row.id.start);
+                *first = row.id.start.min(*first);
+            }
+        }
+        starts
+    }
+
     /// Whether the process opens sockets for other programs, and starts these when a client comes (socket activation).
     pub(crate) fn is_socket_manager(&self, id: ProcessId) -> bool {
         const MANAGERS: [&str; 4] = ["init", "systemd", "inetd", "xinetd"];

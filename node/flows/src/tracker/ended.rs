@@ -1,9 +1,11 @@
 //! Counts the connections that a source reported as ended. Finds the process and the remote address of each connection.
 
-use std::collections::{HashMap, HashSet};
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use topology::Netns;
 use topology::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
 
 use super::ancestry::{is_forwarder, running_ancestor};
@@ -37,6 +39,15 @@ pub(super) struct WaitingEnd {
 pub(super) struct ListedEnd {
     remote_end: RemoteEnd,
     pub(super) counted: CountedConnection,
+}
+
+impl WaitingEnd {
+    /// Whether the connection belongs to an earlier namespace with the same number. The kernel gives this number to the next container
+    /// at once, and that can be before the report is read. The sign is a process that is older than all that are in the namespace now.
+    fn is_of_earlier_namespace(&self, first_starts: &BTreeMap<Netns, u64>) -> bool {
+        let starts = self.ended.task.as_ref().zip(first_starts.get(&self.ended.netns));
+        self.listed.is_none() && starts.is_some_and(|(task, first)| task.id.start < *first)
+    }
 }
 
 impl Tracker {
@@ -96,6 +107,7 @@ impl Tracker {
         }
         let is_task_missing = self.waiting.iter().any(|waiting| waiting.ended.task.is_none());
         let by_relation = if is_task_missing { self.flows.by_relation(round.processes) } else { HashMap::new() };
+        let first_starts = LazyCell::new(|| round.processes.first_starts(round.host));
         let too_many = self.waiting.len().saturating_sub(WAITING_MAX);
         for (number, waiting) in std::mem::take(&mut self.waiting).into_iter().enumerate() {
             let is_late = number < too_many || round.now.clock.saturating_duration_since(waiting.since) >= WAIT_MAX;
@@ -117,7 +129,7 @@ impl Tracker {
             match remote_ends {
                 // The namespace ended before a scan could read it, or it belongs to another host with the same kernel (a
                 // system container).
-                _ if !is_namespace_known => {}
+                _ if !is_namespace_known || waiting.is_of_earlier_namespace(&first_starts) => {}
                 LikelyRemoteEnd::NotYet(_) if !is_late => self.waiting.push(waiting),
                 LikelyRemoteEnd::ManyClients => {}
                 LikelyRemoteEnd::Servers(servers) => self.divide(&waiting, &servers, &by_relation, round),

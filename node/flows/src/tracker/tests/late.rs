@@ -167,3 +167,15 @@ fn an_end_without_a_process_counts_for_the_process_that_had_the_connection() {
     world.round(12.5, &[], Vec::new());
     world.expect("7.70/from/10.9.9.9/80 0/1\n8.80/from/10.9.9.9/80 0/1");
 }
+
+#[test]
+fn a_late_report_does_not_count_for_the_next_namespace_with_the_same_number() {
+    // The container of process 8 has ended. The next one has got its number and its address, and runs process 70.
+    for (pid, want) in [(8, ""), (71, "net.2/to/10.9.9.9/80 0/1")] {
+        let mut world = World::new(EndSource::Ebpf);
+        [7, 8].into_iter().for_each(|pid| world.end(pid));
+        world.start(70, 50, WEB);
+        world.round(0.0, &[], vec![ended(WEB, &[pid, 50], "172.17.0.2:0 > 10.9.9.9:80", 1)]);
+        world.expect(want);
+    }
+}
