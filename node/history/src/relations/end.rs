@@ -117,6 +117,12 @@ impl End {
         self.kind == EndKind::Outside && self.name == OTHER_ADDRESSES
     }
 
+    /// Stands for clients in a private network whose owner cannot be found, such as a container that has ended before a scan. Unlike
+    /// [`Self::other_addresses`], it opens no port in a policy.
+    pub(crate) fn unknown_client(host_name: &str) -> Self {
+        Self { kind: EndKind::Container, name: "unknown client".to_owned(), ..Self::of_host(host_name) }
+    }
+
     /// Stands for several known clients on one host, whose connections the server cannot tell apart. It only has their counters,
     /// and each of these clients has a relation too.
     pub(crate) fn several_clients(host_name: &str) -> Self {

@@ -7,7 +7,7 @@
 //! | an unknown machine in a private network | [`FACTS_WAIT`] | its DNS name or address |
 //! | a server in the Internet | [`NAME_WAIT`], if it has no name | its DNS name or address |
 //! | a client in the Internet | no | its address |
-//! | nothing: the flow has no edge | [`FACTS_WAIT`] | "other addresses" for a client; a server is left out |
+//! | nothing: the flow has no edge | [`FACTS_WAIT`] | "unknown client" for a client; a server is left out |
 //!
 //! After the start of the peer, all ends outside the cluster wait, because they can be hosts whose facts have not arrived.
 
@@ -119,7 +119,7 @@ impl<'a> Search<'a> {
         let usage = &waiting.usage;
         let FlowKey { direction, protocol, port, .. } = usage.key;
         let port = known.server_socket.map_or(port, |(_, port)| port);
-        let ends = FoundEnds {
+        let mut ends = FoundEnds {
             relation: LocalRelation { local: local.end, remote: RemoteEnd::Other, direction, protocol, port },
             origin: Origin::Cluster,
             program: local.program,
@@ -139,7 +139,10 @@ impl<'a> Search<'a> {
             None if self.is_public(usage.key.remote) && age >= FACTS_WAIT => {
                 self.with_outside(ends, usage, known, flow_age)
             }
-            None => wait_for_facts(age, is_incoming.then_some(ends)),
+            None => {
+                ends.relation.remote = RemoteEnd::Named(self.names.shared(End::unknown_client(self.own.graph.name())));
+                wait_for_facts(age, is_incoming.then_some(ends))
+            }
         }
     }
 

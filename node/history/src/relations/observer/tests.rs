@@ -46,7 +46,7 @@ fn an_address_that_gets_no_owner_only_counts_as_a_client() {
     let mut world = World::new();
     let web = world.container("a", service("web", 10, "172.17.1.2"));
     let usage = vec![world.connect(web, "172.17.1.9:5432"), world.accept(web, 80, "172.17.1.9")];
-    assert_eq!(world.finally(usage), ["in other addresses > shop/web@a:80 x1"]);
+    assert_eq!(world.finally(usage), ["in unknown client@a > shop/web@a:80 x1"]);
 }
 
 #[test]
