@@ -102,7 +102,7 @@ pub struct Config {
     pub control: ControlConfig,
     /// How the peer reaches other peers.
     pub mesh: Membership,
-    /// How much the peer remembers.
+    /// The size limits of the history.
     pub history: HistoryConfig,
     /// Shows a synthetic cluster with this number of containers instead of the hosts of the mesh.
     pub demo: Option<u32>,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::fact::FlowKey;
 use crate::id::Netns;
 
-/// What a flow has transferred since its last report. A report without connections and bytes says that a connection was open.
+/// The traffic of a flow since its last report. A report without connections and bytes says that a connection was open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FlowUsage {
     /// The flow. Its owner can have ended since. Its remote address is never that of a sum.

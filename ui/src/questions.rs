@@ -62,7 +62,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 type Query = BTreeMap<String, String>;
 
-/// What stands behind the hosts on the map of a server.
+/// The kind of hosts that the map of a server shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MapHosts {
     /// Peers, which answer questions.

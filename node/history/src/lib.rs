@@ -1,4 +1,4 @@
-//! What a peer remembers. It keeps two SQLite files in its state directory.
+//! The history of a peer: two SQLite files in its state directory.
 //!
 //! ```text
 //!              ┌─ own host ──▶ relations ──▶ answers: what changed, what is missing, who uses a port

@@ -34,7 +34,7 @@ pub struct Evidence {
 /// A host, and the relations that it has reported itself. Reports of other hosts do not count, so that they cannot widen its rules.
 #[derive(Clone, Debug)]
 pub struct HostRelations<'a> {
-    /// What runs on the host now.
+    /// The current facts of the host.
     pub graph: &'a HostGraph,
     /// The relations of the period, in any order.
     pub relations: Vec<SeenRelation>,

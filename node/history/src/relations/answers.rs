@@ -86,7 +86,7 @@ pub struct Change {
     /// When it happened.
     #[serde(with = "rfc3339")]
     pub at: Timestamp,
-    /// What happened.
+    /// The kind of change.
     pub kind: ChangeKind,
     /// The container, image or program that has changed. For a relation, its end on the reporting host.
     pub subject: End,

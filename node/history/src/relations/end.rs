@@ -22,7 +22,7 @@ const SEVERAL_CLIENTS: &str = "several clients on ";
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct End {
-    /// What the name means.
+    /// The meaning of the name.
     pub kind: EndKind,
     /// See [`EndKind`].
     pub name: String,
@@ -34,7 +34,7 @@ pub struct End {
     pub host: String,
 }
 
-/// What an [`End`] is.
+/// The kinds of an [`End`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EndKind {

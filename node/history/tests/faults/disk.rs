@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 /// A disk writes this many bytes completely or not at all.
 const SECTOR_BYTES: usize = 512;
 
-/// What goes wrong, from one operation on.
+/// A fault that begins at one operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// This operation fails. If it is an `fsync`, its writes stay readable but never reach the disk, as on Linux.

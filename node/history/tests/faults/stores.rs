@@ -20,7 +20,7 @@ const STEP_MS: u64 = 100_000;
 const NETNS: Netns = Netns(1);
 const PROGRAM: ProcessId = ProcessId { pid: 7, start: 0 };
 
-/// What both stores can do.
+/// The functions that both stores have.
 pub(crate) trait Store: Sized {
     fn open(path: &Path) -> Self;
     fn record(&self, now: Timestamp, cluster: &Cluster, usage: FlowUsage) -> Result<(), DatabaseError>;
