@@ -20,7 +20,7 @@ use topology::fact::{Direction, Fact, FlowKey, FlowOwner, Namespace, Protocol};
 use topology::gauges::FlowGauges;
 use topology::sums::{SummedAddresses, is_sum};
 use topology::usage::FlowUsage;
-use topology::{FactKey, Netns};
+use topology::{FactKey, Netns, Timestamp};
 
 use crate::translation::RemoteEnd;
 use crate::{ClockReading, RoundInput, SocketCookie, Task};
@@ -54,6 +54,8 @@ pub struct Tracker {
     next_server: usize,
     /// When the open connections were last reported as usage.
     open_reported_at: Option<Instant>,
+    /// The time of the previous round. The connections in the reports of this round have ended after it.
+    previous_round_at: Option<Timestamp>,
     has_changed: bool,
     is_cut: bool,
 }
@@ -77,6 +79,7 @@ impl Tracker {
         self.leave_out_old(round.now);
         self.report_open_if_due(round.now.clock);
         self.flows.finish_round(round.now.clock, round.reading_interval);
+        self.previous_round_at = Some(round.now.at);
     }
 
     /// Forgets a namespace with all its flows. Needed when the kernel has given the number of an ended namespace to a new

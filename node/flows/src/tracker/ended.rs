@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use topology::Netns;
 use topology::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
+use topology::{Netns, Timestamp};
 
 use super::ancestry::{is_forwarder, running_ancestor};
 use super::flow_table::{CountedConnection, OwnerlessFlowKey};
@@ -14,7 +14,8 @@ use super::namespace::ListedConnection;
 use super::{Tracker, flow_key, likely_flow, listeners_flow};
 use crate::translation::RemoteEnd;
 use crate::{
-    EndSource, EndedConnections, LikelyTranslation, RoundInput, SocketCookie, TcpInfo, TrafficTotals, TranslationLookup,
+    ClockReading, EndSource, EndedConnections, LikelyTranslation, RoundInput, SocketCookie, TcpInfo, TrafficTotals,
+    TranslationLookup,
 };
 
 /// Maximum time that the report of an ended connection waits until its process appears in the process table. This is longer
@@ -32,6 +33,8 @@ pub(super) struct WaitingEnd {
     /// Where the connection led, and how it is counted until its process is known. `None` if no scan listed the connection.
     pub(super) listed: Option<ListedEnd>,
     since: Instant,
+    /// The connections have ended at this time or later.
+    ended_after: Timestamp,
 }
 
 /// An ended connection that a scan listed.
@@ -96,7 +99,8 @@ impl Tracker {
     }
 
     fn wait(&mut self, ended: EndedConnections, listed: Option<ListedEnd>, round: &RoundInput<'_>) {
-        self.waiting.push(WaitingEnd { ended, listed, since: round.now.clock });
+        let ended_after = self.previous_round_at.map_or(round.now.at, |previous| previous.min(round.now.at));
+        self.waiting.push(WaitingEnd { ended, listed, since: round.now.clock, ended_after });
     }
 
     /// Counts the waiting connections whose process and namespace are known by now. After [`WAIT_MAX`], a connection is
@@ -137,7 +141,7 @@ impl Tracker {
                     let listed = waiting.listed.map(|listed| listed.counted);
                     let rated =
                         listed.map_or_else(TrafficTotals::default, |counted| TrafficTotals::of_one(counted.info));
-                    self.count_ended(&waiting.ended, &remote_end, rated, &by_relation, round);
+                    self.count_ended((&waiting.ended, waiting.ended_after), &remote_end, rated, &by_relation, round);
                     listed.iter().for_each(|counted| self.flows.remove(counted));
                 }
             }
@@ -157,13 +161,13 @@ impl Tracker {
         let shares = shares(waiting.ended.totals.count, &weights, &mut self.next_server);
         for ((remote_end, _), count) in servers.iter().zip(shares).filter(|(_, count)| *count > 0) {
             let share = EndedConnections { totals: waiting.ended.totals.share(count), ..waiting.ended.clone() };
-            self.count_ended(&share, remote_end, TrafficTotals::default(), by_relation, round);
+            self.count_ended((&share, waiting.ended_after), remote_end, TrafficTotals::default(), by_relation, round);
         }
     }
 
     fn count_ended(
         &mut self,
-        ended: &EndedConnections,
+        (ended, ended_after): (&EndedConnections, Timestamp),
         remote_end: &RemoteEnd,
         rated: TrafficTotals,
         by_relation: &HashMap<OwnerlessFlowKey, FlowKey>,
@@ -188,8 +192,12 @@ impl Tracker {
             }
             None => likely_flow(netns, direction, Protocol::Tcp, local, remote_end, namespace, by_relation),
         };
-        self.is_cut |= !self.flows.observe(flow, netns, remote_end, evidence(round.end_source(netns)), round.now);
-        self.flows.note_new_connection(&flow, round.now);
+        // The client may have ended too, and a newer container may have its address. An early start of the flow makes the cluster
+        // wait until this container confirms the connection (see `owner_changes` in `topology`).
+        let seen =
+            if direction == Direction::Incoming { ClockReading { at: ended_after, ..round.now } } else { round.now };
+        self.is_cut |= !self.flows.observe(flow, netns, remote_end, evidence(round.end_source(netns)), seen);
+        self.flows.note_new_connection(&flow, seen);
         self.flows.add_ended(&flow, ended.totals, rated, ended.rtt_micros, round.now.clock);
         let short = ended.task.as_ref().filter(|task| process != Some(task.id));
         self.flows.add_ended_usage(&flow, short.map(|task| task.name.as_str()), ended.totals);

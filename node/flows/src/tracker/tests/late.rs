@@ -179,3 +179,13 @@ fn a_late_report_does_not_count_for_the_next_namespace_with_the_same_number() {
         world.expect(want);
     }
 }
+
+#[test]
+fn the_flow_of_an_ended_incoming_connection_starts_at_the_previous_round() {
+    let mut world = World::new(EndSource::Ebpf);
+    world.round(1.0, &[], Vec::new());
+    let previous_round = world.now().at;
+    world.round(3.0, &[], vec![ended(WEB, &[7], "172.17.0.2:80 < 172.17.0.9:0", 1)]);
+    let starts: Vec<_> = world.tracker.flows.flows().map(|flow| flow.first_seen).collect();
+    assert_eq!(starts, [previous_round]);
+}
