@@ -23,7 +23,7 @@ use topology::{Cluster, HostId, Party, Timestamp};
 
 use super::clients::ClientFlows;
 use super::known_flows::{KnownFlow, KnownFlows};
-use super::party_names::{PartyNames, ServerPort, lacks_name};
+use super::party_names::{PartyNames, ServerPort, is_starting, lacks_name};
 use super::recent_ends::{Place, RecentEnd, RecentEnds};
 use super::shares::Origin;
 use super::waiting::{LocalEnd, WaitingUsage};
@@ -195,7 +195,7 @@ impl<'a> Search<'a> {
         known: &mut KnownFlow,
         age: Duration,
     ) -> Outcome {
-        if (matches!(party, Party::Host(_)) || lacks_name(party)) && age < FACTS_WAIT {
+        if (matches!(party, Party::Host(_)) || is_starting(party)) && age < FACTS_WAIT {
             return Outcome::Uncertain(None);
         }
         if known.remote_end.is_none() {

@@ -11,6 +11,7 @@ use topology::resolve::Edge;
 use topology::{Netns, Party, Timestamp};
 
 use super::End;
+use super::party_names::is_starting;
 use super::waiting::LocalEnd;
 
 /// Time for which a removed flow stays known. Its last usage can arrive and wait during this time.
@@ -106,6 +107,13 @@ impl KnownFlow {
 
     fn take_owner(&mut self, own: &HostEntry, flow: &Flow) {
         self.is_proxy_hop |= own.is_proxy_hop(flow);
+        // While a container starts, older flows with its address lead to it, or to its host. That edge is withdrawn later.
+        let is_withdrawn = |party: &mut Party| {
+            party.peer() == Some(&own.graph.peer) && (matches!(party, Party::Host(_)) || is_starting(party))
+        };
+        if self.remote.take_if(is_withdrawn).is_some() {
+            self.remote_end = None;
+        }
         if let Some(owner) = own.owner_of(flow).filter(|_| self.server_socket.is_none()) {
             self.set_local(&owner);
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
-use topology::fact::{ListenerKey, Protocol};
+use topology::fact::{ContainerState, ListenerKey, Protocol};
 use topology::graph::HostGraph;
 use topology::{Cluster, Netns, Party};
 
@@ -68,6 +68,11 @@ impl<'a> PartyNames<'a> {
 /// Whether only the cgroup shows the container of a party. Its runtime usually reports the name a moment later.
 pub(super) fn lacks_name(party: &Party) -> bool {
     party.container().is_some_and(|container| container.name.is_empty() && container.image.is_empty())
+}
+
+/// Whether the party is a container whose start has not been reported. The cluster cannot tell yet if it is newer than a flow.
+pub(super) fn is_starting(party: &Party) -> bool {
+    lacks_name(party) || party.container().is_some_and(|container| container.state == ContainerState::Created)
 }
 
 /// The program that listens on a port. `None` if there are several, on different addresses.

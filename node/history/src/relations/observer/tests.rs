@@ -42,6 +42,19 @@ fn a_connection_to_a_new_container_waits_for_its_facts() {
 }
 
 #[test]
+fn a_container_that_starts_at_the_address_of_an_ended_client_is_no_client() {
+    let mut world = World::new();
+    let db = world.container("a", service("db", 10, "172.17.1.2"));
+    let usage = world.accept(db, 5432, "172.17.1.9");
+    let next = service("next", 20, "172.17.1.9");
+    world.container("a", topology::fact::Container { state: topology::fact::ContainerState::Created, ..next.clone() });
+    assert_eq!(world.observe(vec![usage]), [""; 0]);
+    let started_at = Some(Timestamp(world.now.0 + 1));
+    world.container("a", topology::fact::Container { started_at, ..next });
+    assert_eq!(world.finally(Vec::new()), ["in unknown client@a > shop/db@a:5432 x1"]);
+}
+
+#[test]
 fn an_address_that_gets_no_owner_only_counts_as_a_client() {
     let mut world = World::new();
     let web = world.container("a", service("web", 10, "172.17.1.2"));
