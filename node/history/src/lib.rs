@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Both parts read the finished [`Cluster`](topology::Cluster), and compare it with the one that they have seen before. So the hub
-//! never waits for a disk, and no queue is between them. If a disk is slow, the next comparison only covers more time.
+//! never waits for a disk. If a disk is slow, the next comparison covers more time. Only the [usage](topology::usage) of flows arrives
+//! through a queue, from the probe.
 //!
 //! Both collect changes in memory, and write them in one transaction every [`COMMIT_INTERVAL`]. A [`database`] has a size limit, and
 //! deletes its oldest rows first. It reports a problem with the disk, and tries again later.

@@ -8,7 +8,7 @@
 //!
 //! The *inventory* has the known containers and ports, and finds their changes. The *observer* names the two ends of each used flow.
 //! The *cache* adds up the use of each relation, and writes it with few pages per commit. The *watch* remembers when the peer ran,
-//! so that no answer takes downtime for silence.
+//! so that its downtime does not make a relation look unused.
 //!
 //! Each row has a class. If the file is full, the rows of a flood are deleted first, and those of regular relations last.
 

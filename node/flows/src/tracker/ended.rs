@@ -46,7 +46,8 @@ pub(super) struct ListedEnd {
 
 impl WaitingEnd {
     /// Whether the connection belongs to an earlier namespace with the same number. The kernel gives this number to the next container
-    /// at once, and that can be before the report is read. The sign is a process that is older than all that are in the namespace now.
+    /// at once, and that can be before the report is read. Then the process of the connection is older than all processes that
+    /// are in the namespace now.
     fn is_of_earlier_namespace(&self, first_starts: &BTreeMap<Netns, u64>) -> bool {
         let starts = self.ended.task.as_ref().zip(first_starts.get(&self.ended.netns));
         self.listed.is_none() && starts.is_some_and(|(task, first)| task.id.start < *first)
@@ -192,8 +193,8 @@ impl Tracker {
             }
             None => likely_flow(netns, direction, Protocol::Tcp, local, remote_end, namespace, by_relation),
         };
-        // The client may have ended too, and a newer container may have its address. An early start of the flow makes the cluster
-        // wait until this container confirms the connection (see `owner_changes` in `topology`).
+        // The client may have ended too, and a newer container may have its address. So the flow gets the earliest possible start.
+        // If the container has started later, it gets an edge only if it reports the connection too (`owner_changes` in `topology`).
         let seen =
             if direction == Direction::Incoming { ClockReading { at: ended_after, ..round.now } } else { round.now };
         self.is_cut |= !self.flows.observe(flow, netns, remote_end, evidence(round.end_source(netns)), seen);

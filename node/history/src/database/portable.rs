@@ -1,4 +1,4 @@
-//! Files that people pass on. Such a file is written once, and has no log beside it. Its reader does not trust it.
+//! Exported files. An exported file is written once, and has no write-ahead log. It can come from a stranger, so it is not trusted.
 //!
 //! See <https://sqlite.org/security.html> for the precautions.
 

@@ -1,4 +1,4 @@
-//! When and how much the map has changed. Each minute with changes has one row, which lists the moments of its changes.
+//! Counts the changes of the map, and finds their times. Each minute with changes has one row, which lists the moments of its changes.
 
 use std::time::Duration;
 

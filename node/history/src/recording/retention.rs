@@ -1,4 +1,4 @@
-//! Which rows a run needs from some moment on. All earlier rows can be deleted, and an export leaves them out.
+//! Finds the rows that a run needs from some moment on. All earlier rows can be deleted, and an export leaves them out.
 
 use rusqlite::{Connection, OptionalExtension as _, Transaction};
 

@@ -1,4 +1,4 @@
-//! The part of the table that is in memory, and its way into the file.
+//! Holds the part of the table that is in memory, and writes it to the file.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

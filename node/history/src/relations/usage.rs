@@ -1,4 +1,4 @@
-//! When and how much a relation was used.
+//! The times and the counters of a relation.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! When the containers of each stable name have last had a connection. These times are kept apart from the relations, so that a
+//! The time of the last connection, for the containers of each stable name. These times are kept apart from the relations, so that a
 //! container never seems unused because the file has deleted its rows.
 
 use std::collections::{BTreeMap, BTreeSet};
