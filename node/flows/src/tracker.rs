@@ -102,11 +102,13 @@ impl Tracker {
     /// The usage of flows since the last call. It is about four seconds old. Call this after each round. `name_of` returns the
     /// DNS name of a server in a sum.
     pub fn take_usage(&mut self, name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> Vec<FlowUsage> {
-        let with_name = |(is_summed, usage): (bool, FlowUsage)| {
-            let needs_name = is_summed && usage.key.direction == Direction::Outgoing;
-            FlowUsage { name: needs_name.then_some(usage.key.remote).and_then(&name_of), ..usage }
-        };
-        self.flows.take_usage().map(with_name).collect()
+        self.flows.take_usage().map(|usage| with_name(usage, &name_of)).collect()
+    }
+
+    /// The connections and bytes that are too new for [`Self::take_usage`], if they may have changed since the last call. They
+    /// can still move to other flows. In a flood, some of them are left out.
+    pub fn held_usage_if_changed(&mut self, name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> Option<Arc<[FlowUsage]>> {
+        Some(self.flows.held_usage_if_changed()?.into_iter().map(|usage| with_name(usage, &name_of)).collect())
     }
 
     /// Number of published flows.
@@ -329,4 +331,10 @@ fn listeners_flow(
     let listening = if is_server { namespace.listening(protocol, local) } else { None };
     let owner = listening.map_or(FlowOwner::Netns(netns), FlowOwner::Process);
     flow_key(owner, direction, protocol, remote)
+}
+
+/// Adds the DNS name to the usage of a server in a sum.
+fn with_name((is_summed, usage): (bool, FlowUsage), name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> FlowUsage {
+    let needs_name = is_summed && usage.key.direction == Direction::Outgoing;
+    FlowUsage { name: needs_name.then_some(usage.key.remote).and_then(name_of), ..usage }
 }

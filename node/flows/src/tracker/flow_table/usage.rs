@@ -3,8 +3,10 @@
 //! A new connection can still move to another flow, when its process or its address translation becomes known. So usage is
 //! *held* for [`HELD`], and moves with its connection during this time. If a connection moves later, its reported part stays
 //! where it is, and is not reported again.
+//!
+//! A crash would lose the held usage. So the history also gets a copy of it, which it uses only after a restart.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -30,8 +32,14 @@ const PROGRAMS_MAX: usize = 4096;
 /// Maximum number of reports. A caller that takes them in each round never reaches it.
 const REPORTS_MAX: usize = 4 * (FLOWS_MAX + SUMMED_MAX);
 
+/// Maximum number of entries in a copy of the held usage, about 1 MB. A namespace can have as many as there are free places.
+const COPIED_MAX: usize = 8192;
+
 /// The usage of one period, by flow and short program.
 type Period = HashMap<(FlowKey, Option<Arc<str>>), HeldUsage>;
+
+/// See [`UsageLedger::counted_twice`].
+type CountedTwice = HashMap<OwnerlessFlowKey, (TrafficTotals, Option<Instant>)>;
 
 struct HeldUsage {
     netns: Netns,
@@ -48,9 +56,19 @@ pub(super) struct UsageLedger {
     held: VecDeque<(Instant, Period)>,
     /// Reported usage of connections that were removed, because another source counts them too. It is subtracted from the
     /// next usage of their relation. The time is `None` until the end of the round.
-    counted_twice: HashMap<OwnerlessFlowKey, (TrafficTotals, Option<Instant>)>,
+    counted_twice: CountedTwice,
     /// At most [`REPORTS_MAX`] reports that nobody has taken yet.
     reports: Vec<FlowUsage>,
+    /// Whether the held usage may differ from its last copy.
+    has_changed: bool,
+}
+
+impl HeldUsage {
+    /// The totals without the part that was counted twice. Subtracts this part from `counted_twice` too.
+    fn totals_without(&self, counted_twice: &mut CountedTwice, flow: &FlowKey) -> TrafficTotals {
+        let Some((twice, _)) = counted_twice.get_mut(&relation(self.netns, flow)) else { return self.totals };
+        self.totals.minus(std::mem::replace(twice, twice.minus(self.totals)))
+    }
 }
 
 impl CountedConnection {
@@ -64,6 +82,26 @@ impl FlowTable {
     pub(in crate::tracker) fn take_usage(&mut self) -> impl Iterator<Item = (bool, FlowUsage)> {
         let reports = std::mem::take(&mut self.usage.reports);
         reports.into_iter().map(|usage| (self.summed.contains_key(&usage.key), usage))
+    }
+
+    /// A copy of the held connections and bytes, if they may have changed since the last call. The flag is that of
+    /// [`Self::take_usage`].
+    pub(in crate::tracker) fn held_usage_if_changed(&mut self) -> Option<Vec<(bool, FlowUsage)>> {
+        if !std::mem::take(&mut self.usage.has_changed) {
+            return None;
+        }
+        let (mut copy, mut counted_twice) = (Vec::new(), self.usage.counted_twice.clone());
+        let mut per_namespace: BTreeMap<Netns, usize> = BTreeMap::new();
+        let periods = self.usage.held.iter().map(|(_, period)| period).chain([&self.usage.current]);
+        for (key, held) in periods.flatten().filter(|(_, held)| has_traffic(held.totals)) {
+            let totals = held.totals_without(&mut counted_twice, &key.0);
+            let count = per_namespace.entry(held.netns).or_default();
+            if has_traffic(totals) && *count < COPIED_MAX - copy.len() {
+                *count += 1;
+                copy.push((self.summed.contains_key(&key.0), self.flow_usage(key.clone(), held, totals)));
+            }
+        }
+        Some(copy)
     }
 
     /// Notes that a connection is open now, or was open until now.
@@ -93,6 +131,7 @@ impl FlowTable {
     /// Takes back the held usage of a connection. Returns the part that is already reported.
     pub(super) fn withdraw_usage(&mut self, connection: &CountedConnection) -> TrafficTotals {
         let (key, mut reported) = ((connection.usage_key(), None), connection.totals());
+        self.usage.has_changed = true;
         let held = self.usage.held.iter_mut().rev().map(|(_, period)| period);
         for usage in std::iter::once(&mut self.usage.current).chain(held).filter_map(|period| period.get_mut(&key)) {
             (usage.totals, reported) = (usage.totals.minus(reported), reported.minus(usage.totals));
@@ -134,23 +173,30 @@ impl FlowTable {
         }
     }
 
-    fn report(&mut self, (key, program): (FlowKey, Option<Arc<str>>), usage: &HeldUsage) {
-        let HeldUsage { netns, via, mut totals, was_open } = *usage;
-        if let Some((twice, _)) = self.usage.counted_twice.get_mut(&relation(netns, &key)) {
-            (totals, *twice) = (totals.minus(*twice), twice.minus(totals));
+    fn report(&mut self, key: (FlowKey, Option<Arc<str>>), held: &HeldUsage) {
+        self.usage.has_changed = true;
+        let totals = held.totals_without(&mut self.usage.counted_twice, &key.0);
+        if (held.was_open || has_traffic(totals)) && self.usage.reports.len() < REPORTS_MAX {
+            self.usage.reports.push(self.flow_usage(key, held, totals));
         }
+    }
+
+    fn flow_usage(
+        &self,
+        (key, program): (FlowKey, Option<Arc<str>>),
+        held: &HeldUsage,
+        totals: TrafficTotals,
+    ) -> FlowUsage {
         let TrafficTotals { count: connections, sent, received, .. } = totals;
-        if (was_open || (connections, sent, received) != (0, 0, 0)) && self.usage.reports.len() < REPORTS_MAX {
-            let is_open = self.entry(&key).is_some_and(|entry| entry.open.count > 0);
-            let usage = FlowUsage { key, netns, via, is_open, connections, sent, received, program, name: None };
-            self.usage.reports.push(usage);
-        }
+        let is_open = self.entry(&key).is_some_and(|entry| entry.open.count > 0);
+        FlowUsage { key, netns: held.netns, via: held.via, is_open, connections, sent, received, program, name: None }
     }
 
     /// The usage under `key` in the current period. `None` if `flow` is not in the table.
     fn current_usage(&mut self, flow: &FlowKey, key: (FlowKey, Option<Arc<str>>)) -> Option<&mut HeldUsage> {
         let (netns, via) = self.entry(flow).map(|entry| (entry.flow.netns, entry.flow.via))?;
         let new = HeldUsage { netns, via, totals: TrafficTotals::default(), was_open: false };
+        self.usage.has_changed = true;
         Some(self.usage.current.entry(key).or_insert(new))
     }
 
@@ -158,4 +204,8 @@ impl FlowTable {
     fn entry(&self, key: &FlowKey) -> Option<&FlowEntry> {
         self.flows.get(key).filter(|_| !is_sum(key.remote)).or_else(|| self.summed.get(key).map(AsRef::as_ref))
     }
+}
+
+fn has_traffic(totals: TrafficTotals) -> bool {
+    (totals.count, totals.sent, totals.received) != (0, 0, 0)
 }

@@ -25,6 +25,23 @@ fn usage(world: &mut World) -> Vec<String> {
 }
 
 #[test]
+fn a_connection_is_either_held_or_reported() {
+    let mut world = started(EndSource::Ebpf);
+    let connections = |usage: &[FlowUsage]| usage.iter().map(|it| it.connections).sum::<u64>();
+    let held = |world: &mut World| world.tracker.held_usage_if_changed(|_| None).map(|held| connections(&held));
+    world.round(1.0, &[], vec![ended(WEB, &[7], "172.17.0.2:0 > 10.9.9.1:80", 3)]);
+    assert_eq!((held(&mut world), connections(&world.usage)), (Some(3), 0));
+    world.round(2.0, &[], vec![]);
+    assert_eq!((held(&mut world), connections(&world.usage)), (None, 0));
+    world.round(3.0, &[], vec![ended(WEB, &[7], "172.17.0.2:0 > 10.9.9.1:80", 1)]);
+    assert_eq!((held(&mut world), connections(&world.usage)), (Some(4), 0));
+    world.round(4.0, &[], vec![]);
+    assert_eq!((held(&mut world), connections(&world.usage)), (Some(1), 3));
+    world.round(6.0, &[], vec![]);
+    assert_eq!((held(&mut world), connections(&world.usage)), (Some(0), 4));
+}
+
+#[test]
 fn a_short_process_is_reported_with_its_program() {
     let mut world = started(EndSource::Ebpf);
     let mut short = ended(WEB, &[99, 7], "172.17.0.2:0 > 10.9.9.1:80", 3);
