@@ -8,7 +8,8 @@
 //!
 //! The *inventory* has the known containers and ports, and finds their changes. The *observer* names the two ends of each used flow.
 //! The *cache* adds up the use of each relation, and writes it with few pages per commit. The *watch* remembers when the peer ran,
-//! so that its downtime does not make a relation look unused.
+//! so that its downtime does not make a relation look unused. Usage whose ends are not certain yet is stored as *pending*, and counts
+//! only if the peer ends before they are.
 //!
 //! Each row has a class. If the file is full, the rows of a flood are deleted first, and those of regular relations last.
 
@@ -21,6 +22,7 @@ mod merge;
 mod node_finder;
 mod observer;
 mod open_ports;
+mod pending;
 mod questions;
 mod row;
 mod schema;

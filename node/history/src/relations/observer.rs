@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
 use topology::fact::{Direction, Protocol};
 use topology::usage::FlowUsage;
 use topology::{Cluster, HostId, Timestamp};
@@ -42,7 +43,7 @@ use waiting::{Waiting, WaitingUsage};
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A relation had a connection. If both of its ends are on this host, each end has its own sightings.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sighting {
     pub key: RelationKey,
     /// Outgoing if the client is the local end.
@@ -149,18 +150,37 @@ impl Observer {
                     continue;
                 }
             };
-            let waited = u64::try_from(uptime.saturating_sub(waiting.since).as_millis()).unwrap_or(u64::MAX);
-            let at = Timestamp(now.0.saturating_sub(waited));
-            count(&mut sightings, &ends, &waiting.usage, at, |relation| {
+            count(&mut sightings, &ends, &waiting.usage, waiting.arrived_at(now, uptime), |relation| {
                 self.shares.admit(relation, ends.origin, uptime)
             });
         }
-        let mut sightings: Vec<Sighting> = sightings.into_values().collect();
-        sightings.sort_unstable_by(|a, b| {
-            (&a.key, a.seen_from, &a.program, a.address).cmp(&(&b.key, b.seen_from, &b.program, b.address))
-        });
-        sightings
+        sorted(sightings)
     }
+
+    /// The sightings of the connections and bytes that wait here or are `held` by the tracker, with the best ends that are known
+    /// now. `cluster` must be that of the last [`Self::observe`]. The call has no effect on later sightings.
+    pub(crate) fn pending(&mut self, cluster: &Cluster, held: &[FlowUsage]) -> Vec<Sighting> {
+        let (now, uptime) = (self.last_now.unwrap_or_default(), self.uptime);
+        let has_traffic =
+            |WaitingUsage { usage, .. }: &&WaitingUsage| (usage.connections, usage.sent, usage.received) != (0, 0, 0);
+        let held = held.iter().map(|usage| WaitingUsage::new(usage.clone(), uptime));
+        let mut sightings = Sightings::default();
+        let mut finder = EndFinder::new(cluster, &self.own, &mut self.flows, &mut self.recent, uptime).provisional();
+        for mut waiting in self.waiting.iter().filter(has_traffic).cloned().chain(held) {
+            if let Outcome::Found(ends) = finder.find(&mut waiting) {
+                count(&mut sightings, &ends, &waiting.usage, waiting.arrived_at(now, uptime), |relation| relation);
+            }
+        }
+        sorted(sightings)
+    }
+}
+
+fn sorted(sightings: Sightings) -> Vec<Sighting> {
+    let mut sightings: Vec<Sighting> = sightings.into_values().collect();
+    sightings.sort_unstable_by(|a, b| {
+        (&a.key, a.seen_from, &a.program, a.address).cmp(&(&b.key, b.seen_from, &b.program, b.address))
+    });
+    sightings
 }
 
 /// Adds usage to the sighting of its relation. `admit` returns the relation under which a relation is recorded.

@@ -13,6 +13,7 @@ use super::cache::{RelationCache, UnknownRelation};
 use super::change_log::ChangeLog;
 use super::inventory::{Inventory, sees_connections};
 use super::observer::Sighting;
+use super::pending::Pending;
 use super::row::{Class, Row, RowKey, encode_end};
 use super::stored_map::{Extent, Stored, StoredMap};
 use super::usage::Usage;
@@ -32,6 +33,7 @@ pub(super) struct State {
     pub(super) inventory: Inventory,
     pub(super) cache: RelationCache,
     pub(super) log: ChangeLog,
+    pub(super) pending: Pending,
     /// The [`Database::generation`] that this state belongs to.
     generation: u64,
     /// The uptime of the last fold.
@@ -49,15 +51,30 @@ impl State {
         })?;
         cache.iter().for_each(|(key, usage)| inventory.last_uses.add(&key.relation, usage.counters.last_seen));
         let last_loss = database.read(|file| StoredMap::load(file, "last loss"))?;
+        let pending = database.read(Pending::load)?;
         let generation = database.generation();
-        Ok(Self { watch, inventory, cache, log, generation, folded_at: Duration::ZERO, lost_at: None, last_loss })
+        Ok(Self {
+            watch,
+            inventory,
+            cache,
+            log,
+            pending,
+            generation,
+            folded_at: Duration::ZERO,
+            lost_at: None,
+            last_loss,
+        })
     }
 
     /// Takes the time, the facts of this host, and the relations that were used since the last call.
     pub(super) fn observe(&mut self, now: Timestamp, graph: &Arc<HostGraph>, sightings: Vec<Sighting>) {
         let time = self.watch.advance(now, sees_connections(graph).unwrap_or(true));
         self.inventory.compare(graph, time, &mut self.log);
-        for sighting in sightings {
+        let recovered = self.pending.recover();
+        if recovered.is_cut {
+            self.note_loss();
+        }
+        for sighting in recovered.sightings.into_iter().chain(sightings) {
             self.inventory.last_uses.add(&sighting.key, sighting.at);
             let usage = Usage::of(&sighting, &self.watch);
             let key = RowKey { relation: sighting.key, is_incoming: sighting.seen_from == Direction::Incoming };
@@ -93,9 +110,15 @@ impl State {
         result
     }
 
-    /// Writes what is unsaved. [`Self::look_up`] must have succeeded before.
-    pub(super) fn save(&mut self, database: &mut Database, journal_bytes_max: u64) -> Result<(), DatabaseError> {
+    /// Writes what is unsaved, and the sightings that are `pending` now. [`Self::look_up`] must have succeeded before.
+    pub(super) fn save(
+        &mut self,
+        database: &mut Database,
+        pending: Vec<Sighting>,
+        journal_bytes_max: u64,
+    ) -> Result<(), DatabaseError> {
         let Some(time) = self.watch.time() else { return Ok(()) };
+        self.pending.replace(pending);
         self.follow_generation(database);
         let is_fold = time.since(self.folded_at) >= FOLD_INTERVAL || self.cache.needs_fold(journal_bytes_max);
         let extent = if is_fold { Extent::All } else { Extent::Urgent };
@@ -128,7 +151,7 @@ impl State {
 
     fn stored_parts(&mut self) -> Vec<&mut dyn Stored> {
         let mut parts: Vec<&mut dyn Stored> =
-            vec![&mut self.watch.hours, &mut self.cache, &mut self.log, &mut self.last_loss];
+            vec![&mut self.watch.hours, &mut self.cache, &mut self.log, &mut self.last_loss, &mut self.pending];
         parts.extend(self.inventory.stored_parts());
         parts
     }

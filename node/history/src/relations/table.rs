@@ -64,6 +64,8 @@ struct Table {
     read_failure: Option<String>,
     /// The newest facts of this host. `None` until they have its name, which is part of each end.
     graph: Option<Arc<HostGraph>>,
+    /// The newest cluster, and the usage that the tracker held at its time.
+    held: Option<(Cluster, Arc<[FlowUsage]>)>,
     /// Sightings that `state` has not taken yet.
     waiting: Vec<Sighting>,
     /// The newest time that a caller has passed.
@@ -81,6 +83,7 @@ impl Relations {
             state: None,
             read_failure: None,
             graph: None,
+            held: None,
             waiting: Vec::new(),
             now: Timestamp::default(),
         };
@@ -90,7 +93,14 @@ impl Relations {
     /// Takes the current cluster, and what the flows of this host have transferred since the last call. Must be called every few
     /// seconds. Only the first call uses the disk.
     pub fn observe(&self, now: Timestamp, cluster: &Cluster, usage: Vec<FlowUsage>) {
+        self.observe_with_held(now, cluster, usage, Arc::default());
+    }
+
+    /// Like [`Self::observe`]. `held` is all usage that the tracker has counted and not reported yet. It replaces that of the last
+    /// call, and counts only if the peer ends before it is reported.
+    pub fn observe_with_held(&self, now: Timestamp, cluster: &Cluster, usage: Vec<FlowUsage>, held: Arc<[FlowUsage]>) {
         let mut table = self.lock();
+        table.held = Some((cluster.clone(), held));
         table.now = now;
         table.graph = cluster.host(&self.own).map(|host| host.graph.clone()).filter(|it| !it.host.name.is_empty());
         if table.read_failure.is_none() {
@@ -238,7 +248,9 @@ impl Table {
                 tracing::warn!(error, "relations are not stored");
             }
             self.read_failure = failure;
-            self.state = Some(state?);
+            for sighting in self.state.insert(state?).pending.sightings() {
+                self.observer.recall(&sighting.key, sighting.seen_from, sighting.address);
+            }
             self.advance(self.now, Vec::new());
         }
         Ok(())
@@ -287,7 +299,9 @@ impl Table {
 
     fn save(&mut self) -> Result<(), DatabaseError> {
         let journal_bytes_max = JOURNAL_BYTES_MAX.min(self.bytes_max / 32);
-        self.state.as_mut().map_or(Ok(()), |state| state.save(&mut self.database, journal_bytes_max))
+        let pending =
+            self.held.as_ref().map(|(cluster, held)| self.observer.pending(cluster, held)).unwrap_or_default();
+        self.state.as_mut().map_or(Ok(()), |state| state.save(&mut self.database, pending, journal_bytes_max))
     }
 
     fn read<T>(

@@ -4,5 +4,6 @@ mod containers;
 mod faults;
 mod floods;
 mod peer;
+mod pending;
 mod ports;
 mod questions;

@@ -10,6 +10,8 @@
 //! | nothing: the flow has no edge | [`FACTS_WAIT`] | "unknown client" for a client; a server is left out |
 //!
 //! After the start of the peer, all ends outside the cluster wait, because they can be hosts whose facts have not arrived.
+//!
+//! A [provisional](EndFinder::provisional) search does not wait, and gives the end of the last column at once.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -71,6 +73,8 @@ struct Search<'a> {
     clients: ClientFlows<'a>,
     recent: &'a mut RecentEnds,
     now: Duration,
+    /// See [`EndFinder::provisional`].
+    is_provisional: bool,
 }
 
 impl<'a> EndFinder<'a> {
@@ -82,7 +86,23 @@ impl<'a> EndFinder<'a> {
         now: Duration,
     ) -> Self {
         let (names, clients) = (PartyNames::new(cluster), ClientFlows::default());
-        Self { flows, search: cluster.host(own).map(|own| Search { cluster, own, names, clients, recent, now }) }
+        Self {
+            flows,
+            search: cluster.host(own).map(|own| Search {
+                cluster,
+                own,
+                names,
+                clients,
+                recent,
+                now,
+                is_provisional: false,
+            }),
+        }
+    }
+
+    /// Makes the finder act as if all waits had ended. Later searches do not see its results.
+    pub(super) fn provisional(self) -> Self {
+        Self { search: self.search.map(|search| Search { is_provisional: true, ..search }), ..self }
     }
 
     pub(super) fn find(&mut self, waiting: &mut WaitingUsage) -> Outcome {
@@ -109,9 +129,28 @@ impl<'a> Search<'a> {
         if known.is_proxy_hop {
             return Outcome::Ignored;
         }
+        if self.is_provisional {
+            // A flow can lead to a starting container only because this container has got the address of an older one.
+            let may_be_false = known.remote.as_ref().is_some_and(is_starting);
+            return if may_be_false {
+                Outcome::Ignored
+            } else {
+                self.find_at(waiting, &mut known.clone(), [Duration::MAX; 2])
+            };
+        }
         // The facts of a host arrive one after the other. So the wait for them begins again if the flow gets another party.
         let waits_since = known.since.clamp(waiting.since, waiting.since.saturating_add(2 * START_WAIT));
-        let [age, flow_age] = [waits_since, known.since.min(waiting.since)].map(|since| self.now.saturating_sub(since));
+        let ages = [waits_since, known.since.min(waiting.since)].map(|since| self.now.saturating_sub(since));
+        self.find_at(waiting, known, ages)
+    }
+
+    /// `age` is the time for which the usage has waited, and `flow_age` is the age of its flow.
+    fn find_at(
+        &mut self,
+        waiting: &mut WaitingUsage,
+        known: &mut KnownFlow,
+        [age, flow_age]: [Duration; 2],
+    ) -> Outcome {
         if waiting.local.is_none() {
             waiting.local = self.local_end(&waiting.usage, known, age);
         }
@@ -267,7 +306,7 @@ impl<'a> Search<'a> {
             (false, true) => (START_WAIT, NAME_WAIT),
             (false, false) => (START_WAIT, Duration::ZERO),
         };
-        if self.now < start_wait || age < wait {
+        if !self.is_provisional && (self.now < start_wait || age < wait) {
             return Outcome::Uncertain((!is_private && !is_server).then_some(ends));
         }
         match (name, recent) {
@@ -299,7 +338,7 @@ impl<'a> Search<'a> {
     /// The facts show that the remote end is `end`.
     fn confirmed(&mut self, end: Arc<End>, mut ends: FoundEnds, usage: &FlowUsage) -> Outcome {
         // The addresses of this host never count as outside, so they need no memory.
-        if end.host != self.own.graph.name() {
+        if !self.is_provisional && end.host != self.own.graph.name() {
             let recent = RecentEnd { end: end.clone(), port: ends.relation.port, confirmed_at: self.now };
             self.recent.remember(place(&ends, usage), recent);
         }

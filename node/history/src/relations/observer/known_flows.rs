@@ -30,7 +30,7 @@ pub(super) struct KnownFlows {
 }
 
 /// The most precise parties that the cluster has had for a flow.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct KnownFlow {
     /// For a flow that a docker-proxy has accepted, this is the container behind the proxy, if the flow has an edge.
     pub(super) local: Option<Party>,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::HashMap;
-use topology::Netns;
 use topology::fact::FlowKey;
 use topology::usage::FlowUsage;
+use topology::{Netns, Timestamp};
 
 use super::End;
 
@@ -24,7 +24,7 @@ pub(super) struct LocalEnd {
     pub(super) program: Option<Arc<str>>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct WaitingUsage {
     pub(super) usage: FlowUsage,
     /// When the first report arrived.
@@ -36,6 +36,12 @@ pub(super) struct WaitingUsage {
 impl WaitingUsage {
     pub(super) fn new(usage: FlowUsage, now: Duration) -> Self {
         Self { usage, since: now, local: None }
+    }
+
+    /// [`Self::since`] on the wall clock, which shows `now` at `uptime`.
+    pub(super) fn arrived_at(&self, now: Timestamp, uptime: Duration) -> Timestamp {
+        let waited = u64::try_from(uptime.saturating_sub(self.since).as_millis()).unwrap_or(u64::MAX);
+        Timestamp(now.0.saturating_sub(waited))
     }
 }
 
@@ -62,6 +68,10 @@ impl Waiting {
                 vacant.insert(waiting);
             }
         }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &WaitingUsage> {
+        self.flows.values()
     }
 
     pub(super) fn take(&mut self) -> Vec<WaitingUsage> {

@@ -3,7 +3,7 @@
 use std::fs;
 
 use history::relations::ROWS_MAX;
-use topology::Timestamp;
+use topology::{FactKey, Timestamp};
 
 use super::peer::{DAY, HOUR, MINUTE, Peer, Program, SECOND, START};
 use super::questions::unused;
@@ -64,6 +64,9 @@ fn a_failed_commit_is_reported_and_the_next_one_counts_nothing_twice() {
     execute(&peer, "CREATE TRIGGER fail BEFORE INSERT ON journal BEGIN SELECT raise(ABORT, 'broken disk'); END");
     let since = peer.now;
     peer.start(&mut web);
+    // The client of a flow that is older than the container would be unknown.
+    let old_flows: Vec<_> = peer.facts.keys().filter(|key| matches!(key, FactKey::Flow(_))).cloned().collect();
+    old_flows.iter().for_each(|key| peer.remove(key));
     for _ in 0..3 {
         peer.connect(&web, &db, 5432);
         peer.observe();

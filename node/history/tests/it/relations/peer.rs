@@ -53,7 +53,7 @@ pub(super) struct Peer {
     pub(super) writer: ClusterWriter,
     pub(super) facts: BTreeMap<FactKey, Fact>,
     bytes_max: u64,
-    usage: Vec<FlowUsage>,
+    pub(super) usage: Vec<FlowUsage>,
     last_number: u32,
 }
 
