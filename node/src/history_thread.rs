@@ -118,7 +118,8 @@ impl HistoryThread {
     fn observe(&mut self) {
         let (now, cluster) = (read_clocks().at, self.cluster.borrow_and_update().clone());
         if let Some(relations) = &self.stores.relations {
-            relations.observe(now, &cluster, self.usage.take());
+            let (usage, held) = self.usage.take();
+            relations.observe_with_held(now, &cluster, usage, held);
             if self.usage.take_loss() {
                 relations.note_loss();
             }

@@ -298,7 +298,7 @@ impl ConnectionProbe {
         self.track(now, &scans, namespaces, ended, &unlisted);
         self.channels.sums.send_addresses(&mut self.tracker, now);
         let name_of = |address| usage_queue::only_name(&self.channels.sums.names, address, now.clock);
-        self.channels.usage.add(self.tracker.take_usage(name_of));
+        self.channels.usage.add(self.tracker.take_usage(name_of), self.tracker.held_usage_if_changed(name_of));
         if self.tracker.is_cut() {
             self.channels.usage.note_loss();
         }

@@ -22,6 +22,8 @@ pub struct UsageQueue(Arc<Mutex<Reports>>);
 #[derive(Debug, Default)]
 struct Reports {
     waiting: Vec<FlowUsage>,
+    /// The newest copy of the usage that the tracker still holds.
+    held: Arc<[FlowUsage]>,
     per_namespace: BTreeMap<Netns, usize>,
     dropped: u64,
     has_loss: bool,
@@ -29,12 +31,12 @@ struct Reports {
 }
 
 impl UsageQueue {
-    /// All reports since the last call, the oldest first.
+    /// All reports since the last call, the oldest first, and the usage that the tracker still holds. No connection is in both.
     #[must_use]
-    pub fn take(&self) -> Vec<FlowUsage> {
+    pub fn take(&self) -> (Vec<FlowUsage>, Arc<[FlowUsage]>) {
         let mut reports = self.reports();
         reports.per_namespace.clear();
-        std::mem::take(&mut reports.waiting)
+        (std::mem::take(&mut reports.waiting), reports.held.clone())
     }
 
     /// Number of reports that were dropped since the start.
@@ -58,10 +60,14 @@ impl UsageQueue {
         self.reports().is_closed = true;
     }
 
-    pub(super) fn add(&self, usage: Vec<FlowUsage>) {
+    /// Adds the reports of a round. `held` is `None` if the held usage has not changed.
+    pub(super) fn add(&self, usage: Vec<FlowUsage>, held: Option<Arc<[FlowUsage]>>) {
         let reports = &mut *self.reports();
         if reports.is_closed {
             return;
+        }
+        if let Some(held) = held {
+            reports.held = held;
         }
         for usage in usage {
             let free = REPORTS_MAX - reports.waiting.len();
@@ -100,16 +106,17 @@ mod tests {
             FlowUsage::new(key, netns)
         };
         let queue = UsageQueue::default();
-        queue.add(vec![usage(Netns(1)); REPORTS_MAX]);
-        queue.add(vec![usage(Netns(2))]);
-        let taken = queue.take();
+        queue.add(vec![usage(Netns(1)); REPORTS_MAX], Some([usage(Netns(3))].into()));
+        queue.add(vec![usage(Netns(2))], None);
+        let (taken, held) = queue.take();
+        assert_eq!(*held, [usage(Netns(3))]);
         assert_eq!((taken.len(), taken.last()), (REPORTS_MAX / 2 + 1, Some(&usage(Netns(2)))));
         assert_eq!(queue.dropped(), REPORTS_MAX as u64 / 2);
         assert_eq!([queue.take_loss(), queue.take_loss()], [true, false]);
-        queue.add(vec![usage(Netns(1))]);
-        assert_eq!(queue.take().len(), 1);
+        queue.add(vec![usage(Netns(1))], None);
+        assert_eq!(queue.take().0.len(), 1);
         queue.close();
-        queue.add(vec![usage(Netns(1))]);
-        assert_eq!(queue.take(), []);
+        queue.add(vec![usage(Netns(1))], None);
+        assert_eq!(queue.take().0, []);
     }
 }
