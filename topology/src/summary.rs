@@ -95,6 +95,7 @@ impl Summary {
     pub(crate) fn with(node: &Node, cluster: &Cluster, now: Timestamp, samples: SampleSelection) -> Self {
         let mut summary = Self::compact(node, cluster, now);
         metadata::weave_scope::extend_rows(&mut summary.metadata, node);
+        summary.tables = metadata::tables(node);
         summary.tables.extend(metadata::weave_scope::image_table(node, cluster));
         if let NodeSubject::Group { hosts, .. } = &node.subject {
             summary.parents.extend(hosts.iter().map(|it| host_parent(&it.peer, &it.host)));
@@ -102,8 +103,8 @@ impl Summary {
         Self { metrics: metric::rows(&node.subject, cluster, samples), ..summary }
     }
 
-    /// The node for a stream that sends it only when it changes. It has no metrics, and nothing that only clients of Weave Scope
-    /// need.
+    /// The node for a stream that sends it only when it changes. It has no metrics, no tables, and nothing that only clients of
+    /// Weave Scope need.
     #[must_use]
     pub fn compact(node: &Node, cluster: &Cluster, now: Timestamp) -> Self {
         let Labels { label, minor, rank } = labels(node);
@@ -120,7 +121,7 @@ impl Summary {
             metadata: metadata::rows(node, cluster, now),
             parents: parents(&node.subject),
             metrics: Vec::new(),
-            tables: metadata::tables(node),
+            tables: Vec::new(),
             adjacency: node.adjacency.clone(),
         }
     }

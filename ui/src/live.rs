@@ -6,6 +6,7 @@ mod edge_columns;
 mod event_stream;
 mod format;
 mod metrics_interval;
+mod node_summaries;
 mod numbered;
 pub(crate) mod socket;
 pub(crate) mod subscriber;

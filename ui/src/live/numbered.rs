@@ -12,11 +12,12 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 use topology::summary::Summary;
-use topology::{Cluster, HostId, MetricRow, Node, NodeId, Timestamp, View, ViewKind, ViewOptions, condition};
+use topology::{Cluster, HostId, MetricRow, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use super::deflated_json::DeflatedJson;
 use super::edge_columns::{EdgeColumns, StreamedEdges};
 use super::format::{LiveMessage, NumberedMessage, ViewMessages, newly_measured};
+use super::node_summaries::NodeSummaries;
 use crate::metrics::MessageTrigger;
 use crate::random::random_bytes;
 
@@ -156,8 +157,11 @@ impl NumberedMessages {
 
     /// Everything that changed after message number `since`.
     fn document(&self, since: u64, now: Timestamp) -> StreamMessage<'_> {
+        let has_news = |streamed: &&StreamedNode| {
+            streamed.changed > since || streamed.metrics.iter().any(|metric| metric.changed > since)
+        };
         let mut nodes: Vec<_> =
-            self.view.nodes().filter_map(|node| Some((self.nodes.get(&node.id)?, &**node))).collect();
+            self.view.nodes().filter_map(|node| Some((self.nodes.get(&node.id).filter(has_news)?, &**node))).collect();
         nodes.sort_unstable_by_key(|(streamed, _)| streamed.key);
         let mut metrics = BTreeMap::new();
         for (streamed, metric) in
@@ -170,12 +174,14 @@ impl NumberedMessages {
                 column.max.push(Number(metric.row.max));
             }
         }
+        nodes.retain(|(streamed, _)| streamed.changed > since);
+        let nodes = nodes.into_iter().map(|(streamed, node)| (streamed.key, node)).collect();
         let newer = |(number, _): &&(u64, u32)| *number > since;
         StreamMessage {
             position: self.newest.to_string(),
             reset: since == 0,
             time: now.to_string(),
-            nodes: Summaries { messages: self, nodes, since, now },
+            nodes: NodeSummaries { nodes, cluster: &self.shown, now },
             // A new client knows no nodes.
             removed: self.removed.iter().filter(newer).filter(|_| since > 0).map(|(_, key)| *key).collect(),
             metrics: metrics.into_values().collect(),
@@ -253,8 +259,8 @@ struct StreamMessage<'a> {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     reset: bool,
     time: String,
-    #[serde(skip_serializing_if = "Summaries::is_empty")]
-    nodes: Summaries<'a>,
+    #[serde(flatten)]
+    nodes: NodeSummaries<'a>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     removed: Vec<u32>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -281,49 +287,6 @@ impl MetricColumn {
     fn new(row: &MetricRow) -> Self {
         let MetricRow { id, label, format, group, priority, min, .. } = *row;
         Self { id, label, format, group, priority, min, keys: Vec::new(), values: Vec::new(), max: Vec::new() }
-    }
-}
-
-/// The summaries of the nodes that changed after message number `since`. They are created while they are serialized, because
-/// a view can have thousands.
-struct Summaries<'a> {
-    messages: &'a NumberedMessages,
-    nodes: Vec<(&'a StreamedNode, &'a Node)>,
-    since: u64,
-    now: Timestamp,
-}
-
-#[derive(Serialize)]
-struct KeyedSummary {
-    key: u32,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    created: Option<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    troubles: Vec<&'static str>,
-    #[serde(flatten)]
-    summary: Summary,
-}
-
-impl Summaries<'_> {
-    fn changed(&self) -> impl Iterator<Item = &(&StreamedNode, &Node)> {
-        self.nodes.iter().filter(|(streamed, _)| streamed.changed > self.since)
-    }
-
-    fn is_empty(&self) -> bool {
-        self.changed().next().is_none()
-    }
-}
-
-impl Serialize for Summaries<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.changed().map(|(streamed, node)| {
-            // The metrics are in columns.
-            let mut summary = Summary::compact(node, &self.messages.shown, self.now);
-            // This is the default tag, and many containers have it.
-            summary.metadata.retain(|row| row.id != "docker_image_tag" || row.value != "latest");
-            let created = condition::created_at(&node.subject, &self.messages.shown).map(|at| at.to_string());
-            KeyedSummary { key: streamed.key, created, troubles: condition::troubles(&node.subject).collect(), summary }
-        }))
     }
 }
 

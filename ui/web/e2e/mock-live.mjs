@@ -1,6 +1,16 @@
 /** Sends the messages of `api/live` to one client of the mock peer. docs/api.md describes them. */
 import { deflateRawSync } from "node:zlib";
 
+/** A summary without metrics, and with only the values of its rows. Adds the rest of each row to `rows`. */
+function compact({ metrics, metadata, tables, ...node }, rows) {
+  void metrics; // these are in columns
+  const values = {};
+  for (const { id, value, ...kind } of metadata ?? []) [values[id], rows[id]] = [value, kind];
+  const labels = tables?.find(({ id }) => id === "docker_label_")?.rows ?? [];
+  const pairs = labels.map(({ entries }) => [entries.label, entries.value]);
+  return { ...node, values, labels: Object.fromEntries(pairs) };
+}
+
 export class LiveClient {
   /**
    * `connection` is a WebSocket, or the response to a request for server-sent events. `statsOf` returns the statistics of an edge, or
@@ -41,13 +51,11 @@ export class LiveClient {
     const removed = (remove ?? []).filter((id) => this.keys.has(id)).map((id) => this.keys.get(id));
     for (const id of remove ?? []) this.keys.delete(id);
     const changed = [...(add ?? []), ...(update ?? [])];
-    const nodes = changed.map(({ metrics, ...node }) => {
-      void metrics; // these are in columns
-      return { ...node, key: this.keyOf(node.id) };
-    });
+    const rows = {};
+    const nodes = changed.map((node) => ({ ...compact(node, rows), key: this.keyOf(node.id) }));
     const metrics = this.metricsOf([...changed, ...(measured ?? [])]);
     const position = `0000000a.${this.number}`;
-    return { position, reset, nodes, removed, metrics, edges: this.edgesOf(changed) };
+    return { position, reset, nodes, rows, removed, metrics, edges: this.edgesOf(changed) };
   }
 
   /** The metrics of `nodes`, in columns. */

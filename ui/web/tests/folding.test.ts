@@ -158,11 +158,11 @@ test("the statistics of a stack's edges are summed", () => {
 });
 
 test("nodes are grouped by what the peer knows of them", () => {
-  const label = (name: string, value: string) => ({
-    id: `docker_label_${name}`,
-    entries: { label: name, value },
+  const labelled = (plain: NodeSummary, labels: Record<string, string>): NodeSummary => ({
+    ...plain,
+    labels: Object.entries(labels).map(([name, value]) => ({ name, value })),
   });
-  const api = node("api", {
+  const unlabelled = node("api", {
     metadata: [
       { id: "compose_project", value: "shop" },
       { id: "docker_container_networks", value: "back, front" },
@@ -171,8 +171,8 @@ test("nodes are grouped by what the peer knows of them", () => {
       { id: "node;<container_image>", label: "node", topologyId: "containers-by-image" },
       { id: "tokyo;<host>", label: "tokyo", topologyId: "hosts" },
     ],
-    tables: [{ id: "docker_label_", rows: [label("team", "red"), label("id", "1")] }],
   });
+  const api = labelled(unlabelled, { team: "red", id: "1" });
   const cases: [string, string][] = [
     ["project", "shop"],
     ["host", "tokyo"],
@@ -184,11 +184,7 @@ test("nodes are grouped by what the peer knows of them", () => {
     ["unheard-of", ""],
   ];
   for (const [grouping, want] of cases) expect(groupOf(api, grouping), grouping).toBe(want);
-  const others = ["red", "blue", "blue"].map((team, i) =>
-    node(`n${i}`, {
-      tables: [{ id: "docker_label_", rows: [label("team", team), label("id", `${i + 2}`)] }],
-    }),
-  );
+  const others = ["red", "blue", "blue"].map((team, i) => labelled(node(`n${i}`), { team, id: `${i + 2}` }));
   expect(finish(groupingChoices(byId([api, ...others])))).toEqual([
     "project",
     "host",

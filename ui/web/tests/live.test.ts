@@ -257,7 +257,7 @@ test("nodes share equal rows, and keep different ones", () => {
   const nodes = ["Running", "Running", "Exited"].map((value, key) => ({
     key,
     id: `node-${key}`,
-    metadata: [{ id: "state", value }],
+    values: { state: value },
   }));
   const rows = finish(new LiveNodes().apply({ nodes }))?.nodes.map(({ metadata }) => metadata[0]) ?? [];
   expect(rows.map((row) => row?.value)).toEqual(["Running", "Running", "Exited"]);

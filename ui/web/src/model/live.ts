@@ -1,8 +1,9 @@
 /** Turns the messages of `GET api/live` into diffs. docs/api.md describes the messages. */
 import { edgeKey } from "../layout/geometry";
 import { NO_EDGE_STATS, parseEdgeColumns, type EdgeStats, type StatsByEdge } from "./edges";
-import { fields, list, number, shownText, text, withId, wholeNumber } from "./parse";
+import { fields, list, number, shownText, text, withId, wholeNumber, type Fields } from "./parse";
 import {
+  metadataRow,
   parseNode,
   type Diff,
   type Label,
@@ -46,32 +47,40 @@ const parseColumn = withId("id", (f, id): Column => ({
 class RowPool<Row> {
   private readonly rows = new Map<string, Row>();
 
-  /** Rows are equal if `keyOf` returns the same text. */
-  constructor(private readonly keyOf: (row: Row) => string) {}
+  /** The row with these two texts. `create` is called only the first time. */
+  get(name: string, value: string, create: () => Row): Row {
+    const key = `${name}\0${value}`;
+    const row = this.rows.get(key) ?? create();
+    this.rows.set(key, row);
+    return row;
+  }
 
-  share(rows: readonly Row[]): Row[] {
-    return rows.map((row) => {
-      const key = this.keyOf(row);
-      const known = this.rows.get(key);
-      if (!known) this.rows.set(key, row);
-      return known ?? row;
-    });
+  /** A row for each field of an object. */
+  ofFields(raw: unknown, create: (name: string, value: string) => Row): Row[] {
+    return Object.entries(fields(raw) ?? {}).map(([name, value]) =>
+      this.get(name, text(value), () => create(name, shownText(value))),
+    );
   }
 }
 
-/** The nodes in a message, by their keys. */
-function* parseNodes(raw: unknown, receivedMs: number): Steps<Map<number, NodeSummary>> {
-  const metadata = new RowPool<MetadataRow>(({ id, value }) => `${id}\0${value}`);
-  const labels = new RowPool<Label>(({ name, value }) => `${name}\0${value}`);
-  const parents = new RowPool<Parent>(({ topologyId, id }) => `${topologyId}\0${id}`);
+/** The nodes in a message, by their keys. A node has only the values of its rows. The field `rows` has the rest. */
+function* parseNodes(message: Fields, receivedMs: number): Steps<Map<number, NodeSummary>> {
+  const kinds = fields(message["rows"]) ?? {};
+  const [metadata, labels, parents] = [
+    new RowPool<MetadataRow>(),
+    new RowPool<Label>(),
+    new RowPool<Parent>(),
+  ];
   const nodes = new Map<number, NodeSummary>();
-  yield* each(list(raw, fields), (entry) => {
+  yield* each(list(message["nodes"], fields), (entry) => {
     const node = parseNode(entry);
     if (!node) return;
     node.receivedMs = receivedMs;
-    node.metadata = metadata.share(node.metadata);
-    node.labels = labels.share(node.labels);
-    node.parents = parents.share(node.parents);
+    node.metadata = metadata.ofFields(entry["values"], (id, value) =>
+      metadataRow({ ...fields(kinds[id]), value }, id),
+    );
+    node.labels = labels.ofFields(entry["labels"], (name, value) => ({ name: shownText(name), value }));
+    node.parents = node.parents.map((parent) => parents.get(parent.topologyId, parent.id, () => parent));
     nodes.set(wholeNumber(entry["key"]), node);
   });
   return nodes;
@@ -92,7 +101,7 @@ export class LiveNodes {
       this.edgeStats = NO_EDGE_STATS;
     }
     const removed = list(f["removed"], wholeNumber);
-    const changed = yield* parseNodes(f["nodes"], receivedMs);
+    const changed = yield* parseNodes(f, receivedMs);
     // A changed node comes with the statistics of all its edges.
     const outdated = [...removed, ...changed.keys()].flatMap((key) => this.nodes.get(key) ?? []);
     const remove = removed.flatMap((key) => this.nodes.get(key)?.id ?? []);

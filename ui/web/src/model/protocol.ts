@@ -6,7 +6,18 @@
  */
 import type { StatsByEdge } from "./edges";
 import { parsePeerCounts, type PeerCounts } from "./peer-counts";
-import { wholeNumber, fields, withId, list, nonEmptyText, number, shownText, text, timestamp } from "./parse";
+import {
+  wholeNumber,
+  fields,
+  withId,
+  list,
+  nonEmptyText,
+  number,
+  shownText,
+  text,
+  timestamp,
+  type Fields,
+} from "./parse";
 
 export interface MetadataRow {
   id: string;
@@ -85,7 +96,7 @@ export interface NodeSummary {
   metadata: MetadataRow[];
   parents: Parent[];
   metrics: Metric[];
-  /** The labels of a container. The map can be grouped by them. */
+  /** The labels of a container. The map can be grouped by them. Only the live stream has this. */
   labels: Label[];
   /** Ids of the nodes that this node connects to. */
   adjacency: string[];
@@ -172,14 +183,16 @@ export interface Probe {
 /** Metadata rows with this priority or a higher number are hidden until the user asks for more. */
 export const MORE_PRIORITY = 10;
 
-const parseMetadata = withId("id", (f, id): MetadataRow => ({
+export const metadataRow = (f: Fields, id: string): MetadataRow => ({
   id,
   label: shownText(f["label"]) || id,
   value: shownText(f["value"]),
   priority: number(f["priority"]),
   dataType: text(f["dataType"]),
   truncate: number(f["truncate"]),
-}));
+});
+
+const parseMetadata = withId("id", metadataRow);
 
 const parseParent = withId("id", (f, id): Parent => ({
   id,
@@ -206,18 +219,6 @@ const parseMetric = withId("id", (f, id): Metric => ({
   samples: list(f["samples"], parseSample),
 }));
 
-/** The id of the table of labels. The id of each row is this prefix and the name of the label. */
-const LABEL_TABLE = "docker_label_";
-
-const parseLabel = withId("id", (f, id): Label => ({
-  name: id.slice(LABEL_TABLE.length),
-  value: shownText(fields(f["entries"])?.["value"]),
-}));
-
-function parseLabels(tables: unknown): Label[] {
-  return list(list(tables, fields).find((table) => table["id"] === LABEL_TABLE)?.["rows"], parseLabel);
-}
-
 export function parseStale(raw: unknown): Stale | null {
   const f = fields(raw);
   if (!f) return null;
@@ -242,7 +243,7 @@ export const parseNode = withId("id", (f, id): NodeSummary => ({
   metadata: list(f["metadata"], parseMetadata),
   parents: list(f["parents"], parseParent),
   metrics: list(f["metrics"], parseMetric),
-  labels: parseLabels(f["tables"]),
+  labels: [],
   adjacency: list(f["adjacency"], nonEmptyText),
   receivedMs: Date.now(),
 }));
