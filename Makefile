@@ -203,6 +203,7 @@ bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR co
 .PHONY: bench-history
 bench-history: ## measure the time for past maps, and the cost and size of the recording
 	cargo run --locked --release --package history --example bench-history
+	cargo run --locked --release --package ui --example bench-past
 
 .PHONY: bench
 bench: ## run the benchmarks

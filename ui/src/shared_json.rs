@@ -113,6 +113,16 @@ impl Write for PartWriter {
         Ok(taken)
     }
 
+    /// Most writes of JSON have a few bytes.
+    #[inline]
+    fn write_all(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while self.part.len() + bytes.len() >= PART_BYTES {
+            bytes = &bytes[self.write(bytes)?..];
+        }
+        self.part.extend_from_slice(bytes);
+        Ok(())
+    }
+
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }

@@ -12,6 +12,7 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, OpenFlags, Transaction};
 use tracing::{info, warn};
 
@@ -216,6 +217,8 @@ impl Database {
         let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let mut connection = Connection::open_with_flags(&self.path, flags)?;
         connection.busy_timeout(std::time::Duration::ZERO)?;
+        // Otherwise SQLite compiles some statements again for each new value of a parameter.
+        connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         let (log_bytes, log_pages) = (self.log_bytes(), self.log_bytes() / PAGE_BYTES);
         // With an exclusive lock, the log needs no shared memory. Access to mapped memory can end the process if the disk is full.
         connection.execute_batch(&format!(

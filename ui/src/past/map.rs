@@ -34,6 +34,8 @@ pub(super) struct MapStreams(VecDeque<MapStream>);
 struct MapStream {
     view: (ViewKind, ViewOptions),
     messages: NumberedMessages,
+    /// The moment that `messages` show.
+    shown: Option<Moment>,
 }
 
 #[derive(Clone, Copy)]
@@ -114,15 +116,19 @@ impl MapRequest {
             None => None,
         };
         let at = change.unwrap_or(self.at);
-        let Moment { cluster, is_recorded, unknown, .. } = replay.go_to(at)?;
-        stream.messages.update(&cluster, self.trigger);
+        let moment = match stream.shown.take() {
+            Some(moment) if change == Some(moment.at) => moment,
+            _ => replay.go_to(at)?,
+        };
+        stream.messages.update(&moment.cluster, self.trigger);
         let answer = SharedJson::new(&MapAnswer {
             message: stream.messages.document_since(self.since, at),
             timestamp: at.to_string(),
             at_end: self.direction.is_some() && change.is_none(),
-            recorded: is_recorded,
-            unknown_hosts: unknown.iter().map(|host| UnknownHost { id: &host.id, name: &host.name }).collect(),
+            recorded: moment.is_recorded,
+            unknown_hosts: moment.unknown.iter().map(|host| UnknownHost { id: &host.id, name: &host.name }).collect(),
         });
+        stream.shown = Some(moment);
         replay.streams.put(stream);
         Ok(answer)
     }
@@ -137,8 +143,6 @@ impl MapRequest {
         stream: &mut MapStream,
     ) -> Result<Option<Timestamp>, PastError> {
         let next_from = |at| recording.nearest_change(at, direction, self.view.0);
-        let mut differs_at =
-            |at| replay.go_to(at).map(|moment| stream.messages.update(&moment.cluster, MessageTrigger::Structure));
         let mut passed = self.at;
         for _ in 0..CHANGES_PER_MOVE_MAX {
             let Some(change) = next_from(passed)?.filter(|change| *change <= self.now) else { return Ok(None) };
@@ -146,13 +150,24 @@ impl MapRequest {
                 Direction::Later => passed,
                 Direction::Earlier => next_from(change)?.unwrap_or_default(),
             };
-            differs_at(before)?;
-            if differs_at(change)? {
+            stream.go_to(before, replay)?;
+            if stream.go_to(change, replay)? {
                 return Ok(Some(change));
             }
             passed = change;
         }
         Ok(Some(passed))
+    }
+}
+
+impl MapStream {
+    /// Shows the structure of another moment. Returns whether it differs.
+    fn go_to(&mut self, at: Timestamp, replay: &mut ViewedReplay) -> Result<bool, PastError> {
+        if self.shown.as_ref().is_some_and(|shown| shown.at == at) {
+            return Ok(false);
+        }
+        let moment = self.shown.insert(replay.go_to(at)?);
+        Ok(self.messages.update(&moment.cluster, MessageTrigger::Structure))
     }
 }
 
@@ -166,7 +181,7 @@ impl MapStreams {
     fn take(&mut self, view: (ViewKind, ViewOptions), since: Option<StatePosition>) -> MapStream {
         let index = since.and_then(|since| self.0.iter().position(|stream| stream.messages.has(since)));
         let continued = index.and_then(|index| self.0.remove(index)).filter(|stream| stream.view == view);
-        continued.unwrap_or_else(|| MapStream { view, messages: NumberedMessages::new(view.0, view.1) })
+        continued.unwrap_or_else(|| MapStream { view, messages: NumberedMessages::new(view.0, view.1), shown: None })
     }
 
     fn put(&mut self, stream: MapStream) {
