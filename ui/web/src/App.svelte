@@ -35,16 +35,16 @@
   const covered = $derived(session.card ? panelWidth(pageWidth) : 0);
 
   const { isHosted } = $derived(account);
-  const isTable = $derived(session.state.view.table.isOpen);
+  const { mode } = $derived(session);
   const panel = $derived(session.state.view.panel);
   /** The map, if the user can see it. */
-  const shownMap = $derived(isTable ? undefined : map);
+  const shownMap = $derived(mode === "map" ? map : undefined);
 
   onMount(() => account.start());
 
   /** The panels, the table and the countdown show seconds. The map alone needs fewer ticks, which saves CPU time. */
   const tickMs = $derived(
-    session.card || panel !== "" || isTable || session.state.link.status === "lost" ? 1000 : 5000,
+    session.card || panel !== "" || mode === "table" || session.state.link.status === "lost" ? 1000 : 5000,
   );
   $effect(() => {
     nowMs = Date.now();
@@ -103,7 +103,7 @@
     l: () => session.nextLineMode(),
     p: () => togglePanel("peers"),
     c: () => session.hasChanges && togglePanel("changes"),
-    v: () => session.setTableOpen(!isTable),
+    v: () => session.setMode(mode === "map" ? "table" : "map"),
     "+": () => shownMap?.viewpoint.zoomBy(1),
     "=": () => shownMap?.viewpoint.zoomBy(1),
     "-": () => shownMap?.viewpoint.zoomBy(-1),
@@ -172,9 +172,9 @@
     {/await}
   {:else}
     <Toolbar {session} />
-    <!-- The map stays in the page while the table is shown, so that it is the same when the user returns. -->
-    <main class:table={isTable}>
-      {#if isTable}
+    <!-- The map stays in the page while another view is shown, so that it is the same when the user returns. -->
+    <main class:hides-map={mode !== "map"}>
+      {#if mode === "table"}
         {#await import("./table/TablePane.svelte") then { default: TablePane }}
           <TablePane {session} {theme} {map} {covered} nowMs={shownMs} />
         {:catch}
@@ -286,7 +286,7 @@
     overflow: hidden;
   }
 
-  .table > :global(.pane) {
+  .hides-map > :global(.pane) {
     visibility: hidden;
   }
 

@@ -44,8 +44,10 @@ import {
   UNFOLDED_MAX,
   type Card,
   type LineMode,
+  type Mode,
   type NodeCard,
   type Panel,
+  type Setting,
   type View,
 } from "./model/url";
 
@@ -115,6 +117,7 @@ export class Session {
   readonly selected = $derived(this.ownCard && "id" in this.ownCard ? this.ownCard.id : null);
   /** Whether the next chosen node becomes the end of a path. */
   isChoosingPath = $state(false);
+  readonly mode = $derived(this.state.view.mode);
   readonly hops = $derived(this.state.view.hops);
   readonly pathTo = $derived(this.state.view.pathTo);
   /** The nodes on the map between the selected node and `pathTo`. Empty if there is no such path. */
@@ -243,8 +246,7 @@ export class Session {
       this.family?.id === topologyId || this.family?.subTopologies.some((sub) => sub.id === topologyId);
     const options = related ? view.options : (this.remembered[topologyId] ?? {});
     // Other nodes have other columns.
-    const table = { ...DEFAULT_TABLE, isOpen: view.table.isOpen };
-    this.navigate({ ...view, topologyId, options, cards: [], unfolded: [], table });
+    this.navigate({ ...view, topologyId, options, cards: [], unfolded: [], table: DEFAULT_TABLE });
   }
 
   setOption(groupId: string, value: string): void {
@@ -298,9 +300,18 @@ export class Session {
     this.dispatch({ type: "unused", unused });
   }
 
-  /** Switches between the map and the table. */
-  setTableOpen(isOpen: boolean): void {
-    this.navigate({ ...this.state.view, table: { ...this.state.view.table, isOpen } });
+  setMode(mode: Mode): void {
+    this.navigate({ ...this.state.view, mode });
+  }
+
+  /** The empty text is the default of each setting. */
+  setting(name: Setting): string {
+    return this.state.view.settings[name] ?? "";
+  }
+
+  setSetting(name: Setting, value: string, how: "push" | "replace" = "replace"): void {
+    const { view } = this.state;
+    this.navigate({ ...view, settings: { ...view.settings, [name]: value } }, how);
   }
 
   /** Changes the order or the columns of the table. */

@@ -99,10 +99,10 @@ test("rows are sorted by the first metric, or as a link says", () => {
 
 test("a link contains the table with its order and columns", () => {
   const view = parseHash("#/containers?view=table&sort=-cpu&columns=cpu,cpu,,sent&q=web");
-  expect(view.table).toEqual({ isOpen: true, sort: "-cpu", columns: ["cpu", "sent"] });
+  expect(view.table).toEqual({ sort: "-cpu", columns: ["cpu", "sent"] });
   expect(view.options).toEqual({});
   expect(parseHash(formatHash(view))).toEqual(view);
-  expect(parseHash("#/containers").table).toEqual({ isOpen: false, sort: "", columns: [] });
+  expect(parseHash("#/containers").table).toEqual({ sort: "", columns: [] });
 });
 
 test("CSV quotes what would break a line, and contains no formulas", () => {

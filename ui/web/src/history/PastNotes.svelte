@@ -23,7 +23,7 @@
       return historyStrings.notComparable(formatMoment(unrecorded.atMs, nowMs));
     // An empty map says this itself, unless the table covers it.
     if (past.absence)
-      return session.nodes.size > 0 || session.state.view.table.isOpen
+      return session.nodes.size > 0 || session.mode !== "map"
         ? `${past.absence.title}. ${past.absence.text}`
         : "";
     const names = [...new Set(moments.flatMap(({ unknownHosts }) => unknownHosts.map(({ name }) => name)))];
@@ -34,7 +34,7 @@
 <div
   class="notes"
   class:compared={past.comparison}
-  class:table={session.state.view.table.isOpen}
+  class:table={session.mode !== "map"}
   style:inset-inline-end="{covered + 16}px"
 >
   <div role="status">

@@ -27,6 +27,21 @@ export const LINE_MODES: readonly LineMode[] = ["plain", "connections", "traffic
 
 export const HOP_CHOICES = [1, 2, 3];
 
+/** How the page shows the nodes. */
+export const MODES = ["map", "table", "resources", "honeycomb"] as const;
+
+export type Mode = (typeof MODES)[number];
+
+/** Parameters of the URL that only parts of the page understand which are loaded later. */
+const SETTINGS = [
+  "charts", // the open charts
+  "inside", // the host or container that fills the resources view
+  "layer", // what the map shows besides connections
+  "screen", // `kiosk` or `embed`
+] as const;
+
+export type Setting = (typeof SETTINGS)[number];
+
 /** The panel that is open below the map, if any. */
 export type Panel = "" | "peers" | "changes";
 
@@ -35,6 +50,7 @@ const PANELS: readonly Panel[] = ["peers", "changes"];
 export interface View {
   /** Empty until a topology is chosen. */
   topologyId: string;
+  mode: Mode;
   /** The chosen options: the value for each group id. Unknown groups are kept, and the peer ignores them. */
   options: Readonly<Record<string, string>>;
   /** Open details. The last one is visible, the others are behind it. */
@@ -66,10 +82,12 @@ export interface View {
   /** Whether the map leaves out the nodes that this panel does not list as unused. Never set together with `onlyFound`. */
   onlyUnused: boolean;
   table: TableView;
+  settings: Readonly<Partial<Record<Setting, string>>>;
 }
 
 export const EMPTY_VIEW: View = {
   topologyId: "",
+  mode: "map",
   options: {},
   cards: [],
   hops: 1,
@@ -88,6 +106,7 @@ export const EMPTY_VIEW: View = {
   period: "",
   onlyUnused: false,
   table: DEFAULT_TABLE,
+  settings: {},
 };
 
 /** Maximum number of open cards. More would make links too long. The oldest card is closed first. */
@@ -99,6 +118,7 @@ export const UNFOLDED_MAX = 32;
 /** Maximum length of a search. The rest is cut. */
 export const QUERY_CHARS_MAX = 200;
 
+const MODE = "view";
 const NODE = "node";
 const EDGE = "edge";
 const HOPS = "hops";
@@ -116,6 +136,7 @@ const PANEL = "panel";
 const TAB = "tab";
 const PERIOD = "period";
 const RESERVED: ReadonlySet<string> = new Set([
+  MODE,
   NODE,
   EDGE,
   HOPS,
@@ -133,6 +154,7 @@ const RESERVED: ReadonlySet<string> = new Set([
   TAB,
   PERIOD,
   ...TABLE_PARAMS,
+  ...SETTINGS,
 ]);
 
 /** Parses a hash. Never fails, because invalid parts are ignored. */
@@ -149,6 +171,7 @@ export function parseHash(hash: string): View {
   const at = parseMoment(params.get(TIME));
   return {
     topologyId: decode(path),
+    mode: MODES.find((mode) => mode === params.get(MODE)) ?? "map",
     options,
     cards: cards.slice(-CARDS_MAX),
     hops: HOP_CHOICES.find((hops) => hops === Number(params.get(HOPS))) ?? 1,
@@ -167,6 +190,7 @@ export function parseHash(hash: string): View {
     period: params.get(PERIOD) ?? "",
     onlyUnused: params.get(ONLY) === "unused",
     table: parseTable(params),
+    settings: Object.fromEntries([...params].filter(([key]) => SETTINGS.some((name) => name === key))),
   };
 }
 
@@ -193,7 +217,9 @@ export function formatHash(view: View): string {
   if (view.tab !== "") params.set(TAB, view.tab);
   if (view.period !== "") params.set(PERIOD, view.period);
   if (view.onlyUnused) params.set(ONLY, "unused");
+  if (view.mode !== "map") params.set(MODE, view.mode);
   addTable(params, view.table);
+  for (const [name, value] of Object.entries(view.settings)) if (value !== "") params.set(name, value);
   const search = params.toString();
   return `#/${encodeURIComponent(view.topologyId)}${search === "" ? "" : `?${search}`}`;
 }

@@ -105,7 +105,7 @@
     >
   {/if}
   <span class="space"></span>
-  {#if session.groupings.length > 1 && !session.state.view.table.isOpen}
+  {#if session.groupings.length > 1 && session.mode === "map"}
     <label class="choices">
       <span class="label">{strings.groupingLabel}</span>
       <select
@@ -117,7 +117,7 @@
       </select>
     </label>
   {/if}
-  {#if metrics.length > 1 && !session.state.view.table.isOpen}
+  {#if metrics.length > 1 && session.mode === "map"}
     <div class="choices">
       <span class="label" aria-hidden="true">{strings.metricLabel}</span>
       <SegmentedControl

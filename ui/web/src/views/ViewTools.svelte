@@ -14,8 +14,8 @@
 
   let result = $state("");
   const choices = [
-    { isOpen: false, icon: "map", label: strings.asMap },
-    { isOpen: true, icon: "table", label: strings.asTable },
+    { mode: "map", icon: "map", label: strings.asMap },
+    { mode: "table", icon: "table", label: strings.asTable },
   ] as const;
 
   /** The address contains the whole view. Addresses such as `localhost` mean another machine for everybody else. */
@@ -34,13 +34,12 @@
 
 <div class="view">
   <div class="segments" role="group" aria-label={strings.showAs}>
-    {#each choices as { isOpen, icon, label } (label)}
+    {#each choices as { mode, icon, label } (label)}
       <button
         type="button"
-        aria-pressed={session.state.view.table.isOpen === isOpen}
+        aria-pressed={session.mode === mode}
         title="{label} (v)"
-        onclick={() => session.setTableOpen(isOpen)}
-        ><Icon name={icon} size={14} /><span>{label}</span></button
+        onclick={() => session.setMode(mode)}><Icon name={icon} size={14} /><span>{label}</span></button
       >
     {/each}
   </div>
