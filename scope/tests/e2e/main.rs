@@ -49,3 +49,4 @@ mod service_failover;
 mod service_problems;
 mod shop;
 mod slow_dns;
+mod views;

@@ -3,14 +3,11 @@
  * error, for example content that the content security policy has blocked.
  */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { after, afterEach, before, beforeEach } from "node:test";
+import { assertNoViolations } from "./accessibility.mjs";
 import { openBrowser } from "./browser.mjs";
 import { recordTexts } from "./map-texts.mjs";
 import { MockPeer } from "./mock.mjs";
-
-const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
 /** Time limit of each step. It is long because the machine may be busy. */
 const WAIT_MS = 60_000;
@@ -107,11 +104,5 @@ export async function select(label) {
 
 /** Checks the accessibility of the page in its current state with the tool axe. Each problem fails the test. */
 export async function assertAccessible(opened = page) {
-  // The content security policy blocks additional scripts, but not code that `evaluate` runs.
-  await opened.evaluate(AXE);
-  const { violations } = await opened.evaluate(() => window.axe.run());
-  assert.deepEqual(
-    violations.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join(" ")}`),
-    [],
-  );
+  await assertNoViolations(opened);
 }

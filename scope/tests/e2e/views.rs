@@ -1,0 +1,95 @@
+//! Runs the browser tests in `ui/web/e2e/views` against real containers. They share two hosts, because starting these takes longer than
+//! most of the tests.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use crate::harness::closed_mesh::{self, OPERATOR_KEY};
+use crate::harness::command::output;
+use crate::harness::dockerd::Dockerd;
+use crate::harness::host::Host;
+use crate::harness::image::traffic;
+use crate::harness::lab::lab;
+use crate::harness::logs;
+use crate::harness::mesh::MEET_BOUND;
+use crate::harness::peer::BINARY;
+use crate::harness::process::Process;
+
+const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web/e2e/views");
+
+/// Uses a few percent of a core.
+const COMPUTE: &str = "while true; do i=0; while [ $i -lt 5000 ]; do i=$((i+1)); done; sleep 0.5; done";
+
+/// Writes 1 MiB per second to the disk, past the page cache.
+const WRITE: &str =
+    "while true; do busybox dd if=/dev/zero of=/disk/new bs=1M count=1 oflag=direct 2>&-; sleep 1; done";
+
+#[test]
+fn each_view_of_the_page_shows_real_containers() {
+    let lab = lab!();
+    let [alpha, beta, stranger] = ["alpha", "beta", "stranger"].map(|name| lab.host(name));
+    let docker = [&alpha, &beta].map(Dockerd::start);
+    // The volumes of a test host are in memory.
+    let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory on a disk");
+    start_gallery(&docker[0], disk.path());
+    let proxy = format!("{}:8080", alpha.address());
+    run(&docker[1], "reports", "cruncher", &["--memory=64m"], &format!("traffic hold 1 {proxy} & {COMPUTE}"));
+    // No peer runs on this machine.
+    let mut visitor = stranger.namespaces().command(&traffic().to_string_lossy());
+    visitor.args(["hold", "1", &proxy]);
+    let _visitor = Process::spawn(visitor);
+
+    let operator = alpha.namespaces().clone();
+    let mesh = closed_mesh::launch_with(&operator, vec![alpha, beta], &[]);
+    mesh.wait_met(MEET_BOUND);
+    mesh.peers[0].api().wait_view("containers", |view| view.has(&["proxy", "cruncher"]));
+
+    let links = ["view", "logs"].map(|level| login_link(&mesh.hosts[0], level));
+    let tests = fs::read_dir(TESTS).expect("the tests exist").map(|entry| entry.expect("a file").path());
+    let failures: Vec<_> = tests.filter_map(|test| run_in_browser(&test, &links).err()).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+/// `proxy` connects to `web`, which connects to `db`. `backup` could connect to `db`, but does not. `web` and `backup` share a volume.
+/// `download` uses the network namespace of `vpn`.
+fn start_gallery(docker: &Dockerd, disk: &Path) {
+    for network in ["front", "back"] {
+        docker.docker(&["network", "create", network]);
+    }
+    let address = |name, network, port| format!("{}:{port}", docker.address(name, network, "IPAddress"));
+    run(docker, "gallery", "db", &["--network=back"], "exec traffic serve 5432");
+
+    let host_name = "--label=traefik.http.routers.web.rule=Host(`photos.example.org`)";
+    let options = ["--network=back", "--volume=photos:/photos", host_name, "--label=traefik.http.routers.web.tls=true"];
+    let push = format!("traffic push {} 200000 &", address("db", "back", 5432));
+    run(docker, "gallery", "web", &options, &format!("echo listening; {push} exec traffic answer 80"));
+    docker.docker(&["network", "connect", "front", "web"]);
+
+    let script = format!("traffic hold 1 {} & exec traffic answer 8080", address("web", "front", 80));
+    run(docker, "gallery", "proxy", &["--network=front", "--publish=8080:8080"], &script);
+    let disk = format!("--volume={}:/disk", disk.display());
+    run(docker, "gallery", "backup", &["--network=back", "--volume=photos:/photos:ro", &disk], WRITE);
+    run(docker, "media", "vpn", &["--label=caddy=media.example.org"], "exec sleep 100000");
+    run(docker, "media", "download", &["--network=container:vpn"], "exec sleep 100000");
+}
+
+fn run(docker: &Dockerd, project: &str, name: &str, options: &[&str], script: &str) {
+    let project = format!("--label=com.docker.compose.project={project}");
+    docker.run(name, &[options, &[&project]].concat(), &["sh", "-c", script]);
+}
+
+fn login_link(host: &Host, level: &str) -> String {
+    let printed = host.run(BINARY, &["login", "--key", OPERATOR_KEY, "--level", level]);
+    let link = printed.split_whitespace().find(|word| word.starts_with("https://HOST:")).expect("a link");
+    link.replace("HOST", &host.address().to_string())
+}
+
+/// The error has the output of the test.
+fn run_in_browser(test: &Path, [view_link, logs_link]: &[String; 2]) -> Result<(), String> {
+    let mut node = Command::new("node");
+    node.arg(test).env("VIEW_LINK", view_link).env("LOGS_LINK", logs_link).env("PICTURES", logs::directory());
+    let output = output(&mut node);
+    let said = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    if output.status.success() { Ok(()) } else { Err(format!("{}: {said}", test.display())) }
+}
