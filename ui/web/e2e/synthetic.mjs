@@ -91,7 +91,14 @@ export function container(
   };
 }
 
-/** CPU and memory usage of a container. If `samples` is true, they have two minutes of history. */
+const RATES = [
+  ["docker_network_received", "Network in"],
+  ["docker_network_sent", "Network out"],
+  ["docker_disk_read", "Disk read"],
+  ["docker_disk_written", "Disk written"],
+];
+
+/** The metrics of a container. If `samples` is true, they have two minutes of history. */
 export function metrics(name, tick, samples = false) {
   const phase = [...name].reduce((sum, char) => sum + char.charCodeAt(0), 0);
   const cpuAt = (t) =>
@@ -123,6 +130,18 @@ export function metrics(name, tick, samples = false) {
       priority: 2,
       samples: history(memoryAt),
     },
+    ...RATES.map(([id, label], i) => {
+      const rateAt = (t) => Math.round(10 ** ((phase + i) % 7) * (3 + Math.sin((t + phase) / 4)));
+      return {
+        id,
+        label,
+        format: "rate",
+        value: rateAt(tick),
+        max: 0,
+        priority: 3 + i,
+        samples: history(rateAt),
+      };
+    }),
   ];
 }
 

@@ -111,6 +111,8 @@ export function formatMetric(format: string, value: number): string {
       return formatPercent(value);
     case "filesize":
       return formatBytes(value);
+    case "rate":
+      return formatRate(value);
     case "integer":
       return formatInteger(value);
     case "duration":
@@ -120,13 +122,19 @@ export function formatMetric(format: string, value: number): string {
   }
 }
 
-/** Formats the value of a metric so that it fits into a node: `4%`, `12M`. */
+/** Formats the value of a metric so that it fits into a node: `4%`, `12M`, `1.5M/s`. */
 export function formatMetricShort(format: string, value: number): string {
   if (format === "percent")
     return `${Math.abs(value) < 10 ? trimZeros(value.toFixed(1)) : Math.round(value)}%`;
-  if (format === "filesize")
-    return formatBytes(value).replace(" ", "").replace(/\.\d+/, "").replace(/(.)B$/, "$1");
-  return formatNumber(value);
+  if (format === "filesize") return shortBytes(value);
+  return format === "rate" ? `${shortBytes(value)}/s` : formatNumber(value);
+}
+
+/** `512B`, `1.5M`, `12M`. */
+function shortBytes(bytes: number): string {
+  const [digits = "", unit = ""] = formatBytes(Math.round(bytes)).replace(",", "").split(" ");
+  const value = Number(digits);
+  return `${value < 10 ? trimZeros(value.toFixed(1)) : Math.round(value)}${unit.charAt(0)}`;
 }
 
 export interface Formatted {

@@ -42,7 +42,7 @@ const METADATA_IMPORTANCE: Readonly<Record<string, number>> = {
   docker_container_health: 32,
 };
 
-const UNITS: Readonly<Record<string, string>> = { percent: "%", filesize: "B", duration: "s" };
+const UNITS: Readonly<Record<string, string>> = { percent: "%", filesize: "B", rate: "B/s", duration: "s" };
 
 /** All columns for which at least one node has a value, the most important first. */
 export function columnsOf(nodes: Iterable<NodeSummary>, hasTraffic: boolean): Column[] {
