@@ -22,6 +22,8 @@ export const DESKTOP = { width: 1440, height: 900 };
 export const PHONE = { width: 390, height: 844 };
 
 const WAIT_MS = 60_000;
+/** Chromium does not know where a page from `PAGE_DIST` comes from, and would refuse its WebSockets to a private address. */
+const FLAGS = PAGE_DIST ? ["--ip-address-space-overrides=10.0.0.0/8=public"] : [];
 const TYPES = { ".js": "text/javascript", ".css": "text/css", ".html": "text/html" };
 
 /**
@@ -29,11 +31,14 @@ const TYPES = { ".js": "text/javascript", ".css": "text/css", ".html": "text/htm
  * those of the browser.
  */
 export async function onRealPage(test, { link = VIEW_LINK, ...options } = {}) {
-  const { context, page, close } = await openBrowser({
-    viewport: DESKTOP,
-    ignoreHTTPSErrors: true,
-    ...options,
-  });
+  const { context, page, close } = await openBrowser(
+    {
+      viewport: DESKTOP,
+      ignoreHTTPSErrors: true,
+      ...options,
+    },
+    FLAGS,
+  );
   const errors = [];
   page.on("pageerror", (error) => errors.push(error.message));
   page.on("console", (line) => line.text().includes("Content Security Policy") && errors.push(line.text()));

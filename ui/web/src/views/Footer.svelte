@@ -115,6 +115,8 @@
     min-inline-size: 0;
     min-block-size: 32px;
     padding-inline: 16px;
+    overflow: auto hidden;
+    scrollbar-width: none;
     background: var(--surface);
     border-block-start: 1px solid var(--line);
     color: var(--muted);
