@@ -137,6 +137,7 @@ fn of_host(host: &Host, clock: ClockOffset, until: Timestamp) -> Vec<MetadataRow
         row("uptime", "Uptime", uptime, 2.0, DURATION),
         row("host_name", "Hostname", &host.name, 11.0, TEXT),
         row("os_release", "Distribution", &host.os, 12.5, TEXT),
+        row("host_cpus", "CPUs", if host.cpus > 0 { host.cpus.to_string() } else { String::new() }, 12.7, NUMBER),
         row("local_networks", "Local networks", with_more(join(networks), host.omitted_networks), 13.0, TEXT),
         row("host_scope_version", "Scope version", &host.scope_version, 14.0, TEXT),
     ]
