@@ -11,6 +11,7 @@ import { MockChanges, SHOP } from "./mock-changes.mjs";
 import { MockControls, selectProtocol } from "./mock-controls.mjs";
 import { recordIncident } from "./mock-history.mjs";
 import { LiveClient } from "./mock-live.mjs";
+import { MockResources } from "./mock-resources.mjs";
 import { search, SEARCH_FIELDS } from "./mock-search.mjs";
 import { cluster, container, edgeStatsFor, hostNode, metrics, processNode } from "./synthetic.mjs";
 import { detailsOf, hostConnections } from "./mock-details.mjs";
@@ -27,6 +28,8 @@ export class MockPeer {
     this.hosts = [hostNode("tokyo")];
     /** See `mock-history.mjs`. Without it, the peer keeps no history. */
     this.history = undefined;
+    /** See `mock-resources.mjs`. Without it, hosts have no CPUs and no processes. */
+    this.resources = undefined;
     this.stopped = container("old-job", { image: "batch", state: "Exited (1)" });
     this.probes = probes ?? [probe("tokyo", "ok", "")];
     this.mesh = { open: false, listen: ["0.0.0.0:4030", "[::]:4030"], epoch: 3, version: 41, problems: [] };
@@ -164,7 +167,7 @@ export class MockPeer {
     for (const node of this.nodes.values()) {
       if (i++ % 10 !== this.tick % 10 && this.nodes.size > 50) continue;
       if (node.pseudo || node.stale) continue;
-      node.metrics = metrics(node.label, this.tick);
+      node.metrics = this.resources?.metricsOf(node) ?? metrics(node.label, this.tick);
       changed.push(node);
     }
     if (changed.length > 0) this.send({ measured: changed });
@@ -345,7 +348,7 @@ export class MockPeer {
       return json(response, {
         node: {
           ...(this.hosts.find((host) => host.id === id) ?? hostNode(id.split(";")[0])),
-          children: [this.children()],
+          children: this.resources?.childrenOf(id) ?? [this.children()],
           ...hostConnections(),
         },
       });
@@ -505,6 +508,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     Number(process.argv[process.argv.indexOf(flag) + 1] || fallback) || fallback;
   const has = (flag) => process.argv.includes(flag);
   const mock = new MockPeer({ nodes: has("--nodes") ? value("--nodes", 40) : 40 });
+  if (has("--hosts")) new MockResources(mock, value("--hosts", 4));
   if (has("--changes")) mock.changes.fill(mock.nodes.size > 4 ? SHOP : undefined);
   if (has("--cut")) mock.partition();
   if (has("--history")) recordIncident(mock);

@@ -180,6 +180,12 @@
         {:catch}
           <Outdated />
         {/await}
+      {:else if mode !== "map"}
+        {#await import("./views/UsagePane.svelte") then { default: UsagePane }}
+          <UsagePane {session} {theme} {isHosted} {covered} nowMs={shownMs} />
+        {:catch}
+          <Outdated />
+        {/await}
       {/if}
       <MapPane {session} {theme} {isHosted} {covered} nowMs={shownMs} bind:map />
       {#if session.isPast && session.past}

@@ -23,6 +23,8 @@ export const strings = {
   showAs: "Show the nodes as",
   asMap: "Map",
   asTable: "Table",
+  asResources: "Resources",
+  asHoneycomb: "Honeycomb",
   changes: "Changes",
   changesHint: "What has changed, what is missing, open ports, and unused containers (c)",
   copyLink: "Copy a link to this view",

@@ -34,6 +34,7 @@ export type Mode = (typeof MODES)[number];
 
 /** Parameters of the URL that only parts of the page understand which are loaded later. */
 const SETTINGS = [
+  "boxes", // `containers` if the resources view magnifies only these
   "charts", // the open charts
   "inside", // the host or container that fills the resources view
   "layer", // what the map shows besides connections

@@ -118,23 +118,26 @@
     if (size.width > 0) map?.resize(size.width, size.height, pixelRatio);
   });
 
+  /** Below these views the map gets no updates. It catches up when the user returns. The table needs the colours of the map. */
+  const isPaused = $derived(session.mode === "resources" || session.mode === "honeycomb");
+  const updated = $derived(isPaused ? undefined : map);
   const { options, loaded, pastMs } = $derived(session.shown);
   const { topologyId, grouping } = $derived(session.shown.view);
   // This runs before the page is updated, so that the worker computes the layout in the meantime.
   $effect.pre(() => {
     const { mapNodes: nodes, mapGraph: graph, folding, filterQuery: filter } = session;
-    map?.setContent({ topologyId, loaded, nodes, graph, folding, grouping, filter, options, pastMs });
+    updated?.setContent({ topologyId, loaded, nodes, graph, folding, grouping, filter, options, pastMs });
   });
   const spot = $derived(session.state.view.spot);
   const layout = $derived(layoutOf(session.state.view));
   $effect(() => {
     if (layout) map?.viewpoint.setSpot(spot);
   });
-  $effect(() => map?.setFillLevels(session.fillLevels));
-  $effect(() => map?.setClock(nowMs));
+  $effect(() => updated?.setFillLevels(session.fillLevels));
+  $effect(() => updated?.setClock(nowMs));
   $effect(() => map?.setTheme(theme.name));
   $effect(() => map?.viewpoint.cover(covered));
-  $effect(() => map?.setEdgeStats(session.mapEdgeStats, session.lines));
+  $effect(() => updated?.setEdgeStats(session.mapEdgeStats, session.lines));
   $effect(() => {
     const standIn = (id: string | null): string | null => id && session.standInOf(id);
     const { marked, hops, path } = session;
@@ -184,7 +187,7 @@
   )}
 >
   <canvas bind:this={canvas} class:stale aria-hidden="true"></canvas>
-  {#if places ?? (loaded && empty)}
+  {#if !isPaused && (places ?? (loaded && empty))}
     {#await import("./MapStrip.svelte") then { default: MapStrip }}
       <MapStrip {session} {map} {covered} {gain} {outside} {nowMs} />
     {:catch}
@@ -206,7 +209,7 @@
     {/await}
   {/if}
   <!-- The list has hundreds of elements. It is created after the first map, so that it does not delay it. -->
-  {#if places}
+  {#if places && !isPaused}
     {#await import("./NodeList.svelte") then { default: NodeList }}
       <NodeList
         {session}

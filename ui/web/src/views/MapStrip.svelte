@@ -58,6 +58,14 @@
 
   const { missingEdges } = $derived(session);
 
+  function* nodesOnScreen(): Generator<NodeSummary> {
+    const { folding, nodes } = session;
+    for (const item of map?.scene.items.values() ?? []) {
+      const members = map?.viewpoint.isOnScreen(item) ? folding.shown.get(item.id)?.members : undefined;
+      yield* members?.flatMap((id) => nodes.get(id) ?? []) ?? [];
+    }
+  }
+
   function show(finding: Finding): void {
     // A group is stale only if all its members are. So the search would find nothing among the groups.
     if (finding.kind === "silent" && finding.search !== session.filterQuery) session.openTopology(topologyId);
@@ -108,7 +116,7 @@
       ><Icon name="tidy" size={13} />{viewStrings.tidyHint}</button
     >
   {/if}
-  <MetricsNotes {session} {map} />
+  <MetricsNotes {session} {nodesOnScreen} />
 </div>
 
 <style>

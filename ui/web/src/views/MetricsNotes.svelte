@@ -5,15 +5,14 @@
   import type { NodeSummary } from "../model/protocol";
   import { HOSTS_MAX, largestHosts, parseSummaries, type Summaries } from "../model/screen";
   import { get, pathUrl, poll } from "../net/api";
-  import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
   import { viewStrings } from "./strings";
 
   interface Props {
     session: Session;
-    map: MapView | undefined;
+    nodesOnScreen: () => Iterable<NodeSummary>;
   }
-  let { session, map }: Props = $props();
+  let { session, nodesOnScreen }: Props = $props();
 
   /** The peer forgets the hosts on the screen after five seconds. */
   const SCREEN_INTERVAL_MS = 2000;
@@ -23,14 +22,6 @@
   const incomplete = $derived(session.state.search.result?.incomplete);
 
   $effect(() => (isLarge ? untrack(() => poll(SCREEN_INTERVAL_MS, reportScreen)) : undefined));
-
-  function* nodesOnScreen(): Generator<NodeSummary> {
-    const { folding, nodes } = session;
-    for (const item of map?.scene.items.values() ?? []) {
-      const members = map?.viewpoint.isOnScreen(item) ? folding.shown.get(item.id)?.members : undefined;
-      yield* members?.flatMap((id) => nodes.get(id) ?? []) ?? [];
-    }
-  }
 
   async function reportScreen(signal: AbortSignal): Promise<void> {
     const hosts = await session.jobs.run(largestHosts(nodesOnScreen()));

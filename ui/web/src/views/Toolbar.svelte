@@ -105,7 +105,7 @@
     >
   {/if}
   <span class="space"></span>
-  {#if session.groupings.length > 1 && session.mode === "map"}
+  {#if session.groupings.length > 1 && (session.mode === "map" || session.mode === "honeycomb")}
     <label class="choices">
       <span class="label">{strings.groupingLabel}</span>
       <select

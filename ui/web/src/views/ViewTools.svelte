@@ -16,6 +16,8 @@
   const choices = [
     { mode: "map", icon: "map", label: strings.asMap },
     { mode: "table", icon: "table", label: strings.asTable },
+    { mode: "resources", icon: "resources", label: strings.asResources },
+    { mode: "honeycomb", icon: "honeycomb", label: strings.asHoneycomb },
   ] as const;
 
   /** The address contains the whole view. Addresses such as `localhost` mean another machine for everybody else. */

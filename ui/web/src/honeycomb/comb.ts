@@ -1,0 +1,172 @@
+/**
+ * Places hexagonal cells in one block for each group. The cells are as large as the screen allows.
+ *
+ * A cell keeps its place. A removed cell leaves a gap, which the next new cell of its group fills. If a block is full, the group
+ * continues in a new block at the end. Only after many changes everything is placed again.
+ */
+import type { Point } from "../layout/geometry";
+
+export interface Member {
+  id: string;
+  label: string;
+  /** Empty for the members without a group. */
+  group: string;
+}
+
+export interface Size {
+  width: number;
+  height: number;
+}
+
+/** All lengths are in pixels. */
+export interface Block extends Size {
+  group: string;
+  left: number;
+  top: number;
+  columns: number;
+  /** The id in each place, row by row. `null` if the place is free. */
+  places: (string | null)[];
+}
+
+/** `x` and `y` are its centre. */
+export interface Cell extends Point {
+  id: string;
+  block: Block;
+}
+
+/** A corner of a cell points up. `radius` is the distance from the centre to a corner, including half of the gap. */
+interface Style {
+  radius: number;
+  /** 0 if blocks have no titles. */
+  titlePx: number;
+}
+
+export interface Comb extends Style, Size {
+  blocks: Block[];
+  /** Block by block, row by row. */
+  cells: Cell[];
+  /** Number of cells that were removed or put into further blocks, minus the filled gaps. */
+  disorder: number;
+}
+
+const RADIUS_MAX = 52;
+/** Smaller cells cannot be told apart. If these do not fit, the user has to scroll. */
+const RADIUS_MIN = 3.5;
+/** Titles are left out if they would make the cells smaller than this. */
+const TITLED_RADIUS_MIN = 5;
+const TITLE_PX = 18;
+const TITLE_WIDTH_MIN = 64;
+export const MARGIN_PX = 16;
+
+/** Everything is placed again if the disorder exceeds both this number and this share of the cells. */
+const DISORDER_MIN = 20;
+const DISORDER_SHARE = 0.3;
+
+const columnPx = (radius: number): number => Math.sqrt(3) * radius;
+const rowPx = (radius: number): number => 1.5 * radius;
+const gapPx = ({ radius, titlePx }: Style): number => Math.min(28, radius * (titlePx > 0 ? 1.2 : 0.8));
+
+const collator = new Intl.Collator("en", { numeric: true });
+
+/** Places all members anew. Large groups are first, and the cells of a group are sorted by name. */
+export function arrange(members: readonly Member[], screen: Size): Comb {
+  const groups = [...groupsOf([...members].sort((a, b) => collator.compare(a.label, b.label)))].sort(
+    ([a, one], [b, other]) =>
+      Number(a === "") - Number(b === "") || other.length - one.length || collator.compare(a, b),
+  );
+  const blocksFor = (style: Style): Block[] => {
+    const blocks: Block[] = [];
+    for (const [group, ids] of groups) append(blocks, group, ids, style, screen);
+    return blocks;
+  };
+  const fits = (style: Style): boolean => heightOf(blocksFor(style)) <= screen.height;
+  const hasTitles = groups.some(([group]) => group !== "");
+  const titled = hasTitles ? largest(TITLE_PX, TITLED_RADIUS_MIN, fits) : null;
+  const style = titled ?? largest(0, RADIUS_MIN, fits) ?? { radius: RADIUS_MIN, titlePx: 0 };
+  return combOf(blocksFor(style), style, screen, 0);
+}
+
+/** Adds and removes cells, and moves no others. Returns `before` if nothing has changed. */
+export function update(before: Comb, members: readonly Member[], screen: Size): Comb {
+  const groupOf = new Map(members.map(({ id, group }) => [id, group]));
+  const stays = (id: string | null, block: Block): boolean => id !== null && groupOf.get(id) === block.group;
+  const kept = new Set(before.cells.filter(({ id, block }) => stays(id, block)).map(({ id }) => id));
+  if (kept.size === before.cells.length && kept.size === members.length) return before;
+
+  const added = groupsOf(members.filter(({ id }) => !kept.has(id)));
+  const blocks = before.blocks.map((block) => {
+    const places = block.places.map((id) =>
+      stays(id, block) ? id : (added.get(block.group)?.pop() ?? null),
+    );
+    return { ...block, places };
+  });
+  const homeless = [...added].filter(([, ids]) => ids.length > 0);
+  for (const [group, ids] of homeless) append(blocks, group, ids, before, screen);
+
+  const appended = homeless.reduce((sum, [, ids]) => sum + ids.length, 0);
+  const disorder = Math.max(0, before.disorder + before.cells.length - members.length + 2 * appended);
+  const isUntidy = disorder > Math.max(DISORDER_MIN, DISORDER_SHARE * members.length);
+  return isUntidy || kept.size === 0 ? arrange(members, screen) : combOf(blocks, before, screen, disorder);
+}
+
+function groupsOf(members: readonly Member[]): Map<string, string[]> {
+  const groups = new Map<string, string[]>();
+  for (const { id, group } of members) {
+    const ids = groups.get(group) ?? [];
+    ids.push(id);
+    groups.set(group, ids);
+  }
+  return groups;
+}
+
+/** The style with the largest cells that fit. `null` if none fits. */
+function largest(titlePx: number, radiusMin: number, fits: (style: Style) => boolean): Style | null {
+  for (let radius = RADIUS_MAX; radius >= radiusMin; radius *= 0.95)
+    if (fits({ radius, titlePx })) return { radius, titlePx };
+  return null;
+}
+
+/** Adds a block to the right of the last one, or below all others. It has at least one free place. */
+function append(blocks: Block[], group: string, ids: readonly string[], style: Style, screen: Size): void {
+  const { radius, titlePx } = style;
+  const count = Math.ceil(ids.length * 1.02);
+  const room = screen.width - 2 * MARGIN_PX;
+  // A block has about the shape of the screen, so that a single one can fill it.
+  const aspect = Math.max(1, screen.width / Math.max(1, screen.height));
+  const wanted = Math.ceil(Math.sqrt((count * aspect * rowPx(radius)) / columnPx(radius)));
+  const columns = Math.max(1, Math.min(wanted, Math.floor(room / columnPx(radius) - 0.5)));
+  const rows = Math.ceil(count / columns);
+  const width = Math.max((columns + (rows > 1 ? 0.5 : 0)) * columnPx(radius), titlePx && TITLE_WIDTH_MIN);
+  const height = titlePx + rows * rowPx(radius) + radius / 2;
+  const last = blocks.at(-1);
+  const beside = last ? last.left + last.width + gapPx(style) : MARGIN_PX;
+  const isBeside = !last || beside + width <= screen.width - MARGIN_PX;
+  const top = isBeside ? (last?.top ?? MARGIN_PX / 2) : bottomOf(blocks) + gapPx(style) / 2;
+  const places = Array.from({ length: columns * rows }, (_, i) => ids[i] ?? null);
+  blocks.push({ group, left: isBeside ? beside : MARGIN_PX, top, width, height, columns, places });
+}
+
+/** The lowest edge of the last line of blocks. */
+function bottomOf(blocks: readonly Block[]): number {
+  const top = blocks.at(-1)?.top ?? 0;
+  let bottom = top;
+  for (let i = blocks.length - 1; blocks[i]?.top === top; i--)
+    bottom = Math.max(bottom, top + (blocks[i]?.height ?? 0));
+  return bottom;
+}
+
+function heightOf(blocks: readonly Block[]): number {
+  return bottomOf(blocks) + MARGIN_PX / 2;
+}
+
+function combOf(blocks: Block[], { radius, titlePx }: Style, { width }: Size, disorder: number): Comb {
+  const cells: Cell[] = [];
+  for (const block of blocks) {
+    block.places.forEach((id, i) => {
+      const row = Math.floor(i / block.columns);
+      const x = block.left + ((i % block.columns) + 0.5 + (row % 2) / 2) * columnPx(radius);
+      if (id !== null) cells.push({ id, block, x, y: block.top + titlePx + radius + row * rowPx(radius) });
+    });
+  }
+  return { radius, titlePx, width, height: heightOf(blocks), blocks, cells, disorder };
+}

@@ -1,0 +1,56 @@
+/** What a cell shows of its node. */
+import type { Metric, NodeSummary } from "../model/protocol";
+import { statusOf } from "../model/status";
+import type { Palette, ThemeName } from "../scene/palette";
+
+/**
+ * The colours of the steps of a scale, the lowest first. Their contrast to the background grows with each step, so colour-blind people
+ * can read them too. None is red, which means trouble.
+ */
+export const STEP_COLOURS: Readonly<Record<ThemeName, readonly string[]>> = {
+  light: ["#d3e8dc", "#9fd4c7", "#5db7c6", "#2b74b8", "#2d4b9e", "#1c1f5e"],
+  dark: ["#232f52", "#2b4c80", "#256f94", "#3aa8a0", "#8ad48a", "#f0f0a0"],
+};
+
+/** From this step on, texts have the colour of the background. */
+const FIRST_STRONG_STEP = 3;
+
+export interface Look {
+  /** Empty for a cell without a value, which has only an outline. */
+  fill: string;
+  ink: string;
+}
+
+export type CellState = "running" | "trouble" | "stopped" | "silent";
+
+export interface Looks {
+  steps: Look[];
+  states: Record<CellState, Look>;
+  noValue: Look;
+}
+
+export function looksOf(theme: ThemeName, palette: Palette): Looks {
+  const steps = STEP_COLOURS[theme].map((fill, step) => ({
+    fill,
+    ink: step < FIRST_STRONG_STEP ? palette.text : palette.surface,
+  }));
+  const noValue = { fill: "", ink: palette.muted };
+  const states = {
+    running: steps[1] ?? noValue,
+    trouble: { fill: palette.danger, ink: palette.surface },
+    stopped: { fill: palette.muted, ink: palette.surface },
+    silent: noValue,
+  };
+  return { steps, states, noValue };
+}
+
+export function stateOf(node: NodeSummary): CellState {
+  if (node.stale) return "silent";
+  if (node.troubles.length > 0) return "trouble";
+  return statusOf(node, 0).runState === "running" ? "running" : "stopped";
+}
+
+/** `undefined` if the node has no current value. */
+export function metricOf(node: NodeSummary, metricId: string): Metric | undefined {
+  return node.metrics.find(({ id, valueEmpty }) => id === metricId && !valueEmpty);
+}
