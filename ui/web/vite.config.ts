@@ -13,11 +13,11 @@ const names = {
 /** The peer that answers `/api` during development: `node e2e/mock.mjs` or a real one. */
 const peer = "http://127.0.0.1:4040";
 
-/**
- * Each entry has code of xterm.js that writes inline styles, code that does the same without them, and how often the
- * old code occurs.
- */
-const XTERM_STYLES: readonly [string, string, number][] = [
+/** Code of a dependency, the code that takes its place, and how often the old code occurs. */
+type Replacement = [from: string, to: string, count: number];
+
+/** Code of xterm.js that writes inline styles, and code that does the same without them. */
+const XTERM_STYLES: readonly Replacement[] = [
   // See control/terminal/style-element.ts.
   ['createElement("style")', 'createElement("terminal-style")', 3],
   ['t.setAttribute("style",`${t.getAttribute("style")||""}${e};`)', "t.style.cssText+=`${e};`", 1],
@@ -32,19 +32,40 @@ const xtermStyles: Plugin = {
   apply: "build",
   transform(code, id) {
     if (!id.endsWith("/xterm.mjs")) return undefined;
-    return XTERM_STYLES.reduce((changed, [from, to, count]) => {
-      const parts = changed.split(from);
-      if (parts.length !== count + 1)
-        this.error(`expected ${from} ${count} times, found ${parts.length - 1}`);
-      return parts.join(to);
-    }, code);
+    return replaceAll(code, XTERM_STYLES);
   },
 };
+
+/**
+ * No server renders this page, so Svelte never hydrates it. A constant in place of Svelte's flag lets the bundler drop
+ * the code for hydration. The build fails if a new version of Svelte has other code.
+ */
+const noHydration: Plugin = {
+  name: "no-hydration",
+  apply: "build",
+  transform(code, id) {
+    if (!id.endsWith("/svelte/src/internal/client/dom/hydration.js")) return undefined;
+    return replaceAll(code, [
+      ["export let hydrating = false;", "export const hydrating = false;", 1],
+      ["hydrating = value;", "", 1],
+    ]);
+  },
+};
+
+/** Throws if some old code does not occur as often as expected. */
+function replaceAll(code: string, replacements: readonly Replacement[]): string {
+  return replacements.reduce((changed, [from, to, count]) => {
+    const parts = changed.split(from);
+    if (parts.length !== count + 1)
+      throw new Error(`expected ${from} ${count} times, found ${parts.length - 1}`);
+    return parts.join(to);
+  }, code);
+}
 
 export default defineConfig({
   // A relative base, so that the page works below any path.
   base: "./",
-  plugins: [svelte(), svelteTesting(), xtermStyles],
+  plugins: [svelte(), svelteTesting(), xtermStyles, noHydration],
   build: {
     target: "es2022",
     sourcemap: false,
@@ -59,5 +80,10 @@ export default defineConfig({
   worker: { format: "es", rolldownOptions: { output: names } },
   server: { proxy: { "/api": { target: peer, ws: true } } },
   // No test measures time. The limit is long because the machine may be busy.
-  test: { environment: "happy-dom", include: ["tests/**/*.test.ts"], testTimeout: 60_000 },
+  test: {
+    environment: "happy-dom",
+    include: ["tests/**/*.test.ts"],
+    testTimeout: 60_000,
+    css: { include: [/app\.css/] },
+  },
 });

@@ -1,16 +1,16 @@
 <script lang="ts">
   import { onMount, untrack } from "svelte";
   import { Account } from "./account.svelte";
+  import { Keyboard } from "./commands/keyboard.svelte";
   import { Panes } from "./control/panes.svelte";
-  import type { Panel } from "./model/url";
   import { strings } from "./strings";
   import type { MapView } from "./scene/map";
   import { Session } from "./session.svelte";
   import { Theme } from "./theme.svelte";
   import MapPane from "./views/MapPane.svelte";
   import Outdated from "./views/Outdated.svelte";
-  import Toolbar from "./views/Toolbar.svelte";
   import TopBar from "./views/TopBar.svelte";
+  import { closePanel } from "./panels/close";
   import { panelWidth } from "./panels/width";
 
   const PRELOAD_DELAY_MS = 800;
@@ -20,15 +20,14 @@
   const session = new Session();
   const panes = new Panes();
   const theme = new Theme();
+  const keyboard = new Keyboard();
 
   let map = $state.raw<MapView>();
-  let helpOpen = $state(false);
   let nowMs = $state(Date.now());
   /** The current time by the peer's clock. */
   const peerNowMs = $derived(nowMs + session.state.clockOffsetMs);
   /** The time of the nodes on the map, by the peer's clock. Their ages are computed with it. */
   const shownMs = $derived(session.shown.pastMs ?? peerNowMs);
-  let strip = $state<{ actionOf(event: KeyboardEvent): (() => void) | undefined }>();
   let pageWidth = $state(0);
   let pageHeight = $state(0);
   /** Width that the details cover at the right of the map. The map is centred in the space beside them. */
@@ -37,8 +36,6 @@
   const { isHosted } = $derived(account);
   const { mode } = $derived(session);
   const panel = $derived(session.state.view.panel);
-  /** The map, if the user can see it. */
-  const shownMap = $derived(mode === "map" ? map : undefined);
 
   onMount(() => account.start());
 
@@ -86,84 +83,21 @@
     if (account.isShutOut) panes.closeAll();
   });
 
-  $effect(() => {
-    document.documentElement.dataset["theme"] = theme.name;
-  });
+  $effect(() => theme.apply());
   const host = $derived(session.state.peer?.hostname ?? "");
   $effect(() => {
     document.title = [session.title, host, strings.appName].filter((part) => part !== "").join(" · ");
   });
-
-  const KEYS: Readonly<Record<string, () => void>> = {
-    "/": () => document.getElementById("search")?.focus(),
-    "?": () => (helpOpen = true),
-    d: () => document.getElementById("details")?.focus(),
-    f: () => shownMap?.viewpoint.fit(),
-    t: () => shownMap?.tidy(),
-    l: () => session.nextLineMode(),
-    p: () => togglePanel("peers"),
-    c: () => session.hasChanges && togglePanel("changes"),
-    v: () => session.setMode(mode === "map" ? "table" : "map"),
-    "+": () => shownMap?.viewpoint.zoomBy(1),
-    "=": () => shownMap?.viewpoint.zoomBy(1),
-    "-": () => shownMap?.viewpoint.zoomBy(-1),
-    Escape: escape,
-  };
-
-  /**
-   * Closes the panel below the map if it has the focus. Otherwise does the first possible of these steps: closes the visible
-   * details, closes this panel, clears the search.
-   */
-  function escape(): void {
-    if (panel !== "" && (hasFocus(panel) || !session.card)) closePanel();
-    else if (session.card) session.closeTop();
-    else session.setQuery("");
-  }
-
-  function togglePanel(wanted: Panel): void {
-    if (panel === wanted) closePanel();
-    else session.setPanel(wanted);
-  }
-
-  /** Closes the panel below the map. If the focus was in the panel, it moves to the button that opens the panel. */
-  function closePanel(): void {
-    if (hasFocus(panel)) document.getElementById(`${panel}-button`)?.focus();
-    session.setPanel("");
-  }
-
-  function hasFocus(id: string): boolean {
-    return document.getElementById(id)?.contains(document.activeElement) ?? false;
-  }
-
-  function onkeydown(event: KeyboardEvent): void {
-    const { target } = event;
-    const typing =
-      target instanceof HTMLInputElement ||
-      target instanceof HTMLTextAreaElement ||
-      target instanceof HTMLSelectElement;
-    const popover = document.querySelector(":popover-open") !== null;
-    if (
-      event.defaultPrevented ||
-      typing ||
-      hasFocus("panes") ||
-      helpOpen ||
-      popover ||
-      event.ctrlKey ||
-      event.metaKey ||
-      event.altKey
-    )
-      return;
-    const action = KEYS[event.key] ?? strip?.actionOf(event);
-    if (!action) return;
-    event.preventDefault();
-    action();
-  }
 </script>
 
-<svelte:window {onkeydown} bind:innerWidth={pageWidth} bind:innerHeight={pageHeight} />
+<svelte:window
+  onkeydown={(event) => keyboard.press(event)}
+  bind:innerWidth={pageWidth}
+  bind:innerHeight={pageHeight}
+/>
 
 <div class="page">
-  <TopBar {session} {account} {theme} onhelp={() => (helpOpen = true)} />
+  <TopBar {session} {account} {theme} onopen={(dialog) => keyboard.open(dialog)} />
   {#if account.isShutOut}
     {#await import("./views/ShutOut.svelte") then { default: ShutOut }}
       <ShutOut {account} />
@@ -171,7 +105,14 @@
       <Outdated />
     {/await}
   {:else}
-    <Toolbar {session} />
+    <!-- The first map does not wait for the toolbar. The empty one keeps its room. -->
+    {#await import("./views/Toolbar.svelte")}
+      <div class="toolbar"></div>
+    {:then { default: Toolbar }}
+      <Toolbar {session} />
+    {:catch}
+      <Outdated />
+    {/await}
     <!-- The map stays in the page while another view is shown, so that it is the same when the user returns. -->
     <main class:hides-map={mode !== "map"}>
       {#if mode === "table"}
@@ -197,14 +138,14 @@
       {/if}
       {#if session.peersOpen}
         {#await import("./panels/PeersPanel.svelte") then { default: PeersPanel }}
-          <PeersPanel {session} {isHosted} {covered} nowMs={peerNowMs} onclose={closePanel} />
+          <PeersPanel {session} {isHosted} {covered} nowMs={peerNowMs} onclose={() => closePanel(session)} />
         {:catch}
           <Outdated />
         {/await}
       {/if}
       {#if session.hasChanges}
         {#await import("./changes/Changes.svelte") then { default: Changes }}
-          <Changes {session} {covered} nowMs={peerNowMs} onclose={closePanel} />
+          <Changes {session} {covered} nowMs={peerNowMs} onclose={() => closePanel(session)} />
         {:catch}
           <Outdated />
         {/await}
@@ -232,7 +173,7 @@
     </main>
     {#if session.isPast || session.state.peer?.hasHistory}
       {#await import("./history/TimeStrip.svelte") then { default: TimeStrip }}
-        <TimeStrip bind:this={strip} {session} {map} nowMs={peerNowMs} />
+        <TimeStrip {session} {map} nowMs={peerNowMs} />
       {:catch}
         <Outdated />
       {/await}
@@ -257,13 +198,11 @@
     {/await}
   {/if}
 </div>
-{#if helpOpen}
-  {#await import("./views/HelpDialog.svelte") then { default: HelpDialog }}
-    <HelpDialog {isHosted} bind:open={helpOpen} />
-  {:catch}
-    <Outdated />
-  {/await}
-{/if}
+{#await import("./commands/Shortcuts.svelte") then { default: Shortcuts }}
+  <Shortcuts context={{ session, map, theme, account, panes }} {keyboard} />
+{:catch}
+  <Outdated />
+{/await}
 
 <style>
   .page {
@@ -275,6 +214,12 @@
   /* If the window is not high enough, only the map and the panes become smaller. */
   .page > :global(:is(header, .toolbar, footer)) {
     flex: none;
+  }
+
+  .toolbar {
+    block-size: 45px;
+    background: var(--surface);
+    border-block-end: 1px solid var(--line);
   }
 
   footer {

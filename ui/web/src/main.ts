@@ -1,7 +1,7 @@
 import { mount } from "svelte";
 import App from "./App.svelte";
 import "./app.css";
-import { parsePaneHash } from "./model/control";
+import { parsePaneHash } from "./model/pane";
 
 const target = document.getElementById("app");
 if (!target) throw new Error("index.html has no #app element");

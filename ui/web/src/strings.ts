@@ -14,9 +14,6 @@ export const strings = {
 
   searchLabel: "Search nodes",
   searchPlaceholder: "Search, e.g. cpu > 50%",
-  searchClear: "Clear search",
-  searchOnlyFound: "Hide all other nodes",
-  searchFound: (found: number, total: number): string => `${found} of ${total}`,
 
   toolbar: "View",
   options: (changed: number): string => (changed === 0 ? "Options" : `Options (${changed})`),
@@ -51,9 +48,6 @@ export const strings = {
   boxTip: (title: string, isAlone: boolean): string => (isAlone ? "Show all nodes" : `Show only ${title}`),
   shortLived: "short-lived",
 
-  themeToDark: "Switch to the dark theme",
-  themeToLight: "Switch to the light theme",
-  help: "Help and shortcuts",
   close: "Close",
 
   mapLabel: (nodes: string, edges: string): string =>

@@ -1,36 +1,34 @@
-/**
- * The light or dark theme. It follows the system's setting until the user chooses a theme. The choice is stored in the
- * browser and not in the URL, so that a shared link does not change the theme of other users.
- */
-import type { ThemeName } from "./scene/palette";
-
-const KEY = "scope.theme";
+/** How the page looks: light or dark, the contrast, and whether things move. */
+import { Preference } from "./preference.svelte";
+import { HIGH_CONTRAST_PALETTES, PALETTES, type ThemeName } from "./scene/palette";
 
 export class Theme {
-  private readonly system = matchMedia("(prefers-color-scheme: dark)");
-  private chosen = $state<ThemeName | null>(stored());
-  private systemDark = $state(this.system.matches);
-  readonly name = $derived<ThemeName>(this.chosen ?? (this.systemDark ? "dark" : "light"));
+  readonly darkness = new Preference("scope.theme", ["light", "dark"], "(prefers-color-scheme: dark)");
+  /** The browser does not apply forced colours to a canvas, so the map gets the high contrast instead. */
+  readonly contrast = new Preference(
+    "scope.contrast",
+    ["normal", "high"],
+    "(prefers-contrast: more), (forced-colors: active)",
+  );
+  readonly stillness = new Preference(
+    "scope.motion",
+    ["full", "reduced"],
+    "(prefers-reduced-motion: reduce)",
+  );
 
-  constructor() {
-    this.system.addEventListener("change", (event) => (this.systemDark = event.matches));
-  }
+  readonly name = $derived<ThemeName>(this.darkness.isOn ? "dark" : "light");
+  readonly isHighContrast = $derived(this.contrast.isOn);
+  /** Whether motion is reduced. Then nothing may be animated. */
+  readonly isStill = $derived(this.stillness.isOn);
+  /** The colours for canvases. */
+  readonly palette = $derived((this.isHighContrast ? HIGH_CONTRAST_PALETTES : PALETTES)[this.name]);
 
-  toggle(): void {
-    this.chosen = this.name === "dark" ? "light" : "dark";
-    try {
-      localStorage.setItem(KEY, this.chosen);
-    } catch {
-      // The browser may block the storage. Then the choice is lost when the page is closed.
-    }
-  }
-}
-
-function stored(): ThemeName | null {
-  try {
-    const value = localStorage.getItem(KEY);
-    return value === "light" || value === "dark" ? value : null;
-  } catch {
-    return null;
+  /** Writes the choices to the root element, where `app.css` reads them. Call it in an effect. */
+  apply(): void {
+    Object.assign(document.documentElement.dataset, {
+      theme: this.name,
+      contrast: this.contrast.value,
+      motion: this.stillness.value,
+    });
   }
 }

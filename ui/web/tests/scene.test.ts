@@ -3,7 +3,7 @@ import { fit, reveal, toMap, toScreen, zoomAt, type Camera, type Viewport } from
 import { directCurve, distanceTo, endDirection, loopCurve, sample } from "../src/layout/curve";
 import { edgeKey, FOOT, NODE_RADIUS } from "../src/layout/geometry";
 import type { LayoutReply } from "../src/layout/messages";
-import { GroupColours, PALETTES } from "../src/scene/palette";
+import { GroupColours } from "../src/scene/palette";
 import { glyphOf } from "../src/scene/glyphs";
 import { weightOfStyle } from "../src/scene/edge-style";
 import { buildDrawList, isDrawn } from "../src/scene/draw-list";
@@ -446,31 +446,6 @@ test("ranks keep their colours, and each gets its own while there are enough", (
   expect(book.indexOf("nginx")).toBe(first[0]);
   expect(book.indexOf("another")).toBeLessThan(7);
 });
-
-test("colours of groups, edges and text have enough contrast", () => {
-  for (const palette of Object.values(PALETTES)) {
-    for (const colour of [...palette.groups, palette.neutral, ...palette.weights, palette.found]) {
-      expect(
-        contrast(colour, palette.background),
-        `${colour} on ${palette.background}`,
-      ).toBeGreaterThanOrEqual(3);
-    }
-    for (const colour of [palette.text, palette.muted])
-      expect(contrast(colour, palette.background), colour).toBeGreaterThanOrEqual(4.5);
-  }
-});
-
-function contrast(a: string, b: string): number {
-  const luminance = (hex: string): number => {
-    const [red = 0, green = 0, blue = 0] = [1, 3, 5].map((i) => {
-      const share = parseInt(hex.slice(i, i + 2), 16) / 255;
-      return share <= 0.04045 ? share / 12.92 : ((share + 0.055) / 1.055) ** 2.4;
-    });
-    return 0.2126 * red + 0.7152 * green + 0.0722 * blue;
-  };
-  const [dark = 0, light = 0] = [luminance(a), luminance(b)].sort((x, y) => x - y);
-  return (light + 0.05) / (dark + 0.05);
-}
 
 test("every shape has an outline, and unknown shapes are circles", () => {
   for (const name of [

@@ -20,7 +20,10 @@ export interface Command {
   isChosen?: boolean;
   /** Whether the command is not possible now. Its keys do nothing, and only the help lists it. */
   isDisabled?: boolean;
-  run(): void;
+  /** Whether the command is hard to undo, for example because it stops a container. The palette lists it last. */
+  isRisky?: boolean;
+  /** `press` is the key press that runs the command, if any. */
+  run(press?: { repeat: boolean }): void;
 }
 
 /** The parts of the page on which commands act. */
@@ -35,3 +38,7 @@ export interface CommandContext {
 
 /** Lists the commands of one part of the page. It runs for each key press, so it must not visit all nodes. */
 export type CommandSource = (context: CommandContext) => Command[];
+
+export function inGroup(group: string, commands: readonly Omit<Command, "group">[]): Command[] {
+  return commands.map((command) => ({ ...command, group }));
+}

@@ -1,17 +1,17 @@
 <script lang="ts">
   import { tick, untrack } from "svelte";
+  import { offerCommands } from "../commands/offers.svelte";
   import { actionStrings } from "./action-strings";
   import {
     isPaneAction,
     parseActions,
     refusals,
     splitCommand,
-    targetKey,
     type Action,
     type Change,
-    type Pane,
     type Target,
   } from "../model/control";
+  import { targetKey, type Pane } from "../model/pane";
   import { sentence } from "../model/format";
   import { get, messageOf, poll } from "../net/api";
   import { actionsUrl } from "../net/control";
@@ -66,6 +66,19 @@
     untrack(() => jobs.update(current));
   });
 
+  // The palette does the same as the buttons, so it asks the same questions.
+  offerCommands(() =>
+    actions.map((action) => ({
+      id: `action-${action.id}`,
+      title: actionStrings.command(action.label, target.name),
+      group: actionStrings.actions,
+      words: action.id,
+      isDisabled: isOff(action),
+      isRisky: !opensPane(action),
+      run: () => choose(action),
+    })),
+  );
+
   function watch(): () => void {
     const url = actionsUrl(document.baseURI, target);
     return poll(ACTIONS_INTERVAL_MS, async (aborted) => {
@@ -112,6 +125,10 @@
     question = null;
     await tick();
     section?.querySelector<HTMLElement>(`[data-action="${id}"]`)?.focus();
+  }
+
+  function isOff(action: Action): boolean {
+    return !action.isAllowed || (opensPane(action) ? isFull : isBusy);
   }
 
   function opensPane({ id }: Action): boolean {
@@ -191,16 +208,15 @@
       {#each [actions.filter(opensPane), actions.filter((action) => !opensPane(action))] as group, i (i)}
         <div class="buttons">
           {#each group as action (action.id)}
-            {@const isOff = !action.isAllowed || (opensPane(action) ? isFull : isBusy)}
-            <span class:pair={action.id === "exec" && !isOff}>
+            <span class:pair={action.id === "exec" && !isOff(action)}>
               <button
                 type="button"
                 class="button"
                 data-action={action.id}
-                aria-disabled={isOff}
+                aria-disabled={isOff(action)}
                 title={action.isAllowed ? undefined : action.reason}
                 onclick={() => choose(action)}>{action.label}</button
-              >{#if action.id === "exec" && !isOff}<button
+              >{#if action.id === "exec" && !isOff(action)}<button
                   type="button"
                   class="button"
                   aria-label={actionStrings.actionPlus}

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Pane } from "../model/control";
+  import type { Pane } from "../model/pane";
   import type { ThemeName } from "../scene/palette";
   import { strings } from "../strings";
   import { paneStrings } from "./strings";

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { onMount } from "svelte";
-  import { targetOf, type Pane, type PaneLink } from "../model/control";
+  import { targetOf } from "../model/control";
+  import type { Pane, PaneLink } from "../model/pane";
   import { sentence } from "../model/format";
   import { parseDetail } from "../model/node-details";
   import { detailUrl, request } from "../net/api";
@@ -30,9 +31,7 @@
     });
   });
 
-  $effect(() => {
-    document.documentElement.dataset["theme"] = theme.name;
-  });
+  $effect(() => theme.apply());
   $effect(() => {
     if (pane) document.title = paneStrings.paneTitle(paneStrings.paneNames[pane.action], pane.target.name);
   });

@@ -1,5 +1,6 @@
 /** Changes that were started on this page, such as stopping a container, and their results. */
-import { isComplete, targetKey, type Action, type Change, type Run, type Target } from "../model/control";
+import { isComplete, type Action, type Change, type Run, type Target } from "../model/control";
+import { targetKey } from "../model/pane";
 import { sentence } from "../model/format";
 import { fields, text } from "../model/parse";
 import { request } from "../net/api";

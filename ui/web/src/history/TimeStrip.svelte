@@ -1,6 +1,8 @@
 <!-- The strip below the map. It says which time the page shows. Opened, it lets the user choose another one. -->
 <script lang="ts">
-  import { onMount, untrack } from "svelte";
+  import { onMount, tick, untrack } from "svelte";
+  import { inGroup } from "../commands/command";
+  import { offerCommands } from "../commands/offers.svelte";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
   import Icon from "../views/Icon.svelte";
@@ -27,6 +29,7 @@
   const reservations = new Reservations();
 
   let toggle = $state<HTMLElement>();
+  let tools = $state<HTMLElement>();
   let track = $state<{ focus: () => void }>();
   let touched = $state<Marker>("at");
   /** The marker that keys, buttons and typed times move. */
@@ -70,13 +73,44 @@
     });
   });
 
-  /** What a key of the page does in the strip, if anything. */
-  export function actionOf({ key, repeat }: KeyboardEvent): (() => void) | undefined {
-    if (key === "h") return () => (timeline.isOpen = !isOpen);
-    if (key === "L" && fileEnd === "") return () => past.jump(LIVE);
-    if (!isOpen && !session.isPast) return undefined;
-    if (key === "ArrowLeft") return () => void step("earlier", repeat);
-    return key === "ArrowRight" ? () => void step("later", repeat) : undefined;
+  offerCommands(() =>
+    inGroup(historyStrings.history, [
+      {
+        id: "history",
+        title: historyStrings.toggle,
+        keys: ["h"],
+        isChosen: isOpen,
+        run: () => (timeline.isOpen = !isOpen),
+      },
+      { id: "history-time", title: historyStrings.goTo, words: "past", run: () => void focusTimeField() },
+      ...(["earlier", "later"] as const).map((direction) => ({
+        id: `history-${direction}`,
+        title: historyStrings.steps[direction],
+        keys: [direction === "earlier" ? "ArrowLeft" : "ArrowRight"],
+        isDisabled: !isOpen && !session.isPast,
+        run: (press?: { repeat: boolean }) => void step(direction, press?.repeat ?? false),
+      })),
+      {
+        id: "history-compare",
+        title: historyStrings.compareHint,
+        isChosen: past.markers.compare !== "",
+        isDisabled: !isOpen,
+        run: () => void toggleComparison(),
+      },
+      {
+        id: "history-live",
+        title: historyStrings.backToLive,
+        keys: ["L"],
+        isDisabled: fileEnd !== "" || lastMs === undefined,
+        run: () => past.jump(LIVE),
+      },
+    ]),
+  );
+
+  async function focusTimeField(): Promise<void> {
+    timeline.isOpen = true;
+    await tick();
+    tools?.querySelector("input")?.focus();
   }
 
   /** The button for this disappears, so the focus moves to another one. */
@@ -142,7 +176,7 @@
       >
     {/if}
     {#if isOpen}
-      <div class="tools">
+      <div class="tools" bind:this={tools}>
         {#each ["earlier", "later"] as const as direction (direction)}
           <button
             type="button"

@@ -8,6 +8,7 @@ const NAMES_MAX = 5;
 export const historyStrings = {
   history: "History",
   historyHint: "Look at the past (h)",
+  toggle: "Open or fold the history",
   live: "Live",
   backToLive: "Back to live",
   backToLiveHint: "Back to live (shift+l)",

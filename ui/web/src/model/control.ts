@@ -1,7 +1,7 @@
-/** What can be done with a node: its target on a host, the actions, and the panes in which logs and terminals open. */
+/** What can be done with a node: its target on a host, and the actions. */
+import { CONTAINER, HOST, PANE_ACTIONS, type PaneAction } from "./pane";
 import { list, quantity, shownText, text, withId } from "./parse";
 import type { NodeSummary } from "./protocol";
-import type { NodeCard } from "./url";
 
 export type TargetKind = "container" | "process" | "host";
 
@@ -24,9 +24,6 @@ export interface Run {
   /** `null` if the container does not run. */
   uptimeSeconds: number | null;
 }
-
-const HOST = ";<host>";
-const CONTAINER = ";<container>";
 
 /** The target of a node's actions. `null` if the node stands for several things, or for something outside the cluster. */
 export function targetOf(topologyId: string, node: NodeSummary): Target | null {
@@ -63,10 +60,6 @@ export function isComplete(change: Change, before: Run, now: Run): boolean {
   return now.uptimeSeconds !== null && now.uptimeSeconds < (before.uptimeSeconds ?? 0);
 }
 
-/** Actions that open a pane. */
-export const PANE_ACTIONS = ["logs", "exec", "attach", "inspect", "shell"] as const;
-export type PaneAction = (typeof PANE_ACTIONS)[number];
-
 /** Actions that change something. */
 export const CHANGES = ["start", "stop", "restart", "pause", "unpause", "kill", "remove", "signal"] as const;
 export type Change = (typeof CHANGES)[number];
@@ -87,11 +80,6 @@ export interface Action {
 
 export function isPaneAction(id: Action["id"]): id is PaneAction {
   return PANE_ACTIONS.some((known) => known === id);
-}
-
-/** A unique key of the target. */
-export function targetKey({ kind, host, id }: Target): string {
-  return [kind, host, id].join(" ");
 }
 
 /** Parses the answer of `…/actions`. Actions that this page does not know are left out. */
@@ -118,49 +106,6 @@ export function refusals(actions: readonly Action[]): { reason: string; labels: 
     reason,
     labels: forbidden.filter((action) => action.reason === reason).map((action) => action.label),
   }));
-}
-
-/** A pane with logs, a terminal, or the raw description of a container. */
-export interface Pane {
-  action: PaneAction;
-  target: Target;
-  /** The command for `exec`, with its arguments. If it is empty, the host starts the shell of the container's user. */
-  command: readonly string[];
-}
-
-/** What the URL of a pane in its own window contains. */
-export interface PaneLink {
-  action: PaneAction;
-  card: NodeCard;
-  /** Number of the pane in the window that opened this window. 0 if the pane was not moved from another window. */
-  moved: number;
-}
-
-const PANE = "#/pane/";
-
-/**
- * The hash for a window that shows only one pane. It does not contain the command of a terminal, because otherwise a link on
- * any web page could run commands.
- */
-export function formatPaneHash(pane: Pane, moved: number): string {
-  const { kind, host, id } = pane.target;
-  const card = {
-    container: `containers~${id}${CONTAINER}`,
-    process: `processes~${host};${id}`,
-    host: `hosts~${host}${HOST}`,
-  }[kind];
-  return `${PANE}${pane.action}?${new URLSearchParams({ node: card, moved: String(moved) }).toString()}`;
-}
-
-/** Parses the hash of a window that shows only one pane. `null` if it is another hash. */
-export function parsePaneHash(hash: string): PaneLink | null {
-  if (!hash.startsWith(PANE)) return null;
-  const [name = "", search = ""] = hash.slice(PANE.length).split("?");
-  const action = PANE_ACTIONS.find((known) => known === name);
-  const params = new URLSearchParams(search);
-  const [topologyId = "", ...id] = (params.get("node") ?? "").split("~");
-  if (!action || topologyId === "" || id.length === 0) return null;
-  return { action, card: { topologyId, id: id.join("~") }, moved: Number(params.get("moved")) || 0 };
 }
 
 /** Splits a command into words. Spaces in quotes do not end a word. A backslash removes the special meaning of the next character. */

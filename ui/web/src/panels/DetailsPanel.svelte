@@ -300,7 +300,7 @@
   }
 
   .collapsed :is(.body, .json),
-  .collapsed header > :global(:not(.title)) {
+  .collapsed header > :global(:not(.title, :has(form))) {
     display: none;
   }
 

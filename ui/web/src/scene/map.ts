@@ -21,7 +21,7 @@ import type { Focus } from "./focus";
 import type { ChangeLayer } from "./frame";
 import { Sprites } from "./nodes";
 import { paint } from "./paint";
-import { PALETTES, type ThemeName } from "./palette";
+import { PALETTES, type Palette, type ThemeName } from "./palette";
 import { areBoxesClosed, buildDrawList, DOT_RADIUS, hasSparklines, isDrawn } from "./draw-list";
 import { Gestures } from "./gestures";
 import { labelWidth } from "./labels";
@@ -123,8 +123,8 @@ export class MapView {
     this.draw();
   }
 
-  setTheme(theme: ThemeName): void {
-    this.palette = PALETTES[theme];
+  setPalette(palette: Palette): void {
+    this.palette = palette;
     this.sprites.clear();
     this.draw();
   }

@@ -54,6 +54,8 @@ function drawDots(frame: Frame): void {
         shadeOf(frame, item) * item.presence * (item.status.runState === "running" ? 1 : 0.45);
       if (item.status.stale) ctx.strokeRect(left + 0.5, top + 0.5, side - 1, side - 1);
       else ctx.fillRect(left, top, side, side);
+      // A frame shows the trouble to people who do not see red.
+      if (item.status.isInTrouble) ctx.strokeRect(left - 2.5, top - 2.5, side + 5, side + 5);
     }
   }
   ctx.globalAlpha = 1;

@@ -1,4 +1,7 @@
-/** Colours of the map. The colours of the rest of the page are in `app.css`. Change them together. */
+/**
+ * Colours of the map. The colours of the rest of the page are in `app.css`. Change them together. `tests/colours.test.ts` checks
+ * their contrast, and that colour-blind people can tell them apart.
+ */
 
 export type ThemeName = "light" | "dark";
 
@@ -49,11 +52,11 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     weights: ["#8a8fa3", "#7a8094", "#676d82", "#535a70", "#3f465c"],
     accent: "#3d50df",
     found: "#a21caf",
-    danger: "#c4261d",
-    added: "#1a7f4b",
-    changed: "#b45f06",
+    danger: "#9c1010",
+    added: "#087b52",
+    changed: "#a45410",
     neutral: "#737b8f",
-    groups: ["#3d50df", "#0a7f8f", "#8a2fb0", "#3f7d1f", "#0a78d1", "#52658a"],
+    groups: ["#3e40da", "#217e8b", "#882ca9", "#5f7802", "#0e86e2", "#535473"],
     tint: 0.1,
   },
   dark: {
@@ -67,11 +70,50 @@ export const PALETTES: Readonly<Record<ThemeName, Palette>> = {
     weights: ["#6b7489", "#7d869c", "#929bb1", "#a9b2c7", "#c1cadd"],
     accent: "#8ea2ff",
     found: "#f0abfc",
-    danger: "#ff8a80",
-    added: "#4cc38a",
-    changed: "#f5b454",
+    danger: "#ff896f",
+    added: "#3dc196",
+    changed: "#fbb753",
     neutral: "#8a94a9",
-    groups: ["#8ea2ff", "#3ecfc0", "#c99bf5", "#8fcf7a", "#5fb8ff", "#a9b8d9"],
+    groups: ["#a5b4ff", "#2dc7b7", "#b388ff", "#8ae592", "#509ac7", "#c9cdec"],
+    tint: 0.18,
+  },
+};
+
+export const HIGH_CONTRAST_PALETTES: Readonly<Record<ThemeName, Palette>> = {
+  light: {
+    background: "#ffffff",
+    area: "#f6f7fa",
+    areaLine: "#535a70",
+    surface: "#ffffff",
+    text: "#000000",
+    muted: "#2a3346",
+    edge: "#3f465c",
+    weights: ["#3f465c", "#2a3346", "#1b2030", "#0d1119", "#000000"],
+    accent: "#2721c3",
+    found: "#731393",
+    danger: "#9c1917",
+    added: "#015a3b",
+    changed: "#551f00",
+    neutral: "#535a70",
+    groups: ["#2721c3", "#126877", "#731393", "#5d7b13", "#1470c9", "#323d5b"],
+    tint: 0.1,
+  },
+  dark: {
+    background: "#000000",
+    area: "#080b12",
+    areaLine: "#929bb1",
+    surface: "#000000",
+    text: "#ffffff",
+    muted: "#d3d9e4",
+    edge: "#a9b2c7",
+    weights: ["#a9b2c7", "#c1cadd", "#d3d9e4", "#e6e9f0", "#ffffff"],
+    accent: "#b3c0ff",
+    found: "#f0abfc",
+    danger: "#f08f8a",
+    added: "#6ce6ad",
+    changed: "#fccd65",
+    neutral: "#a9b2c7",
+    groups: ["#8193fb", "#06e1cf", "#bc86c5", "#9fdc82", "#73b8fd", "#e2ebfd"],
     tint: 0.18,
   },
 };

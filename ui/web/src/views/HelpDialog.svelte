@@ -1,4 +1,6 @@
 <script lang="ts">
+  import type { Command } from "../commands/command";
+  import { keyLabel, PALETTE_KEYS } from "../commands/keys";
   import { strings } from "../strings";
   import { helpStrings } from "./help-strings";
   import { widthOf } from "../scene/edge-style";
@@ -7,41 +9,53 @@
   import NodeIcon from "./NodeIcon.svelte";
 
   interface Props {
-    open: boolean;
     /** Whether a service hosts the page. Then it has no terminals. */
     isHosted: boolean;
+    commands: readonly Command[];
+    /** Commands that switch a setting on or off. */
+    settings: readonly Command[];
+    hasSingleKeys: boolean;
+    show: (dialog: HTMLDialogElement) => void;
+    onclose: () => void;
   }
-  let { open = $bindable(), isHosted }: Props = $props();
+  let { isHosted, commands, settings, hasSingleKeys, show, onclose }: Props = $props();
 
   const LEGENDS = ["connections", "traffic"] as const;
 
-  const keys = $derived([...helpStrings.keys, ...(isHosted ? [] : helpStrings.terminalKeys)]);
-  let dialog = $state<HTMLDialogElement>();
-
-  $effect(() => {
-    if (open) dialog?.showModal();
-    else dialog?.close();
-  });
+  const keys = $derived(
+    [
+      [PALETTE_KEYS, helpStrings.palette],
+      ...commands.map((command) => [keyLabel(command, hasSingleKeys), command.title]),
+      ...helpStrings.keys,
+      ...(isHosted ? [] : helpStrings.terminalKeys),
+    ].filter(([key]) => key !== ""),
+  );
 </script>
 
-<dialog
-  bind:this={dialog}
-  aria-labelledby="help-title"
-  onclose={() => (open = false)}
-  onclick={(event) => event.target === dialog && dialog?.close()}
->
+<dialog aria-labelledby="help-title" {@attach show}>
   <div class="body">
     <header>
       <h2 id="help-title">{helpStrings.helpTitle}</h2>
-      <button type="button" class="icon-button" aria-label={strings.close} onclick={() => dialog?.close()}>
+      <button type="button" class="icon-button" aria-label={strings.close} onclick={onclose}>
         <Icon name="close" />
       </button>
     </header>
+    <div class="settings" role="group" aria-label={helpStrings.helpSettings}>
+      {#each settings as setting (setting.id)}
+        <label
+          ><input
+            type="checkbox"
+            checked={setting.isChosen}
+            onchange={() => setting.run()}
+          />{setting.title}</label
+        >
+      {/each}
+    </div>
     <div class="columns">
       <section>
         <h3>{helpStrings.helpKeys}</h3>
         <dl>
-          {#each keys as [key, what] (key)}<dt><kbd>{key}</kbd></dt>
+          {#each keys as [key, what], i (i)}<dt><kbd>{key}</kbd></dt>
             <dd>{what}</dd>{/each}
         </dl>
       </section>
@@ -115,6 +129,29 @@
     color: var(--muted);
     font-size: 12px;
     font-weight: 550;
+  }
+
+  .settings {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 0 20px;
+    margin-block-start: 8px;
+    padding: 4px 12px;
+    border-radius: var(--radius);
+    background: var(--surface-2);
+  }
+
+  label {
+    display: flex;
+    align-items: center;
+    gap: 7px;
+    min-block-size: 30px;
+    cursor: pointer;
+  }
+
+  input {
+    margin: 0;
+    accent-color: var(--accent);
   }
 
   .columns {

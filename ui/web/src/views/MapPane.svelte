@@ -96,12 +96,7 @@
       pixelRatio = devicePixelRatio;
     });
     observer.observe(pane);
-    const motion = matchMedia("(prefers-reduced-motion: reduce)");
-    const onMotion = (): void => view.setReducedMotion(motion.matches);
-    onMotion();
-    motion.addEventListener("change", onMotion);
     return () => {
-      motion.removeEventListener("change", onMotion);
       observer.disconnect();
       view.destroy();
       map = undefined;
@@ -121,6 +116,8 @@
   /** Below these views the map gets no updates. It catches up when the user returns. The table needs the colours of the map. */
   const isPaused = $derived(session.mode === "resources" || session.mode === "honeycomb");
   const updated = $derived(isPaused ? undefined : map);
+  $effect.pre(() => map?.setReducedMotion(theme.isStill));
+
   const { options, loaded, pastMs } = $derived(session.shown);
   const { topologyId, grouping } = $derived(session.shown.view);
   // This runs before the page is updated, so that the worker computes the layout in the meantime.
@@ -135,7 +132,7 @@
   });
   $effect(() => updated?.setFillLevels(session.fillLevels));
   $effect(() => updated?.setClock(nowMs));
-  $effect(() => map?.setTheme(theme.name));
+  $effect(() => map?.setPalette(theme.palette));
   $effect(() => map?.viewpoint.cover(covered));
   $effect(() => updated?.setEdgeStats(session.mapEdgeStats, session.lines));
   $effect(() => {

@@ -89,7 +89,7 @@
     type="button"
     class="icon-button"
     aria-label={viewStrings.tidy}
-    title="{viewStrings.tidy} (t)"
+    title="{viewStrings.tidy} (a)"
     onclick={() => map?.tidy()}
   >
     <Icon name="tidy" />

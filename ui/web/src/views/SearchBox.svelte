@@ -2,7 +2,6 @@
   import { strings } from "../strings";
   import { QUERY_CHARS_MAX } from "../model/url";
   import type { Session } from "../session.svelte";
-  import Icon from "./Icon.svelte";
 
   interface Props {
     session: Session;
@@ -15,7 +14,6 @@
   /** Id of the chosen hint. */
   let active = $state("");
   const query = $derived(session.state.view.query);
-  const { onlyFound } = $derived(session.state.view);
 
   function onkeydown(event: KeyboardEvent): void {
     if (hints?.press(event.key)) return event.preventDefault();
@@ -28,7 +26,10 @@
 </script>
 
 <div class="search" role="search">
-  <span class="icon"><Icon name="search" size={15} /></span>
+  <!-- The other icons are loaded after the first map. -->
+  <svg class="icon" viewBox="0 0 16 16" aria-hidden="true"
+    ><circle cx="7" cy="7" r="4.5" /><path d="M10.3 10.3l3.2 3.2" /></svg
+  >
   <input
     bind:this={input}
     type="text"
@@ -53,21 +54,9 @@
     {onkeydown}
   />
   {#if session.found}
-    <span class="found" class:none={session.found.size === 0} role="status">
-      {strings.searchFound(session.found.size, session.state.nodes.size)}
-    </span>
-    <button
-      type="button"
-      aria-label={strings.searchOnlyFound}
-      title={strings.searchOnlyFound}
-      aria-pressed={onlyFound}
-      onclick={() => session.setOnlyFound(!onlyFound)}
-    >
-      <Icon name="filter" size={13} />
-    </button>
-    <button type="button" aria-label={strings.searchClear} onclick={() => session.setQuery("")}>
-      <Icon name="close" size={13} />
-    </button>
+    {#await import("./SearchResult.svelte") then { default: SearchResult }}
+      <SearchResult {session} found={session.found?.size ?? 0} />
+    {/await}
   {:else}
     <kbd aria-hidden="true">/</kbd>
   {/if}
@@ -104,8 +93,12 @@
   }
 
   .icon {
-    display: grid;
-    color: var(--muted);
+    flex: none;
+    inline-size: 15px;
+    fill: none;
+    stroke: var(--muted);
+    stroke-width: 1.5;
+    stroke-linecap: round;
   }
 
   input {
@@ -121,37 +114,6 @@
   input::placeholder {
     color: var(--muted);
     opacity: 1;
-  }
-
-  .found {
-    color: var(--muted);
-    font-size: 12px;
-    white-space: nowrap;
-    font-variant-numeric: tabular-nums;
-  }
-
-  .none {
-    color: var(--text);
-    font-weight: 600;
-  }
-
-  button {
-    display: grid;
-    place-items: center;
-    inline-size: 24px;
-    block-size: 24px;
-    border-radius: 4px;
-    color: var(--muted);
-  }
-
-  button:hover {
-    background: var(--hover);
-    color: var(--text);
-  }
-
-  button[aria-pressed="true"] {
-    background: var(--accent-soft);
-    color: var(--accent);
   }
 
   kbd {

@@ -1,8 +1,9 @@
 <script lang="ts">
   import { strings } from "../strings";
-  import { GROUPINGS, labelOfGrouping, type Grouping } from "../model/grouping";
+  import { afterChoosing, chosenValues, optionChoices } from "../model/options";
   import type { OptionGroup } from "../model/protocol";
   import type { Session } from "../session.svelte";
+  import { groupingName } from "./grouping-name";
   import Icon from "./Icon.svelte";
   import SegmentedControl from "./SegmentedControl.svelte";
   import ViewTools from "./ViewTools.svelte";
@@ -46,23 +47,12 @@
   /** By what the nodes are really grouped. If no node has the chosen property, there are no boxes. */
   const grouping = $derived(session.groupings.includes(session.grouping) ? session.grouping : "none");
 
-  function groupingName(value: Grouping): string {
-    const known = GROUPINGS.find((one) => one === value);
-    return known ? strings.groupings[known] : strings.groupingByLabel(labelOfGrouping(value));
-  }
-
   function chosen(group: OptionGroup): string[] {
-    const value = session.state.view.options[group.id] ?? group.defaultValue;
-    return group.union ? value.split(",") : [value];
+    return chosenValues(group, session.state.view);
   }
 
   function choose(group: OptionGroup, value: string): void {
-    session.setOption(group.id, group.union ? toggled(chosen(group), value) : value);
-  }
-
-  function toggled(values: readonly string[], value: string): string {
-    const next = values.includes(value) ? values.filter((other) => other !== value) : [...values, value];
-    return value === "" ? "" : next.filter((other) => other !== "").join(",");
+    session.setOption(group.id, afterChoosing(group, session.state.view, value));
   }
 
   /** Removes the name of the topology from a label: "Stopped containers" becomes "Stopped". */
@@ -72,8 +62,7 @@
   }
 
   function choices(group: OptionGroup): { value: string; label: string; title: string }[] {
-    const none = group.noneLabel === "" ? [] : [{ value: "", label: group.noneLabel }];
-    return [...none, ...group.choices].map(({ value, label }) => ({
+    return optionChoices(group).map(({ value, label }) => ({
       value,
       label: short(label),
       title: label,
@@ -156,7 +145,7 @@
     align-items: center;
     gap: 6px 10px;
     min-inline-size: 0;
-    min-block-size: 44px;
+    min-block-size: 45px;
     padding: 7px 16px;
     background: var(--surface);
     border-block-end: 1px solid var(--line);

@@ -1,18 +1,18 @@
 <script lang="ts">
   import { strings } from "../strings";
   import type { Account } from "../account.svelte";
+  import type { Dialog } from "../commands/keyboard.svelte";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
-  import Icon from "./Icon.svelte";
   import SearchBox from "./SearchBox.svelte";
 
   interface Props {
     session: Session;
     account: Account;
     theme: Theme;
-    onhelp: () => void;
+    onopen: (dialog: Dialog) => void;
   }
-  let { session, account, theme, onhelp }: Props = $props();
+  let { session, account, theme, onopen }: Props = $props();
 
   const shown = $derived(
     session.topologies.filter(
@@ -43,27 +43,9 @@
   </nav>
   {#if !account.isShutOut}<SearchBox {session} />{/if}
   <div class="tools">
-    {#await import("./AccountMenu.svelte") then { default: AccountMenu }}
-      <AccountMenu {account} />
+    {#await import("./PageTools.svelte") then { default: PageTools }}
+      <PageTools {account} {theme} {onopen} />
     {/await}
-    <button
-      type="button"
-      class="icon-button"
-      aria-label={theme.name === "dark" ? strings.themeToLight : strings.themeToDark}
-      title={theme.name === "dark" ? strings.themeToLight : strings.themeToDark}
-      onclick={() => theme.toggle()}
-    >
-      <Icon name={theme.name === "dark" ? "sun" : "moon"} />
-    </button>
-    <button
-      type="button"
-      class="icon-button"
-      aria-label={strings.help}
-      title="{strings.help} (?)"
-      onclick={onhelp}
-    >
-      <Icon name="help" />
-    </button>
   </div>
 </header>
 
@@ -163,7 +145,10 @@
 
   .tools {
     display: flex;
+    justify-content: end;
     gap: 2px;
+    /* The room for the buttons that are loaded later. */
+    min-inline-size: 126px;
   }
 
   /* On narrow screens the tabs are below the search. */

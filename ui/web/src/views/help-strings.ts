@@ -19,24 +19,11 @@ export const helpStrings = {
     connections: "open connections, if Lines is set to Connections",
     traffic: "per second in both directions, if Lines is set to Traffic",
   },
-  keys: [
-    ["/", "search"],
-    ["esc", "close details or panel, clear the search"],
-    ["f", "show the whole map"],
-    ["+  −", "zoom in and out"],
-    ["t", "tidy up the layout, and fold all stacks"],
-    ["l", "change what the thickness of the lines shows"],
-    ["p", "show or hide the peers of this mesh"],
-    ["c", "show or hide changes, ports and unused containers"],
-    ["v", "switch between the map and the table"],
-    ["h", "open or fold the history, if the peer keeps one"],
-    ["←  →", "in the history: go to the previous or next change"],
-    ["shift+l", "return from the past to the live map"],
-    ["tab", "go to the next node; enter opens it"],
-    ["d", "go to the open details"],
-    ["?", "show this help"],
-  ],
-  terminalKeys: [["ctrl+f6", "leave a terminal"]],
+  helpSettings: "Settings of this browser",
+  palette: "Find any command or node",
+  /** Keys that are no commands. */
+  keys: [["tab", "Go to the next node; enter opens it"]],
+  terminalKeys: [["ctrl+f6", "Leave a terminal"]],
   searches: [
     ["redis", "text in names, images, hosts, commands and labels"],
     ['"web"', "the same as a whole word, so not web-2"],
@@ -57,7 +44,7 @@ export const helpStrings = {
   ],
   shapeNote:
     "A stack represents several nodes. Pale and dashed: stopped. Two bars: paused. Hatched with a clock: no current data; the label shows the age. " +
-    "Red: in trouble. +3: three more neighbours, which are pale. 37 →: 37 clients; point at the node to see their lines. " +
+    "Red with “!”: in trouble. +3: three more neighbours, which are pale. 37 →: 37 clients; point at the node to see their lines. " +
     "A click on the title of a box shows only its nodes. A dot: appeared in the last minute. You can drag nodes; tidying up places them again. " +
     "Green plus: new. Amber wave: changed. Red minus: gone. A dashed red line: a usual edge is missing. " +
     "Arrows point from client to server. Nodes of the same image or program have the same colour.",

@@ -1,0 +1,108 @@
+<!-- Runs the commands of keys, and shows the palette and the help. -->
+<script lang="ts">
+  import { onMount } from "svelte";
+  import { Preference } from "../preference.svelte";
+  import Outdated from "../views/Outdated.svelte";
+  import { allCommands } from "./all";
+  import type { Command, CommandContext } from "./command";
+  import { isTyped, opensPalette, type Keyboard } from "./keyboard.svelte";
+  import { commandOfKey, typeInto } from "./keys";
+  import { pageCommands, settingCommands } from "./page";
+
+  interface Props {
+    context: CommandContext;
+    keyboard: Keyboard;
+  }
+  let { context, keyboard }: Props = $props();
+
+  const singleKeys = new Preference("scope.singleKeys", ["off", "on"], "all");
+
+  onMount(() => keyboard.connect({ press, replay }));
+
+  /** A function and not a derived value, so that updates of the map cost nothing while no dialog is open. */
+  function commands(): Command[] {
+    return [
+      ...allCommands(context),
+      ...settingCommands(context, singleKeys),
+      ...pageCommands(context, keyboard),
+    ];
+  }
+
+  function press(event: KeyboardEvent): void {
+    const run = actionOf(event);
+    if (!run) return;
+    event.preventDefault();
+    run();
+  }
+
+  function actionOf(event: KeyboardEvent): (() => void) | undefined {
+    if (opensPalette(event)) return keyboard.dialog === "palette" ? close : () => keyboard.open("palette");
+    if (keyboard.dialog && event.key === "Escape") return close;
+    if (isTyped(event) || document.querySelector(":modal, :popover-open")) return undefined;
+    const command = commandOfKey(commands(), event, singleKeys.isOn);
+    return command && (() => command.run({ repeat: event.repeat }));
+  }
+
+  /** If an earlier key has moved the focus to the search or the palette, the later keys are text for that field. */
+  function replay(next: () => KeyboardEvent | undefined): void {
+    const focusedByUser = keyboard.dialog ? null : document.activeElement;
+    for (let event = next(); event; event = next()) {
+      const field = document.activeElement;
+      if (field instanceof HTMLInputElement && field !== focusedByUser && !opensPalette(event))
+        typeInto(field, event);
+      else press(event);
+    }
+  }
+
+  /** The browser returns the focus only if the dialog is closed before it is removed. */
+  function close(): void {
+    document.querySelector<HTMLDialogElement>("dialog[data-of-keyboard]")?.close();
+    keyboard.dialog = null;
+  }
+
+  /** Shows a dialog whose code has arrived, and gives it the keys that were pressed meanwhile. */
+  function show(dialog: HTMLDialogElement): void {
+    dialog.dataset["ofKeyboard"] = "";
+    dialog.oncancel = close;
+    dialog.onclick = (event) => event.target === dialog && close();
+    dialog.showModal();
+    resume();
+  }
+
+  /** Commands must not run inside the effect that calls this. */
+  function resume(): void {
+    queueMicrotask(() => keyboard.resume());
+  }
+</script>
+
+{#snippet failed()}
+  <div class="failed" {@attach resume}><Outdated /></div>
+{/snippet}
+
+{#if keyboard.dialog === "palette"}
+  {#await import("./Palette.svelte") then { default: Palette }}
+    <Palette {context} commands={commands()} hasSingleKeys={singleKeys.isOn} {show} onclose={close} />
+  {:catch}
+    {@render failed()}
+  {/await}
+{:else if keyboard.dialog === "help"}
+  {#await import("../views/HelpDialog.svelte") then { default: HelpDialog }}
+    <HelpDialog
+      isHosted={context.account.isHosted}
+      commands={commands()}
+      settings={settingCommands(context, singleKeys)}
+      hasSingleKeys={singleKeys.isOn}
+      {show}
+      onclose={close}
+    />
+  {:catch}
+    {@render failed()}
+  {/await}
+{/if}
+
+<style>
+  .failed {
+    position: fixed;
+    inset: auto 0 0;
+  }
+</style>

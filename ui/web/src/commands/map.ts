@@ -1,0 +1,85 @@
+/** Commands for the map, its metrics and the selected node. */
+import { HOP_CHOICES, LINE_MODES } from "../model/url";
+import { groupingName } from "../views/grouping-name";
+import { viewStrings } from "../views/strings";
+import { inGroup, type Command, type CommandContext } from "./command";
+import { commandStrings as texts } from "./strings";
+
+export function mapCommands({ session, map }: CommandContext): Command[] {
+  const commands = inGroup(texts.groups.map, [
+    { id: "fit", title: viewStrings.fit, words: "fit zoom", keys: ["f"], run: () => map?.viewpoint.fit() },
+    { id: "zoom-in", title: viewStrings.zoomIn, keys: ["+", "="], run: () => map?.viewpoint.zoomBy(1) },
+    { id: "zoom-out", title: viewStrings.zoomOut, keys: ["-"], run: () => map?.viewpoint.zoomBy(-1) },
+    {
+      id: "tidy",
+      title: viewStrings.tidy,
+      words: "arrange fold stacks",
+      keys: ["a"],
+      run: () => map?.tidy(),
+    },
+    { id: "lines-next", title: texts.nextLines, keys: ["l"], run: () => session.nextLineMode() },
+    ...LINE_MODES.map((lines) => ({
+      id: `lines-${lines}`,
+      title: texts.lines(viewStrings.lines[lines]),
+      isChosen: session.lines === lines,
+      run: () => session.setLineMode(lines),
+    })),
+    ...session.groupings.map((grouping) => ({
+      id: `grouping-${grouping}`,
+      title: texts.grouping(groupingName(grouping)),
+      words: "group",
+      isChosen: session.grouping === grouping,
+      run: () => session.setGrouping(grouping),
+    })),
+  ]);
+  return commands.map((command) => ({ ...command, isDisabled: session.mode !== "map" }));
+}
+
+/** `<`, `>` and `q` are the keys of Weave Scope. */
+export function metricCommands({ session }: CommandContext): Command[] {
+  const { metrics } = session;
+  const { metricId } = session.state.view;
+  const at = metrics.findIndex(({ id }) => id === metricId);
+  const choose = (index: number) => (): void =>
+    session.setMetric(metrics.at(index % metrics.length)?.id ?? "");
+  const commands = inGroup(texts.groups.metrics, [
+    ...metrics.map(({ id, label }, i) => ({
+      id: `metric-${id}`,
+      title: texts.metric(label),
+      isChosen: i === at,
+      run: choose(i),
+    })),
+    { id: "previous-metric", title: texts.previousMetric, keys: ["<"], run: choose(Math.max(at, 0) - 1) },
+    { id: "next-metric", title: texts.nextMetric, keys: [">"], run: choose(at + 1) },
+    { id: "no-metric", title: texts.noMetric, keys: ["q"], run: () => session.setMetric("") },
+  ]);
+  return commands.map((command) => ({ ...command, isDisabled: session.mode === "table" }));
+}
+
+export function selectionCommands({ session }: CommandContext): Command[] {
+  const id = session.standInOf(session.selected ?? "");
+  const isDisabled = session.selected === null || session.mode !== "map";
+  return inGroup(texts.groups.selection, [
+    {
+      id: "details",
+      title: texts.details,
+      keys: ["d"],
+      isDisabled: !session.card,
+      run: () => document.getElementById("details")?.focus(),
+    },
+    ...HOP_CHOICES.map((hops) => ({
+      id: `hops-${hops}`,
+      title: texts.hops(viewStrings.hops(hops)),
+      isChosen: session.hops === hops && session.pathTo === "",
+      isDisabled,
+      run: () => session.setFocus({ hops, pathTo: "" }),
+    })),
+    { id: "path", title: viewStrings.pathTo, isDisabled, run: () => (session.isChoosingPath = true) },
+    {
+      id: "unfold",
+      title: viewStrings.openStack(session.mapNodes.get(id)?.label ?? ""),
+      isDisabled: isDisabled || !session.isStack(id),
+      run: () => session.openStack(id),
+    },
+  ]);
+}

@@ -1,0 +1,117 @@
+/** Commands that choose what the page shows: the mode, the topology, the search and the panels. */
+import { TABS } from "../changes/questions";
+import { afterChoosing, chosenValues, optionChoices } from "../model/options";
+import { MODES, type Panel } from "../model/url";
+import { closePanel, hasFocus } from "../panels/close";
+import type { Session } from "../session.svelte";
+import { inGroup, type Command, type CommandContext } from "./command";
+import { commandStrings as texts } from "./strings";
+
+/** `g`, `t` and `r` are the keys of Weave Scope. */
+const MODE_KEYS = { map: "g", table: "t", resources: "r", honeycomb: "o" };
+
+export function modeCommands({ session }: CommandContext): Command[] {
+  return inGroup(texts.groups.view, [
+    ...MODES.map((mode) => ({
+      id: `mode-${mode}`,
+      title: texts.modes[mode],
+      keys: [MODE_KEYS[mode]],
+      isChosen: session.mode === mode,
+      run: () => session.setMode(mode),
+    })),
+    {
+      id: "mode-toggle",
+      title: texts.toggleMode,
+      keys: ["v"],
+      run: () => session.setMode(session.mode === "map" ? "table" : "map"),
+    },
+  ]);
+}
+
+export function topologyCommands({ session }: CommandContext): Command[] {
+  const { view } = session.state;
+  const topologies = session.topologies
+    .filter((main) => !main.hideIfEmpty || main.nodeCount + main.filteredCount > 0)
+    .flatMap((main) => [
+      main,
+      ...main.subTopologies.map((sub) => ({ ...sub, name: `${main.name} ${sub.name}` })),
+    ])
+    .map(({ id, name }) => ({
+      id: `topology-${id}`,
+      title: name,
+      isChosen: id === view.topologyId,
+      run: () => session.openTopology(id),
+    }));
+  const options = (session.topology?.options ?? []).flatMap((group) =>
+    optionChoices(group).map(({ value, label }) => ({
+      id: `option-${group.id}-${value}`,
+      title: texts.option(group.id, label),
+      isChosen: chosenValues(group, view).includes(value),
+      run: () => session.setOption(group.id, afterChoosing(group, view, value)),
+    })),
+  );
+  return [...inGroup(texts.groups.topology, topologies), ...inGroup(texts.groups.options, options)];
+}
+
+export function searchCommands({ session }: CommandContext): Command[] {
+  const { query, onlyFound } = session.state.view;
+  return inGroup(texts.groups.search, [
+    { id: "search", title: texts.search, keys: ["/"], run: () => document.getElementById("search")?.focus() },
+    {
+      id: "search-only",
+      title: texts.onlyFound,
+      isChosen: onlyFound,
+      isDisabled: query === "",
+      run: () => session.setOnlyFound(!onlyFound),
+    },
+    {
+      id: "search-clear",
+      title: texts.clearSearch,
+      isDisabled: query === "",
+      run: () => session.setQuery(""),
+    },
+  ]);
+}
+
+export function panelCommands({ session }: CommandContext): Command[] {
+  const toggle = (panel: Panel) => (): void =>
+    session.state.view.panel === panel ? closePanel(session) : session.setPanel(panel);
+  const isDisabled = !session.hasChanges;
+  return inGroup(texts.groups.panels, [
+    { id: "peers", title: texts.peers, keys: ["p"], isChosen: session.peersOpen, run: toggle("peers") },
+    {
+      id: "changes",
+      title: texts.changes,
+      keys: ["c"],
+      isChosen: session.changesOpen,
+      isDisabled,
+      run: toggle("changes"),
+    },
+    ...TABS.filter((tab) => tab !== "changes").map((tab) => ({
+      id: `changes-${tab}`,
+      title: texts.tabs[tab],
+      isDisabled,
+      run: () => session.setPanel("changes", tab),
+    })),
+    { id: "sources", title: texts.sources, run: () => openPopover("sources") },
+    { id: "escape", title: texts.escape, keys: ["Escape"], run: () => escape(session) },
+  ]);
+}
+
+/** Uses the button of the popover, so that the tab key leads into the popover. */
+export function openPopover(id: string): void {
+  const button = document.querySelector<HTMLElement>(`[popovertarget="${id}"]`);
+  button?.focus();
+  button?.click();
+}
+
+/**
+ * Closes the panel below the map if it has the focus. Otherwise does the first possible of these steps: closes the visible
+ * details, closes this panel, clears the search.
+ */
+function escape(session: Session): void {
+  const { panel } = session.state.view;
+  if (panel !== "" && (hasFocus(panel) || !session.card)) closePanel(session);
+  else if (session.card) session.closeTop();
+  else session.setQuery("");
+}
