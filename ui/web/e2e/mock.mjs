@@ -13,6 +13,7 @@ import { recordIncident } from "./mock-history.mjs";
 import { LiveClient } from "./mock-live.mjs";
 import { MockResources } from "./mock-resources.mjs";
 import { search, SEARCH_FIELDS } from "./mock-search.mjs";
+import { MockSharing } from "./mock-sharing.mjs";
 import { cluster, container, edgeStatsFor, hostNode, metrics, processNode } from "./synthetic.mjs";
 import { detailsOf, hostConnections } from "./mock-details.mjs";
 
@@ -47,6 +48,7 @@ export class MockPeer {
     this.servesEvents = true;
     this.clients = new Set();
     this.changes = new MockChanges(this);
+    this.sharing = new MockSharing(this);
     this.controls = new MockControls(this);
   }
 
@@ -231,6 +233,8 @@ export class MockPeer {
         meshProblems: this.mesh.problems.length,
         ...this.history?.about(),
       });
+    if (path === "api/sharing") return json(response, this.sharing.groups);
+    if (path === "api/unwatched") return json(response, this.sharing.unwatched);
     if (path === "api/peers") return json(response, this.peersAnswer());
     if (path === "api/topology") return json(response, this.topologies());
     if (path === "api/probes") return json(response, this.probes);
@@ -510,6 +514,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const mock = new MockPeer({ nodes: has("--nodes") ? value("--nodes", 40) : 40 });
   if (has("--hosts")) new MockResources(mock, value("--hosts", 4));
   if (has("--changes")) mock.changes.fill(mock.nodes.size > 4 ? SHOP : undefined);
+  if (has("--sharing")) mock.sharing.fill();
   if (has("--cut")) mock.partition();
   if (has("--history")) recordIncident(mock);
   console.log(`mock peer at ${await mock.listen(has("--port") ? value("--port", 4040) : 4040)}`);

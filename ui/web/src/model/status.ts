@@ -12,7 +12,9 @@ export interface NodeStatus {
   stale: Stale["state"] | null;
   /** Time since the last contact with a host that reports the node, for example `3 min`. Empty if there is no such time. */
   age: string;
-  /** Second line of the label: the age, the troubles, the state or `labelMinor`. There is room only for the first that exists. */
+  /** The first host name at which a proxy serves the node. Empty if there is none. */
+  site: string;
+  /** Second line of the label: the age, the troubles, the state, `site` or `labelMinor`. There is room only for the first that exists. */
   minor: string;
   /** The line below the name in the details: age, `labelMinor` and state. */
   subtitle: string;
@@ -23,6 +25,7 @@ export interface NodeStatus {
 }
 
 const STATE_ROW = "docker_container_state_human";
+const URLS_ROW = "proxy_urls";
 
 /** Matches the states of running containers. Docker's own texts, for example "Up 2 hours", match too. */
 const RUNNING = /^(running|restarting|up)\b/;
@@ -40,12 +43,14 @@ export function statusOf(node: Subject, nowMs: number): NodeStatus {
   const isUnknown = node.stale?.state === "unknown";
   const age = node.stale && !isUnknown ? formatAge(nowMs - node.stale.sinceMs) : "";
   const silence = isUnknown ? "unknown" : age && `${age} ago`;
+  const site = node.metadata.find((row) => row.id === URLS_ROW)?.value.split(/[/,]/)[2] ?? "";
   return {
     runState,
     stateText,
     stale: node.stale?.state ?? null,
     age,
-    minor: silence || node.troubles.join(", ") || stateText || node.labelMinor,
+    site,
+    minor: silence || node.troubles.join(", ") || stateText || site || node.labelMinor,
     subtitle: [silence, node.labelMinor, stateText].filter((part) => part !== "").join(" · "),
     isInTrouble: node.troubles.length > 0,
     stack: node.stack && !ONE_MEMBER.test(node.labelMinor),

@@ -38,6 +38,7 @@ const SETTINGS = [
   "charts", // the open charts
   "inside", // the host or container that fills the resources view
   "layer", // what the map shows besides connections
+  "pin", // the network or volume that stands out in the layer
   "screen", // `kiosk` or `embed`
 ] as const;
 

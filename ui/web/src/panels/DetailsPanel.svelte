@@ -10,6 +10,7 @@
   import ActionBar from "../control/ActionBar.svelte";
   import type { Panes } from "../control/panes.svelte";
   import { formatMoment } from "../history/times";
+  import SharedWith from "../layers/SharedWith.svelte";
   import { strings } from "../strings";
   import { targetOf } from "../model/control";
   import type { EdgeEnd } from "../model/edge-details";
@@ -251,6 +252,7 @@
                   <Outdated />
                 {/await}
               {/if}
+              {#if card.topologyId === "containers" && !node.pseudo}<SharedWith {session} id={node.id} />{/if}
             {/snippet}
           </NodeDetails>
         {/key}

@@ -4,6 +4,8 @@
   import { formatAge, formatBytes, formatNumber } from "../model/format";
   import { shortId, versionOf, type MeshPeer } from "../model/mesh";
   import type { Session } from "../session.svelte";
+  import { unwatchedStrings } from "../unwatched/strings";
+  import { unwatched } from "../unwatched/watch.svelte";
   import Icon from "../views/Icon.svelte";
   import { panelStrings } from "./strings";
 
@@ -68,6 +70,12 @@
         <p class="problem"><Icon name="warn" size={14} /><span>{problem}</span></p>
       {/each}
       {#if mesh.open}<p class="note">{panelStrings.peersOpen}</p>{/if}
+      {#if unwatched.answer.total > 0 && !session.isPast}
+        <p class="note">
+          {unwatchedStrings.sentence(unwatched.count)}
+          <button type="button" class="link" popovertarget="unwatched">{unwatchedStrings.show}</button>
+        </p>
+      {/if}
       {#if mesh.peers.length === 0}
         <p class="note">{isHosted ? panelStrings.peersNoHost : panelStrings.peersNone}</p>
       {:else}

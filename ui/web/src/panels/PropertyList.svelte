@@ -1,4 +1,6 @@
 <script lang="ts">
+  import Links from "../links/Links.svelte";
+  import { parseLinks, URLS } from "../links/urls";
   import { formatValue, truncate } from "../model/format";
   import type { MetadataRow } from "../model/protocol";
   import CopyButton from "./CopyButton.svelte";
@@ -18,12 +20,17 @@
 <dl>
   {#each rows as row (row.id)}
     {@const { text, title } = formatValue(row.dataType, row.value, nowMs)}
+    {@const links = row.dataType === URLS ? parseLinks(row.value) : []}
     <div>
       <dt>
         {#each row.label.split(BREAKS) as part, i (i)}{part}<wbr />{/each}
       </dt>
       <dd>
-        <span {title}>{truncate(text, row.truncate || VALUE_CHARS_MAX)}</span>
+        {#if links.length > 0}
+          <span class="links"><Links {links} /></span>
+        {:else}
+          <span {title}>{truncate(text, row.truncate || VALUE_CHARS_MAX)}</span>
+        {/if}
         {#if row.value !== ""}<CopyButton text={row.value} what={row.label} />{/if}
       </dd>
     </div>
@@ -58,6 +65,11 @@
     min-inline-size: 0;
     overflow-wrap: anywhere;
     font-variant-numeric: tabular-nums;
+  }
+
+  /* Links are higher than a line of text. */
+  .links {
+    margin-block: -3px;
   }
 
   /* Devices with a mouse show the buttons only where the pointer or the focus is. */

@@ -1,7 +1,8 @@
 /** What all functions need that draw a part of one frame. */
-import type { Point } from "../layout/geometry";
+import type { Bounds, Point } from "../layout/geometry";
 import type { ChangeMarks } from "../model/change-marks";
 import type { DrawList } from "./draw-list";
+import type { Emphasis, Focus } from "./focus";
 import type { Palette } from "./palette";
 import type { Scene } from "./scene";
 
@@ -20,4 +21,13 @@ export interface Frame extends DrawList {
 export interface ChangeLayer extends ChangeMarks {
   drawEdges(frame: Frame): void;
   drawNodes(frame: Frame): void;
+}
+
+/** A layer with networks or volumes. It is loaded later: see `layers/overlay.ts`. */
+export interface Overlay {
+  /** Adds to the nodes and edges that stand out. */
+  emphasise(emphasis: Emphasis, focus: Focus): Emphasis;
+  drawEdges(frame: Frame): void;
+  /** Returns the parts of the screen that labels must not cover. */
+  drawNodes(frame: Frame): Bounds[];
 }

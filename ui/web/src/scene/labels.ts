@@ -15,6 +15,9 @@ const LABEL_PX = 13;
 /** Maximum width of a name on a small map, in pixels. There, a name may be wider than the place of its node. */
 const SPARSE_WIDTH_MAX = 100;
 
+/** Maximum width of a host name below the name of its node, in pixels. */
+const SITE_WIDTH_MAX = 160;
+
 /** Maximum width of the name under the pointer, in pixels. */
 const POINTED_WIDTH_MAX = 360;
 
@@ -48,7 +51,7 @@ export function layoutLabels(frame: Frame, taken: readonly Bounds[]): Label[] {
     return isFree;
   };
   const named = frame.labels.map((item) => linesOf(frame, item)).filter(({ names }) => names.some(place));
-  for (const { second } of named) if (second) place(second);
+  for (const { seconds } of named) seconds.some(place);
   for (const { edge, ports } of arrowsOf(frame.portEdges)) placesOfPorts(frame, edge, ports).some(place);
   return placed;
 }
@@ -72,7 +75,7 @@ export function drawLabels({ ctx, palette }: Frame, labels: readonly Label[]): v
 function linesOf(
   { ctx, scene, zoom, radius, isSparse, palette, onScreen }: Frame,
   owner: SceneNode,
-): { names: Label[]; second?: Label } {
+): { names: Label[]; seconds: Label[] } {
   const { status } = owner;
   const isPointedAt = owner.id === (scene.focus.hover ?? scene.focus.keyboard);
   const size = Math.min(14, Math.max(TEXT_PX_MIN, LABEL_PX * zoom));
@@ -96,9 +99,12 @@ function linesOf(
   if (isSparse && cell >= CUT_WIDTH_MIN) names.push(line(owner.node.label, font, colour, top, cell));
   if (owner.node.pseudo) names.push(line(owner.node.label, font, colour, name.bottom, room));
   const isUrgent = isPointedAt || (!isSparse && (isResting || status.isInTrouble));
-  if (status.minor === "" || !(isUrgent || size > TEXT_PX_MIN)) return { names };
+  if (status.minor === "" || !(isUrgent || size > TEXT_PX_MIN)) return { names, seconds: [] };
   const width = isUrgent ? Math.max(room, SPARSE_WIDTH_MAX) : room;
-  return { names, second: line(status.minor, minorFont(size), minorColour, name.bottom, width) };
+  // A host name is usually longer than the name of its node.
+  const widths = status.minor === status.site ? [Math.max(width, SITE_WIDTH_MAX), width] : [width];
+  const second = (most: number): Label => line(status.minor, minorFont(size), minorColour, name.bottom, most);
+  return { names, seconds: widths.map(second) };
 }
 
 function tipOf({ curve }: SceneEdge): Point {

@@ -49,22 +49,27 @@ export class MarkedEdges {
     const ends = [from.x, from.y, to.x, to.y].join();
     const known = this.added.get(key);
     if (known?.ends === ends) return known;
-    const curve = curveOf(scene, from, to, this.added.size < BENT_MAX ? BENDS : []);
+    const curve = curveOf(scene, from, to, this.added.size < BENT_MAX);
     const line = { from, to, curve, box: boundsOf(curve), ends };
     this.added.set(key, line);
     return line;
   }
 }
 
-function curveOf(scene: Scene, from: SceneNode, to: SceneNode, bends: readonly number[]): Float64Array {
+function curveOf(scene: Scene, from: SceneNode, to: SceneNode, avoidsNodes: boolean): Float64Array {
   if (from === to) return loopCurve(from);
-  const isForeign = (item: SceneNode | null): boolean => item !== null && item !== from && item !== to;
+  const direct = directCurve(from, to);
+  return avoidsNodes ? avoidNodes(scene, direct, [from.id, to.id]) : direct;
+}
+
+/** Bends a curve with one segment, so that it meets as few nodes as possible. `ends` are the ids of the nodes that it may touch. */
+export function avoidNodes(scene: Scene, direct: Float64Array, ends: readonly string[]): Float64Array {
+  const isForeign = (item: SceneNode | null): boolean => item !== null && !ends.includes(item.id);
   // The label of a node is below its shape.
   const isBlocked = ({ x, y }: Point): boolean =>
     [y, y - FOOT + NODE_RADIUS].some((height) => isForeign(scene.hit({ x, y: height }, 4)));
-  const direct = directCurve(from, to);
   let best = { curve: direct, blocked: Infinity };
-  for (const distance of bends) {
+  for (const distance of BENDS) {
     const curve = bent(direct, distance);
     const blocked = sample(curve, PROBES).filter(isBlocked).length;
     if (blocked < best.blocked) best = { curve, blocked };

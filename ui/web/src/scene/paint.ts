@@ -20,12 +20,14 @@ export function paint(frame: Frame, sprites: Sprites): void {
   ctx.fillStyle = frame.palette.background;
   ctx.fillRect(0, 0, ctx.canvas.width / ratio, ctx.canvas.height / ratio);
   for (const draw of frame.isClosed ? [drawLines, drawAreas] : [drawAreas, drawLines]) draw(frame);
+  frame.scene.overlay?.drawEdges(frame);
   drawHighlightedLines(frame);
   frame.scene.changes?.drawEdges(frame);
   if (frame.detail === "dots") drawDots(frame);
   else drawNodes(frame, sprites);
   drawRings(frame);
-  drawLabels(frame, layoutLabels(frame, drawTitles(frame)));
+  const taken = drawTitles(frame).concat(frame.scene.overlay?.drawNodes(frame) ?? []);
+  drawLabels(frame, layoutLabels(frame, taken));
   drawMarks(frame);
   frame.scene.changes?.drawNodes(frame);
 }

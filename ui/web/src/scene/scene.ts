@@ -26,7 +26,7 @@ import type { LineMode } from "../model/url";
 import { PLAIN_STYLE, styleOf, styleOfBundle } from "./edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
 import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
-import type { ChangeLayer } from "./frame";
+import type { ChangeLayer, Overlay } from "./frame";
 import { GroupColours, PALETTES } from "./palette";
 import { outlineOf } from "./shapes";
 
@@ -58,6 +58,7 @@ export class Scene {
   selectedEdge: SceneEdge | null = null;
   reducedMotion = false;
   changes: ChangeLayer | null = null;
+  overlay: Overlay | null = null;
   /** Nodes that get a mark when they are placed, because they are new. */
   newIds: ReadonlySet<string> = new Set();
   /** The node that the user has dragged, until a layout knows its new place. Other layouts do not move it. */
@@ -249,7 +250,8 @@ export class Scene {
     const onMap = (id: string | null): string | null =>
       this.items.get(id ?? "")?.gone === false ? id : null;
     const known = { ...focus, hover: onMap(focus.hover), selected: onMap(focus.selected) };
-    this.emphasis = this.graph ? emphasisOf(known, ends, this.graph) : NO_EMPHASIS;
+    const emphasis = this.graph ? emphasisOf(known, ends, this.graph) : NO_EMPHASIS;
+    this.emphasis = this.overlay?.emphasise(emphasis, known) ?? emphasis;
     this.ranking = {};
     this.isFading = true;
     for (const item of this.items.values()) {

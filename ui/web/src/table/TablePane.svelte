@@ -1,6 +1,8 @@
 <script lang="ts">
   import { onMount, untrack } from "svelte";
   import { saveFile } from "../control/logs/download";
+  import Links from "../links/Links.svelte";
+  import { parseLinks } from "../links/urls";
   import { nodeTraffic } from "../model/node-traffic";
   import type { NodeSummary } from "../model/protocol";
   import { NAME } from "../model/sort";
@@ -139,7 +141,8 @@
   }
 
   function onclick(event: MouseEvent): void {
-    const row = event.target instanceof Element ? event.target.closest<HTMLElement>("[data-row]") : null;
+    // A link has no row, so a click on it opens no details.
+    const row = event.target instanceof Element ? event.target.closest<HTMLElement>("a, [data-row]") : null;
     // A click at the end of a text selection opens nothing, so that people can copy values.
     if (row?.dataset["row"] !== undefined && getSelection()?.isCollapsed !== false) open(row.dataset["row"]);
   }
@@ -236,7 +239,9 @@
             </th>
             {#each columns as column (column.id)}
               {@const text = textOf(column, node, context, nowMs)}
-              <td class:numeric={column.numeric} title={text}>{text}</td>
+              <td class:numeric={column.numeric} title={text}
+                >{#if column.hasLinks}<Links links={parseLinks(text)} />{:else}{text}{/if}</td
+              >
             {/each}
           </tr>
         {/each}

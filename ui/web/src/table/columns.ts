@@ -1,4 +1,5 @@
 /** The columns that a table of nodes can have, and their values. */
+import { URLS } from "../links/urls";
 import { formatMetric, formatNumber, formatRate, formatValue } from "../model/format";
 import type { Graph } from "../model/graph";
 import type { Traffic } from "../model/node-traffic";
@@ -24,6 +25,8 @@ export interface Column {
   /** Unit of the exact values, for example `B/s`. Empty if they have none. */
   unit: string;
   numeric: boolean;
+  /** Whether the values are lists of addresses, which the table shows as links. */
+  hasLinks?: boolean;
   /** Columns are shown by default in this order, as many as fit. 0 if the column is only shown on request. */
   importance: number;
   valueOf: (node: NodeSummary, context: Context) => Value;
@@ -35,6 +38,7 @@ export interface Column {
 const METADATA_IMPORTANCE: Readonly<Record<string, number>> = {
   pid: 10,
   docker_container_state_human: 10,
+  proxy_urls: 13,
   docker_container_uptime: 30,
   uptime: 30,
   docker_container_ports: 31,
@@ -133,6 +137,7 @@ function metadataColumn({ id, label, dataType }: MetadataRow): Column {
     label,
     unit: UNITS[dataType] ?? "",
     numeric,
+    hasLinks: dataType === URLS,
     importance: METADATA_IMPORTANCE[id] ?? 0,
     valueOf: ({ metadata, receivedMs, stale }, { elapsedMs }) => {
       const value = metadata.find((row) => row.id === id)?.value ?? "";

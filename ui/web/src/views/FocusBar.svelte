@@ -1,5 +1,7 @@
 <script lang="ts">
   import { onDestroy } from "svelte";
+  import Links from "../links/Links.svelte";
+  import { linksOf } from "../links/urls";
   import { HOP_CHOICES } from "../model/url";
   import type { Session } from "../session.svelte";
   import SegmentedControl from "./SegmentedControl.svelte";
@@ -11,8 +13,14 @@
   }
   let { session, covered }: Props = $props();
 
+  /** Maximum number of links to the selected node. Its details have all. */
+  const LINKS_MAX = 2;
+
   const hops = HOP_CHOICES.map((count) => ({ value: String(count), label: viewStrings.hops(count) }));
   const id = $derived(session.standInOf(session.selected ?? ""));
+  const links = $derived(
+    linksOf(session.nodes.get(session.selected ?? "")?.metadata ?? []).slice(0, LINKS_MAX),
+  );
   const status = $derived.by(() => {
     if (session.isChoosingPath) return viewStrings.choosePath;
     if (session.pathTo !== "") return session.path.map(step).join("") || viewStrings.noPath;
@@ -55,6 +63,7 @@
     >
   {/if}
   <span role="status">{status}</span>
+  <Links {links} />
 </div>
 
 <style>

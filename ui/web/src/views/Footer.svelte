@@ -3,6 +3,9 @@
   import { NO_PEERS } from "../model/peer-counts";
   import { groupProblems, sourceProblems } from "../model/sources";
   import type { Session } from "../session.svelte";
+  import { unwatchedStrings } from "../unwatched/strings";
+  import UnwatchedPopover from "../unwatched/UnwatchedPopover.svelte";
+  import { unwatched } from "../unwatched/watch.svelte";
   import Icon from "./Icon.svelte";
   import Outdated from "./Outdated.svelte";
 
@@ -68,6 +71,17 @@
   {/if}
   <span class="hidden-visually" role="status">{silent > 0 ? viewStrings.hostsSilent(silent, hosts) : ""}</span
   >
+  {#if unwatched.count > 0 && !session.isPast}
+    <button
+      type="button"
+      class="sources"
+      popovertarget="unwatched"
+      title={unwatchedStrings.sentence(unwatched.count)}
+    >
+      {unwatchedStrings.short(unwatched.count)}
+      <Icon name="chevron" size={12} />
+    </button>
+  {/if}
   {#if probes.length > 0}
     <button type="button" class="sources" popovertarget="sources">
       {problems.length === 0 ? viewStrings.sourcesOk : viewStrings.problems(problems.length)}
@@ -91,6 +105,8 @@
     >
   {/if}
 </footer>
+
+{#if !session.isPast}<UnwatchedPopover {session} />{/if}
 
 <div
   id="sources"

@@ -198,6 +198,13 @@
       <Outdated />
     {/await}
   {/if}
+  {#if map && topologyId === "containers" && session.setting("layer")}
+    {#await import("../layers/MapLayer.svelte") then { default: MapLayer }}
+      <MapLayer {session} {map} {theme} />
+    {:catch}
+      <Outdated />
+    {/await}
+  {/if}
   {#if hasFocusBar}
     {#await import("./FocusBar.svelte") then { default: FocusBar }}
       <FocusBar {session} {covered} />

@@ -1,4 +1,7 @@
 <script lang="ts">
+  import { hasLayers } from "../layers/choice";
+  import LayerButton from "../layers/LayerButton.svelte";
+  import LayerChooser from "../layers/LayerChooser.svelte";
   import { strings } from "../strings";
   import { viewStrings } from "./strings";
   import type { MapView } from "../scene/map";
@@ -24,6 +27,7 @@
     label: viewStrings.lines[value],
     title: viewStrings.linesHint,
   }));
+  const isLayered = $derived(hasLayers(session) && session.nodes.size > 0);
   const hidden = $derived(session.topology?.filteredCount ?? 0);
 
   $effect(() => {
@@ -43,6 +47,7 @@
       />
     </div>
   {/if}
+  {#if isLayered}<LayerChooser {session} />{/if}
 
   <p class="counts">
     <span>{strings.nodeCount(session.nodes.size)}</span>
@@ -58,6 +63,7 @@
 </div>
 
 <div class="tools" bind:this={tools}>
+  {#if isLayered}<LayerButton {session} />{/if}
   <button
     type="button"
     class="icon-button"
@@ -161,7 +167,7 @@
 
   /* Narrow screens have room for one row. The tabs show the number of nodes too. */
   @media (width < 560px) {
-    .lines + .counts span:not(.warn) {
+    .lines ~ .counts span:not(.warn) {
       display: none;
     }
   }

@@ -35,6 +35,7 @@ export const ICONS = {
   columns: "M2.5 3h11v10h-11zM6.200 3v10M9.800 3v10",
   paste: "M5.5 3.500H3.500v10h9v-10h-2M5.5 2.300h5v2.400h-5z",
   filter: "M2.5 3.500h11L9.500 8.500v4.500l-3-1.500v-3z",
+  layers: "M8 2.5l6 3.500l-6 3.500L2 6zM2 10l6 3.500l6-3.500",
   reload: "M13 8a5 5 0 1 1-1.500-3.600M13 2.500v3h-3",
 } as const;
 

@@ -1,0 +1,32 @@
+import type { Command, CommandContext } from "../commands/command";
+import { hasLayers, layerOf, LAYERS, setLayer, showNextLayer, TOPOLOGY } from "./choice";
+import { layerStrings } from "./strings";
+
+export function commands({ session }: CommandContext): Command[] {
+  const group = layerStrings.commandGroup;
+  const chosen = layerOf(session);
+  const show = (layer: string): void => {
+    session.openTopology(TOPOLOGY);
+    session.setMode("map");
+    setLayer(session, layer);
+  };
+  return [
+    {
+      id: "layer-next",
+      title: layerStrings.next,
+      group,
+      keys: ["n"],
+      isDisabled: !hasLayers(session) || session.mode !== "map",
+      run: () => showNextLayer(session),
+    },
+    ...LAYERS.map((layer) => ({
+      id: `layer=${layer}`,
+      title: layerStrings.layers[layer].command,
+      words: layerStrings.layers[layer].hint,
+      group,
+      isChosen: layer !== "" && layer === chosen,
+      isDisabled: layer === "" && chosen === "",
+      run: () => show(layer),
+    })),
+  ];
+}

@@ -1,0 +1,38 @@
+/** Asks the peer again and again what containers share. */
+import { get, messageOf, optionsAt, pathUrl, poll } from "../net/api";
+import { parseSharing, type Sharing } from "./sharing";
+
+/** The past does not change. Its request is repeated only because it may have failed. */
+const PAST_INTERVAL_MS = 20_000;
+
+/** The newest answer to any request. With its ETag, the details of the next container need no new body. */
+let newest: { url: string; etag: string; sharing: Sharing } | undefined;
+
+/** Create this while a component starts. The requests end with the component. */
+export class SharingWatch {
+  /** `null` until the first answer for the moment arrives. A failed request does not remove it. */
+  sharing = $state.raw<Sharing | null>(null);
+  /** `null` if the last request has worked. Otherwise the peer's explanation, which can be empty. */
+  failure = $state<string | null>(null);
+
+  /** `moment` returns an empty text for the present. */
+  constructor(moment: () => string, liveIntervalMs: number) {
+    const asked = $derived(moment());
+    $effect(() => {
+      const url = pathUrl(document.baseURI, "api/sharing", optionsAt({}, asked));
+      this.sharing = null;
+      this.failure = null;
+      return poll(asked === "" ? liveIntervalMs : PAST_INTERVAL_MS, (signal) => this.ask(url, signal));
+    });
+  }
+
+  private async ask(url: string, signal: AbortSignal): Promise<void> {
+    let known = newest?.url === url ? newest : undefined;
+    const answer = await get(url, signal, known?.etag);
+    if (signal.aborted) return;
+    if (answer.type === "ok") known = newest = { url, etag: answer.etag, sharing: parseSharing(answer.body) };
+    const hasWorked = answer.type === "ok" || answer.type === "same";
+    if (hasWorked && known) this.sharing = known.sharing;
+    this.failure = hasWorked ? null : messageOf("body" in answer ? answer.body : null);
+  }
+}

@@ -1,0 +1,38 @@
+<script lang="ts">
+  import Icon from "../views/Icon.svelte";
+  import type { Link } from "./urls";
+
+  let { links }: { links: readonly Link[] } = $props();
+</script>
+
+{#each links as { href, text } (href)}
+  <a class="link" {href} target="_blank" rel="noopener noreferrer" title={href}
+    ><span>{text}</span><Icon name="window" size={11} /></a
+  >
+{/each}
+
+<style>
+  a {
+    display: inline-flex;
+    align-items: center;
+    gap: 4px;
+    max-inline-size: 100%;
+    min-block-size: 24px;
+    text-decoration: none;
+    vertical-align: middle;
+  }
+
+  a:not(:last-of-type) {
+    margin-inline-end: 10px;
+  }
+
+  span {
+    overflow: hidden;
+    text-overflow: ellipsis;
+    white-space: nowrap;
+  }
+
+  a :global(svg) {
+    flex: none;
+  }
+</style>

@@ -1,0 +1,48 @@
+<script lang="ts">
+  import type { Session } from "../session.svelte";
+  import Outdated from "../views/Outdated.svelte";
+  import { unwatchedStrings } from "./strings";
+  import { unwatched } from "./watch.svelte";
+
+  let { session }: { session: Session } = $props();
+
+  let isOpen = $state(false);
+
+  const isLive = $derived(session.state.link.status === "live");
+  $effect(() => (isLive ? unwatched.start() : undefined));
+</script>
+
+<div
+  id="unwatched"
+  popover="auto"
+  role="dialog"
+  aria-label={unwatchedStrings.title}
+  ontoggle={({ newState }) => (isOpen = newState === "open")}
+>
+  {#if isOpen}
+    {#await import("./MachineList.svelte") then { default: MachineList }}
+      <MachineList />
+    {:catch}
+      <Outdated />
+    {/await}
+  {/if}
+</div>
+
+<style>
+  div {
+    position: fixed;
+    inset: auto auto 40px 16px;
+    inline-size: min(480px, calc(100vw - 32px));
+    max-block-size: 70vh;
+    margin: 0;
+    padding: 14px 16px;
+    border: 0;
+    border-radius: var(--radius-l);
+    background: var(--surface);
+    box-shadow:
+      var(--shadow-l),
+      0 0 0 1px var(--line);
+    color: var(--text);
+    overflow: auto;
+  }
+</style>
