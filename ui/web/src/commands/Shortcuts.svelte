@@ -63,8 +63,8 @@
   /** Shows a dialog whose code has arrived, and gives it the keys that were pressed meanwhile. */
   function show(dialog: HTMLDialogElement): void {
     dialog.dataset["ofKeyboard"] = "";
-    dialog.oncancel = close;
-    dialog.onclick = (event) => event.target === dialog && close();
+    dialog.addEventListener("cancel", close);
+    dialog.addEventListener("click", (event) => event.target === dialog && close());
     dialog.showModal();
     resume();
   }
