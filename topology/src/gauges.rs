@@ -7,6 +7,8 @@
 //!
 //! Columns of ascending numbers are encoded as differences. This saves a quarter of the compressed size on a busy host.
 
+mod byte_rate;
+mod containers;
 mod top;
 
 use std::collections::VecDeque;
@@ -15,6 +17,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{ContainerId, Timestamp};
+pub use byte_rate::ByteRate;
+pub use containers::{ContainerGauges, ContainerSample, IoRates};
 pub use top::{TOP_ROWS, TopGauges};
 
 /// Maximum number of blocks of each kind, except flows. With one block every two seconds, this is two minutes.
@@ -109,22 +113,6 @@ impl HostGauges {
     pub fn lost(&self, source: &str) -> Option<u64> {
         self.probe_lost.iter().find(|(name, _)| name == source).map(|(_, lost)| *lost)
     }
-}
-
-/// Values of the running containers, one row each.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct ContainerGauges {
-    /// When the values were read.
-    pub at: Timestamp,
-    /// [`ContainerId::prefix`] of each container, ascending.
-    pub containers: Vec<u64>,
-    /// CPU usage, in hundredths of a percent of all CPUs of the host.
-    pub cpu: Vec<u32>,
-    /// Working set as `docker stats` shows it: memory of the cgroup minus inactive file pages, in KiB.
-    pub memory_kib: Vec<u64>,
-    /// Memory limit in KiB. The host's memory if the cgroup has no limit.
-    pub memory_max_kib: Vec<u64>,
 }
 
 /// Values of the processes, one row each.
@@ -300,6 +288,7 @@ impl Columns for ContainerGauges {
             + size_of_val(&*self.cpu)
             + size_of_val(&*self.memory_kib)
             + size_of_val(&*self.memory_max_kib)
+            + self.rates().into_iter().map(size_of_val).sum::<usize>()
     }
 }
 

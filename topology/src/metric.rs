@@ -4,7 +4,7 @@ use serde::{Serialize, Serializer};
 
 use crate::cluster::{Cluster, HostEntry};
 use crate::fact::{Container, Host, Process};
-use crate::gauges::{GaugeHistory, GaugeSummary, TimedValue};
+use crate::gauges::{ByteRate, ContainerGauges, GaugeHistory, GaugeSummary, TimedValue};
 use crate::id::{ContainerId, Timestamp};
 use crate::node::NodeSubject;
 use crate::view::ViewKind;
@@ -17,7 +17,7 @@ pub struct MetricRow {
     pub id: &'static str,
     /// Name that people see.
     pub label: &'static str,
-    /// `percent`, `filesize`, `integer` or empty for a plain number.
+    /// `percent`, `filesize`, `rate` (bytes per second), `integer` or empty for a plain number.
     #[serde(skip_serializing_if = "str::is_empty")]
     pub format: &'static str,
     /// Metrics of the same group are shown together.
@@ -34,7 +34,8 @@ pub struct MetricRow {
     pub samples: Option<Vec<MetricSample>>,
     /// Smallest value of the samples. 0 if only the newest one was selected.
     pub min: f64,
-    /// Greatest possible value. If there is no limit, the greatest value of the samples.
+    /// Greatest possible value. If there is no limit, the greatest value of the samples. It is 0 for a rate if only the newest
+    /// sample was selected.
     pub max: f64,
     /// Time of the oldest sample, by this peer's clock.
     #[serde(serialize_with = "rfc3339")]
@@ -89,9 +90,23 @@ const HOST_MEMORY: Metric = metric("host_mem_usage_bytes", "Memory", "filesize",
 const LOAD1: Metric = Metric { group: "load", ..metric("load1", "Load (1m)", "", 11.0) };
 const CONTAINER_CPU: Metric = metric("docker_cpu_total_usage", "CPU", "percent", 1.0);
 const CONTAINER_MEMORY: Metric = metric("docker_memory_usage", "Memory", "filesize", 2.0);
+const NETWORK_RECEIVED: Metric = metric("docker_network_received", "Network in", "rate", 3.0);
+const NETWORK_SENT: Metric = metric("docker_network_sent", "Network out", "rate", 4.0);
+const DISK_READ: Metric = metric("docker_disk_read", "Disk read", "rate", 5.0);
+const DISK_WRITTEN: Metric = metric("docker_disk_written", "Disk written", "rate", 6.0);
 const PROCESS_CPU: Metric = metric("process_cpu_usage_percent", "CPU", "percent", 1.0);
 const PROCESS_MEMORY: Metric = metric("process_memory_usage_bytes", "Memory", "filesize", 2.0);
 const OPEN_FILES: Metric = metric("open_files_count", "Open files", "integer", 3.0);
+
+/// The metrics of a container that are rates, with their columns.
+const CONTAINER_RATES: [(Metric, RateColumn); 4] = [
+    (NETWORK_RECEIVED, |block| &block.network_received),
+    (NETWORK_SENT, |block| &block.network_sent),
+    (DISK_READ, |block| &block.disk_read),
+    (DISK_WRITTEN, |block| &block.disk_written),
+];
+
+type RateColumn = fn(&ContainerGauges) -> &[ByteRate];
 
 /// The things whose metrics are only in the gauges of their host, and not in its summary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -135,6 +150,10 @@ impl Measured {
                 (CONTAINER_MEMORY, |gauges| {
                     Some(number(gauges.omitted_container_max(|block| &block.memory_kib)?) * 1024.0)
                 }),
+                (NETWORK_RECEIVED, |gauges| gauges.omitted_container_max(|block| &block.network_received).map(number)),
+                (NETWORK_SENT, |gauges| gauges.omitted_container_max(|block| &block.network_sent).map(number)),
+                (DISK_READ, |gauges| gauges.omitted_container_max(|block| &block.disk_read).map(number)),
+                (DISK_WRITTEN, |gauges| gauges.omitted_container_max(|block| &block.disk_written).map(number)),
             ],
             Self::Processes => &[
                 (PROCESS_CPU, |gauges| Some(number(gauges.omitted_process_max(|block| &block.cpu)?) / 100.0)),
@@ -211,6 +230,11 @@ fn count((at, value): (Timestamp, u32)) -> (Timestamp, f64) {
     (at, f64::from(value))
 }
 
+/// `None` if the rate is unknown.
+fn rate((at, rate): TimedValue<ByteRate>) -> Option<TimedValue<f64>> {
+    Some((at, number(rate.bytes_per_second()?)))
+}
+
 /// A number for JSON. Exact below 2⁵³.
 #[expect(clippy::cast_precision_loss, reason = "8 PiB and more are shown to three digits")]
 fn number(value: u64) -> f64 {
@@ -264,10 +288,19 @@ fn of_container(container: &Container, entry: &HostEntry, keep: SampleSelection)
     let memory = gauges.container(&container.id, |block| &block.memory_kib).map(kib);
     let limit = gauges.container(&container.id, |block| &block.memory_max_kib).next_back().map(kib);
     let limit = limit.map_or(number(entry.graph.host.memory_bytes), |(_, limit)| limit);
-    vec![
+    let usage = [
         Series::new(keep, cpu).row(&CONTAINER_CPU, Some(100.0)),
         Series::new(keep, memory).row(&CONTAINER_MEMORY, Some(limit)),
-    ]
+    ];
+    let rates = CONTAINER_RATES.map(|(metric, column)| {
+        let samples = || gauges.container(&container.id, column);
+        // Older samples must not stand in for a rate that is unknown now.
+        let known = samples().next_back().and_then(rate).map(|_| samples().filter_map(rate));
+        // A maximum that follows the value would double the size of the live stream's columns.
+        let max = (keep == SampleSelection::Newest).then_some(0.0);
+        Series::new(keep, known.into_iter().flatten()).row(&metric, max)
+    });
+    usage.into_iter().chain(rates).collect()
 }
 
 fn of_process(process: &Process, host: &Host, gauges: &GaugeHistory, keep: SampleSelection) -> Vec<MetricRow> {
@@ -309,10 +342,13 @@ impl MetricValue {
     /// The newest values of a container.
     #[must_use]
     pub fn of_container(id: &ContainerId, gauges: &GaugeHistory) -> Vec<Self> {
-        Self::known([
+        let usage = [
             (CONTAINER_CPU, gauges.container(id, |block| &block.cpu).next_back().map(hundredths)),
             (CONTAINER_MEMORY, gauges.container(id, |block| &block.memory_kib).next_back().map(kib)),
-        ])
+        ];
+        let rates =
+            CONTAINER_RATES.map(|(metric, column)| (metric, gauges.container(id, column).next_back().and_then(rate)));
+        Self::known(usage.into_iter().chain(rates))
     }
 
     /// The newest values of a process.
@@ -325,7 +361,7 @@ impl MetricValue {
         ])
     }
 
-    fn known<const N: usize>(values: [(Metric, Option<TimedValue<f64>>); N]) -> Vec<Self> {
+    fn known(values: impl IntoIterator<Item = (Metric, Option<TimedValue<f64>>)>) -> Vec<Self> {
         let known = |(metric, value): (Metric, Option<_>)| value.map(|(at, value)| Self { id: metric.id, at, value });
         values.into_iter().filter_map(known).collect()
     }

@@ -7,7 +7,7 @@ use crate::fact::{
     Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, Image, InterfaceAddress, Listener, ListenerKey, Port,
     Process, Protocol,
 };
-use crate::gauges::{ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
+use crate::gauges::{ByteRate, ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
 use crate::graph::FactChange;
 use crate::id::{ContainerId, HostId, ImageId, Netns, ProcessId, Timestamp};
 
@@ -128,6 +128,11 @@ impl SyntheticHost {
         let seconds = u32::try_from(at.0 / 1000 % 100).expect("less than 100");
         let processes = 0..PROCESSES;
         let containers = 0..self.containers();
+        // One container in `among` transfers something.
+        let rates = |among: u32, bytes: u32| {
+            let rate = |number: u32| if number.is_multiple_of(among) { bytes * (number + seconds) } else { 0 };
+            containers.clone().map(|number| ByteRate::new(rate(number).into())).collect()
+        };
         vec![
             Gauges::Host(HostGauges {
                 at,
@@ -141,7 +146,11 @@ impl SyntheticHost {
                 containers: containers.clone().map(|number| self.container_id(number).prefix()).collect(),
                 cpu: containers.clone().map(|number| number * seconds).collect(),
                 memory_kib: containers.clone().map(|number| 1024 * u64::from(number + seconds)).collect(),
-                memory_max_kib: containers.map(|_| 16 << 20).collect(),
+                memory_max_kib: containers.clone().map(|_| 16 << 20).collect(),
+                network_received: rates(1, 700),
+                network_sent: rates(1, 1900),
+                disk_read: rates(8, 4096),
+                disk_written: rates(4, 4096),
             }),
             Gauges::Processes(ProcessGauges {
                 at,

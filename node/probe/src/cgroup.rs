@@ -1,5 +1,5 @@
 //! Control groups (cgroups(7)). The names of a process's cgroups show its container. The files of these cgroups show the
-//! container's CPU and memory use. Version 1, version 2 and hybrids are supported. In a hybrid, some controllers use
+//! container's use of CPU, memory and disks. Version 1, version 2 and hybrids are supported. In a hybrid, some controllers use
 //! version 1 and others version 2.
 //!
 //! The name of a cgroup alone does not prove that the cgroup belongs to a container. Users can create cgroups with any name
@@ -54,6 +54,8 @@ pub struct CgroupPaths {
     pub cpuacct: Option<String>,
     /// In the hierarchy of the version 1 controller `memory`.
     pub memory: Option<String>,
+    /// In the hierarchy of the version 1 controller `blkio`.
+    pub blkio: Option<String>,
 }
 
 /// The program that created a container's cgroup and chose its name.
@@ -150,6 +152,7 @@ impl CgroupPaths {
             match controller {
                 "cpuacct" => self.cpuacct = Some(path.to_owned()),
                 "memory" => self.memory = Some(path.to_owned()),
+                "blkio" => self.blkio = Some(path.to_owned()),
                 _ => {}
             }
         }
@@ -278,10 +281,10 @@ mod tests {
             "12:name=systemd:/docker/{a}/init.scope\n5:memory:/docker/{a}/init.scope\n3:cpu,cpuacct:/docker/{a}\n0::/\n"
         );
         let own = format!("/docker/{a}");
-        let want = CgroupPaths { unified: None, cpuacct: Some(own.clone()), memory: Some(own.clone()) };
+        let want = CgroupPaths { unified: None, cpuacct: Some(own.clone()), memory: Some(own.clone()), blkio: None };
         assert_eq!(parse(&v1).map(|found| found.paths), Some(want), "v1");
         let hybrid = format!("4:memory:/docker/{a}\n1:name=systemd:/docker/{a}\n0::/docker/{a}/x\n");
-        let want = CgroupPaths { unified: Some(own.clone()), cpuacct: None, memory: Some(own) };
+        let want = CgroupPaths { unified: Some(own.clone()), cpuacct: None, memory: Some(own), blkio: None };
         assert_eq!(parse(&hybrid).map(|found| found.paths), Some(want), "hybrid");
     }
 }

@@ -11,6 +11,7 @@ pub mod cri;
 pub mod docker;
 pub mod host;
 mod image_names;
+mod io_counters;
 mod kernel_file;
 mod limits;
 pub mod names;

@@ -3,9 +3,10 @@
 //! only new processes. Details that rarely change are read when a process is new or has called exec. After that, they are
 //! read once a minute: each regular scan reads the details of a few processes.
 //!
-//! The probe publishes the processes and containers of the host, and their CPU and memory use. It finds containers by the
+//! The probe publishes the processes and containers of the host, and the resources that they use. It finds containers by the
 //! names of cgroups, so it needs no container runtime.
 
+mod container_io;
 mod containers;
 mod coverage;
 pub(crate) mod cpu_clock;

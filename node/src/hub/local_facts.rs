@@ -292,24 +292,14 @@ fn merge_gauges(first: ContainerGauges, second: &ContainerGauges) -> ContainerGa
     if second.containers.is_empty() {
         return first;
     }
-    let mut rows = BTreeMap::new();
-    for block in [second, &first] {
-        let values = block.cpu.iter().zip(&block.memory_kib).zip(&block.memory_max_kib);
-        rows.extend(block.containers.iter().zip(values).map(|(id, ((cpu, memory), max))| (*id, (*cpu, *memory, *max))));
-    }
-    ContainerGauges {
-        at: first.at,
-        containers: rows.keys().copied().collect(),
-        cpu: rows.values().map(|(cpu, _, _)| *cpu).collect(),
-        memory_kib: rows.values().map(|(_, memory, _)| *memory).collect(),
-        memory_max_kib: rows.values().map(|(_, _, max)| *max).collect(),
-    }
+    ContainerGauges::of_rows(first.at, first.rows().chain(second.rows()))
 }
 
 #[cfg(test)]
 mod tests {
     use topology::ProcessId;
     use topology::fact::{Container, Process};
+    use topology::gauges::ContainerSample;
 
     use super::*;
 
@@ -452,12 +442,9 @@ mod tests {
 
     #[test]
     fn container_gauges_come_from_cgroups_or_else_from_the_daemon() {
-        let block = |containers: &[u64], cpu: u32| ContainerGauges {
-            containers: containers.to_vec(),
-            cpu: containers.iter().map(|_| cpu).collect(),
-            memory_kib: containers.to_vec(),
-            memory_max_kib: containers.to_vec(),
-            ..ContainerGauges::default()
+        let block = |containers: &[u64], cpu: u32| {
+            let row = |id: &u64| (*id, ContainerSample { cpu, memory_kib: *id, ..ContainerSample::default() });
+            ContainerGauges::of_rows(Timestamp(0), containers.iter().map(row))
         };
         let mut local_facts = LocalFacts::default();
         local_facts.take(ProbeUpdate::Gauges(SourceId::Docker, Gauges::Containers(block(&[2, 3], 7))));

@@ -2,7 +2,9 @@
 
 use super::container::DemoContainer;
 use super::{DemoHost, HOST_PROGRAMS, Setup, scramble};
-use crate::gauges::{ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
+use crate::gauges::{
+    ByteRate, ContainerGauges, ContainerSample, FlowGauges, Gauges, HostGauges, IoRates, ProcessGauges,
+};
 use crate::id::Timestamp;
 
 /// Number of steps in which a value rises or falls.
@@ -11,12 +13,17 @@ const WAVE: u64 = 16;
 /// Memory that each host uses outside of containers.
 const HOST_MEMORY_KIB: u64 = 1 << 20;
 
-/// CPU usage and memory of one container.
+/// A service with at least this much memory keeps data, and so it uses its disk much more than the others.
+const STORE_MEMORY_MIB: u32 = 1024;
+
+/// The resources that one container uses.
 struct Load<'a> {
     container: &'a DemoContainer,
     /// In hundredths of a percent of the host.
     cpu: u32,
     memory_kib: u64,
+    network: IoRates,
+    disk: IoRates,
 }
 
 /// A value between a half and one and a half of `typical`. The same `subject` has the same values again.
@@ -41,8 +48,13 @@ impl<'a> Load<'a> {
         // The memory of an idle container does not change.
         let buffers_kib = if container.service.cpu == 0 { 0 } else { memory_kib / 20 };
         let cpu = vary(container.service.cpu.into(), subject, step);
+        // Traffic and disk IO follow the CPU usage.
+        let rate = |bytes: u64, part| ByteRate::new(vary(cpu * bytes, scramble(&[subject, part]), step));
+        let (read, written) = if container.service.memory_mib >= STORE_MEMORY_MIB { (1500, 4000) } else { (0, 20) };
         Self {
             container,
+            network: IoRates { input: rate(400, 0), output: rate(600, 1) },
+            disk: IoRates { input: rate(read, 2), output: rate(written, 3) },
             cpu: u32::try_from(cpu).expect("a share of the host"),
             memory_kib: memory_kib + vary(buffers_kib, subject, step),
         }
@@ -73,15 +85,10 @@ impl DemoHost {
 }
 
 fn containers(loads: &[Load<'_>], at: Timestamp) -> ContainerGauges {
-    let mut rows: Vec<_> = loads.iter().map(|load| (load.container.id().prefix(), load)).collect();
-    rows.sort_unstable_by_key(|(id, _)| *id);
-    ContainerGauges {
-        at,
-        containers: rows.iter().map(|(id, _)| *id).collect(),
-        cpu: rows.iter().map(|(_, load)| load.cpu).collect(),
-        memory_kib: rows.iter().map(|(_, load)| load.memory_kib).collect(),
-        memory_max_kib: rows.iter().map(|_| 32 << 20).collect(),
-    }
+    let row = |&Load { container, cpu, memory_kib, network, disk }: &Load<'_>| {
+        (container.id().prefix(), ContainerSample { cpu, memory_kib, memory_max_kib: 32 << 20, network, disk })
+    };
+    ContainerGauges::of_rows(at, loads.iter().map(row))
 }
 
 fn processes(loads: &[Load<'_>], at: Timestamp) -> ProcessGauges {

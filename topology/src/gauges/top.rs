@@ -60,13 +60,18 @@ impl GaugeHistory {
 }
 
 fn top_containers(block: &ContainerGauges) -> ContainerGauges {
-    let rows = top_rows(&[ranking(&block.cpu), ranking(&block.memory_kib)]);
+    let [received, sent, read, written] = block.rates().map(ranking);
+    let rows = top_rows(&[ranking(&block.cpu), ranking(&block.memory_kib), received, sent, read, written]);
     ContainerGauges {
         at: block.at,
         containers: pick(&block.containers, &rows),
         cpu: pick(&block.cpu, &rows),
         memory_kib: pick(&block.memory_kib, &rows),
         memory_max_kib: pick(&block.memory_max_kib, &rows),
+        network_received: pick(&block.network_received, &rows),
+        network_sent: pick(&block.network_sent, &rows),
+        disk_read: pick(&block.disk_read, &rows),
+        disk_written: pick(&block.disk_written, &rows),
     }
 }
 
@@ -106,6 +111,20 @@ fn omitted_max<V: Copy + Into<u64>>(column: &[V]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::gauges::{ByteRate, ContainerSample, IoRates};
+    use crate::id::Timestamp;
+
+    #[test]
+    fn a_container_that_only_writes_much_is_a_top_entry() {
+        let disk = |number| IoRates { output: ByteRate::new(number), ..IoRates::default() };
+        let rows =
+            (0..100).map(|number| (number, ContainerSample { disk: disk(number), ..ContainerSample::default() }));
+        let containers = ContainerGauges::of_rows(Timestamp(0), rows);
+        let history = GaugeHistory::of_top(&TopGauges { containers, ..TopGauges::default() });
+        let (prefix, busiest) = history.top().containers.rows().last().expect("rows");
+        assert_eq!((prefix, busiest.disk), (99, disk(99)));
+        assert_eq!(history.omitted_container_max(|block| &block.disk_written), Some(68));
+    }
 
     #[test]
     fn the_highest_rows_of_each_column_are_kept_however_many_rows_a_host_sends() {

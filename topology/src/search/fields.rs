@@ -86,7 +86,7 @@ const SERVICE: TextField = TextField::LabelValue(&["com.docker.compose.service",
 const POD: TextField = TextField::LabelValue(&["io.kubernetes.pod.name"]);
 
 /// All fields. A word without a field is searched in this order, and the first field that contains it is the reason.
-pub(super) static FIELDS: [Field; 31] = [
+pub(super) static FIELDS: [Field; 35] = [
     text("name", TextField::Name, "name:web", "name of the node"),
     text("image", TextField::Image, "image:nginx", "image of the container, with its tag"),
     text("host", TextField::Host, "host:db1", "name of the host"),
@@ -107,6 +107,25 @@ pub(super) static FIELDS: [Field; 31] = [
     number("restarts", NumberField::Restarts, "restarts:3", "number of restarts of the container"),
     number("cpu", NumberField::Metric("CPU"), "cpu > 50%", "share of all CPUs of the host"),
     number("memory", NumberField::Metric("Memory"), "memory > 1GB", "memory in use"),
+    number(
+        "network-in",
+        NumberField::Metric("Network in"),
+        "network-in > 1MB/s",
+        "traffic that the container receives",
+    ),
+    number(
+        "network-out",
+        NumberField::Metric("Network out"),
+        "network-out > 1MB/s",
+        "traffic that the container sends",
+    ),
+    number("disk-read", NumberField::Metric("Disk read"), "disk-read > 1MB/s", "what the container reads from disks"),
+    number(
+        "disk-written",
+        NumberField::Metric("Disk written"),
+        "disk-written > 1MB/s",
+        "what the container writes to disks",
+    ),
     number("load", NumberField::Metric("Load (1m)"), "load > 4", "load of the host over one minute"),
     number("files", NumberField::Metric("Open files"), "files > 1000", "number of open files of the process"),
     text("command", TextField::Command, "command:java", "command line"),
@@ -159,6 +178,7 @@ impl NumberField {
             Self::Age => Unit::Time,
             Self::Metric("CPU") => Unit::Percent,
             Self::Metric("Memory") => Unit::Bytes,
+            Self::Metric("Network in" | "Network out" | "Disk read" | "Disk written") => Unit::Rate,
             Self::Restarts | Self::Metric(_) => Unit::Count,
         }
     }

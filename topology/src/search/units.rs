@@ -14,6 +14,8 @@ pub(super) enum Unit {
     Count,
     Percent,
     Bytes,
+    /// Bytes per second.
+    Rate,
     /// Seconds.
     Time,
 }
@@ -26,6 +28,7 @@ impl Unit {
             Self::Port | Self::Count => &[("", 1.0)],
             Self::Percent => &[("%", 1.0)],
             Self::Bytes => &[("TB", KB * KB * KB * KB), ("GB", KB * KB * KB), ("MB", KB * KB), ("KB", KB), ("B", 1.0)],
+            Self::Rate => &[("GB/s", KB * KB * KB), ("MB/s", KB * KB), ("KB/s", KB), ("B/s", 1.0)],
             Self::Time => &[("d", 86_400.0), ("h", 3600.0), ("m", 60.0), ("s", 1.0)],
         }
     }
@@ -46,6 +49,7 @@ impl Unit {
             Self::Port | Self::Count => "a number",
             Self::Percent => "a number of percent",
             Self::Bytes => "a number of B, KB, MB, GB or TB",
+            Self::Rate => "a number of B/s, KB/s, MB/s or GB/s",
             Self::Time => "a number of seconds (s), minutes (m), hours (h) or days (d)",
         }
     }
@@ -55,7 +59,7 @@ impl Unit {
         match self {
             Self::Port => f64::eq,
             Self::Time => f64::le,
-            Self::Count | Self::Percent | Self::Bytes => f64::ge,
+            Self::Count | Self::Percent | Self::Bytes | Self::Rate => f64::ge,
         }
     }
 

@@ -342,6 +342,58 @@ fn a_summary_has_the_json_format_of_weave_scope() {
           "samples": [],
           "value": 0.0,
           "valueEmpty": true
+        },
+        {
+          "first": "1970-01-01T00:00:00Z",
+          "format": "rate",
+          "id": "docker_network_received",
+          "label": "Network in",
+          "last": "1970-01-01T00:00:00Z",
+          "max": 0.0,
+          "min": 0.0,
+          "priority": 3.0,
+          "samples": [],
+          "value": 0.0,
+          "valueEmpty": true
+        },
+        {
+          "first": "1970-01-01T00:00:00Z",
+          "format": "rate",
+          "id": "docker_network_sent",
+          "label": "Network out",
+          "last": "1970-01-01T00:00:00Z",
+          "max": 0.0,
+          "min": 0.0,
+          "priority": 4.0,
+          "samples": [],
+          "value": 0.0,
+          "valueEmpty": true
+        },
+        {
+          "first": "1970-01-01T00:00:00Z",
+          "format": "rate",
+          "id": "docker_disk_read",
+          "label": "Disk read",
+          "last": "1970-01-01T00:00:00Z",
+          "max": 0.0,
+          "min": 0.0,
+          "priority": 5.0,
+          "samples": [],
+          "value": 0.0,
+          "valueEmpty": true
+        },
+        {
+          "first": "1970-01-01T00:00:00Z",
+          "format": "rate",
+          "id": "docker_disk_written",
+          "label": "Disk written",
+          "last": "1970-01-01T00:00:00Z",
+          "max": 0.0,
+          "min": 0.0,
+          "priority": 6.0,
+          "samples": [],
+          "value": 0.0,
+          "valueEmpty": true
         }
       ],
       "parents": [

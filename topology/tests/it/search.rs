@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use topology::cluster::ClusterWriter;
 use topology::fact::{Container, ContainerHealth, ContainerState, Fact, Mount};
-use topology::gauges::{ContainerGauges, Gauges};
+use topology::gauges::{ByteRate, ContainerGauges, ContainerSample, Gauges, IoRates};
 use topology::graph::FactChange;
 use topology::search::{Search, SearchResult, completions};
 use topology::summary::Summary;
@@ -61,16 +61,16 @@ fn shop() -> Cluster {
         mounts: vec![Mount { target: "/data".into(), source: "cache-data".into(), ..Mount::default() }],
         ..container("cache")
     };
-    let mut rows = [(&web, 7_500, 2_097_152), (&api, 1_250, 524_288)]
-        .map(|(container, cpu, memory_kib)| (container.id.prefix(), cpu, memory_kib));
-    rows.sort_unstable();
-    let gauges = ContainerGauges {
-        at: NOW,
-        containers: rows.iter().map(|row| row.0).collect(),
-        cpu: rows.iter().map(|row| row.1).collect(),
-        memory_kib: rows.iter().map(|row| row.2).collect(),
-        memory_max_kib: Vec::new(),
+    let rates = |input, output| IoRates { input: ByteRate::new(input), output: ByteRate::new(output) };
+    let of_web = ContainerSample {
+        cpu: 7_500,
+        memory_kib: 2_097_152,
+        network: rates(2_100_000, 500),
+        ..ContainerSample::default()
     };
+    let of_api =
+        ContainerSample { cpu: 1_250, memory_kib: 524_288, disk: rates(0, 30_000), ..ContainerSample::default() };
+    let gauges = ContainerGauges::of_rows(NOW, [(web.id.prefix(), of_web), (api.id.prefix(), of_api)]);
     writer.apply(&alpha, [web, api, cache].map(Fact::Container).map(FactChange::put));
     writer.add_gauges(&alpha, [Gauges::Containers(gauges)]);
     writer.set_life(&peer("beta.example.com"), HostLiveness::Gone { since: Timestamp(NOW.0 - MINUTE_MS) });
@@ -174,6 +174,10 @@ fn a_search_finds_containers() {
         ("cpu:12.5%", "api web"),
         ("cpu < 50 %", "api"),
         ("memory >= 2GB", "web"),
+        ("network-in > 1mb", "web"),
+        ("network-out < 1 KB/s", "web"),
+        ("disk-read < 1", "api"),
+        ("disk-written:20k", "api"),
         ("memory < 1 gb image:api", "api"),
         // Edges.
         ("talks-to:redis", "api"),
@@ -230,6 +234,7 @@ fn a_result_says_why_each_node_matches() {
     let cases = [
         ("nginx host:alpha", "web", "image: nginx:1.27, host: alpha"),
         ("cpu > 50% -stale", "web", "cpu: 75%"),
+        ("network-in > 1MB/s", "web", "network-in: 2MB/s"),
         ("memory:1GB new:1h", "web", "memory: 2GB, new: 5m"),
         ("redis or trouble", "cache", "image: redis:7"),
         ("unhealthy", "api", "is: trouble (unhealthy)"),

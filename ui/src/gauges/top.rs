@@ -39,7 +39,7 @@ const PAUSE_PER_HOST: Duration = Duration::from_millis(30);
 /// The pause after a failure is this many times as long. Otherwise hosts that do not answer would take most of the turns.
 const PAUSES_AFTER_FAILURE: u32 = 3;
 
-/// Maximum size of an answer. The largest top entries have about 5 KB.
+/// Maximum size of an answer. The largest top entries have about 9 KB.
 const ANSWER_BYTES_MAX: usize = 16 * 1024;
 
 /// `GET /api/gauges/top`: the top entries of this host in CBOR. Only other peers get an answer.

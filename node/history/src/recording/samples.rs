@@ -5,7 +5,9 @@
 use rusqlite::{Connection, OptionalExtension as _};
 use topology::Timestamp;
 use topology::cluster::HostEntry;
-use topology::gauges::{ContainerGauges, FlowGauges, GaugeHistory, GaugeSummary, Gauges, HostGauges, ProcessGauges};
+use topology::gauges::{
+    ByteRate, ContainerGauges, FlowGauges, GaugeHistory, GaugeSummary, Gauges, HostGauges, ProcessGauges,
+};
 
 use super::bytes::{self, Reader, Unpacker};
 use super::gauge_table::GaugeTable;
@@ -183,17 +185,25 @@ fn summary_in(table: &GaugeTable, key: u64) -> Option<GaugeSummary> {
 }
 
 fn container_table(block: &ContainerGauges) -> GaugeTable {
-    let ContainerGauges { at, containers, cpu, memory_kib, memory_max_kib } = block;
-    GaugeTable::new(at.0, containers, &[widen(cpu), memory_kib.clone(), memory_max_kib.clone()])
+    let ContainerGauges { at, containers, cpu, memory_kib, memory_max_kib, .. } = block;
+    let [received, sent, read, written] = block.rates().map(|column| column.iter().map(|rate| rate.0.into()).collect());
+    let columns = [widen(cpu), memory_kib.clone(), memory_max_kib.clone(), received, sent, read, written];
+    GaugeTable::new(at.0, containers, &columns)
 }
 
+/// Tables of older versions have no columns with rates.
 fn container_block(table: &GaugeTable) -> Gauges {
+    let rates = |column| table.column(column).iter().map(|code| ByteRate(*code as u16)).collect();
     Gauges::Containers(ContainerGauges {
         at: Timestamp(table.at),
         containers: table.keys.clone(),
         cpu: narrow(table.column(0)),
         memory_kib: table.column(1).into(),
         memory_max_kib: table.column(2).into(),
+        network_received: rates(3),
+        network_sent: rates(4),
+        disk_read: rates(5),
+        disk_written: rates(6),
     })
 }
 
@@ -236,4 +246,24 @@ fn widen(column: &[u32]) -> Vec<u64> {
 
 fn narrow(column: &[u64]) -> Vec<u32> {
     column.iter().map(|value| *value as u32).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sample_of_an_older_version_has_containers_without_rates() {
+        let old = Sample { containers: GaugeTable::new(9, &[1], &[vec![2], vec![3], vec![4]]), ..Sample::default() };
+        let read = Sample::decode(&old.encode(&Sample::default()), &Sample::default()).expect("readable");
+        let want = ContainerGauges {
+            at: Timestamp(9),
+            containers: vec![1],
+            cpu: vec![2],
+            memory_kib: vec![3],
+            memory_max_kib: vec![4],
+            ..ContainerGauges::default()
+        };
+        assert_eq!(read.blocks(&Sample::default()).collect::<Vec<_>>(), [Gauges::Containers(want)]);
+    }
 }

@@ -8,12 +8,13 @@ use super::CgroupPaths;
 /// several parts of the hierarchy are mounted there.
 const MOUNTS_MAX: usize = 16;
 
-/// The mounts of the hierarchies that have files with CPU and memory use.
+/// The mounts of the hierarchies that have files with the use of CPU, memory and disks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CgroupMounts {
     unified: Vec<CgroupMount>,
     cpuacct: Vec<CgroupMount>,
     memory: Vec<CgroupMount>,
+    blkio: Vec<CgroupMount>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,12 +25,13 @@ struct CgroupMount {
     point: PathBuf,
 }
 
-/// A hierarchy that has files with CPU or memory use.
+/// A hierarchy that has files with the use of CPU, memory or disks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CgroupHierarchy {
     Unified,
     Cpuacct,
     Memory,
+    Blkio,
 }
 
 impl CgroupMounts {
@@ -65,6 +67,7 @@ impl CgroupMounts {
                     match option {
                         "cpuacct" => keep(&mut self.cpuacct),
                         "memory" => keep(&mut self.memory),
+                        "blkio" => keep(&mut self.blkio),
                         _ => {}
                     }
                 }
@@ -76,11 +79,12 @@ impl CgroupMounts {
 
     /// The directories of a container's own cgroups in all mounted hierarchies.
     pub(super) fn directories(&self, paths: &CgroupPaths) -> impl Iterator<Item = PathBuf> {
-        let CgroupPaths { unified, cpuacct, memory } = paths;
+        let CgroupPaths { unified, cpuacct, memory, blkio } = paths;
         let all = [
             (CgroupHierarchy::Unified, unified),
             (CgroupHierarchy::Cpuacct, cpuacct),
             (CgroupHierarchy::Memory, memory),
+            (CgroupHierarchy::Blkio, blkio),
         ];
         all.into_iter().filter_map(|(hierarchy, path)| self.directory(hierarchy, path.as_deref()?))
     }
@@ -91,6 +95,7 @@ impl CgroupMounts {
             CgroupHierarchy::Unified => &self.unified,
             CgroupHierarchy::Cpuacct => &self.cpuacct,
             CgroupHierarchy::Memory => &self.memory,
+            CgroupHierarchy::Blkio => &self.blkio,
         };
         mounts.iter().find_map(|mount| mount.directory(cgroup))
     }

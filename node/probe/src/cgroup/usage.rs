@@ -1,4 +1,4 @@
-//! CPU time and memory use of a cgroup, from the files of version 1 or 2.
+//! CPU time, memory use and disk IO of a cgroup, from the files of version 1 or 2.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -7,8 +7,10 @@ use rustix::fs::{Mode, OFlags, open};
 
 use super::CgroupPaths;
 use super::mounts::{CgroupHierarchy, CgroupMounts};
+use crate::io_counters::{DiskLayers, IoCounters, parse_blkio, parse_io_stat};
 
-/// Maximum number of bytes that are read from a file. The longest file is `memory.stat` of version 2, with about 2 KiB.
+/// Maximum number of bytes that are read from a file. `memory.stat` of version 2 has about 2 KiB. The files with disk IO
+/// need about 100 bytes for each device.
 const FILE_BYTES_MAX: usize = 16 * 1024;
 
 /// If the first read returns fewer bytes than this, it has reached the end of the file. For a longer file, the kernel would
@@ -20,6 +22,7 @@ const PART_BYTES_MIN: usize = 3 * 1024;
 pub struct CgroupDirs {
     cpu: Option<VersionedCgroupDir>,
     memory: Option<VersionedCgroupDir>,
+    disk: Option<VersionedCgroupDir>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +45,7 @@ impl CgroupDirs {
         Self {
             cpu: find(&paths.cpuacct, CgroupHierarchy::Cpuacct),
             memory: find(&paths.memory, CgroupHierarchy::Memory),
+            disk: find(&paths.blkio, CgroupHierarchy::Blkio),
         }
     }
 }
@@ -104,6 +108,20 @@ impl CgroupUsageReader {
         parse_number(self.read(dir, file)?)
     }
 
+    /// Bytes read from and written to block devices so far; `None` if the kernel does not count them for this cgroup.
+    ///
+    /// In version 1, new kernels count only on devices for which somebody has set a limit. So a file without devices proves nothing.
+    pub(crate) fn disk(&mut self, dirs: &CgroupDirs, layers: &mut DiskLayers) -> Option<IoCounters> {
+        match dirs.disk.as_ref()? {
+            VersionedCgroupDir::V1(dir) => {
+                layers.total(parse_blkio(self.read(dir, "blkio.throttle.io_service_bytes_recursive")?))
+            }
+            VersionedCgroupDir::V2(dir) => {
+                Some(layers.total(parse_io_stat(self.read(dir, "io.stat")?)).unwrap_or_default())
+            }
+        }
+    }
+
     fn read(&mut self, dir: &Path, file: &str) -> Option<&str> {
         self.path.clear();
         self.path.push(dir);
@@ -150,13 +168,13 @@ mod tests {
         let root = root.display();
         CgroupMounts::parse(&format!(
             "1 0 0:1 / {root}/acct rw - cgroup c rw,cpuacct\n2 0 0:2 / {root}/mem rw - cgroup c rw,memory\n\
-             3 0 0:3 / {root}/two rw - cgroup2 c rw\n"
+             3 0 0:3 / {root}/two rw - cgroup2 c rw\n4 0 0:4 / {root}/blk rw - cgroup c rw,blkio\n"
         ))
     }
 
     fn paths(unified: Option<&str>, v1: Option<&str>) -> CgroupPaths {
         let v1 = v1.map(str::to_owned);
-        CgroupPaths { unified: unified.map(str::to_owned), cpuacct: v1.clone(), memory: v1 }
+        CgroupPaths { unified: unified.map(str::to_owned), cpuacct: v1.clone(), memory: v1.clone(), blkio: v1 }
     }
 
     #[test]
@@ -190,6 +208,28 @@ mod tests {
             assert_eq!(reader.cpu(&dirs), cpu_ms.map(Duration::from_millis), "cpu, {what}");
             let working_set = reader.memory(&dirs, None).map(CgroupMemory::working_set);
             assert_eq!((working_set, reader.memory_max(&dirs)), (memory, max), "memory, {what}");
+        }
+    }
+
+    #[test]
+    fn disk_io_is_unknown_if_the_kernel_does_not_count_it() {
+        let tree = tree(&[
+            ("blk/busy/blkio.throttle.io_service_bytes_recursive", "8:0 Read 1\n8:0 Write 2\n8:0 Total 3\nTotal 3\n"),
+            ("blk/empty/blkio.throttle.io_service_bytes_recursive", "Total 0\n"),
+            ("two/busy/io.stat", "8:0 rbytes=3 wbytes=4 rios=1 wios=1 dbytes=0 dios=0\n"),
+            ("two/empty/io.stat", ""),
+        ]);
+        let cases = [
+            (paths(Some("/busy"), Some("/busy")), Some((1, 2))),
+            (paths(None, Some("/empty")), None),
+            (paths(Some("/busy"), None), Some((3, 4))),
+            (paths(Some("/empty"), None), Some((0, 0))),
+            (paths(Some("/no-controller"), None), None),
+        ];
+        for (paths, want) in cases {
+            let dirs = CgroupDirs::resolve(&mounts(tree.path()), &paths);
+            let got = CgroupUsageReader::default().disk(&dirs, &mut DiskLayers::default());
+            assert_eq!(got.map(|it| (it.input, it.output)), want, "{paths:?}");
         }
     }
 

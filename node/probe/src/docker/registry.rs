@@ -363,6 +363,12 @@ impl ContainerRegistry {
         container.is_some_and(|container| container.state.is_running())
     }
 
+    /// Whether this container has a network namespace of its own.
+    pub(super) fn owns_network(&self, id: &ContainerId) -> bool {
+        let container = self.containers.get(id).and_then(|entry| entry.container.as_ref());
+        container.is_some_and(|container| !container.is_in_host_network() && container.network_of().is_none())
+    }
+
     /// All facts: containers, and the images they were made from.
     pub(super) fn take_facts(&mut self) -> BTreeMap<FactKey, Fact> {
         self.is_changed = false;

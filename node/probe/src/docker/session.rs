@@ -386,7 +386,7 @@ impl<'a> DaemonSession<'a> {
     fn follow_unreadable(&mut self) {
         let unreadable = Arc::clone(&self.probe.unreadable.borrow_and_update());
         let running = unreadable.iter().filter(|id| self.probe.registry.is_running(id));
-        self.stats.follow(&self.daemon.client, running);
+        self.stats.follow(&self.daemon.client, running, |id| self.probe.registry.owns_network(id));
     }
 
     fn ask_list(&mut self) {

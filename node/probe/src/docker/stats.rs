@@ -1,18 +1,19 @@
-//! CPU and memory of containers whose cgroups this peer cannot read. The daemon sends one stream of samples per
+//! The metrics of containers whose cgroups this peer cannot read. The daemon sends one stream of samples per
 //! container. The streams are costly for the daemon, so they run only for containers that the process probe cannot
 //! measure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use bollard::models::{ContainerCpuStats, ContainerStatsResponse};
+use bollard::models::{ContainerBlkioStatEntry, ContainerCpuStats, ContainerStatsResponse};
 use futures_util::StreamExt as _;
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
-use topology::gauges::ContainerGauges;
+use topology::gauges::{ContainerGauges, ContainerSample};
 use topology::{ContainerId, Timestamp};
 
 use super::client::DaemonClient;
+use crate::io_counters::{BlockDevice, DiskLayers, IoCounters, IoMeter};
 
 /// Maximum number of streams. The daemon sends one sample per second over each stream.
 const STREAMS_MAX: usize = 100;
@@ -20,14 +21,9 @@ const STREAMS_MAX: usize = 100;
 /// Time limit for the start of a stream.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The newest CPU and memory use of a container.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct DockerStatsSample {
-    /// Share of all CPUs, in hundredths of a percent.
-    cpu: u32,
-    memory_kib: u64,
-    memory_max_kib: u64,
-}
+/// Minimum time between two readings of network traffic and disk IO. The daemon reads the counters some time before a sample
+/// arrives, so the rates of a shorter time would be inaccurate.
+const IO_INTERVAL_MIN: Duration = Duration::from_millis(3500);
 
 /// The streams and the newest sample of each. Dropping this ends the streams.
 #[derive(Debug)]
@@ -36,9 +32,9 @@ pub(super) struct DockerStatsStreams {
     is_cut: bool,
     tasks: JoinSet<()>,
     streams: BTreeMap<ContainerId, AbortHandle>,
-    sender: mpsc::Sender<(ContainerId, DockerStatsSample)>,
-    samples: mpsc::Receiver<(ContainerId, DockerStatsSample)>,
-    rows: BTreeMap<ContainerId, DockerStatsSample>,
+    sender: mpsc::Sender<(ContainerId, ContainerSample)>,
+    samples: mpsc::Receiver<(ContainerId, ContainerSample)>,
+    rows: BTreeMap<ContainerId, ContainerSample>,
     /// Whether the last block of gauges had rows. If it had rows, the next block is sent even if it is empty, so that old
     /// values disappear.
     has_shown: bool,
@@ -64,8 +60,13 @@ impl DockerStatsStreams {
     }
 
     /// Opens streams for `all` containers, at most [`STREAMS_MAX`], and ends all other streams. Reopens streams that
-    /// have ended.
-    pub(super) fn follow<'a>(&mut self, client: &DaemonClient, mut all: impl Iterator<Item = &'a ContainerId>) {
+    /// have ended. `owns_network` says whether a container has its own network namespace.
+    pub(super) fn follow<'a>(
+        &mut self,
+        client: &DaemonClient,
+        mut all: impl Iterator<Item = &'a ContainerId>,
+        owns_network: impl Fn(&ContainerId) -> bool,
+    ) {
         let wanted: BTreeSet<&ContainerId> = all.by_ref().take(STREAMS_MAX).collect();
         self.is_cut = all.next().is_some();
         self.streams.retain(|id, stream| {
@@ -78,7 +79,8 @@ impl DockerStatsStreams {
         self.forget_ended();
         for id in wanted {
             if !self.streams.contains_key(id) {
-                let stream = self.tasks.spawn(follow_one(client.clone(), id.clone(), self.sender.clone()));
+                let meters = StreamMeters { owns_network: owns_network(id), ..StreamMeters::default() };
+                let stream = self.tasks.spawn(follow_one(client.clone(), id.clone(), meters, self.sender.clone()));
                 self.streams.insert(id.clone(), stream);
             }
         }
@@ -111,37 +113,72 @@ impl DockerStatsStreams {
         if !has_shown && self.rows.is_empty() {
             return None;
         }
-        let rows: BTreeMap<u64, DockerStatsSample> = self.rows.iter().map(|(id, row)| (id.prefix(), *row)).collect();
-        Some(ContainerGauges {
-            at,
-            containers: rows.keys().copied().collect(),
-            cpu: rows.values().map(|row| row.cpu).collect(),
-            memory_kib: rows.values().map(|row| row.memory_kib).collect(),
-            memory_max_kib: rows.values().map(|row| row.memory_max_kib).collect(),
-        })
+        Some(ContainerGauges::of_rows(at, self.rows.iter().map(|(id, row)| (id.prefix(), *row))))
     }
 }
 
-async fn follow_one(client: DaemonClient, id: ContainerId, rows: mpsc::Sender<(ContainerId, DockerStatsSample)>) {
+async fn follow_one(
+    client: DaemonClient,
+    id: ContainerId,
+    mut meters: StreamMeters,
+    rows: mpsc::Sender<(ContainerId, ContainerSample)>,
+) {
     let mut samples = client.stats(&id, START_TIMEOUT);
     while let Some(Ok(sample)) = samples.next().await {
+        meters.record(Instant::now(), &sample);
         let Some(row) = row(&sample) else { continue };
+        let row = ContainerSample { network: meters.network.rates(), disk: meters.disk.rates(), ..row };
         if rows.send((id.clone(), row)).await.is_err() {
             return;
         }
     }
 }
 
-/// Converts a sample; `None` if numbers are missing, as in the first sample of a stream.
-fn row(sample: &ContainerStatsResponse) -> Option<DockerStatsSample> {
+/// The network traffic and the disk IO in the samples of one stream.
+#[derive(Debug, Default)]
+struct StreamMeters {
+    /// The daemon also reports the traffic of a namespace for the containers that have joined it.
+    owns_network: bool,
+    read_at: Option<Instant>,
+    network: IoMeter<()>,
+    disk: IoMeter<()>,
+    layers: DiskLayers,
+}
+
+impl StreamMeters {
+    fn record(&mut self, now: Instant, sample: &ContainerStatsResponse) {
+        if self.read_at.is_some_and(|at| now.saturating_duration_since(at) < IO_INTERVAL_MIN) {
+            return;
+        }
+        self.read_at = Some(now);
+        self.network.record(now, Some(()).filter(|()| self.owns_network).zip(network(sample)));
+        let entries = sample.blkio_stats.iter().flat_map(|stats| stats.io_service_bytes_recursive.iter().flatten());
+        self.disk.record(now, Some(()).zip(self.layers.total(entries.filter_map(disk))));
+    }
+}
+
+/// The sum of all interfaces. The daemon leaves out loopback.
+fn network(sample: &ContainerStatsResponse) -> Option<IoCounters> {
+    let interfaces = sample.networks.as_ref()?.values();
+    let counters = interfaces.filter_map(|it| Some(IoCounters { input: it.rx_bytes?, output: it.tx_bytes? }));
+    counters.reduce(|sum, counters| sum + counters)
+}
+
+fn disk(entry: &ContainerBlkioStatEntry) -> Option<(BlockDevice, IoCounters)> {
+    Some((BlockDevice(entry.major?, entry.minor?), IoCounters::of_operation(entry.op.as_ref()?, entry.value?)?))
+}
+
+/// The CPU and memory use in a sample; `None` if numbers are missing, as in the first sample of a stream.
+fn row(sample: &ContainerStatsResponse) -> Option<ContainerSample> {
     let memory = sample.memory_stats.as_ref()?;
     // Like `docker stats`, do not count inactive file pages. Cgroup v1 and v2 have different names for them.
     let stats = memory.stats.as_ref();
     let inactive = stats.and_then(|stats| stats.get("total_inactive_file").or(stats.get("inactive_file")).copied());
-    Some(DockerStatsSample {
+    Some(ContainerSample {
         cpu: cpu(sample.precpu_stats.as_ref()?, sample.cpu_stats.as_ref()?)?,
         memory_kib: memory.usage?.saturating_sub(inactive.unwrap_or_default()) / 1024,
         memory_max_kib: memory.limit.unwrap_or_default() / 1024,
+        ..ContainerSample::default()
     })
 }
 
@@ -162,8 +199,34 @@ mod tests {
     fn a_recorded_sample_gives_the_numbers_of_docker_stats() {
         let text = include_str!("../../tests/fixtures/docker/stats.json");
         let sample: ContainerStatsResponse = serde_json::from_str(text).expect("recorded");
-        let want = DockerStatsSample { cpu: 0, memory_kib: 320, memory_max_kib: 25_276_063_744 / 1024 };
+        let want = ContainerSample {
+            cpu: 0,
+            memory_kib: 320,
+            memory_max_kib: 25_276_063_744 / 1024,
+            ..ContainerSample::default()
+        };
         assert_eq!(row(&sample), Some(want));
+    }
+
+    #[test]
+    fn rates_follow_from_two_samples_and_a_borrowed_network_has_none() {
+        let sample = |bytes: u64| {
+            let entry = |op| serde_json::json!({"major": 8, "minor": 0, "op": op, "value": bytes});
+            let interface = serde_json::json!({"rx_bytes": bytes, "tx_bytes": 9});
+            let sample = serde_json::json!({
+                "networks": {"eth0": interface, "eth1": interface},
+                "blkio_stats": {"io_service_bytes_recursive": [entry("write"), entry("Total")]},
+            });
+            serde_json::from_value::<ContainerStatsResponse>(sample).expect("a sample")
+        };
+        for (owns_network, received) in [(true, Some(2000)), (false, None)] {
+            let (mut meters, start) = (StreamMeters { owns_network, ..StreamMeters::default() }, Instant::now());
+            for (second, bytes) in [(0, 500), (3, 500), (4, 4500)] {
+                meters.record(start + Duration::from_secs(second), &sample(bytes));
+            }
+            assert_eq!(meters.network.rates().input.bytes_per_second(), received);
+            assert_eq!(meters.disk.rates().output.bytes_per_second(), Some(1000));
+        }
     }
 
     #[test]

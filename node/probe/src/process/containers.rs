@@ -1,4 +1,4 @@
-//! Containers found by the cgroups of processes, and their CPU and memory use.
+//! Containers found by the cgroups of processes, and the resources that they use.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,14 +6,16 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use topology::fact::Container;
-use topology::gauges::ContainerGauges;
+use topology::gauges::{ContainerGauges, ContainerSample};
 use topology::{ContainerId, ProcessId, Timestamp};
 
+use super::container_io::{ContainerIo, ProcessIoFiles};
 use super::rate;
 use crate::cgroup::{
     self, CgroupCreator, CgroupDirs, CgroupMembership, CgroupMemory, CgroupMounts, CgroupPaths, CgroupUsageReader,
     PlainContainer,
 };
+use crate::io_counters::DiskLayers;
 
 /// Maximum number of containers. A host runs at most a few hundred. Processes of further containers are shown without a
 /// container, and the status says so.
@@ -37,6 +39,7 @@ pub(super) struct CgroupContainers {
     /// The owner of the cgroups that the host creates.
     host_user: u32,
     reader: CgroupUsageReader,
+    disks: DiskLayers,
     tracked: BTreeMap<ContainerId, CgroupContainer>,
     /// Distinguishes the plain containers of this host from the plain containers of other hosts. Empty if unknown.
     boot_id: String,
@@ -60,10 +63,11 @@ struct CgroupContainer {
     memory: Option<CgroupMemory>,
     /// Memory limit in bytes.
     memory_max: Option<u64>,
+    io: ContainerIo,
     /// Number of measurements so far.
     measurements: u32,
     /// The result of the last measurement, if it has a CPU usage. The first measurement has none.
-    usage: Option<ContainerUsage>,
+    usage: Option<ContainerSample>,
     /// Number of scans that have repeated `usage`.
     repetitions: u32,
     /// The process that started first.
@@ -86,6 +90,7 @@ impl CgroupContainers {
             mounts: CgroupMounts::default(),
             host_user,
             reader: CgroupUsageReader::default(),
+            disks: DiskLayers::default(),
             tracked: BTreeMap::new(),
             boot_id: fs::read_to_string(proc_root.join("sys/kernel/random/boot_id")).unwrap_or_default(),
             is_full: false,
@@ -95,8 +100,9 @@ impl CgroupContainers {
         containers
     }
 
-    /// Reads the mounts of cgroups again. If they changed, finds the directories of all containers again.
+    /// Reads the mounts of cgroups and the layers of disks again. If the mounts changed, finds the directories of all containers again.
     pub(super) fn find_mounts(&mut self, proc_root: &Path) {
+        self.disks.forget();
         let text = fs::read(proc_root.join("self/mountinfo")).or_else(|_| fs::read("/proc/self/mountinfo"));
         let mounts = CgroupMounts::parse(&String::from_utf8_lossy(&text.unwrap_or_default()));
         if mounts != self.mounts {
@@ -170,6 +176,7 @@ impl CgroupContainers {
                 cpu: None,
                 memory: None,
                 memory_max: None,
+                io: ContainerIo::default(),
                 measurements: 0,
                 usage: None,
                 repetitions: 0,
@@ -243,6 +250,7 @@ impl CgroupContainers {
         at: Timestamp,
         capacity: HostCapacity,
         expected: impl Iterator<Item = &'a ContainerId>,
+        files: &mut ProcessIoFiles<'_>,
     ) -> (ContainerGauges, BTreeSet<ContainerId>) {
         let mut unmeasured: BTreeSet<ContainerId> = expected.cloned().collect();
         let mut rows = Vec::with_capacity(self.tracked.len());
@@ -250,8 +258,12 @@ impl CgroupContainers {
             let repeated = if self.is_watched { None } else { container.repeat() };
             match repeated.or_else(|| container.measure(&mut self.reader, now, capacity)) {
                 Some(row) => {
+                    if container.io.is_due() {
+                        container.io.read(id, self.reader.disk(&container.dirs, &mut self.disks), files, now);
+                    }
+                    let [network, disk] = container.io.rates();
                     unmeasured.remove(id);
-                    rows.push((id.prefix(), row));
+                    rows.push((id.prefix(), ContainerSample { network, disk, ..row }));
                 }
                 // A container with a name is a plain container, so no container runtime can measure it.
                 None if !container.name.is_empty() => {}
@@ -260,28 +272,13 @@ impl CgroupContainers {
                 }
             }
         }
-        rows.sort_unstable_by_key(|(prefix, _)| *prefix);
-        let mut gauges = ContainerGauges { at, ..ContainerGauges::default() };
-        for (prefix, row) in rows {
-            gauges.containers.push(prefix);
-            gauges.cpu.push(row.cpu);
-            gauges.memory_kib.push(row.memory_kib);
-            gauges.memory_max_kib.push(row.memory_max_kib);
-        }
-        (gauges, unmeasured)
+        (ContainerGauges::of_rows(at, rows), unmeasured)
     }
-}
-
-#[derive(Clone, Copy, Debug)]
-struct ContainerUsage {
-    cpu: u32,
-    memory_kib: u64,
-    memory_max_kib: u64,
 }
 
 impl CgroupContainer {
     /// The last result, unless it has been used for [`UNWATCHED_SCANS`].
-    fn repeat(&mut self) -> Option<ContainerUsage> {
+    fn repeat(&mut self) -> Option<ContainerSample> {
         self.repetitions = self.repetitions.saturating_add(1);
         self.usage.filter(|_| self.repetitions < UNWATCHED_SCANS)
     }
@@ -291,13 +288,15 @@ impl CgroupContainer {
         reader: &mut CgroupUsageReader,
         now: Instant,
         capacity: HostCapacity,
-    ) -> Option<ContainerUsage> {
+    ) -> Option<ContainerSample> {
         (self.usage, self.repetitions) = (None, 0);
         let used = reader.cpu(&self.dirs)?;
         let before = self.cpu.replace((now, used));
+        let has_run = before.is_none_or(|(_, before)| before != used);
+        self.io.count_measurement(has_run);
         if self.measurements.is_multiple_of(MEMORY_MEASUREMENTS) {
             (self.memory, self.memory_max) = (reader.memory(&self.dirs, None), reader.memory_max(&self.dirs));
-        } else if before.is_none_or(|(_, before)| before != used) {
+        } else if has_run {
             self.memory = reader.memory(&self.dirs, self.memory);
         }
         self.measurements = self.measurements.wrapping_add(1);
@@ -308,7 +307,12 @@ impl CgroupContainer {
             rate(used.saturating_sub(before), now.saturating_duration_since(then), capacity.cpus)
         });
         let max = self.memory_max.map_or(capacity.memory_bytes, |max| max.min(capacity.memory_bytes));
-        let usage = ContainerUsage { cpu, memory_kib: memory / 1024, memory_max_kib: max / 1024 };
+        let usage = ContainerSample {
+            cpu,
+            memory_kib: memory / 1024,
+            memory_max_kib: max / 1024,
+            ..ContainerSample::default()
+        };
         self.usage = before.map(|_| usage);
         Some(usage)
     }

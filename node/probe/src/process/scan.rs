@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 
 use topology::fact::{Fact, SourceState, SourceStatus};
 use topology::gauges::{ContainerGauges, ProcessGauges};
-use topology::{ContainerId, FactKey, ProcessId, Timestamp};
+use topology::{ContainerId, FactKey, Netns, ProcessId, Timestamp};
 
+use super::container_io::ProcessIoFiles;
 use super::containers::{CgroupContainers, HostCapacity};
 use super::coverage::ProcessScanCoverage;
 use super::cpu_clock::CpuClockReading;
@@ -19,7 +20,7 @@ use super::stat::ProcessStat;
 use super::users::UserNames;
 use super::{PROCESS_SCAN_INTERVAL, PROCESSES_MAX, SHORT_PROCESS, living_thread, rate};
 use crate::cgroup::{CgroupCreator, CgroupMembership, UnmeasuredContainers};
-use crate::host::HostResources;
+use crate::host::{HostResources, host_netns};
 use crate::schedule::ClockReading;
 use crate::{ContainerInit, ProcessTable, RuntimeContainers, SourceId};
 
@@ -73,7 +74,7 @@ impl Config {
 pub struct ProcessScanResult {
     /// All processes, and the containers found by cgroup names.
     pub facts: Option<BTreeMap<FactKey, Fact>>,
-    /// CPU, memory and open files, from regular scans.
+    /// The use of resources, from regular scans.
     pub gauges: Option<(ProcessGauges, ContainerGauges)>,
     /// All processes, for other probes.
     pub table: Option<Arc<ProcessTable>>,
@@ -102,6 +103,7 @@ pub struct ProcessScanner {
     containers: CgroupContainers,
     users: UserNames,
     kernel: HostResources,
+    host_netns: Option<Netns>,
     runtime_containers: RuntimeContainers,
     /// The running containers in `runtime_containers`, by the pid of their first process and the runtime that reports it.
     inits: BTreeMap<(u32, SourceId), ContainerId>,
@@ -124,6 +126,7 @@ impl ProcessScanner {
             containers: CgroupContainers::new(&config.proc_root, config.host_user),
             users: UserNames::of(&config.proc_root),
             kernel: HostResources::read(&config.proc_root),
+            host_netns: host_netns(&config.proc_root),
             runtime_containers: RuntimeContainers::default(),
             inits: BTreeMap::new(),
             unmeasured: UnmeasuredContainers::default(),
@@ -164,11 +167,11 @@ impl ProcessScanner {
         if is_regular {
             procfs.close_unused_stats();
         }
-        self.procfs = Some(procfs);
         if changed || users_changed || runtime_changed || self.scans == 1 {
             changed |= self.assign_containers_and_users() | (self.scans == 1);
         }
-        let gauges = is_regular.then(|| self.measure(now, elapsed.unwrap_or_default()));
+        let gauges = is_regular.then(|| self.measure(&mut procfs, now, elapsed.unwrap_or_default()));
+        self.procfs = Some(procfs);
         let unmeasured = gauges.as_ref().and_then(|(_, _, missing)| self.note_unmeasured(missing));
         ProcessScanResult {
             facts: changed.then(|| self.facts()),
@@ -440,6 +443,7 @@ impl ProcessScanner {
     /// Gauges of processes and containers since the last regular scan, and the containers that could not be measured.
     fn measure(
         &mut self,
+        procfs: &mut Procfs,
         now: ClockReading,
         elapsed: Duration,
     ) -> (ProcessGauges, ContainerGauges, BTreeSet<ContainerId>) {
@@ -455,7 +459,9 @@ impl ProcessScanner {
             gauges.open_files.push(known.open_files);
         }
         let capacity = HostCapacity { cpus: self.kernel.cpus, memory_bytes: self.kernel.memory_bytes };
-        let (containers, missing) = self.containers.measure(now.clock, now.at, capacity, self.inits.values());
+        let mut files = ProcessIoFiles::new(procfs, &self.known, self.host_netns);
+        let (containers, missing) =
+            self.containers.measure(now.clock, now.at, capacity, self.inits.values(), &mut files);
         (gauges, containers, missing)
     }
 

@@ -197,6 +197,83 @@ fn without_viewers_every_fifth_scan_measures_a_container() {
     assert_eq!(cpu(true, 4400), 0, "a viewer gets new values from the next scan");
 }
 
+/// Scans a tree in which the counters of all processes and of the cgroup of `WEB` grow at constant rates.
+struct IoLab {
+    tree: Tree,
+    scan: ProcessScanner,
+    now: ClockReading,
+    /// The counters are multiples of this.
+    bytes: u64,
+}
+
+impl IoLab {
+    fn new(tree: Tree) -> Self {
+        Self { scan: scan(tree.root()), tree, now: read_clocks(), bytes: 1_000_000 }
+    }
+
+    /// The rates of `WEB` and `REDIS` after one more scan: received, sent, read and written.
+    fn step(&mut self, bytes_per_second: u64) -> [[Option<u64>; 4]; 2] {
+        self.bytes += bytes_per_second * BEAT.as_secs();
+        let [one, two, three, four] = [1, 2, 3, 4].map(|factor| factor * self.bytes);
+        for pid in [2000, 2031, 3000] {
+            std::fs::create_dir_all(self.tree.root().join(format!("{pid}/net"))).expect("made");
+            let interfaces = format!("    lo: {four} 0 0 0 0 0 0 0 {four} 0\n  eth0: {one} 0 0 0 0 0 0 0 {two} 0\n");
+            self.tree.write(&format!("{pid}/net/dev"), interfaces.as_bytes());
+            let io = format!("rchar: {four}\nread_bytes: {two}\nwrite_bytes: {one}\ncancelled_write_bytes: 0\n");
+            self.tree.write(&format!("{pid}/io"), io.as_bytes());
+        }
+        let file = format!("cgroup/unified/system.slice/docker-{WEB}.scope/io.stat");
+        self.tree.write(&file, format!("8:0 rbytes={three} wbytes={four} rios=1 wios=1\n").as_bytes());
+        self.now = later(self.now, BEAT);
+        let (_, gauges) = self.scan.scan_once(self.now, &none()).gauges.expect("gauges");
+        let row = |name| gauges.containers.binary_search(&id(name).prefix()).expect("a row");
+        [WEB, REDIS].map(|name| gauges.rates().map(|column| column[row(name)].bytes_per_second()))
+    }
+}
+
+#[test]
+fn disk_io_comes_from_the_cgroup_or_else_from_the_processes() {
+    let mut lab = IoLab::new(tree_with_cgroups());
+    assert_eq!(lab.step(100), [[None; 4]; 2], "the first reading");
+    assert_eq!(lab.step(100), [[100, 200, 300, 400].map(Some), [100, 200, 200, 100].map(Some)]);
+}
+
+#[test]
+fn only_one_container_shows_the_traffic_of_a_namespace() {
+    let cases = [
+        // columns: case, namespace of `REDIS`, whether `WEB` is a sandbox, expected traffic of both
+        ("the host's", 4_026_531_840_u64, false, [Some(100), None]),
+        ("borrowed", 4_026_532_501, false, [Some(100), None]),
+        ("a pod", 4_026_532_501, true, [None, Some(100)]),
+    ];
+    for (case, netns, is_sandbox, want) in cases {
+        let tree = tree_with_cgroups();
+        let link = tree.root().join("3000/ns/net");
+        std::fs::remove_file(&link).expect("was there");
+        std::os::unix::fs::symlink(format!("net:[{netns}]"), link).expect("linked");
+        if is_sandbox {
+            tree.edit("2000/stat", "(nginx)", "(pause)");
+            tree.write("2000/cmdline", b"/pause\0");
+            tree.remove("2031");
+        }
+        let mut lab = IoLab::new(tree);
+        lab.step(100);
+        assert_eq!(lab.step(100).map(|[received, ..]| received), want, "{case}");
+    }
+}
+
+#[test]
+fn counters_are_read_less_often_without_viewers_and_for_idle_containers() {
+    // columns: whether somebody watches, rate so far, number of scans until a new rate appears
+    for (is_watched, rate, want) in [(true, 100, 2), (true, 0, 6), (false, 100, 10), (false, 0, 30)] {
+        let mut lab = IoLab::new(tree_with_cgroups());
+        lab.scan.set_watched(is_watched);
+        lab.step(rate);
+        let first = lab.step(rate);
+        assert_eq!((1..40).find(|_| lab.step(5000) != first), Some(want), "{is_watched} {rate}");
+    }
+}
+
 #[test]
 fn a_container_that_moves_to_other_cgroups_is_measured_there() {
     let tree = tree_with_cgroups();

@@ -1,7 +1,7 @@
 //! Stored gauges and summaries.
 
 use history::recording::{Measured, POINTS_MAX};
-use topology::gauges::{ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
+use topology::gauges::{ByteRate, ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
 use topology::summary::Summary;
 use topology::synthetic::SyntheticHost;
 use topology::{ClockOffset, View, ViewKind, ViewOptions};
@@ -19,6 +19,10 @@ fn blocks(at: Timestamp, number: u32) -> Vec<Gauges> {
             cpu: vec![50],
             memory_kib: vec![number.into()],
             memory_max_kib: vec![9],
+            network_received: vec![ByteRate::default()],
+            network_sent: vec![ByteRate::new(1000 * u64::from(number))],
+            disk_read: vec![ByteRate::new(0)],
+            disk_written: vec![ByteRate::new(7)],
         }),
         Gauges::Processes(ProcessGauges { at, pids, cpu: vec![1, 2], memory_kib: vec![3, 4], open_files: vec![] }),
         Gauges::Flows(FlowGauges { at, serials: vec![5], sent: vec![number.into()], ..FlowGauges::default() }),
@@ -63,7 +67,15 @@ fn charts_have_the_values_of_their_period() {
             "load1 20=3 21=3 22=3"
         ]
     );
-    assert_eq!(chart("a", web())[1], "docker_memory_usage 20=20480 21=21504 22=22528");
+    assert_eq!(
+        chart("a", web())[1..],
+        [
+            "docker_memory_usage 20=20480 21=21504 22=22528",
+            "docker_network_sent 20=20000 21=21000 22=22000",
+            "docker_disk_read 20=0 21=0 22=0",
+            "docker_disk_written 20=7 21=7 22=7"
+        ]
+    );
     assert_eq!(
         chart("a", Measured::Process(121)),
         ["process_cpu_usage_percent 21=0.02", "process_memory_usage_bytes 21=4096"]
