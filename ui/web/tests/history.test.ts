@@ -164,14 +164,13 @@ function container(
   id: string,
   { host = "a", to = [], rows = {}, uptime, stale, cpu = 0 }: Properties = {},
 ): object {
-  const metadata = Object.entries({ docker_container_id: id, ...rows }).map(([id, value]) => ({ id, value }));
-  const age = uptime === undefined ? [] : [{ id: "uptime", value: uptime, dataType: "duration" }];
+  const age = uptime === undefined ? {} : { uptime: String(uptime) };
   const parents = [{ id: `${host};<host>`, label: host, topologyId: "hosts" }];
   return {
     id,
     label: id.split("#")[0],
     adjacency: to,
-    metadata: [...metadata, ...age],
+    values: { docker_container_id: id, ...rows, ...age },
     parents,
     stale,
     metrics: [{ id: "cpu", value: cpu }],
@@ -183,6 +182,7 @@ function moment(second: number, nodes: object[], unknown: string[] = []): Moment
     new MomentReader().apply({
       timestamp: rfc3339(NOW + 1000 * second),
       reset: true,
+      rows: { uptime: { dataType: "duration" } },
       nodes: nodes.map((node, key) => ({ ...node, key })),
       unknownHosts: unknown.map((name) => ({ id: name, name })),
     }),
