@@ -69,6 +69,8 @@ export default defineConfig({
   build: {
     target: "es2022",
     sourcemap: false,
+    // The licences of the bundled libraries demand their notices, and the minifier removes them from the scripts.
+    license: { fileName: "licenses.txt" },
     // By default, small files become `data:` URLs. The content security policy allows these only for images.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
