@@ -18,8 +18,7 @@ import {
 import { link, MockPeer, peer, probe } from "./mock.mjs";
 import { container } from "./synthetic.mjs";
 
-const metric = (label) =>
-  page.getByRole("group", { name: "Fill nodes by" }).getByRole("button", { name: label });
+const metricChooser = () => page.getByRole("button", { name: "Fill nodes by" });
 const searchBox = () => page.getByRole("combobox", { name: "Search nodes" });
 /** A point over the uppermost node in the middle of the canvas. */
 async function pointOver(box) {
@@ -151,12 +150,13 @@ test("details show data and links to other nodes, and Back and esc return", asyn
 test("a copied link opens the same view", async () => {
   await open();
   await select("api");
-  await metric("Memory").click();
+  await metricChooser().click();
+  await page.getByRole("menuitemradio", { name: "Memory" }).click();
   const { hash } = new URL(page.url());
   await page.goto("about:blank");
   await open(hash);
   await panel("api").waitFor();
-  assert.equal(await metric("Memory").getAttribute("aria-pressed"), "true");
+  assert.equal(await metricChooser().getAttribute("aria-label"), "Fill nodes by: Memory");
 });
 
 test("the search marks the nodes that the peer finds, and esc clears it", async () => {

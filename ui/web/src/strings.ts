@@ -31,9 +31,6 @@ export const strings = {
   linkNotCopied:
     "The browser does not allow copying. Copy the address of the page instead: it contains the view.",
 
-  metricLabel: "Fill nodes by",
-  metricNone: "None",
-
   groupingLabel: "Boxes",
   groupings: {
     project: "by project",

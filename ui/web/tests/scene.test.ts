@@ -15,7 +15,6 @@ import { outlineOf } from "../src/scene/shapes";
 import { cameraAt, spotOf } from "../src/scene/spot";
 import { shapePath } from "../src/scene/svg";
 import { listedNodes } from "../src/model/graph";
-import { fillLevels, metricChoices } from "../src/model/metrics";
 import { byId, chain, marksOf, node, finish, graphOf } from "./fixtures";
 
 const VIEWPORT: Viewport = { width: 1000, height: 600, covered: 200 };
@@ -284,7 +283,7 @@ test("edges of stale nodes are drawn separately, and labels change only with the
   ]);
   for (let ms = 0; ms <= 500; ms += 100) scene.tick(ms);
   scene.setClock(15_000);
-  finish(scene.refresh(stale, new Map()));
+  finish(scene.refresh(stale));
   const drawList = buildDrawList(scene, { x: 150, y: 140, zoom: 1 }, { width: 800, height: 600, covered: 0 });
   const names = (edges: readonly { from: { id: string }; to: { id: string } }[]): string[] =>
     edges.map(({ from, to }) => `${from.id}>${to.id}`);
@@ -493,9 +492,7 @@ test("a path follows the direction of the edges if it can", () => {
 test("the history of a node has two minutes of its CPU usage", () => {
   const scene = sceneOf("a");
   for (let second = 1; second <= 200; second++) {
-    finish(
-      scene.refresh(byId([node("a", { metrics: [{ id: "cpu", label: "CPU", value: second }] })]), new Map()),
-    );
+    finish(scene.refresh(byId([node("a", { metrics: [{ id: "cpu", label: "CPU", value: second }] })])));
     scene.setClock(second * 1000);
     scene.sample();
   }
@@ -507,28 +504,6 @@ test("the list of nodes prefers search results and well-connected nodes", () => 
   const graph = graphOf(nodes);
   expect(listedNodes(nodes, graph, null, 3).map(({ id }) => id)).toEqual(["a", "b", "hub"]);
   expect(listedNodes(nodes, graph, new Set(["lone"]), 2).map(({ id }) => id)).toEqual(["hub", "lone"]);
-});
-
-test("the fill level is the metric's value relative to the largest one", () => {
-  const metric = (id: string, value: number, more = {}) =>
-    node(id, { metrics: [{ id: "m", label: "M", value, ...more }] });
-  const cases: [string, ReturnType<typeof node>[], number[]][] = [
-    ["small shares", [metric("a", 1.5, { max: 100 }), metric("b", 3, { max: 100 })], [0.5, 1]],
-    ["all are idle", [metric("a", 0.25, { max: 100 })], [0.25]],
-    ["relative to the largest value", [metric("a", 1), metric("b", 2)], [0.5, 1]],
-    ["above the maximum", [metric("a", 9, { max: 4 })], [1]],
-    ["a negative value", [metric("a", -9, { max: 4 })], [0]],
-    ["zero", [metric("a", 0)], [0]],
-    ["no value", [metric("a", 1, { valueEmpty: true })], []],
-  ];
-  for (const [what, nodes, want] of cases) {
-    expect(
-      [...fillLevels(byId(nodes), "m").values()].map(({ level }) => level),
-      what,
-    ).toEqual(want);
-  }
-  expect(metricChoices([metric("a", 1), metric("b", 2)])).toEqual([{ id: "m", label: "M" }]);
-  expect(fillLevels(byId([metric("a", 1)]), "").size).toBe(0);
 });
 
 test("a layout does not move the node that the user is dragging", () => {

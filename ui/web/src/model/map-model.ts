@@ -3,7 +3,7 @@ import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
 import { fold, foldStats, MapNodes, NOTHING_SHOWN } from "./folding";
 import { Graph } from "./graph";
 import { groupingChoices, type Grouping } from "./grouping";
-import { fillLevels, metricChoices, type FillLevel, type MetricChoice } from "./metrics";
+import { metricChoices, type MetricChoice } from "./metrics";
 import type { NodeSummary } from "./protocol";
 import { matching } from "./search";
 import { withSeries, type Series } from "./series";
@@ -34,7 +34,6 @@ export interface MapModel extends MapInput {
   mapNodes: Nodes;
   mapGraph: Graph;
   mapEdgeStats: StatsByEdge;
-  fillLevels: ReadonlyMap<string, FillLevel>;
 }
 
 const NO_NODES = INITIAL.nodes;
@@ -54,7 +53,6 @@ export const EMPTY_MODEL: MapModel = {
   mapNodes: NO_NODES,
   mapGraph: NO_GRAPH,
   mapEdgeStats: NO_EDGE_STATS,
-  fillLevels: new Map(),
 };
 
 /** The model for `input`. Parts that have not changed are the same objects as in `before`. */
@@ -91,7 +89,5 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
   if (hasNewFolding) next.mapGraph = yield* Graph.build(next.mapNodes);
   if (hasNewFolding || state.edgeStats !== before.state.edgeStats)
     next.mapEdgeStats = yield* foldStats(state.edgeStats, next.folded.folding);
-  if (next.mapNodes !== before.mapNodes || state.view.metricId !== before.state.view.metricId)
-    next.fillLevels = fillLevels(next.mapNodes, state.view.metricId);
   return next;
 }

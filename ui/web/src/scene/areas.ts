@@ -41,6 +41,7 @@ export function drawAreas(frame: Frame): void {
     ctx.fill();
     ctx.stroke();
   }
+  if (frame.isClosed) frame.scene.metric?.drawBoxes(frame);
 }
 
 /** Draws the titles, with the host or the number of nodes. Returns the parts of the screen that they cover. */
@@ -63,7 +64,7 @@ export function drawTitles(frame: Frame): Bounds[] {
     const room = right - left - 2 * inset;
     const title = fitText(ctx, font, area.title, room);
     const used = textWidth(ctx, font, title) + NOTE_GAP;
-    const note = isClosed ? String(area.count) : area.host;
+    const note = isClosed ? closedNote(frame, area) : area.host;
     const withNote = used + textWidth(ctx, noteFont, note);
     const hasNote = withNote <= room;
     const width = hasNote ? withNote : used - NOTE_GAP;
@@ -115,12 +116,17 @@ function drawCentredTitles(frame: Frame): void {
     ctx.fillText(fitText(ctx, font, area.title, along), 0, -shift);
     if (shift === 0) continue;
     ctx.fillStyle = palette.muted;
-    ctx.fillText(String(area.count), 0, shift);
+    ctx.fillText(closedNote(frame, area), 0, shift);
   }
   ctx.setTransform(ratio, 0, 0, ratio, 0, 0);
 }
 
-function boundsOnScreen({ onScreen }: Frame, { bounds }: SceneArea): Bounds {
+/** The value of the metric that the map shows, or else the number of nodes. */
+function closedNote(frame: Frame, area: SceneArea): string {
+  return frame.scene.metric?.noteOf(frame, area) ?? String(area.count);
+}
+
+export function boundsOnScreen({ onScreen }: Frame, { bounds }: SceneArea): Bounds {
   const low = onScreen({ x: bounds.left, y: bounds.top });
   const high = onScreen({ x: bounds.right, y: bounds.bottom });
   return {

@@ -9,7 +9,6 @@ import type { LayoutReply, LayoutRequest } from "../layout/messages";
 import type { StatsByEdge } from "../model/edges";
 import { newOnMap, type Folding } from "../model/folding";
 import { Graph } from "../model/graph";
-import type { FillLevel } from "../model/metrics";
 import type { NodeSummary } from "../model/protocol";
 import { each, NEW_SLICE, type JobQueue, type Steps } from "../model/steps";
 import type { LineMode } from "../model/url";
@@ -18,7 +17,7 @@ import { TITLE_HEIGHT } from "./areas";
 import { Arrivals } from "./arrivals";
 import type { SceneEdge, SceneNode } from "./elements";
 import type { Focus } from "./focus";
-import type { ChangeLayer, Overlay } from "./frame";
+import type { ChangeLayer, MetricLayer, Overlay } from "./frame";
 import { Sprites } from "./nodes";
 import { paint } from "./paint";
 import { PALETTES, type Palette, type ThemeName } from "./palette";
@@ -83,7 +82,6 @@ export class MapView {
   private readonly gestures: Gestures;
   private ratio = 1;
   private content: MapContent | null = null;
-  private fillLevels: ReadonlyMap<string, FillLevel> = new Map();
   private frame = 0;
   private grabbed: { item: SceneNode; offset: Point } | null = null;
 
@@ -169,9 +167,8 @@ export class MapView {
     this.jobs.add(this.refresh());
   }
 
-  setFillLevels(fillLevels: ReadonlyMap<string, FillLevel>): void {
-    if (fillLevels.size + this.fillLevels.size === 0) return;
-    this.fillLevels = fillLevels;
+  setMetric(metric: MetricLayer | null): void {
+    this.scene.metric = metric;
     this.jobs.add(this.refresh());
   }
 
@@ -219,7 +216,7 @@ export class MapView {
   }
 
   private *refresh(): Steps {
-    if (this.content && (yield* this.scene.refresh(this.content.nodes, this.fillLevels))) this.draw();
+    if (this.content && (yield* this.scene.refresh(this.content.nodes))) this.draw();
   }
 
   private *styleEdges(edgeStats: StatsByEdge, lines: LineMode): Steps {

@@ -1,6 +1,6 @@
 /** Small additions to a node: badges, the value of its metric, and its sparkline. */
 import type { Point } from "../layout/geometry";
-import { formatMetricShort } from "../model/format";
+import { formatMetric, formatMetricShort } from "../model/format";
 import { cpuOf } from "../model/metrics";
 import { CLIENTS_MAX, hasSparklines } from "./draw-list";
 import type { SceneNode } from "./elements";
@@ -48,9 +48,17 @@ function drawMetric(frame: Frame, item: SceneNode, { x, y }: Point): void {
   const metric = metricOf(item, radius);
   if (!metric) return;
   const hasLine = hasSparklines(radius) && item.history.length > 1;
-  ctx.font = labelFont(Math.min(14, radius * 0.42));
+  const font = labelFont(Math.min(14, radius * 0.42));
+  const long = formatMetric(metric.format, metric.value);
+  // A short percentage has its whole unit too.
+  const isLong = metric.format !== "percent" && textWidth(ctx, font, long) < 1.7 * radius;
+  ctx.font = font;
   ctx.fillStyle = palette.text;
-  ctx.fillText(formatMetricShort(metric.format, metric.value), x, y + (hasLine ? -0.3 * radius : 0.5));
+  ctx.fillText(
+    isLong ? long : formatMetricShort(metric.format, metric.value),
+    x,
+    y + (hasLine ? -0.3 * radius : 0.5),
+  );
   if (!hasLine) return;
   const highest = Math.max(...item.history) || 1;
   ctx.beginPath();

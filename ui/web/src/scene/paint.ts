@@ -52,8 +52,7 @@ function drawDots(frame: Frame): void {
     for (const item of items) {
       const { x, y } = onScreen(item);
       const [left, top] = [Math.round(x - side / 2), Math.round(y - side / 2)];
-      ctx.globalAlpha =
-        shadeOf(frame, item) * item.presence * (item.status.runState === "running" ? 1 : 0.45);
+      ctx.globalAlpha = shadeOf(frame, item) * item.presence * strengthOfDot(frame, item);
       if (item.status.stale) ctx.strokeRect(left + 0.5, top + 0.5, side - 1, side - 1);
       else ctx.fillRect(left, top, side, side);
       // A frame shows the trouble to people who do not see red.
@@ -61,6 +60,12 @@ function drawDots(frame: Frame): void {
     }
   }
   ctx.globalAlpha = 1;
+}
+
+/** A dot has no room for a fill level, so its opacity shows the level. */
+function strengthOfDot({ scene }: Frame, { level, status }: SceneNode): number {
+  if (scene.metric) return 0.2 + 0.8 * (level?.level ?? 0);
+  return status.runState === "running" ? 1 : 0.45;
 }
 
 function drawNodes(frame: Frame, sprites: Sprites): void {

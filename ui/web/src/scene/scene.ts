@@ -17,7 +17,7 @@ import {
 import type { LayoutReply } from "../layout/messages";
 import { NOTHING_SHOWN, type Folding } from "../model/folding";
 import type { Graph } from "../model/graph";
-import { cpuOf, type FillLevel } from "../model/metrics";
+import { cpuOf } from "../model/metrics";
 import { statusOf } from "../model/status";
 import type { NodeSummary } from "../model/protocol";
 import { NO_EDGE_STATS, type StatsByEdge } from "../model/edges";
@@ -26,7 +26,7 @@ import type { LineMode } from "../model/url";
 import { PLAIN_STYLE, styleOf, styleOfBundle } from "./edge-style";
 import type { SceneArea, SceneEdge, SceneNode } from "./elements";
 import { emphasisOf, NO_EMPHASIS, NO_FOCUS, type Emphasis, type Focus } from "./focus";
-import type { ChangeLayer, Overlay } from "./frame";
+import type { ChangeLayer, MetricLayer, Overlay } from "./frame";
 import { GroupColours, PALETTES } from "./palette";
 import { outlineOf } from "./shapes";
 
@@ -58,6 +58,7 @@ export class Scene {
   selectedEdge: SceneEdge | null = null;
   reducedMotion = false;
   changes: ChangeLayer | null = null;
+  metric: MetricLayer | null = null;
   overlay: Overlay | null = null;
   /** Nodes that get a mark when they are placed, because they are new. */
   newIds: ReadonlySet<string> = new Set();
@@ -95,16 +96,13 @@ export class Scene {
   }
 
   /** Updates labels, shapes and metrics of existing nodes. Returns whether any of them can look different now. */
-  *refresh(
-    nodes: ReadonlyMap<string, NodeSummary>,
-    fillLevels: ReadonlyMap<string, FillLevel>,
-  ): Steps<boolean> {
+  *refresh(nodes: ReadonlyMap<string, NodeSummary>): Steps<boolean> {
     let changed = false;
     yield* each(this.items.values(), (item) => {
       const node = nodes.get(item.id);
-      const level = fillLevels.get(item.id) ?? null;
+      const level = this.metric?.levels.get(item.id) ?? null;
       changed ||= level?.level !== item.level?.level || level?.value !== item.level?.value;
-      if (level?.format !== item.level?.format) item.history = [];
+      if (level?.metricId !== item.level?.metricId) item.history = [];
       item.level = level;
       if (!node || node === item.node) return;
       // New metrics make a copy of a node, with the same list of metadata. A changed node has a new list.

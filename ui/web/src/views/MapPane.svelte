@@ -130,7 +130,6 @@
   $effect(() => {
     if (layout) map?.viewpoint.setSpot(spot);
   });
-  $effect(() => updated?.setFillLevels(session.fillLevels));
   $effect(() => updated?.setClock(nowMs));
   $effect(() => map?.setPalette(theme.palette));
   $effect(() => map?.viewpoint.cover(covered));
@@ -201,6 +200,13 @@
   {#if map && topologyId === "containers" && session.setting("layer")}
     {#await import("../layers/MapLayer.svelte") then { default: MapLayer }}
       <MapLayer {session} {map} {theme} />
+    {:catch}
+      <Outdated />
+    {/await}
+  {/if}
+  {#if updated && session.shownMetricId}
+    {#await import("../metrics/MapMetric.svelte") then { default: MapMetric }}
+      <MapMetric {session} map={updated} {covered} />
     {:catch}
       <Outdated />
     {/await}

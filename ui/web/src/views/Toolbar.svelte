@@ -1,6 +1,7 @@
 <script lang="ts">
   import { strings } from "../strings";
   import { afterChoosing, chosenValues, optionChoices } from "../model/options";
+  import MetricChooser from "../metrics/MetricChooser.svelte";
   import type { OptionGroup } from "../model/protocol";
   import type { Session } from "../session.svelte";
   import { groupingName } from "./grouping-name";
@@ -12,12 +13,6 @@
     session: Session;
   }
   let { session }: Props = $props();
-
-  /**
-   * Maximum number of metrics to choose from. More would leave no room for the options. The details of a node show all
-   * metrics.
-   */
-  const METRICS_MAX = 4;
 
   /** Whether the options of the topology are visible. On narrow screens, this also applies to all other choices. */
   let isOpen = $state(false);
@@ -37,10 +32,6 @@
         }))
       : [],
   );
-  const metrics = $derived([
-    { value: "", label: strings.metricNone },
-    ...session.metrics.slice(0, METRICS_MAX).map(({ id, label }) => ({ value: id, label })),
-  ]);
 
   const options = $derived(session.topology?.options ?? []);
   const changed = $derived(options.filter((group) => chosen(group).join() !== group.defaultValue).length);
@@ -106,16 +97,8 @@
       </select>
     </label>
   {/if}
-  {#if metrics.length > 1 && session.mode === "map"}
-    <div class="choices">
-      <span class="label" aria-hidden="true">{strings.metricLabel}</span>
-      <SegmentedControl
-        label={strings.metricLabel}
-        choices={metrics}
-        chosen={[session.state.view.metricId]}
-        onchoose={(id) => session.setMetric(id)}
-      />
-    </div>
+  {#if session.metrics.length > 0 && session.mode === "map"}
+    <div class="choices"><MetricChooser {session} /></div>
   {/if}
   <button
     type="button"

@@ -1,0 +1,131 @@
+<!-- Fills the nodes of the map by the chosen metric, and explains the scale. -->
+<script lang="ts">
+  import { formatMetric, formatPercent } from "../model/format";
+  import type { MapView } from "../scene/map";
+  import type { Session } from "../session.svelte";
+  import { FillLayer } from "./layer";
+  import { fillOf, valueAt, type Fill } from "./scale";
+  import { metricStrings } from "./strings";
+
+  interface Props {
+    session: Session;
+    map: MapView;
+    /** Width in pixels that a panel covers at the right. */
+    covered: number;
+  }
+  let { session, map, covered }: Props = $props();
+
+  const fill = $derived(fillOf(session.mapNodes.values(), session.shownMetricId));
+  const isPreview = $derived(session.shownMetricId !== session.state.view.metricId);
+  const hasGroups = $derived(session.mapNodes.size < session.nodes.size || session.groupings.length > 1);
+
+  $effect(() => map.setMetric(fill && new FillLayer(fill.levels)));
+  $effect(() => {
+    const shown = map;
+    return () => shown.setMetric(null);
+  });
+
+  function textAt(level: number, { scale, format }: Fill): string {
+    if (scale.kind === "share") return formatPercent(100 * level);
+    const text = formatMetric(format, valueAt(level, scale));
+    return level === 0 && scale.empty > 0 ? metricStrings.atMost(text) : text;
+  }
+</script>
+
+{#if session.shown.loaded}
+  <div class="legend" role="group" aria-label={metricStrings.legend} style:--covered="{covered}px">
+    {#if fill}
+      <p>
+        <strong>{fill.label}</strong>
+        {metricStrings.kinds[fill.scale.kind]}
+        {#if isPreview}<span class="preview">{metricStrings.preview}</span>{/if}
+      </p>
+      <ul>
+        {#each metricStrings.levels as name, i (name)}
+          <li>
+            <span class="node" role="img" aria-label={name} style:--level="{50 * i}%"></span>
+            {textAt(i / 2, fill)}
+          </li>
+        {/each}
+      </ul>
+      {#if hasGroups}<p class="groups">{metricStrings.highest}</p>{/if}
+    {:else}
+      <p>{metricStrings.noValues}</p>
+    {/if}
+  </div>
+{/if}
+
+<style>
+  .legend {
+    position: absolute;
+    inset-block-end: 52px;
+    inset-inline-end: calc(62px + var(--covered));
+    display: grid;
+    gap: 5px;
+    max-inline-size: calc(100% - 72px - var(--covered));
+    padding: 8px 12px;
+    border-radius: var(--radius);
+    background: var(--surface);
+    box-shadow:
+      var(--shadow-s),
+      0 0 0 1px var(--line);
+    font-size: 12px;
+    font-variant-numeric: tabular-nums;
+    pointer-events: none;
+  }
+
+  p,
+  ul {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 2px 6px;
+    margin: 0;
+    padding: 0;
+  }
+
+  p {
+    color: var(--muted);
+  }
+
+  strong {
+    color: var(--text);
+    font-weight: 600;
+  }
+
+  .preview {
+    margin-inline-start: auto;
+    color: var(--accent);
+  }
+
+  ul {
+    column-gap: 14px;
+  }
+
+  li {
+    display: flex;
+    align-items: center;
+    gap: 5px;
+  }
+
+  .node {
+    inline-size: 16px;
+    block-size: 16px;
+    border: 1.5px solid var(--accent);
+    border-radius: 50%;
+    background: linear-gradient(
+      to top,
+      color-mix(in srgb, var(--accent) 45%, transparent) var(--level),
+      transparent 0
+    );
+  }
+
+  .groups {
+    font-size: 11px;
+  }
+
+  @media (width < 560px) {
+    .groups {
+      display: none;
+    }
+  }
+</style>
