@@ -35,13 +35,16 @@
 
   const { isHosted } = $derived(account);
   const { mode } = $derived(session);
+  const hasCharts = $derived(session.setting("charts") !== "");
   const panel = $derived(session.state.view.panel);
 
   onMount(() => account.start());
 
   /** The panels, the table and the countdown show seconds. The map alone needs fewer ticks, which saves CPU time. */
   const tickMs = $derived(
-    session.card || panel !== "" || mode === "table" || session.state.link.status === "lost" ? 1000 : 5000,
+    session.card || hasCharts || panel !== "" || mode === "table" || session.state.link.status === "lost"
+      ? 1000
+      : 5000,
   );
   $effect(() => {
     nowMs = Date.now();
@@ -171,6 +174,13 @@
         </p>
       {/if}
     </main>
+    {#if hasCharts}
+      {#await import("./charts/ChartDock.svelte") then { default: ChartDock }}
+        <ChartDock {session} {theme} nowMs={peerNowMs} />
+      {:catch}
+        <Outdated />
+      {/await}
+    {/if}
     {#if session.isPast || session.state.peer?.hasHistory}
       {#await import("./history/TimeStrip.svelte") then { default: TimeStrip }}
         <TimeStrip {session} {map} nowMs={peerNowMs} />

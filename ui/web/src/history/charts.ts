@@ -1,8 +1,12 @@
-/** Parses `GET api/history/metrics`: the stored metrics of a node. */
+/** Loads and parses `GET api/history/metrics`: the stored metrics of a node. */
 import { fields, list, shownText, withId } from "../model/parse";
 import { parseSample, type Sample } from "../model/protocol";
+import type { NodeCard } from "../model/url";
+import { get, pathUrl } from "../net/api";
 import type { Period } from "../panels/sparkline";
 import { parseSpan } from "./overview";
+import { historyStrings } from "./strings";
+import { rfc3339 } from "./times";
 
 /** The samples of one metric, the oldest first. */
 export interface Chart {
@@ -19,7 +23,22 @@ export interface Charts {
   problem: string;
 }
 
-/** Hosts store a sample every 15 s. One missing sample does not interrupt a line. */
+/** Which stored samples to load. */
+export interface StoredPeriod {
+  /** `Infinity` for all samples. */
+  rangeMs: number;
+  /** The end of the period, by the peer's clock. */
+  nowMs: number;
+  /** The same end, if it is a past moment. Otherwise empty. */
+  moment: string;
+  /** A moment at which the node existed, if it is gone at the end. */
+  seenAt?: string;
+}
+
+/** Hosts store their metrics at this interval. */
+export const STORED_INTERVAL_MS = 15_000;
+
+/** One missing sample does not interrupt a line. */
 export const STORED_GAP_MS = 40_000;
 
 /** The peer reduces a metric to at most this number of samples. */
@@ -35,6 +54,22 @@ const parseSeries = withId(
   "id",
   (f, id) => [id, list(f["samples"], parseSample).sort((a, b) => a.atMs - b.atMs)] as const,
 );
+
+/** Never throws. If the request fails, the charts are empty and have a `problem`. */
+export async function loadCharts(
+  { topologyId, id }: NodeCard,
+  { rangeMs, nowMs, moment, seenAt }: StoredPeriod,
+  signal: AbortSignal,
+): Promise<Charts> {
+  const path = `api/history/metrics/${encodeURIComponent(topologyId)}/${encodeURIComponent(id)}`;
+  const parameters = {
+    ...(rangeMs < Infinity && { from: rfc3339(nowMs - rangeMs) }),
+    ...(moment && { to: moment }),
+    ...(seenAt && { timestamp: seenAt }),
+  };
+  const answer = await get(pathUrl(document.baseURI, path, parameters), signal);
+  return parseCharts(answer.type === "ok" ? answer.body : { problem: historyStrings.chartsFailed });
+}
 
 export function parseCharts(raw: unknown): Charts {
   const series = new Map(list(fields(raw)?.["metrics"], parseSeries));

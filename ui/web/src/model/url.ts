@@ -39,6 +39,7 @@ const SETTINGS = [
   "inside", // the host or container that fills the resources view
   "layer", // what the map shows besides connections
   "pin", // the network or volume that stands out in the layer
+  "range", // the period of charts and sparklines
   "screen", // `kiosk` or `embed`
 ] as const;
 

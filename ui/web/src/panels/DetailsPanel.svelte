@@ -7,6 +7,7 @@
 
 <script lang="ts">
   import type { Account } from "../account.svelte";
+  import { OpenCharts } from "../charts/address";
   import ActionBar from "../control/ActionBar.svelte";
   import type { Panes } from "../control/panes.svelte";
   import { formatMoment } from "../history/times";
@@ -83,8 +84,9 @@
     card && card.topologyId !== session.state.view.topologyId ? session.find(card.topologyId) : undefined,
   );
 
+  const openCharts = $derived(new OpenCharts(session));
   const charts = $derived(
-    session.state.peer?.hasHistory && nodeCard ? { card: nodeCard, moment } : undefined,
+    nodeCard ? { open: openCharts, card: nodeCard, moment, hasHistory: session.hasPast } : undefined,
   );
   const hasDestinations = $derived(
     session.hasChanges && !session.isPast && card?.topologyId === "containers",
@@ -243,7 +245,13 @@
         <RawDetails {card} {name} {moment} />
       {:else if node}
         {#key cardKey(card)}
-          <NodeDetails {node} {nowMs} {charts} onopen={(next) => session.open(next)}>
+          <NodeDetails
+            {node}
+            {nowMs}
+            {charts}
+            onchart={() => (wantsMap = width === 0)}
+            onopen={(next) => session.open(next)}
+          >
             {#snippet history()}
               {#if hasDestinations && target}
                 {#await import("../changes/NewDestinations.svelte") then { default: NewDestinations }}

@@ -1,9 +1,11 @@
 <script lang="ts">
+  import { cursor } from "../charts/cursor.svelte";
+  import { shareOf, timeAt } from "../history/axis";
   import { STORED_GAP_MS, type Chart } from "../history/charts";
   import { formatMoment } from "../history/times";
   import { formatMetric } from "../model/format";
-  import type { Metric, Sample } from "../model/protocol";
-  import { recentPeriod, recentSamples, sparkline } from "./sparkline";
+  import type { Metric } from "../model/protocol";
+  import { recentPeriod, recentSamples, sampleAt, sparkline } from "./sparkline";
   import { panelStrings } from "./strings";
 
   interface Props {
@@ -12,21 +14,26 @@
     chart?: Chart | undefined;
     /** Whether the metric is from a past moment. Then its samples are further apart. */
     isPast?: boolean;
+    /** Whether the large chart of the metric is open. */
+    isOpen: boolean;
+    ontoggle: () => void;
   }
-  let { metric, chart, isPast = false }: Props = $props();
+  let { metric, chart, isPast = false, isOpen, ontoggle }: Props = $props();
 
   const WIDTH = 160;
   const HEIGHT = 34;
 
-  let pointed = $state<Sample | null>(null);
+  /** Whether the pointer is on this card. Then the card moves the time cursor. */
+  let isPointed = $state(false);
   const samples = $derived(chart?.samples ?? recentSamples(metric));
   const period = $derived(chart?.period ?? recentPeriod(samples, isPast ? STORED_GAP_MS : undefined));
   const spark = $derived(sparkline(samples, WIDTH, HEIGHT, period));
-  const value = $derived(
-    metric.valueEmpty && !pointed
-      ? panelStrings.noValue
-      : formatMetric(metric.format, pointed?.value ?? metric.value),
-  );
+  const cursorMs = $derived(spark ? cursor.atMs : null);
+  const pointed = $derived(cursorMs === null ? undefined : sampleAt(samples, cursorMs, period.gapMs));
+  const value = $derived.by(() => {
+    const shown = cursorMs === null && !metric.valueEmpty ? metric : pointed;
+    return shown ? formatMetric(metric.format, shown.value) : panelStrings.noValue;
+  });
   const label = $derived(
     spark
       ? (chart ? panelStrings.chart : metric.valueEmpty ? panelStrings.sparklineOld : panelStrings.sparkline)(
@@ -37,39 +44,54 @@
       : metric.label,
   );
 
-  /** Selects the sample nearest to the pointer. */
+  $effect(() => leave);
+
   function point(event: PointerEvent & { currentTarget: Element }): void {
-    const box = event.currentTarget.getBoundingClientRect();
-    const newest = samples.at(-1);
-    if (!newest || box.width === 0) return;
-    const atMs = period.fromMs + ((event.clientX - box.left) / box.width) * (period.toMs - period.fromMs);
-    const distance = (sample: Sample): number => Math.abs(sample.atMs - atMs);
-    pointed = samples.reduce((best, sample) => (distance(sample) < distance(best) ? sample : best), newest);
+    if (!spark) return;
+    const { left, width } = event.currentTarget.getBoundingClientRect();
+    isPointed = true;
+    cursor.atMs = timeAt((event.clientX - left) / width, period);
+  }
+
+  function leave(): void {
+    if (isPointed) cursor.atMs = null;
+    isPointed = false;
   }
 </script>
 
-<div class="card">
+<div class="card" class:open={isOpen}>
   <p>
-    <span class="label">{chart && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}</span
-    ><span class="value" class:pointed={pointed !== null}>{value}</span>
+    <span class="label"
+      >{chart && isPointed && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}</span
+    ><span class="value" class:pointed={cursorMs !== null}>{value}</span>
   </p>
   {#if spark}
-    <svg
-      viewBox="0 0 {WIDTH} {HEIGHT}"
-      preserveAspectRatio="none"
-      role="img"
-      aria-label={label}
-      onpointermove={point}
-      onpointerleave={() => (pointed = null)}
-    >
+    <svg viewBox="0 0 {WIDTH} {HEIGHT}" preserveAspectRatio="none" role="img" aria-label={label}>
       <path class="area" d={spark.area} />
       <path class="line" d={spark.line} vector-effect="non-scaling-stroke" />
+      {#if cursorMs !== null}
+        <path
+          class="cursor"
+          d="M{WIDTH * shareOf(cursorMs, period)} 0V{HEIGHT}"
+          vector-effect="non-scaling-stroke"
+        />
+      {/if}
     </svg>
   {/if}
+  <button
+    type="button"
+    aria-label={panelStrings.chartToggle(metric.label)}
+    aria-pressed={isOpen}
+    title={panelStrings.chartHint(isOpen)}
+    onpointermove={point}
+    onpointerleave={leave}
+    onclick={ontoggle}
+  ></button>
 </div>
 
 <style>
   .card {
+    position: relative;
     display: flex;
     flex-direction: column;
     gap: 6px;
@@ -77,6 +99,22 @@
     border-radius: var(--radius);
     background: var(--surface-2);
     overflow: hidden;
+  }
+
+  /* The button covers the card. */
+  button {
+    position: absolute;
+    inset: 0;
+    border-radius: inherit;
+    outline-offset: -2px;
+  }
+
+  button:hover {
+    box-shadow: inset 0 0 0 1px var(--line-strong);
+  }
+
+  .open button {
+    box-shadow: inset 0 0 0 1.5px var(--accent);
   }
 
   p {
@@ -89,7 +127,7 @@
   }
 
   /* A chart ends at the lower edge of the card. */
-  p:last-child {
+  p:not(:has(+ svg)) {
     padding-block-end: 9px;
   }
 
@@ -115,11 +153,16 @@
     display: block;
     inline-size: 100%;
     block-size: 34px;
+    margin-block-start: auto;
   }
 
   .area {
     fill: var(--accent);
     opacity: 0.14;
+  }
+
+  .cursor {
+    stroke: var(--muted);
   }
 
   .line {

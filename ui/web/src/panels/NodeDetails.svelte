@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import type { OpenCharts } from "../charts/address";
   import ChartRange from "../history/ChartRange.svelte";
   import type { Chart } from "../history/charts";
   import { CONDITION_ROWS, conditionsOf } from "../model/condition";
@@ -21,16 +22,18 @@
   interface Props {
     node: NodeDetail;
     nowMs: number;
-    /** The node and the moment whose stored metrics the user can ask for. Missing if the peer has no history. */
-    charts?: { card: NodeCard; moment: string } | undefined;
+    /** The open charts, and the node and the moment of these details. With a history, the user can ask for stored metrics. */
+    charts?: { open: OpenCharts; card: NodeCard; moment: string; hasHistory: boolean } | undefined;
+    /** Called when the user has opened a chart. */
+    onchart?: () => void;
     onopen: (card: Card) => void;
     /** Further sections, below the connections. */
     history?: Snippet;
   }
-  let { node, nowMs, charts, onopen, history }: Props = $props();
+  let { node, nowMs, charts, onchart, onopen, history }: Props = $props();
 
   /** Number of metrics that are shown until the user asks for more. */
-  const METRICS_SHOWN = 4;
+  const METRICS_SHOWN = 6;
 
   let allMetrics = $state(false);
   let stored = $state.raw<((metricId: string) => Chart) | null>(null);
@@ -47,6 +50,13 @@
   const ports = $derived(portsOf(node));
   const clients = $derived(ports.rows.flatMap((port) => port.clients));
   const tables = $derived(node.tables.filter((table) => table.rows.length > 0 || table.truncationCount > 0));
+
+  function toggleChart(metricId: string): void {
+    if (!charts) return;
+    const chart = { ...charts.card, metricId };
+    charts.open.toggle(chart);
+    if (charts.open.has(chart)) onchart?.();
+  }
 </script>
 
 {#if conditions.length > 0}<Conditions {conditions} />{/if}
@@ -57,11 +67,15 @@
         {metric}
         chart={stored?.(metric.id)}
         isPast={Boolean(charts?.moment)}
+        isOpen={charts?.open.has({ ...charts.card, metricId: metric.id }) ?? false}
+        ontoggle={() => toggleChart(metric.id)}
       />{/each}
     <ShowMore hidden={metrics.length - METRICS_SHOWN} bind:open={allMetrics} />
   </div>
-  {#if charts && !node.stack}<ChartRange
-      {...charts}
+  {#if charts?.hasHistory && !node.stack}<ChartRange
+      open={charts.open}
+      card={charts.card}
+      moment={charts.moment}
       {nowMs}
       onchange={(chartOf) => (stored = chartOf)}
     />{/if}

@@ -17,21 +17,22 @@ export interface Period {
 }
 
 /** Length of the recent history. It ends with the newest sample. */
-const WINDOW_MS = 120_000;
+export const RECENT_MS = 120_000;
 
-const GAP_MS = 15_000;
+/** A longer distance between two recent samples is a gap. */
+export const RECENT_GAP_MS = 15_000;
 
 /** The samples that are drawn, oldest first. */
 export function recentSamples(metric: Metric): Sample[] {
   const samples = [...metric.samples].sort((a, b) => a.atMs - b.atMs);
   const newest = samples.at(-1)?.atMs ?? 0;
-  return samples.filter((sample) => sample.atMs >= newest - WINDOW_MS);
+  return samples.filter((sample) => sample.atMs >= newest - RECENT_MS);
 }
 
 /** The period of {@link recentSamples}. */
-export function recentPeriod(samples: readonly Sample[], gapMs = GAP_MS): Period {
+export function recentPeriod(samples: readonly Sample[], gapMs = RECENT_GAP_MS): Period {
   const toMs = samples.at(-1)?.atMs ?? 0;
-  return { fromMs: toMs - WINDOW_MS, toMs, gapMs };
+  return { fromMs: toMs - RECENT_MS, toMs, gapMs };
 }
 
 /**
@@ -63,7 +64,18 @@ export function sparkline(
   return { line, area, low, high };
 }
 
-function runs(samples: readonly Sample[], gapMs: number): Sample[][] {
+/** The sample that is nearest to a time. Returns `undefined` if the time is in a gap, or far outside the samples. */
+export function sampleAt(samples: readonly Sample[], atMs: number, gapMs: number): Sample | undefined {
+  const distance = (sample?: Sample): number => (sample ? Math.abs(sample.atMs - atMs) : Infinity);
+  const index = samples.findLastIndex((sample) => sample.atMs <= atMs);
+  const [before, after] = [samples[index], samples[index + 1]];
+  const nearest = distance(before) <= distance(after) ? before : after;
+  // The next sample can still arrive, so the last one is valid until a gap is certain.
+  return distance(nearest) <= (after ? gapMs / 2 : gapMs) ? nearest : undefined;
+}
+
+/** Splits the samples at the gaps. */
+export function runs(samples: readonly Sample[], gapMs: number): Sample[][] {
   const found: Sample[][] = [];
   let before = -Infinity;
   for (const sample of samples) {

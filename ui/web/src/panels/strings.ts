@@ -97,6 +97,8 @@ export const panelStrings = {
   less: "Show less",
   truncated: (rows: number): string => `${plural(rows, "row was", "rows were")} left out by the host.`,
   noValue: "no value",
+  chartToggle: (label: string): string => `Chart of ${label}`,
+  chartHint: (isOpen: boolean): string => (isOpen ? "Close the chart" : "Open as a chart"),
   sparklineOld: (label: string, low: string, high: string): string =>
     `${label}, last two minutes with data: ${low} to ${high}`,
   sparkline: (label: string, low: string, high: string): string =>

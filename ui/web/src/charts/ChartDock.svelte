@@ -1,0 +1,199 @@
+<!-- The open charts, one below the other. They share the time axis and the time cursor. -->
+<script lang="ts">
+  import { untrack } from "svelte";
+  import { formatMoment } from "../history/times";
+  import { formatMetric } from "../model/format";
+  import type { Metric } from "../model/protocol";
+  import { cardKey } from "../model/url";
+  import { sampleAt } from "../panels/sparkline";
+  import { PALETTES } from "../scene/palette";
+  import type { Session } from "../session.svelte";
+  import type { Theme } from "../theme.svelte";
+  import Icon from "../views/Icon.svelte";
+  import { CHARTS_MAX, keyOf, OpenCharts, parseChartIds, type ChartId } from "./address";
+  import Chart from "./Chart.svelte";
+  import { cursor } from "./cursor.svelte";
+  import { Feed } from "./feed.svelte";
+  import RangeChoice from "./RangeChoice.svelte";
+  import { sharedSpan } from "./series";
+  import { chartStrings } from "./strings";
+  import TimeCursor from "./TimeCursor.svelte";
+
+  interface Props {
+    session: Session;
+    theme: Theme;
+    /** The current time by the peer's clock. */
+    nowMs: number;
+  }
+  let { session, theme, nowMs }: Props = $props();
+
+  const charts = $derived(new OpenCharts(session));
+  // The session changes with each message of the peer. These values change only with the address.
+  const address = $derived(session.setting("charts"));
+  const list = $derived(parseChartIds(address));
+  const rangeMs = $derived(charts.rangeMs);
+  const view = $derived(session.state.view);
+  const options = $derived(JSON.stringify([view.topologyId, view.options]));
+  const endMs = $derived(session.isPast ? Date.parse(session.moment) : nowMs);
+
+  /** The charts of one node share a feed. A feed keeps its samples while other charts open and close. */
+  let feedsBefore: ReadonlyMap<string, Feed> = new Map();
+  const feeds = $derived(
+    (feedsBefore = new Map(
+      list.map((chart) => [
+        cardKey(chart),
+        feedsBefore.get(cardKey(chart)) ?? new Feed({ topologyId: chart.topologyId, id: chart.id }),
+      ]),
+    )),
+  );
+  const rows = $derived(
+    list.flatMap((chart) => {
+      const feed = feeds.get(cardKey(chart));
+      return feed
+        ? [{ chart, feed, metric: metricOf(chart, feed), series: feed.seriesOf(chart.metricId) }]
+        : [];
+    }),
+  );
+  const span = $derived(
+    sharedSpan(
+      rows.map(({ series }) => series),
+      rangeMs,
+      endMs,
+    ),
+  );
+  const cursorMs = $derived(
+    cursor.atMs !== null && cursor.atMs >= span.fromMs ? Math.min(cursor.atMs, span.toMs) : null,
+  );
+  const valuesText = $derived(
+    rows
+      .map(({ feed, metric, series }) => {
+        const sample = sampleAt(series.samples, cursorMs ?? span.toMs, series.gapMs);
+        const value = sample ? formatMetric(metric.format, sample.value) : chartStrings.noValue;
+        return `${feed.node?.label ?? ""} ${metric.label} ${value}`;
+      })
+      .join(", "),
+  );
+
+  $effect(() => {
+    void options;
+    const request = { rangeMs, moment: session.moment, endMs: () => endMs };
+    const stops = [...feeds.values()].map((feed) =>
+      untrack(() =>
+        feed.watch({ ...request, options: feed.card.topologyId === view.topologyId ? view.options : {} }),
+      ),
+    );
+    return () => stops.forEach((stop) => stop());
+  });
+
+  function metricOf({ metricId }: ChartId, feed: Feed): Pick<Metric, "label" | "format"> {
+    return (
+      feed.node?.metrics.find(({ id }) => id === metricId) ?? {
+        label: feed.isLoaded ? metricId : "",
+        format: "",
+      }
+    );
+  }
+</script>
+
+{#if rows.length > 0}
+  <section id="charts" aria-label={chartStrings.title} style:--count={rows.length}>
+    <header>
+      <h2>{chartStrings.title}</h2>
+      {#if session.hasPast}<RangeChoice {charts} />{/if}
+      {#if session.isPast}<span class="past">{chartStrings.until(formatMoment(endMs, nowMs))}</span>{/if}
+      <p>{rows.length < CHARTS_MAX ? chartStrings.addHint : chartStrings.full(CHARTS_MAX)}</p>
+      <button
+        type="button"
+        class="icon-button"
+        aria-label={chartStrings.closeAll}
+        title={chartStrings.closeAll}
+        onclick={() => charts.closeAll()}><Icon name="close" /></button
+      >
+    </header>
+    <div class="scroller">
+      <div class="charts">
+        {#each rows as { chart, feed, metric, series }, i (keyOf(chart))}
+          <Chart
+            {feed}
+            {metric}
+            {series}
+            {span}
+            {cursorMs}
+            palette={PALETTES[theme.name]}
+            hasTimes={i === rows.length - 1}
+            onopen={() => session.open(feed.card, true)}
+            onclose={() => charts.toggle(chart)}
+          />
+        {/each}
+        <TimeCursor {span} {cursorMs} {nowMs} {valuesText} />
+      </div>
+    </div>
+  </section>
+{/if}
+
+<style>
+  section {
+    display: flex;
+    flex-direction: column;
+    block-size: min(52vh, 160px + var(--count) * 90px);
+    min-block-size: 130px;
+    border-block-start: 1px solid var(--line-strong);
+    background: var(--surface);
+    isolation: isolate;
+  }
+
+  header {
+    display: flex;
+    align-items: center;
+    gap: 12px;
+    padding: 5px 9px 1px 16px;
+    font-size: 12px;
+    white-space: nowrap;
+  }
+
+  header > :global(:not(p)) {
+    flex: none;
+  }
+
+  h2 {
+    margin: 0;
+    font-size: 13px;
+    font-weight: 600;
+  }
+
+  .past {
+    color: var(--past);
+    font-weight: 550;
+  }
+
+  p {
+    margin: 0;
+    overflow: hidden;
+    color: var(--muted);
+    text-overflow: ellipsis;
+  }
+
+  .icon-button {
+    margin-inline-start: auto;
+  }
+
+  .scroller {
+    flex: 1;
+    overflow: hidden auto;
+    scrollbar-width: thin;
+  }
+
+  .charts {
+    position: relative;
+    display: flex;
+    flex-direction: column;
+    min-block-size: 100%;
+  }
+
+  @media (width < 560px) {
+    p,
+    .past {
+      display: none;
+    }
+  }
+</style>

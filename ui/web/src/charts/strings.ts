@@ -1,0 +1,24 @@
+/** The texts of the charts. */
+
+export const chartStrings = {
+  title: "Charts",
+  chartOf: (metric: string, node: string): string => `Chart of ${metric} of ${node}`,
+  summary: (name: string, low: string, high: string): string => `${name}: ${low} to ${high}`,
+  close: (metric: string, node: string): string => `Close the chart of ${metric} of ${node}`,
+  closeAll: "Close all charts",
+  details: "Show the details",
+  addHint: "Click a metric in the details to add its chart.",
+  full: (count: number): string => `${count} charts are the limit. A further one replaces the first.`,
+  cursor: "Time cursor",
+  latest: "Latest values",
+  until: (time: string): string => `until ${time}`,
+  noValue: "no value",
+  unknownNode: "Unknown node",
+
+  loading: "Loading…",
+  noSamples: "No samples in this period.",
+  gone: "This node no longer exists.",
+  absent: "This node did not exist at this time.",
+  unreachable: "The peer does not answer. The page tries again.",
+  notStored: "A group has only the samples of the last two minutes.",
+} as const;
