@@ -6,7 +6,6 @@
   import type { Metric } from "../model/protocol";
   import { cardKey } from "../model/url";
   import { sampleAt } from "../panels/sparkline";
-  import { PALETTES } from "../scene/palette";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
   import Icon from "../views/Icon.svelte";
@@ -27,6 +26,7 @@
   }
   let { session, theme, nowMs }: Props = $props();
 
+  let section = $state<HTMLElement>();
   const charts = $derived(new OpenCharts(session));
   // The session changes with each message of the peer. These values change only with the address.
   const address = $derived(session.setting("charts"));
@@ -85,6 +85,12 @@
     return () => stops.forEach((stop) => stop());
   });
 
+  /** The button that closes a chart disappears with it, so the focus moves to the charts that remain. */
+  function close(chart: ChartId): void {
+    charts.toggle(chart);
+    section?.focus();
+  }
+
   function metricOf({ metricId }: ChartId, feed: Feed): Pick<Metric, "label" | "format"> {
     return (
       feed.node?.metrics.find(({ id }) => id === metricId) ?? {
@@ -96,7 +102,13 @@
 </script>
 
 {#if rows.length > 0}
-  <section id="charts" aria-label={chartStrings.title} style:--count={rows.length}>
+  <section
+    bind:this={section}
+    tabindex="-1"
+    id="charts"
+    aria-label={chartStrings.title}
+    style:--count={rows.length}
+  >
     <header>
       <h2>{chartStrings.title}</h2>
       {#if session.hasPast}<RangeChoice {charts} />{/if}
@@ -119,10 +131,10 @@
             {series}
             {span}
             {cursorMs}
-            palette={PALETTES[theme.name]}
+            palette={theme.palette}
             hasTimes={i === rows.length - 1}
             onopen={() => session.open(feed.card, true)}
-            onclose={() => charts.toggle(chart)}
+            onclose={() => close(chart)}
           />
         {/each}
         <TimeCursor {span} {cursorMs} {nowMs} {valuesText} />
@@ -139,6 +151,7 @@
     min-block-size: 130px;
     border-block-start: 1px solid var(--line-strong);
     background: var(--surface);
+    outline-offset: -2px;
     isolation: isolate;
   }
 

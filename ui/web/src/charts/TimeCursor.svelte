@@ -29,10 +29,15 @@
     End: 1,
   };
 
+  let slider = $state<HTMLElement>();
   const atMs = $derived(cursorMs ?? span.toMs);
   const time = $derived(formatMoment(atMs, nowMs));
 
   $effect(() => hide);
+  // The period moves on, so a cursor that rests leaves it.
+  $effect(() => {
+    if (cursorMs === null && document.activeElement === slider) hide();
+  });
 
   function hide(): void {
     cursor.atMs = null;
@@ -41,6 +46,12 @@
   function point(event: PointerEvent & { currentTarget: Element }): void {
     const { left, width } = event.currentTarget.getBoundingClientRect();
     cursor.atMs = timeAt((event.clientX - left) / width, span);
+  }
+
+  /** With the focus, the cursor of a finger ends when the user taps something else. */
+  function press(event: PointerEvent & { currentTarget: HTMLElement }): void {
+    event.currentTarget.focus({ preventScroll: true });
+    point(event);
   }
 
   function onkeydown(event: KeyboardEvent): void {
@@ -55,6 +66,7 @@
 
 <!-- A finger covers what it points at, so its cursor stays after it is lifted. -->
 <div
+  bind:this={slider}
   class="cursor"
   role="slider"
   tabindex="0"
@@ -64,7 +76,8 @@
   aria-valuenow={Math.floor(atMs / SECOND_MS)}
   aria-valuetext={cursorMs === null ? chartStrings.latest : `${time}: ${valuesText}`}
   style:inset="0 {INSETS.right}px 0 {INSETS.left}px"
-  onpointerdown={point}
+  onpointerdown={press}
+  onpointercancel={hide}
   onpointermove={point}
   onpointerleave={({ pointerType }) => pointerType === "touch" || hide()}
   onblur={hide}
