@@ -112,13 +112,17 @@ async fn run(launch: LaunchArgs) -> Result<()> {
     .await
 }
 
-/// The names under which the web page answers, and its proxies.
+/// The names under which the web page answers, its proxies, and the sites that may embed it.
 fn access(launch: &LaunchArgs, hostname: &str) -> node::Access {
     let resolv_conf = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
     let mut names = host_names::likely(hostname, &launch.peers, &launch.mesh.dns_name().to_string(), &resolv_conf);
     names.extend(host_names::likely(&node::own_hostname(), &[], "localhost", &resolv_conf));
     names.extend_from_slice(&launch.access.allow_host);
-    node::Access { host_names: names, trusted_proxies: launch.access.trusted_proxy.clone() }
+    node::Access {
+        host_names: names,
+        trusted_proxies: launch.access.trusted_proxy.clone(),
+        embed_origins: launch.access.allow_embed.clone(),
+    }
 }
 
 /// How the peer finds and accepts other peers.

@@ -49,7 +49,7 @@ async fn run(args: OpenArgs) -> Result<()> {
         state_dir,
         hostname: None,
         probes: None,
-        access: node::Access { host_names: Vec::new(), trusted_proxies: Vec::new() },
+        access: node::Access::default(),
         control: ControlConfig {
             // This machine itself is not controlled.
             limit: Level::View,

@@ -35,6 +35,18 @@ pub(crate) fn is_of_one(net: IpNetwork, address: IpAddr) -> bool {
     net.1 >= 31 || (rest != 0 && rest != last)
 }
 
+/// Whether `address` is the first address that a machine in `net` can have, or the last one of an IPv4 network.
+pub(crate) fn is_first_or_last(net: IpNetwork, address: IpAddr) -> bool {
+    match (net.0, address) {
+        (IpAddr::V4(first), IpAddr::V4(v4)) => {
+            let broadcast = u32::MAX.checked_shr(u32::from(net.1)).unwrap_or(0);
+            [1, broadcast.saturating_sub(1)].contains(&(v4.to_bits() ^ first.to_bits()))
+        }
+        (IpAddr::V6(first), IpAddr::V6(v6)) => v6.to_bits() ^ first.to_bits() == 1,
+        _ => false,
+    }
+}
+
 /// Address blocks for private networks, carrier-grade NAT, and unique local IPv6 addresses (RFC 1918, 6598, 4193).
 const PRIVATE: [IpNetwork; 5] = [
     (IpAddr::V4(Ipv4Addr::new(10, 0, 0, 0)), 8),

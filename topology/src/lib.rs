@@ -56,13 +56,16 @@ mod liveness;
 mod metadata;
 mod metric;
 mod node;
+mod proxy_urls;
 pub mod report;
 pub mod resolve;
 pub mod search;
 pub mod services;
+pub mod sharing;
 pub mod summary;
 pub mod sums;
 pub mod synthetic;
+pub mod unwatched;
 pub mod usage;
 pub mod view;
 

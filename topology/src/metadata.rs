@@ -14,6 +14,7 @@ use crate::cluster::{Cluster, HostEntry};
 use crate::fact::{Container, ContainerHealth, ContainerState, Host, Mount, Port, Process, SourceState, SourceStatus};
 use crate::id::Timestamp;
 use crate::node::{Node, NodeSubject};
+use crate::proxy_urls;
 use crate::summary::container_label;
 use crate::view::options::{image_name, image_tag};
 
@@ -30,7 +31,7 @@ pub struct MetadataRow {
     /// Rows are sorted by this number, the lowest first. Rows with a priority of 10 or more are hidden until the user
     /// asks for them.
     pub priority: f64,
-    /// `number`, `ip`, `datetime`, `duration` (seconds) or empty for text.
+    /// `number`, `ip`, `datetime`, `duration` (seconds), `urls` (separated by `, `) or empty for text.
     #[serde(skip_serializing_if = "str::is_empty")]
     pub data_type: &'static str,
     /// Number of characters to show; 0 means all.
@@ -171,6 +172,7 @@ fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> 
         row("docker_image_tag", "Image tag", tag, 1.0, TEXT),
         row("docker_image_name", "Image name", name, 2.0, TEXT),
         row("docker_container_command", "Command", &container.command, 3.0, TEXT),
+        row("proxy_urls", "Served at", join(proxy_urls::of(container)), 3.9, "urls"),
         row("docker_container_state_human", "State", state, 4.0, TEXT),
         row("docker_container_health", "Health", health, 4.2, TEXT),
         row("docker_container_oom_killed", "Out of memory", oom_killed, 4.4, TEXT),

@@ -137,7 +137,7 @@ impl Edge {
     }
 
     /// Whether this edge was created from `flow`.
-    fn is_of(&self, flow: &Flow) -> bool {
+    pub(crate) fn is_of(&self, flow: &Flow) -> bool {
         let key = flow.key;
         self.serial == flow.serial
             && (self.seen_from, self.protocol, self.remote, self.port)

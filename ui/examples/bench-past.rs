@@ -114,7 +114,7 @@ impl Page {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let (address, stop) = (listener.local_addr()?, CancellationToken::new());
         let about = PeerAbout { id: "bench".into(), hostname: "bench".into(), version: "0" };
-        let access = Access { host_names: Vec::new(), trusted_proxies: Vec::new() };
+        let access = Access::default();
         let (cluster, peers) = (watch::channel(cluster.clone()), watch::channel(Arc::default()));
         let history = History { recording: Some(recording.clone()), ..History::default() };
         let app = App::new(about, cluster.1, peers.1, Registry::default(), access).with_history(history);

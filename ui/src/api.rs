@@ -24,6 +24,7 @@ use topology::detail::Detail;
 use topology::fact::SourceState;
 use topology::search::Search;
 use topology::services::RejectedHostRules;
+use topology::sharing::Sharing;
 use topology::sums::FetchedAddresses;
 use topology::{HostId, NodeId, Timestamp, ViewKind, ViewOptions};
 use tracing::debug;
@@ -95,6 +96,7 @@ pub(crate) async fn about(State(server): State<Arc<ServerState>>) -> Json<Value>
         "time": server.clock.now().to_string(),
         "peers": peers.lives(),
         "openMesh": peers.mesh.open,
+        "embedOrigins": server.embed_origins,
         "meshProblems": peers.mesh.problems.len(),
     });
     if let Some((from, to)) = server.file_period {
@@ -218,6 +220,13 @@ pub(crate) async fn report(shown: Shown, headers: HeaderMap) -> ApiResult {
     conditional(&shown, &headers, || Ok(shown.views().report(shown.now()))).await
 }
 
+/// `GET /api/sharing`.
+pub(crate) async fn sharing(shown: Shown, headers: HeaderMap) -> Response {
+    let cluster = shown.cluster();
+    let groups = shown.server.renders.run(|| SharedJson::new(&Sharing::of(&cluster))).await;
+    if_changed(&shown.server, &headers, groups)
+}
+
 /// Answers 304 if the client has the current version. Otherwise calls `render`, which returns the cluster version and the
 /// document.
 async fn conditional(
@@ -235,7 +244,7 @@ async fn conditional(
 
 /// Answers 304 if the client has the same document. The ETag is a hash of the document. This is for documents that have no version,
 /// or that change less often than the cluster.
-fn if_changed(server: &ServerState, headers: &HeaderMap, document: SharedJson) -> Response {
+pub(crate) fn if_changed(server: &ServerState, headers: &HeaderMap, document: SharedJson) -> Response {
     let mut hasher = DefaultHasher::new();
     document.hash(&mut hasher);
     let tag = format!("W/\"{:x}-{:x}\"", server.started.0, hasher.finish());

@@ -2,11 +2,11 @@
 //! page.
 
 use std::io::Write as _;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
-use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
-use axum::http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, VARY};
+use axum::extract::{Path, State};
+use axum::http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, VARY};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use flate2::Compression;
@@ -14,7 +14,8 @@ use flate2::write::GzEncoder;
 
 use crate::accept_encoding::accepts_gzip;
 use crate::error::ApiError;
-use crate::{api, etag};
+use crate::server_state::ServerState;
+use crate::{api, embedding, etag};
 
 /// One file of the page.
 struct Asset {
@@ -38,9 +39,16 @@ pub fn has_page() -> bool {
     ASSETS.len() > 1
 }
 
-/// `GET /`.
-pub(crate) async fn page(uri: Uri, headers: HeaderMap) -> Result<Response, ApiError> {
-    answer("index.html", uri, &headers).await
+/// `GET /`. This is the only answer that another site can show in a frame.
+pub(crate) async fn page(
+    State(server): State<Arc<ServerState>>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let mut page = answer("index.html", uri, &headers).await?;
+    // A 304 has the policy too, so it replaces the policy that a browser has stored.
+    page.headers_mut().insert(CONTENT_SECURITY_POLICY, embedding::page_policy(&server.embed_origins));
+    Ok(page)
 }
 
 /// `GET` of any other file of the page.

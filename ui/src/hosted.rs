@@ -90,7 +90,7 @@ impl Front {
     ) -> Result<Self, CertificateError> {
         let about = PeerAbout { id: String::new(), hostname: String::new(), version: env!("CARGO_PKG_VERSION") };
         let (cluster, peers) = (watch::channel(Default::default()).1, watch::channel(Arc::default()).1);
-        let access = Access { host_names: Vec::new(), trusted_proxies };
+        let access = Access { trusted_proxies, ..Access::default() };
         let mut app = App::new(about, cluster, peers, Registry::default(), access);
         app.controls.view_without_login = false;
         (app.limits.connections, app.limits.headers_deadline) = (CONNECTIONS_MAX, IDLE_MAX);

@@ -51,6 +51,7 @@ mod clock;
 mod config;
 mod connection;
 pub mod control;
+mod embedding;
 mod error;
 mod etag;
 mod fair_limit;
@@ -83,6 +84,7 @@ mod summed_addresses;
 mod terminal;
 mod time_parameter;
 mod topologies;
+mod unwatched;
 mod view_cache;
 mod weave_scope;
 mod websocket;
@@ -102,6 +104,7 @@ pub use audit::AuditLog;
 pub use certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
 pub use clock::round_trips::ClockRequests;
 pub use config::{Controls, ProxyLogin};
+pub use embedding::{EmbedOrigin, EmbedOriginError};
 pub use gauges::FetchedGauges;
 pub use history_stores::History;
 pub use logins::revoked::{RevokedLogin, RevokedLogins};
@@ -121,7 +124,7 @@ pub struct PeerAbout {
     pub version: &'static str,
 }
 
-/// The host names under which the server answers, and the proxies that it trusts.
+/// The host names under which the server answers, the proxies that it trusts, and the sites that may embed its page.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
     /// Names of this host, without port. The server also answers under `localhost` and all IP addresses. It refuses other
@@ -130,6 +133,8 @@ pub struct Access {
     /// Networks of reverse proxies that may name the client in `X-Forwarded-For` or `Forwarded`. Proxies on this machine are
     /// always trusted.
     pub trusted_proxies: Vec<IpNet>,
+    /// The sites that may show the page in a frame.
+    pub embed_origins: Vec<EmbedOrigin>,
 }
 
 /// The data that the server shows: the peer, its cluster and the mesh.

@@ -85,6 +85,11 @@ pub(crate) struct Questions {
 }
 
 impl Questions {
+    /// Whether the map is that of a tenant of the hosted service.
+    pub(crate) fn is_of_tenant(&self) -> bool {
+        self.hosts == MapHosts::OfTenant
+    }
+
     pub(crate) fn new(hosts: MapHosts) -> Self {
         Self {
             hosts,

@@ -26,7 +26,8 @@ use crate::hosted::InvitationError;
 use crate::logins::{RequiredLevel, refuse_peers, require};
 use crate::server_state::ServerState;
 use crate::{
-    api, assets, gauges, host_api, login_api, metrics, past, questions, summed_addresses, terminal, weave_scope,
+    api, assets, gauges, host_api, login_api, metrics, past, questions, summed_addresses, terminal, unwatched,
+    weave_scope,
 };
 
 /// Time limit until an answer begins, including the wait for a render permit. A WebSocket counts as answered when it opens.
@@ -34,8 +35,8 @@ const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 
 /// Allows resources of the same origin and `data:` images. Forbids inline scripts, inline styles and embedding in frames. In current
 /// browsers `connect-src 'self'` includes `ws:` to the same origin (CSP 3, §6.7.2.8). The policy has its own file, because the tests of
-/// the page read it too.
-const CSP: &str = include_str!("page.csp").trim_ascii();
+/// the page read it too. The page itself can allow frames, see [`crate::embedding`].
+pub(crate) const CSP: &str = include_str!("page.csp").trim_ascii();
 
 /// Content security policy for the routes of a host. The content of their answers comes from containers and from other hosts. If a browser
 /// shows such an answer as a page, `sandbox` gives it an origin of its own, so that it cannot act as the page of this peer.
@@ -137,6 +138,8 @@ fn map_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
         .route("/api/search/{t}/fields", get(api::search_fields))
         .route("/api/screen", get(gauges::screen))
         .route("/api/report", get(api::report).post(api::missing))
+        .route("/api/sharing", get(api::sharing))
+        .route("/api/unwatched", get(unwatched::serve))
         .route("/api/probes", get(api::probes))
         .route("/api/peers", get(api::peers))
         .merge(history.route_layer(from_fn(refuse_peers)))

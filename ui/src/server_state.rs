@@ -37,7 +37,7 @@ use crate::summed_addresses::SummedAddressLists;
 use crate::terminal::TerminalPlaces;
 use crate::view_cache::{VIEWS_MAX, ViewCache};
 use crate::weave_scope::Pipes;
-use crate::{App, History, MeshReport, PeerAbout};
+use crate::{App, EmbedOrigin, History, MeshReport, PeerAbout};
 
 /// Maximum number of open connections, without WebSockets. A browser uses up to six.
 const CONNECTIONS_MAX: usize = 1024;
@@ -139,6 +139,7 @@ pub(crate) struct ServerState {
     pub(crate) https: Option<Https>,
     pub(crate) proxies: TrustedProxies,
     pub(crate) host_names: HostNames,
+    pub(crate) embed_origins: Vec<EmbedOrigin>,
     /// Connections, WebSockets and tasks of live views. The server waits for them at shutdown.
     pub(crate) tasks: TaskTracker,
     pub(crate) stop: CancellationToken,
@@ -231,6 +232,7 @@ impl ServerState {
             audit,
             https,
             host_names: HostNames::new(&access.host_names),
+            embed_origins: access.embed_origins,
             proxies: TrustedProxies(access.trusted_proxies),
             tasks,
             stop,

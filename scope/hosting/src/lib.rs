@@ -110,7 +110,7 @@ pub async fn run(
         }
         None => (Processes::alone(), None),
     };
-    let access = ui::Access { host_names: Vec::new(), trusted_proxies };
+    let access = ui::Access { trusted_proxies, ..ui::Access::default() };
     let tenants = Tenants::new(running_tenant::Settings { access, version }, stop.clone());
     let https_url = tls.is_some().then_some(url);
     let routes = Arc::new(Routes { front, directory, processes, tenants, https_url });

@@ -34,6 +34,7 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 3] = [
         &[
             "http_addr",
             "allow_host",
+            "allow_embed",
             "trusted_proxy",
             "view_without_login",
             "tls_cert",

@@ -4,10 +4,11 @@ use std::net::IpAddr;
 
 use clap::Args;
 use ipnet::IpNet;
+use node::EmbedOrigin;
 
 use super::launch::host_name;
 
-/// Flags that say under which names the web page answers, and which proxies are in front of it.
+/// Flags that say under which names the web page answers, which sites may embed it, and which proxies are in front of it.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Access to the web page")]
 pub(crate) struct AccessArgs {
@@ -17,6 +18,13 @@ pub(crate) struct AccessArgs {
     /// the DNS name of the mesh. It refuses other names, so that web pages on the Internet cannot read the map.
     #[arg(long, value_name = "NAME", env = "SCOPE_ALLOW_HOST", value_delimiter = ',', value_parser = host_name)]
     pub(crate) allow_host: Vec<String>,
+
+    /// Site that may show the web page in a frame, for example `https://wiki.example.org`; can be given several times
+    ///
+    /// Without this flag, browsers refuse to show the page in a frame. A page in a frame has no controls. It needs a login
+    /// like any other page: `scope login --level view` creates a link.
+    #[arg(long, value_name = "ORIGIN", env = "SCOPE_ALLOW_EMBED", value_delimiter = ',')]
+    pub(crate) allow_embed: Vec<EmbedOrigin>,
 
     /// Network of a reverse proxy in front of the web page, for example 10.0.0.0/24; can be given several times
     ///

@@ -18,6 +18,9 @@ use crate::harness::process::Process;
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web/e2e/views");
 
+/// A browser test serves a page here that shows the map in a frame.
+const EMBEDDING_SITE: &str = "http://10.77.0.1:8099";
+
 /// Uses a few percent of a core.
 const COMPUTE: &str = "while true; do i=0; while [ $i -lt 5000 ]; do i=$((i+1)); done; sleep 0.5; done";
 
@@ -41,7 +44,7 @@ fn each_view_of_the_page_shows_real_containers() {
     let _visitor = Process::spawn(visitor);
 
     let operator = alpha.namespaces().clone();
-    let mesh = closed_mesh::launch_with(&operator, vec![alpha, beta], &[]);
+    let mesh = closed_mesh::launch_with(&operator, vec![alpha, beta], &["--allow-embed", EMBEDDING_SITE]);
     mesh.wait_met(MEET_BOUND);
     mesh.peers[0].api().wait_view("containers", |view| view.has(&["proxy", "cruncher"]));
 

@@ -1,5 +1,6 @@
 //! The containers of a demo, and what their hosts report about them.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use super::services::{CONTAINERS, Course, OUTSIDE, SERVICES, Service};
@@ -108,6 +109,10 @@ impl DemoContainer {
         let label = |name: &str, value: String| (format!("com.docker.compose.{name}"), value);
         let published = (self.service.visitors > 0).then(|| (Ipv4Addr::UNSPECIFIED, port.unwrap_or_default()));
         let state = if self.has_failed { ContainerState::Restarting } else { ContainerState::Running };
+        let (network_mode, networks) = match self.namespace_owner() {
+            Some(owner) => (format!("container:{}", owner.id()), BTreeMap::new()),
+            None => (format!("{project}_default"), [(format!("{project}_default"), vec![address(self.number)])].into()),
+        };
         Container {
             name: format!("{project}-{name_in_project}"),
             image: image.into(),
@@ -119,21 +124,46 @@ impl DemoContainer {
             health: port.map(|_| ContainerHealth::Healthy),
             restart_count: self.restarts,
             hostname: id.short().into(),
-            network_mode: format!("{project}_default"),
-            networks: [(format!("{project}_default"), vec![address(self.number)])].into(),
+            network_mode,
+            networks,
             ports: port.map(|port| tcp_port(port, published.map(SocketAddr::from))).into_iter().collect(),
-            mounts: port.map(|_| volume(&format!("{project}_{name}"))).into_iter().collect(),
+            mounts: self.mounts(),
             labels: [
                 label("project", project.clone()),
                 label("service", name.into()),
                 label("container-number", number.to_string()),
             ]
-            .into(),
+            .into_iter()
+            .chain(self.proxy_labels())
+            .collect(),
             env: [("TZ".to_owned(), Some("Europe/Berlin".to_owned())), ("API_TOKEN".to_owned(), None)].into(),
             runtime: "docker".into(),
             init_pid: (!self.has_failed).then(|| self.process().pid),
             ..Container::new(id)
         }
+    }
+
+    /// A server has a volume of its own.
+    fn mounts(&self) -> Vec<Mount> {
+        let volume_of = |service: &str| volume(&format!("{}_{service}", self.project()));
+        let own = self.service.port.map(|_| volume_of(self.service.name));
+        let read =
+            self.service.reads.map(|other| Mount { target: format!("/{other}"), read_only: true, ..volume_of(other) });
+        own.into_iter().chain(read).collect()
+    }
+
+    fn proxy_labels(&self) -> impl Iterator<Item = (String, String)> {
+        let label =
+            |option: &str, value: String| (format!("traefik.http.routers.{}.{option}", self.service.name), value);
+        let labels =
+            self.service.site.map(|site| [label("rule", format!("Host(`{site}`)")), label("tls", "true".into())]);
+        labels.into_iter().flatten()
+    }
+
+    /// The container whose network namespace this one joined when the demo began.
+    fn namespace_owner(&self) -> Option<Self> {
+        let service = self.service.sidecar_of?;
+        self.places_of(service).next().map(|place| Self::new(self.setup, place, service))
     }
 
     /// The connections of the container. Each container of a service connects to all containers of the services that it
@@ -185,7 +215,7 @@ impl DemoContainer {
     }
 
     fn netns(&self) -> Netns {
-        Netns(4_026_532_000 + u64::from(self.number))
+        Netns(4_026_532_000 + u64::from(self.namespace_owner().map_or(self.number, |owner| owner.number)))
     }
 }
 

@@ -19,6 +19,12 @@ pub(super) struct Service {
     /// Number of its clients on the Internet. If it has any, its port is published.
     pub(super) visitors: u8,
     pub(super) course: Course,
+    /// The host name under which the proxy serves it.
+    pub(super) site: Option<&'static str>,
+    /// The service whose volume it reads.
+    pub(super) reads: Option<&'static str>,
+    /// The service whose network namespace it uses. A service with a port, or one that uses other containers, must have its own.
+    pub(super) sidecar_of: Option<&'static str>,
 }
 
 /// The events in the life of a service's containers.
@@ -41,7 +47,20 @@ const fn service(
     (cpu, memory_mib): (u32, u32),
 ) -> Service {
     let port = if port == 0 { None } else { Some(port) };
-    Service { name, project, image, port, uses, cpu, memory_mib, visitors: 0, course: Course::Steady }
+    Service {
+        name,
+        project,
+        image,
+        port,
+        uses,
+        cpu,
+        memory_mib,
+        visitors: 0,
+        course: Course::Steady,
+        site: None,
+        reads: None,
+        sidecar_of: None,
+    }
 }
 
 /// The service of each container. A service that is listed several times has several containers. A small demo has only the
@@ -55,8 +74,10 @@ pub(super) const CONTAINERS: [&str; 50] = [
     "homepage", "uptime", "docs", "dns", "vpn", "pgadmin", "watchtower", "nextcloud", "nextcloud-db", "paperless",
 ];
 
-/// DNS names outside the cluster, with an address from the ranges for documentation (RFC 5737).
-pub(super) const OUTSIDE: [(&str, Ipv4Addr); 6] = [
+/// DNS names outside the cluster, with an address in the network of the hosts, or from the ranges for documentation (RFC 5737).
+pub(super) const OUTSIDE: [(&str, Ipv4Addr); 8] = [
+    ("nas.example.org", Ipv4Addr::new(10, 0, 9, 20)),
+    ("ldap.example.org", Ipv4Addr::new(10, 0, 9, 30)),
     ("api.stripe.com", Ipv4Addr::new(198, 51, 100, 10)),
     ("smtp.sendgrid.net", Ipv4Addr::new(198, 51, 100, 20)),
     ("backups.s3.eu-central-1.amazonaws.com", Ipv4Addr::new(198, 51, 100, 30)),
@@ -68,7 +89,7 @@ pub(super) const OUTSIDE: [(&str, Ipv4Addr); 6] = [
 #[rustfmt::skip] // a table
 pub(super) static SERVICES: [Service; 39] = [
     Service { visitors: 6, ..service("shop", "proxy", "traefik:3.2", 443, &["web", "api", "wordpress", "grafana", "gitea", "keycloak"], (90, 70)) },
-    service("shop", "web", "example.org/shop/web:5.2", 3000, &["api", "redis"], (220, 180)),
+    Service { site: Some("shop.example.org"), ..service("shop", "web", "example.org/shop/web:5.2", 3000, &["api", "redis"], (220, 180)) },
     service("shop", "api", "example.org/shop/api:5.2", 8080, &["postgres", "redis", "rabbitmq", "search", "api.stripe.com"], (450, 310)),
     service("shop", "postgres", "postgres:17", 5432, &[], (600, 900)),
     service("shop", "redis", "redis:7.4-alpine", 6379, &[], (60, 45)),
@@ -78,21 +99,21 @@ pub(super) static SERVICES: [Service; 39] = [
     Service { course: Course::Failing, ..service("shop", "mailer", "example.org/shop/mailer:2.0", 0, &["rabbitmq", "smtp.sendgrid.net"], (10, 60)) },
     Service { course: Course::Job, ..service("shop", "report", "example.org/shop/report:1.4", 0, &["postgres"], (900, 400)) },
     service("shop", "scheduler", "example.org/shop/scheduler:5.2", 0, &["rabbitmq", "api"], (5, 50)),
-    service("shop", "backup", "example.org/ops/backup:1.1", 0, &["postgres", "backups.s3.eu-central-1.amazonaws.com"], (40, 80)),
+    Service { reads: Some("search"), ..service("shop", "backup", "example.org/ops/backup:1.1", 0, &["postgres", "nas.example.org", "backups.s3.eu-central-1.amazonaws.com"], (40, 80)) },
     service("shop", "adminer", "adminer:5", 8080, &[], (0, 20)),
-    service("blog", "wordpress", "wordpress:6.7-apache", 80, &["mariadb"], (30, 220)),
+    Service { site: Some("blog.example.org"), ..service("blog", "wordpress", "wordpress:6.7-apache", 80, &["mariadb"], (30, 220)) },
     service("blog", "mariadb", "mariadb:11.4", 3306, &[], (20, 260)),
     service("monitoring", "prometheus", "prom/prometheus:v3.1.0", 9090, &["exporter", "alertmanager", "rabbitmq"], (120, 700)),
-    service("monitoring", "grafana", "grafana/grafana:11.4.0", 3000, &["prometheus", "loki"], (15, 190)),
+    Service { site: Some("grafana.example.org"), ..service("monitoring", "grafana", "grafana/grafana:11.4.0", 3000, &["prometheus", "loki"], (15, 190)) },
     service("monitoring", "loki", "grafana/loki:3.3.2", 3100, &[], (40, 330)),
     service("monitoring", "exporter", "prom/node-exporter:v1.8.2", 9100, &[], (3, 25)),
     service("monitoring", "alertmanager", "prom/alertmanager:v0.28.0", 9093, &["hooks.slack.com"], (2, 40)),
-    service("git", "gitea", "gitea/gitea:1.22", 3000, &["gitea-db"], (25, 210)),
+    Service { site: Some("git.example.org"), ..service("git", "gitea", "gitea/gitea:1.22", 3000, &["gitea-db"], (25, 210)) },
     service("git", "gitea-db", "postgres:17", 5432, &[], (10, 120)),
     service("git", "runner", "gitea/act_runner:0.2.11", 0, &["gitea", "github.com"], (70, 90)),
     service("git", "registry", "registry:2", 5000, &[], (0, 30)),
     service("tools", "minio", "minio/minio:latest", 9000, &[], (0, 150)),
-    service("tools", "keycloak", "quay.io/keycloak/keycloak:26.0", 8080, &["keycloak-db"], (10, 620)),
+    Service { site: Some("login.example.org"), ..service("tools", "keycloak", "quay.io/keycloak/keycloak:26.0", 8080, &["keycloak-db", "ldap.example.org"], (10, 620)) },
     service("tools", "keycloak-db", "postgres:16", 5432, &[], (3, 70)),
     service("tools", "vault", "hashicorp/vault:1.18", 8200, &[], (0, 110)),
     service("tools", "mailpit", "axllent/mailpit:v1.21", 8025, &[], (0, 20)),
@@ -102,7 +123,7 @@ pub(super) static SERVICES: [Service; 39] = [
     service("tools", "dns", "adguard/adguardhome:v0.107.55", 53, &[], (1, 60)),
     service("tools", "vpn", "linuxserver/wireguard:latest", 0, &[], (0, 15)),
     service("tools", "pgadmin", "dpage/pgadmin4:8", 80, &[], (0, 240)),
-    service("tools", "watchtower", "containrrr/watchtower:1.7.1", 0, &["registry-1.docker.io"], (0, 15)),
+    Service { sidecar_of: Some("vpn"), ..service("tools", "watchtower", "containrrr/watchtower:1.7.1", 0, &["registry-1.docker.io"], (0, 15)) },
     service("tools", "paperless", "ghcr.io/paperless-ngx/paperless-ngx:2.13", 8000, &[], (0, 380)),
     service("cloud", "nextcloud", "nextcloud:30-apache", 80, &["nextcloud-db"], (12, 300)),
     service("cloud", "nextcloud-db", "mariadb:11.4", 3306, &[], (6, 180)),

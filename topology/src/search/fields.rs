@@ -40,6 +40,7 @@ pub(super) enum TextField {
     Label,
     /// The values of the labels with these names.
     LabelValue(&'static [&'static str]),
+    Url,
     Network,
     User,
     Mount,
@@ -86,7 +87,7 @@ const SERVICE: TextField = TextField::LabelValue(&["com.docker.compose.service",
 const POD: TextField = TextField::LabelValue(&["io.kubernetes.pod.name"]);
 
 /// All fields. A word without a field is searched in this order, and the first field that contains it is the reason.
-pub(super) static FIELDS: [Field; 35] = [
+pub(super) static FIELDS: [Field; 36] = [
     text("name", TextField::Name, "name:web", "name of the node"),
     text("image", TextField::Image, "image:nginx", "image of the container, with its tag"),
     text("host", TextField::Host, "host:db1", "name of the host"),
@@ -131,6 +132,7 @@ pub(super) static FIELDS: [Field; 35] = [
     text("command", TextField::Command, "command:java", "command line"),
     text("id", TextField::Id, "id:4f5e", "beginning of a container ID, PID or peer ID"),
     text("ip", TextField::Address, "ip:10.0.0.5", "beginning of an address of the container or host"),
+    text("url", TextField::Url, "url:shop.example.org", "address at which a reverse proxy serves the container"),
     text("network", TextField::Network, "network:bridge", "network of the container"),
     text("user", TextField::User, "user:root", "user of the process"),
     text("mount", TextField::Mount, "mount:docker.sock", "path or volume that the container uses"),

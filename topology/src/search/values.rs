@@ -7,6 +7,7 @@ use crate::condition;
 use crate::fact::{Container, Host, Process};
 use crate::metadata;
 use crate::node::{Node, NodeSubject};
+use crate::proxy_urls;
 use crate::summary::{container_label, label};
 
 /// The facts behind a subject. A process also has those of its container and its host.
@@ -67,6 +68,7 @@ pub(super) fn texts<'a>(field: TextField, node: &Node, subject: &'a NodeSubject)
             let values = containers.flat_map(|it| names.iter().filter_map(move |name| it.labels.get(*name)));
             borrowed(values.map(String::as_str))
         }
+        TextField::Url => owned(containers.flat_map(proxy_urls::of)),
         TextField::Network => {
             borrowed(containers.flat_map(|it| it.networks.keys().chain([&it.network_mode])).map(String::as_str))
         }

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use topology::demo::{Demo, STEP};
 use topology::fact::{Container, ContainerState};
+use topology::sharing::Sharing;
 use topology::summary::Summary;
+use topology::unwatched::Unwatched;
 use topology::{Cluster, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::NOW;
@@ -91,4 +93,15 @@ fn containers_restart_fail_and_are_replaced_and_a_host_is_silent() {
     }
     assert!([restarted, replaced, failing, silent].iter().all(|count| *count > 0), "{restarted} {replaced} {failing}");
     assert!(silent < 300, "the host comes back");
+}
+
+#[test]
+fn a_demo_has_shared_things_and_unwatched_machines() {
+    let cluster = Demo::new(50, 1, NOW).cluster();
+    let Sharing { networks, volumes, namespaces, .. } = Sharing::of(&cluster);
+    assert!(networks.iter().any(|it| it.name == "shop_default" && it.host.is_empty()), "{networks:?}");
+    assert!(volumes.iter().any(|it| it.members.iter().any(|member| member.read_only)), "{volumes:?}");
+    assert_eq!(namespaces.iter().map(|it| it.name).collect::<Vec<_>>(), ["tools-vpn-1"]);
+    let machines = Unwatched::of(&cluster, &BTreeSet::new()).machines;
+    assert_eq!(machines.iter().map(|it| it.name).collect::<Vec<_>>(), ["nas.example.org", "ldap.example.org"]);
 }

@@ -69,7 +69,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 78] = [
+const ROWS: [Row; 80] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -85,6 +85,8 @@ const ROWS: [Row; 78] = [
     get("/api/search/{t}/fields"),
     get("/api/screen"),
     get("/api/report"),
+    get("/api/sharing"),
+    get("/api/unwatched"),
     get("/api/probes"),
     get("/api/peers"),
     get("/api/history"),

@@ -20,7 +20,7 @@ const TEXT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 async fn every_route_answers() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
-    let cases: [(&str, &str, u16, &str); 34] = [
+    let cases: [(&str, &str, u16, &str); 36] = [
         ("GET", "/api", 200, JSON),
         ("GET", "/api/topology", 200, JSON),
         ("HEAD", "/api/topology", 200, JSON),
@@ -33,6 +33,8 @@ async fn every_route_answers() {
         ("GET", "/api/search/containers/fields", 200, JSON),
         ("GET", "/api/screen?hosts=x,,%20", 200, JSON),
         ("GET", "/api/report", 200, JSON),
+        ("GET", "/api/sharing", 200, JSON),
+        ("GET", "/api/unwatched", 200, JSON),
         ("GET", "/api/probes", 200, JSON),
         ("GET", "/api/peers", 200, JSON),
         ("GET", "/healthz", 200, JSON),
@@ -88,7 +90,7 @@ async fn the_peer_describes_itself() {
     let served = Served::start().await;
     let want = json!({
         "id": "peer-a", "version": "0.1.0", "hostname": "a", "plugins": [], "capabilities": { "historic_reports": false, "changes": true },
-        "peers": { "live": 0, "suspect": 0, "gone": 0 }, "openMesh": false, "meshProblems": 0,
+        "peers": { "live": 0, "suspect": 0, "gone": 0 }, "openMesh": false, "meshProblems": 0, "embedOrigins": [],
     });
     let mut about = served.get("/api").await.json();
     let time = about["time"].take();

@@ -79,6 +79,17 @@ impl Served {
         history: History,
         listeners: impl FnOnce(TcpListener) -> Listeners,
     ) -> Self {
+        Self::start_with_access(id, controls, history, listeners, Access::default()).await
+    }
+
+    /// Like [`Self::start_with`]. The name of the host replaces the names in `access`.
+    pub(crate) async fn start_with_access(
+        id: &str,
+        controls: Option<Controls>,
+        history: History,
+        listeners: impl FnOnce(TcpListener) -> Listeners,
+        access: Access,
+    ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("bound");
         let mut writer = ClusterWriter::default();
@@ -89,7 +100,7 @@ impl Served {
         let about = PeerAbout { id: id.to_owned(), hostname: hostname.clone(), version: "0.1.0" };
         let stop = CancellationToken::new();
         let (peers, of_mesh) = watch::channel(Arc::default());
-        let access = Access { host_names: vec![hostname], trusted_proxies: Vec::new() };
+        let access = Access { host_names: vec![hostname], ..access };
         let app = App::new(about, reader, of_mesh, Registry::default(), access).with_history(history);
         let app = match controls {
             Some(controls) => app.with_controls(controls),

@@ -17,3 +17,4 @@ mod shutdown;
 mod sockets;
 mod summed_addresses;
 mod terminals;
+mod unwatched;

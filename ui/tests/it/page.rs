@@ -2,6 +2,9 @@
 
 use axum::http::StatusCode;
 
+use serde_json::json;
+use ui::{Access, History, Listeners};
+
 use super::harness::Served;
 
 #[tokio::test]
@@ -28,4 +31,29 @@ async fn all_links_of_the_page_work() {
         assert_eq!(answer.status, StatusCode::OK, "{link}");
         assert!(!answer.header("content-type").contains("octet-stream"), "{link}");
     }
+}
+
+#[tokio::test]
+async fn the_named_sites_may_embed_the_page_and_nothing_else() {
+    const POLICY: &str = "content-security-policy";
+    let origins = ["https://wiki.example.org", "http://10.0.0.1:8099"];
+    let access = Access { embed_origins: origins.map(|it| it.parse().expect("an origin")).into(), ..Access::default() };
+    let embedded = Served::start_with_access("peer-a", None, History::default(), Listeners::from, access).await;
+    let usual = Served::start().await;
+    assert_eq!(embedded.get("/api").await.json()["embedOrigins"], json!(origins));
+    assert_eq!(usual.get("/api").await.json()["embedOrigins"], json!([]));
+
+    let usual_page = usual.get("/").await;
+    let (others, ancestors) = usual_page.header(POLICY).split_once("frame-ancestors ").expect("a directive");
+    assert_eq!(ancestors, "'none'");
+    for headers in [&[][..], &[("if-none-match", usual_page.header("etag"))]] {
+        let page = embedded.ask("GET", "/?screen=embed", headers).await;
+        assert_eq!(page.header(POLICY), format!("{others}frame-ancestors {}", origins.join(" ")));
+        assert_eq!(page.header("x-frame-options"), "");
+    }
+    for path in ["/api", "/api/report", "/api/hosts/peer-a/access", "/nothing"] {
+        assert!(embedded.get(path).await.header(POLICY).contains("frame-ancestors 'none'"), "{path}");
+    }
+    let socket = embedded.open("/api/live", &[("origin", origins[0])]).await;
+    assert!(socket.is_err(), "the site itself cannot read the map");
 }

@@ -1,0 +1,47 @@
+//! The labels of Traefik: routers of versions 2 and 3, and frontends of version 1.
+
+use std::collections::BTreeMap;
+
+use super::traefik_rule::{self, Route};
+use super::{Url, entries, labels_below};
+
+/// The labels of one router or frontend.
+#[derive(Default)]
+struct Router<'a> {
+    routes: Vec<Route<'a>>,
+    is_https: bool,
+}
+
+/// The URLs of all HTTP routers, in the order of their names.
+pub(super) fn urls(labels: &BTreeMap<String, String>) -> impl Iterator<Item = Url> {
+    let is_disabled = labels.get("traefik.enable").is_some_and(|value| value.eq_ignore_ascii_case("false"));
+    let routers = if is_disabled { BTreeMap::new() } else { routers(labels) };
+    routers.into_values().flat_map(|Router { routes, is_https }| {
+        routes.into_iter().filter_map(move |route| Url::new(is_https, route.host?, route.path.unwrap_or_default()))
+    })
+}
+
+fn routers(labels: &BTreeMap<String, String>) -> BTreeMap<String, Router<'_>> {
+    let mut routers: BTreeMap<String, Router<'_>> = BTreeMap::new();
+    for (label, value) in labels_below(labels, "traefik.") {
+        // Traefik ignores the case of these names.
+        let label = label.to_ascii_lowercase();
+        let of_router = label.strip_prefix("http.routers.").and_then(|rest| rest.split_once('.'));
+        let Some((name, option)) = of_router.or_else(|| label.split_once("frontend.")) else { continue };
+        let router = routers.entry(name.to_owned()).or_default();
+        match option {
+            "rule" if of_router.is_some() => router.routes = traefik_rule::parse(value),
+            "rule" => router.routes = traefik_rule::parse_version_1(value),
+            "entrypoints" => router.is_https |= entries(value).any(is_https_entry_point),
+            "tls" => router.is_https |= !value.eq_ignore_ascii_case("false"),
+            _ => router.is_https |= option.starts_with("tls."),
+        }
+    }
+    routers
+}
+
+/// Guesses from the name, such as `websecure`, because only the configuration of Traefik itself defines the entry points.
+fn is_https_entry_point(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    !name.contains("insecure") && ["https", "secure", "443"].iter().any(|word| name.contains(word))
+}

@@ -1,0 +1,126 @@
+//! The addresses at which reverse proxies serve containers.
+
+use proptest::prelude::*;
+use topology::cluster::ClusterWriter;
+use topology::fact::{Container, Fact};
+use topology::graph::FactChange;
+use topology::search::Search;
+use topology::summary::Summary;
+use topology::{Cluster, View, ViewKind, ViewOptions};
+
+use crate::fixture::{NOW, container_id, peer};
+
+const RULE: &str = "traefik.http.routers.web.rule";
+
+/// A cluster with one container. Each line is a label, or a variable if it begins with `$`.
+fn with_settings(lines: &str) -> (Cluster, View) {
+    let mut container = Container::new(container_id("a", "web"));
+    for (name, value) in lines.lines().filter_map(|line| line.trim().split_once('=')) {
+        match name.strip_prefix('$') {
+            Some(name) => drop(container.env.insert(name.into(), Some(value.into()))),
+            None => drop(container.labels.insert(name.into(), value.into())),
+        }
+    }
+    let mut writer = ClusterWriter::default();
+    writer.apply(&peer("a"), [FactChange::put(Fact::Container(container))]);
+    let cluster = writer.cluster();
+    let view = View::of(&cluster, ViewKind::Containers, ViewOptions::default());
+    (cluster, view)
+}
+
+fn urls(settings: &str) -> String {
+    let (cluster, view) = with_settings(settings);
+    let rows = view.nodes().flat_map(|node| Summary::compact(node, &cluster, NOW).metadata);
+    rows.filter(|row| row.id == "proxy_urls").map(|row| row.value).collect()
+}
+
+#[test]
+fn a_rule_of_traefik_gives_hosts_and_paths() {
+    let cases = [
+        ("Host(`A.example`)", "http://a.example"),
+        ("Host(`a`, \"b\")", "http://a, http://b"),
+        ("Host(`a`) || Host(`b`) && PathPrefix(`/x`)", "http://a, http://b/x"),
+        ("(Host(`a`) || Host(`b`)) && PathPrefix(`/x`)", "http://a/x, http://b/x"),
+        ("PathPrefix(`/`) && Host(`a`) && Method(`GET`)", "http://a"),
+        ("Host(`a`) && !PathPrefix(`/admin`)", "http://a"),
+        ("Host(`a`) && Path(`/{id:[0-9]+}`)", "http://a"),
+        ("Host(`a`) && Host(`b`)", ""),
+        ("!Host(`a`)", ""),
+        ("!(Host(`a`) || Host(`b`))", ""),
+        ("HostRegexp(`a`) || HostSNI(`b`)", ""),
+        ("Header(`x`, \"Host(`a`)\")", ""),
+        ("Host(`a`", ""),
+        ("Host(`a`) Host(`b`)", ""),
+    ];
+    for (rule, want) in cases {
+        assert_eq!(urls(&format!("{RULE}={rule}")), want, "{rule}");
+    }
+}
+
+#[test]
+fn other_labels_of_traefik_choose_the_scheme() {
+    let cases = [
+        ("traefik.http.routers.web.tls=true", "https://a"),
+        ("traefik.http.routers.web.tls=false", "http://a"),
+        ("traefik.http.routers.web.tls.certresolver=acme", "https://a"),
+        ("traefik.http.routers.web.entryPoints=web,websecure", "https://a"),
+        ("traefik.http.routers.web.entrypoints=web-insecure", "http://a"),
+        ("traefik.http.routers.other.tls=true", "http://a"),
+        ("traefik.http.routers.x.rule=Host(`a`)\ntraefik.http.routers.x.tls=true", "https://a"),
+        ("traefik.enable=false", ""),
+    ];
+    for (labels, want) in cases {
+        assert_eq!(urls(&format!("{RULE}=Host(`a`)\n{labels}")), want, "{labels}");
+    }
+}
+
+#[test]
+fn the_settings_of_other_proxies_give_urls() {
+    let cases = [
+        ("traefik.frontend.rule=Host:a, b;PathPrefixStrip:/x", "http://a/x, http://b/x"),
+        ("traefik.admin.frontend.rule=Host:a\ntraefik.admin.frontend.entryPoints=http,https", "https://a"),
+        ("traefik.tcp.routers.db.rule=HostSNI(`a`)", ""),
+        ("caddy=a.example, b.example c.example", "https://a.example, https://b.example, https://c.example"),
+        ("caddy_0=http://a\ncaddy_1=b:80\ncaddy_2=c:8443/api/*", "http://a, http://b, https://c:8443/api/"),
+        ("caddy=*.example :80\ncaddy_0=(snippet)\ncaddy_1={{ env }}\ncaddy.reverse_proxy=a\ncaddy_network=b", ""),
+        ("$VIRTUAL_HOST=a,b\n$LETSENCRYPT_HOST=b\n$VIRTUAL_PATH=/x/", "http://a/x/, https://b/x/"),
+        ("VIRTUAL_HOST=a,*.b,~^c\nCERT_NAME=shared", "https://a"),
+        ("$LETSENCRYPT_HOST=a", ""),
+    ];
+    for (settings, want) in cases {
+        assert_eq!(urls(settings), want, "{settings}");
+    }
+}
+
+#[test]
+fn hostile_labels_give_no_urls_or_few() {
+    let long = "a".repeat(64);
+    for address in ["javascript://a", "javascript:alert", "u@a", "u:p@a", "a\\b", "a?b", "0x7f.1", "ä.b", "-a", &long]
+    {
+        assert_eq!(urls(&format!("caddy={address}")), "", "{address}");
+    }
+    assert_eq!(urls(&format!("{RULE}={}Host(`a`)", "(!".repeat(50_000))), "");
+    assert_eq!(urls(&format!("{RULE}=Host(`a`){}", " && Path(`/a`, `/b`)".repeat(200))), "http://a/a, http://a/b");
+    let many: Vec<_> = (0..100).map(|number| format!("h{number}")).collect();
+    assert_eq!(urls(&format!("caddy={}", many.join(" "))).split(", ").count(), 8);
+}
+
+#[test]
+fn a_search_finds_the_urls_of_proxies() {
+    let (cluster, view) = with_settings("$VIRTUAL_HOST=photos.example.org");
+    for (search, want) in [("photos.example", 1), ("url:photos", 1), ("url:videos", 0)] {
+        let result = Search::parse(search).expect("a search").find(&view, &cluster, NOW);
+        assert_eq!(result.matches.len(), want, "{search}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn urls_have_only_harmless_characters(host in "[a.]{1,3}[a:/@ä<'%\\\\ 1]{0,3}", path in "/[a/,\"<ä?# ]{0,4}") {
+        let settings = format!("{RULE}=Host(`{host}`) && Path(`{path}`)\ncaddy={host}{path}\nVIRTUAL_HOST={host}\nVIRTUAL_PATH={path}");
+        let harmless = regex::Regex::new("^https?://[a1.]+(:1+)?(/[a1/]*)?$").expect("a pattern");
+        for url in urls(&settings).split_terminator(", ") {
+            prop_assert!(harmless.is_match(url), "{url}");
+        }
+    }
+}
