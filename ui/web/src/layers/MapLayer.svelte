@@ -1,6 +1,5 @@
 <script lang="ts">
   import type { MapView } from "../scene/map";
-  import { PALETTES } from "../scene/palette";
   import type { Session } from "../session.svelte";
   import type { Theme } from "../theme.svelte";
   import { layerOf, setLayer } from "./choice";
@@ -8,6 +7,7 @@
   import { showGroups, type ShownGroup, type ShownGroups } from "./groups";
   import LayerCard from "./LayerCard.svelte";
   import { GroupOverlay } from "./overlay";
+  import { Places } from "./places";
   import { layerStrings } from "./strings";
   import { SharingWatch } from "./watch.svelte";
 
@@ -44,7 +44,9 @@
   const pinned = $derived(find(session.setting("pin")));
   const chosen = $derived(find(previewed) ?? pinned);
 
-  $effect(() => map.setOverlay(groups && new GroupOverlay(groups, chosen)));
+  /** The places outlive the choice of a group, so that a volume does not jump when the user points at it. */
+  const places = $derived(groups && new Places());
+  $effect(() => map.setOverlay(groups && places && new GroupOverlay(groups, places, chosen)));
   $effect(() => {
     const shown = map;
     return () => shown.setOverlay(null);
@@ -76,7 +78,7 @@
         groups={groups.all}
         ofSelected={groups.byNode.get(session.standInOf(session.selected ?? "")) ?? []}
         {pinned}
-        palette={PALETTES[theme.name]}
+        palette={theme.palette}
         onpreview={(id) => (previewed = id)}
         onpin={togglePin}
       />

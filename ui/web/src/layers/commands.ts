@@ -1,9 +1,10 @@
 import type { Command, CommandContext } from "../commands/command";
+import { commandStrings } from "../commands/strings";
 import { hasLayers, layerOf, LAYERS, setLayer, showNextLayer, TOPOLOGY } from "./choice";
 import { layerStrings } from "./strings";
 
 export function commands({ session }: CommandContext): Command[] {
-  const group = layerStrings.commandGroup;
+  const group = commandStrings.groups.map;
   const chosen = layerOf(session);
   const show = (layer: string): void => {
     session.openTopology(TOPOLOGY);

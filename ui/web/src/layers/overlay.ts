@@ -6,7 +6,7 @@ import type { Frame, Overlay } from "../scene/frame";
 import { drawCurves } from "../scene/lines";
 import { fitText, labelFont, TEXT_PX_MIN } from "../scene/text";
 import { shortName, type ShownGroup, type ShownGroups } from "./groups";
-import { Places, VOLUME_HALF, type End } from "./places";
+import { VOLUME_HALF, type End, type Places } from "./places";
 import { attentionOf, emphasise, groupsWithLines, pairsOf } from "./selection";
 import { areTagsOnBoxes, colourOf, drawBoxTags, drawNodeTags, groupsOfBoxes } from "./tags";
 
@@ -48,13 +48,13 @@ interface Volume {
 }
 
 export class GroupOverlay implements Overlay {
-  private readonly places = new Places();
   /** The volumes of the current frame. */
   private volumes: Volume[] = [];
   private boxes: { areas: readonly SceneArea[]; groups: Map<SceneArea, ShownGroup[]> } | undefined;
 
   constructor(
     private readonly groups: ShownGroups,
+    private readonly places: Places,
     private readonly chosen: ShownGroup | undefined,
   ) {}
 

@@ -1,5 +1,6 @@
 /** Where the lines and the volumes of a layer are. The layout does not know them, so they avoid the nodes as well as they can. */
 import { cellAt, edgeKey, FOOT, NODE_RADIUS, overlap, type Bounds, type Point } from "../layout/geometry";
+import { TITLE_HEIGHT } from "../scene/areas";
 import type { SceneEdge, SceneNode } from "../scene/elements";
 import { avoidNodes } from "../scene/marked-edges";
 import type { Scene } from "../scene/scene";
@@ -61,6 +62,9 @@ export class Places {
       if (Math.abs(to.x - middle.x) < reach + width && Math.abs(to.y - middle.y) < reach)
         taken.push(cellAt(to, width));
     }
+    const titles = scene.areas.map(({ bounds }) => ({ ...bounds, bottom: bounds.top + TITLE_HEIGHT }));
+    const near = { left: middle.x, right: middle.x, top: middle.y, bottom: middle.y };
+    taken.push(...titles.filter((title) => overlap(title, near, reach)));
     for (let i = 0; i < SPIRAL.points; i++) {
       const [distance, angle] = [SPIRAL.step * Math.sqrt(i), SPIRAL.turn * i];
       const point = { x: middle.x + distance * Math.cos(angle), y: middle.y + distance * Math.sin(angle) };

@@ -5,7 +5,6 @@ import type { GroupKind } from "./sharing";
 
 export const layerStrings = {
   label: "Layer",
-  commandGroup: "Map",
   next: "Show the next layer",
   layers: {
     "": { name: "None", command: "Show no layer", hint: "Only the connections" },

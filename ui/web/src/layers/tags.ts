@@ -16,6 +16,8 @@ const TAGGED_MAX = 300;
 const TAGGED_RADIUS_MIN = 13;
 
 const HEIGHT_PX = 13;
+const GAP_PX = 2;
+const FONT = labelFont(TEXT_PX_MIN);
 
 export interface Tag {
   text: string;
@@ -66,7 +68,7 @@ export function groupsOfBoxes({ scene }: Frame, { all }: ShownGroups): Map<Scene
   return found;
 }
 
-/** Draws tags on the lower border of each box that has room for them. */
+/** Draws tags on the upper border of each box that has room for them. */
 export function drawBoxTags(
   frame: Frame,
   byBox: ReadonlyMap<SceneArea, ShownGroup[]>,
@@ -74,10 +76,12 @@ export function drawBoxTags(
 ): void {
   if (frame.areas.length > TAGGED_MAX) return;
   for (const area of frame.areas) {
-    const { left, right, bottom } = area.bounds;
+    const { left, right, top } = area.bounds;
     if ((right - left) * frame.zoom < TAGS_MAX * HEIGHT_PX) continue;
-    const { x, y } = frame.onScreen({ x: left, y: bottom });
-    drawRow(frame, tagsOf(byBox.get(area) ?? [], chosen, frame.palette), { x: x + 4, y: y - 2 });
+    const { x, y } = frame.onScreen({ x: right, y: top });
+    const tags = tagsOf(byBox.get(area) ?? [], chosen, frame.palette);
+    const width = tags.reduce((sum, tag) => sum + widthOf(frame, tag) + GAP_PX, 0);
+    drawRow(frame, tags, { x: x - width, y: y - 3 });
   }
 }
 
@@ -98,26 +102,31 @@ export function tagsOf(
 }
 
 /** Draws tags from left to right. */
-function drawRow({ ctx, palette }: Frame, tags: readonly Tag[], { x, y }: Point): Bounds[] {
-  const font = labelFont(TEXT_PX_MIN);
+function drawRow(frame: Frame, tags: readonly Tag[], { x, y }: Point): Bounds[] {
+  const { ctx, palette } = frame;
   const [top, bottom] = [y - HEIGHT_PX / 2, y + HEIGHT_PX / 2];
   ctx.textAlign = "center";
   ctx.textBaseline = "middle";
   ctx.lineWidth = 1;
   let left = x;
-  return tags.map(({ text, colour, isHollow }) => {
-    const width = Math.max(HEIGHT_PX, textWidth(ctx, font, text) + 5);
+  return tags.map((tag) => {
+    const { text, colour, isHollow } = tag;
+    const width = widthOf(frame, tag);
     ctx.beginPath();
     ctx.roundRect(left, top, width, HEIGHT_PX, 3);
     ctx.fillStyle = isHollow ? palette.surface : colour;
     ctx.strokeStyle = colour;
     ctx.fill();
     ctx.stroke();
-    ctx.font = font;
+    ctx.font = FONT;
     ctx.fillStyle = isHollow ? colour : palette.surface;
     ctx.fillText(text, left + width / 2, y + 0.5);
     const covered = { left, right: left + width, top, bottom };
-    left += width + 2;
+    left += width + GAP_PX;
     return covered;
   });
+}
+
+function widthOf({ ctx }: Frame, { text }: Tag): number {
+  return Math.max(HEIGHT_PX, textWidth(ctx, FONT, text) + 5);
 }

@@ -7,6 +7,11 @@
 
   const { answer, listed, dismissed, count } = $derived(unwatched);
 
+  const status = $derived.by(() => {
+    if (!unwatched.isKnown) return unwatchedStrings.unknown;
+    return answer.total === 0 ? unwatchedStrings.none : unwatchedStrings.sentence(count);
+  });
+
   let heading = $state<HTMLElement>();
 
   /** The row of the button disappears. So the focus moves to the next row, or to the heading. */
@@ -21,10 +26,11 @@
 {#snippet rows(machines: readonly Machine[], areDismissed: boolean)}
   {@const action = areDismissed ? unwatchedStrings.restore : unwatchedStrings.dismiss}
   <ul>
-    {#each machines as { address, name, hosts, serves, uses } (address)}
+    {#each machines as machine (machine.address)}
+      {@const { address, name } = machine}
       <li>
         <span><b>{address}</b> {name}</span>
-        <span class="minor">{unwatchedStrings.activity(serves, uses, hosts)}</span>
+        <span class="minor">{unwatchedStrings.activity(machine)}</span>
         <button
           type="button"
           class="button"
@@ -40,7 +46,7 @@
 
 <h2 bind:this={heading} tabindex="-1">{unwatchedStrings.title}</h2>
 <p class="minor" role="status">
-  {answer.total === 0 ? unwatchedStrings.none : unwatchedStrings.sentence(count)}
+  {status}
 </p>
 {#if count > 0}
   {#if answer.command === ""}

@@ -1,4 +1,5 @@
 import type { Command, CommandContext } from "../commands/command";
+import { commandStrings } from "../commands/strings";
 import { unwatchedStrings } from "./strings";
 
 export function commands({ session }: CommandContext): Command[] {
@@ -6,7 +7,7 @@ export function commands({ session }: CommandContext): Command[] {
     {
       id: "unwatched",
       title: unwatchedStrings.command,
-      group: unwatchedStrings.commandGroup,
+      group: commandStrings.groups.panels,
       isDisabled: session.isPast,
       run: () => document.getElementById("unwatched")?.showPopover(),
     },

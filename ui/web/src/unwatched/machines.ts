@@ -11,6 +11,8 @@ export interface Machine {
   serves: number[];
   /** The ports of the cluster to which it connects. */
   uses: number[];
+  /** Whether it has the first or last address of its network, as routers usually do. */
+  mayBeRouter: boolean;
 }
 
 export interface Unwatched {
@@ -40,4 +42,5 @@ const parseMachine = withId("address", (f, address) => ({
   hosts: list(f["hosts"], shownText),
   serves: list(f["serves"], quantity),
   uses: list(f["uses"], quantity),
+  mayBeRouter: f["mayBeRouter"] === true,
 }));

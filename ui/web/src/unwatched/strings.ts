@@ -1,5 +1,6 @@
 /** The texts about machines that run no peer. */
 import { formatNumber, plural } from "../model/format";
+import type { Machine } from "./machines";
 
 /** Maximum number of ports or hosts in one list. */
 const LISTED_MAX = 4;
@@ -15,7 +16,6 @@ const ports = (all: readonly number[]): string => `${all.length === 1 ? "port" :
 
 export const unwatchedStrings = {
   title: "Machines that are not watched",
-  commandGroup: "Panels",
   command: "Show the machines that are not watched",
   short: (count: number): string => `${formatNumber(count)} not watched`,
   sentence: (count: number): string =>
@@ -24,16 +24,18 @@ export const unwatchedStrings = {
       : count === 1
         ? "1 machine of your networks talks to these hosts but is not watched."
         : `${formatNumber(count)} machines of your networks talk to these hosts but are not watched.`,
+  unknown: "The peer has not answered yet.",
   none: "All machines of your networks that talk to these hosts are watched.",
   show: "Show the list",
   howToAdd: "To add a machine, install scope on it and run:",
   howToAddUnknown: "To add a machine, install scope on it and start it like on the other hosts.",
   theCommand: "the command",
-  activity: (serves: readonly number[], uses: readonly number[], hosts: readonly string[]): string =>
+  activity: ({ serves, uses, hosts, mayBeRouter }: Machine): string =>
     [
       serves.length > 0 && `serves ${ports(serves)}`,
       uses.length > 0 && `uses ${ports(uses)}`,
       hosts.length > 0 && `talks to ${some(hosts)}`,
+      mayBeRouter && "may be a router",
     ]
       .filter(Boolean)
       .join(" · "),

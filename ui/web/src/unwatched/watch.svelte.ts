@@ -22,11 +22,16 @@ export class UnwatchedMachines {
   /** Number of machines that are not dismissed. It includes those that the peer does not list. */
   readonly count = $derived(this.answer.total - this.dismissed.length);
 
+  /** Whether the peer has answered. Until then, the page must not say that all machines are watched. */
+  isKnown = $state(false);
+
   /** Asks the peer while the page is visible. Returns a function that stops this. */
   start(): () => void {
     return poll(INTERVAL_MS, async (signal) => {
       const answer = await get(pathUrl(document.baseURI, "api/unwatched"), signal);
-      if (answer.type === "ok") this.answer = parseUnwatched(answer.body);
+      if (answer.type !== "ok") return;
+      this.answer = parseUnwatched(answer.body);
+      this.isKnown = true;
     });
   }
 

@@ -197,7 +197,7 @@
       <Outdated />
     {/await}
   {/if}
-  {#if map && topologyId === "containers" && session.setting("layer")}
+  {#if map && session.mode === "map" && topologyId === "containers" && session.setting("layer")}
     {#await import("../layers/MapLayer.svelte") then { default: MapLayer }}
       <MapLayer {session} {map} {theme} />
     {:catch}
