@@ -26,6 +26,9 @@ pub(super) enum Meaning {
 impl Meaning {
     /// The meaning of a name. Its words may be separated (`db-password`) or begin with capitals (`dbPassword`).
     pub(super) fn of(name: &str) -> Self {
+        if is_route(name) {
+            return Self::Unknown;
+        }
         let name = name.strip_prefix("-D").unwrap_or(name); // a property of Java, as in `-Dkey=x`
         let name = &name.as_bytes()[name.len().saturating_sub(NAME_BYTES_MAX)..];
         let mut lower = [0; NAME_BYTES_MAX];
@@ -81,6 +84,13 @@ impl Meaning {
             Self::Password => !is_setting(value),
         }
     }
+}
+
+/// Whether this is a label that says where Traefik serves a container. Its middle is the name of a router, such as `password-manager`,
+/// and says nothing about the value.
+fn is_route(name: &str) -> bool {
+    let option = name.strip_prefix("traefik.").and_then(|rest| rest.rsplit('.').next());
+    option.is_some_and(|option| option.eq_ignore_ascii_case("rule") || option.eq_ignore_ascii_case("entrypoints"))
 }
 
 /// Whether a new word begins with the capital at `at`, as in `dbPassword` and `DBPassword`.
