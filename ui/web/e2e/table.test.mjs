@@ -92,7 +92,7 @@ test("columns can be chosen, and the file contains them with exact values", asyn
     page.waitForEvent("download"),
     page.getByRole("button", { name: "Download CSV" }).click(),
   ]);
-  assert.equal(file.suggestedFilename(), "Containers.csv");
+  assert.match(file.suggestedFilename(), /^scope-containers-[\d-]{17}\.csv$/);
   const lines = (await readFile(await file.path(), "utf8")).split("\r\n");
   assert.equal(lines[0], "\uFEFFName,Memory (B),ID");
   assert.match(lines[1], /^api,\d+(\.\d+)?,[0-9a-f]{64}$/);

@@ -34,8 +34,9 @@
   const covered = $derived(session.card ? panelWidth(pageWidth) : 0);
 
   const { isHosted } = $derived(account);
-  const { mode } = $derived(session);
   const hasCharts = $derived(session.setting("charts") !== "");
+  const { mode, screen } = $derived(session);
+  const context = $derived({ session, map, theme, account, panes });
   const panel = $derived(session.state.view.panel);
 
   onMount(() => account.start());
@@ -94,28 +95,32 @@
 </script>
 
 <svelte:window
-  onkeydown={(event) => keyboard.press(event)}
+  onkeydown={(event) => screen !== "embed" && keyboard.press(event)}
   bind:innerWidth={pageWidth}
   bind:innerHeight={pageHeight}
 />
 
 <div class="page">
-  <TopBar {session} {account} {theme} onopen={(dialog) => keyboard.open(dialog)} />
-  {#if account.isShutOut}
-    {#await import("./views/ShutOut.svelte") then { default: ShutOut }}
-      <ShutOut {account} />
-    {:catch}
-      <Outdated />
-    {/await}
-  {:else}
-    <!-- The first map does not wait for the toolbar. The empty one keeps its room. -->
-    {#await import("./views/Toolbar.svelte")}
-      <div class="toolbar"></div>
-    {:then { default: Toolbar }}
-      <Toolbar {session} />
-    {:catch}
-      <Outdated />
-    {/await}
+  {#if screen === ""}
+    <TopBar {session} {account} {theme} onopen={(dialog) => keyboard.open(dialog)} />
+    {#if account.isShutOut}
+      {#await import("./views/ShutOut.svelte") then { default: ShutOut }}
+        <ShutOut {account} />
+      {:catch}
+        <Outdated />
+      {/await}
+    {:else}
+      <!-- The first map does not wait for the toolbar. The empty one keeps its room. -->
+      {#await import("./views/Toolbar.svelte")}
+        <div class="toolbar"></div>
+      {:then { default: Toolbar }}
+        <Toolbar {context} />
+      {:catch}
+        <Outdated />
+      {/await}
+    {/if}
+  {/if}
+  {#if !account.isShutOut}
     <!-- The map stays in the page while another view is shown, so that it is the same when the user returns. -->
     <main class:hides-map={mode !== "map"}>
       {#if mode === "table"}
@@ -160,7 +165,7 @@
           <Outdated />
         {/await}
       {/if}
-      {#if session.state.link.status === "lost"}
+      {#if session.state.link.status === "lost" && screen === ""}
         <p class="stale" role="alert">
           {#if session.isRefused}
             {#await import("./views/RefusedMap.svelte") then { default: RefusedMap }}
@@ -183,7 +188,10 @@
     {/if}
     {#if session.isPast || session.state.peer?.hasHistory}
       {#await import("./history/TimeStrip.svelte") then { default: TimeStrip }}
-        <TimeStrip {session} {map} nowMs={peerNowMs} />
+        <!-- The strip loads the maps of the past, so a screen needs it too. -->
+        <div style:display={screen === "" ? "contents" : "none"}>
+          <TimeStrip {session} {map} nowMs={peerNowMs} />
+        </div>
       {:catch}
         <Outdated />
       {/await}
@@ -191,13 +199,21 @@
     {#if panes.list.length > 0}
       {#await import("./control/PaneDock.svelte") then { default: PaneDock }}
         <!-- The past has no controls. Logs and terminals keep running, and return with the present. -->
-        <div style:display={session.isPast ? "none" : "contents"}>
+        <div style:display={session.isPast || screen !== "" ? "none" : "contents"}>
           <PaneDock {panes} {theme} {pageHeight} />
         </div>
       {:catch}
         <Outdated />
       {/await}
     {/if}
+  {/if}
+  {#if screen !== ""}
+    {#await import("./screens/ScreenLine.svelte") then { default: ScreenLine }}
+      <ScreenLine {session} {account} {theme} {map} {nowMs} />
+    {:catch}
+      <Outdated />
+    {/await}
+  {:else if !account.isShutOut}
     <!-- The first map does not wait for the footer. The empty one keeps its room. -->
     {#await import("./views/Footer.svelte")}
       <footer></footer>
@@ -208,11 +224,13 @@
     {/await}
   {/if}
 </div>
-{#await import("./commands/Shortcuts.svelte") then { default: Shortcuts }}
-  <Shortcuts context={{ session, map, theme, account, panes }} {keyboard} />
-{:catch}
-  <Outdated />
-{/await}
+{#if screen !== "embed"}
+  {#await import("./commands/Shortcuts.svelte") then { default: Shortcuts }}
+    <Shortcuts {context} {keyboard} />
+  {:catch}
+    <Outdated />
+  {/await}
+{/if}
 
 <style>
   .page {

@@ -1,6 +1,14 @@
 /** Who is logged in on this page. Exchanges login links for tokens. */
 import { pathUrl, poll, request, type Outcome } from "./net/api";
-import { authorization, currentToken, onTokenChange, setToken } from "./net/token";
+import {
+  authorization,
+  currentToken,
+  isFramed,
+  onTokenChange,
+  screenToken,
+  screenTokenIn,
+  setToken,
+} from "./net/token";
 import {
   httpsAddress,
   includes,
@@ -8,6 +16,8 @@ import {
   levelOfToken,
   parseLoginLink,
   parseLoginStatus,
+  withoutLogin,
+  withToken,
   type LoginLink,
   type LoginStatus,
 } from "./model/login";
@@ -37,6 +47,8 @@ export class Account {
   isBusy = $state(false);
   /** A login link that was not used, because the connection is not encrypted. */
   private unused = $state.raw<LoginLink | null>(null);
+  /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a stronger login. */
+  private isForView = false;
 
   /** Whether the browser has a login. A login by a reverse proxy has no ID, so a level above `view` counts as a login too. */
   readonly isLoggedIn = $derived(
@@ -55,7 +67,7 @@ export class Account {
 
   /** Removes a login link from the URL at once. {@link start} logs in with it later. */
   constructor() {
-    this.unused = takeLoginLink();
+    this.unused = this.takeLink("");
     this.isBusy = this.unused !== null;
   }
 
@@ -79,6 +91,7 @@ export class Account {
   /** Logs in with a link, code or token that a person has pasted. */
   async logIn(pasted: string): Promise<void> {
     const link = parseLoginLink(pasted);
+    this.isForView = false;
     if (link) await this.use(link);
     else this.problem = strings.loginUnreadable;
   }
@@ -120,10 +133,24 @@ export class Account {
    * again.
    */
   private useHash(addressBefore: string): void {
+    // The page chooses between the token of a screen and that of the browser when it is loaded.
+    if (screenTokenIn(location.hash) !== screenToken) return location.reload();
+    const link = this.takeLink(new URL(addressBefore).hash);
+    if (link) void this.use(link);
+  }
+
+  /**
+   * Returns the login link in the URL of the page. Removes it from the URL, so that the history of the browser does not contain it.
+   * If the link has no view, the URL gets `hashBefore`. The token of a screen stays, and a frame accepts no other login.
+   */
+  private takeLink(hashBefore: string): LoginLink | null {
     const link = parseLoginLink(location.hash);
-    if (!link) return;
-    history.replaceState(null, "", addressBefore);
-    void this.use(link);
+    if (!link) return null;
+    const view = withoutLogin(location.hash);
+    const hash = withToken(view || withoutLogin(hashBefore), screenToken);
+    history.replaceState(null, "", location.pathname + location.search + hash);
+    this.isForView = view !== "";
+    return isFramed || screenToken !== "" ? null : link;
   }
 
   private async check(): Promise<void> {
@@ -149,6 +176,8 @@ export class Account {
     this.unused = null;
     const token = "token" in link ? link.token : await this.exchange(link.code);
     if (token === "") return;
+    if (this.isForView && levelOfToken(token) === "view" && includes(this.status?.level ?? null, "logs"))
+      return;
     // Other tabs use a stored token at once. So the page checks the new token with the peer before it stores it.
     const outcome = await this.ask(token);
     if (!outcome.ok && outcome.status >= 400 && outcome.status < 500) {
@@ -172,11 +201,4 @@ export class Account {
     if (token === "") this.problem = (outcome.ok ? "" : outcome.message) || strings.loginFailed;
     return token;
   }
-}
-
-/** Returns the login link in the URL of the page. Removes it from the URL, so that the history of the browser does not contain it. */
-function takeLoginLink(): LoginLink | null {
-  const link = parseLoginLink(location.hash);
-  if (link) history.replaceState(null, "", location.pathname + location.search);
-  return link;
 }

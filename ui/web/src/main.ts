@@ -2,11 +2,12 @@ import { mount } from "svelte";
 import App from "./App.svelte";
 import "./app.css";
 import { parsePaneHash } from "./model/pane";
+import { isFramed } from "./net/token";
 
 const target = document.getElementById("app");
 if (!target) throw new Error("index.html has no #app element");
 
-const link = parsePaneHash(location.hash);
+const link = isFramed ? null : parsePaneHash(location.hash);
 if (link) {
   void import("./control/PaneWindow.svelte").then(({ default: PaneWindow }) =>
     mount(PaneWindow, { target, props: { link } }),

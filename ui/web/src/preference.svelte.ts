@@ -3,6 +3,8 @@
  * page of other users. It follows a setting of the system until the user chooses.
  */
 export class Preference {
+  /** A value from the address. It has priority over the stored one, and is not stored. */
+  linked = $state<string | null>(null);
   private chosen = $state<string | null>(null);
   private isOnInSystem = $state(false);
 
@@ -23,7 +25,7 @@ export class Preference {
   }
 
   get value(): string {
-    return this.chosen ?? this.values[this.isOnInSystem ? 1 : 0];
+    return this.linked ?? this.chosen ?? this.values[this.isOnInSystem ? 1 : 0];
   }
 
   get isOn(): boolean {

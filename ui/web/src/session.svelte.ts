@@ -15,9 +15,11 @@ import {
 } from "./net/api";
 import type { Past } from "./history/past.svelte";
 import { LiveStream } from "./net/live";
+import { isFramed, screenToken } from "./net/token";
 import type { ChangeMarks } from "./model/change-marks";
 import type { Grouping } from "./model/grouping";
 import { LiveNodes } from "./model/live";
+import { withToken } from "./model/login";
 import { EMPTY_MODEL, nextModel } from "./model/map-model";
 import { parsePeer, parseProbes, parseTopologies, type Diff, type Topology } from "./model/protocol";
 import {
@@ -40,6 +42,7 @@ import {
   openCard,
   parseHash,
   sameCard,
+  screenOf,
   topCard,
   UNFOLDED_MAX,
   type Card,
@@ -121,6 +124,10 @@ export class Session {
   /** Whether the next chosen node becomes the end of a path. */
   isChoosingPath = $state(false);
   readonly mode = $derived(this.state.view.mode);
+  /** The kind of screen. Empty for the full page. Before the session starts, only the address has the view. */
+  readonly screen = $derived(
+    isFramed ? "embed" : screenOf(this.state === INITIAL ? parseHash(location.hash) : this.state.view),
+  );
   readonly hops = $derived(this.state.view.hops);
   readonly pathTo = $derived(this.state.view.pathTo);
   /** The nodes on the map between the selected node and `pathTo`. Empty if there is no such path. */
@@ -443,9 +450,10 @@ export class Session {
       onlyUnused: wanted.onlyUnused && !wanted.onlyFound,
       spot: layoutOf(wanted) === layoutOf(this.state.view) ? wanted.spot : "",
     };
-    const hash = formatHash(view);
+    const hash = withToken(formatHash(view), screenToken);
     if (hash === location.hash) return;
-    if (how === "push") history.pushState(null, "", hash);
+    // A frame shares the history of the page around it.
+    if (how === "push" && !isFramed) history.pushState(null, "", hash);
     else history.replaceState(null, "", hash);
     this.dispatch({ type: "view", view });
   }

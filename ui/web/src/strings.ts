@@ -24,12 +24,6 @@ export const strings = {
   asHoneycomb: "Honeycomb",
   changes: "Changes",
   changesHint: "What has changed, what is missing, open ports, and unused containers (c)",
-  copyLink: "Copy a link to this view",
-  linkCopied: "The link is copied. It opens exactly this view.",
-  linkCopiedLocal:
-    "The link is copied. It works only on this machine, because its address is local. Open the page with the name of its host to get a link for others.",
-  linkNotCopied:
-    "The browser does not allow copying. Copy the address of the page instead: it contains the view.",
 
   groupingLabel: "Boxes",
   groupings: {

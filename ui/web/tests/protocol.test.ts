@@ -138,6 +138,7 @@ test("probes without sources and peers without a name are accepted", () => {
     openMesh: false,
     meshProblems: 0,
     hasChanges: false,
+    embedOrigins: [],
     hasHistory: false,
     fileEnd: "",
   });

@@ -113,6 +113,8 @@ test("CSV quotes what would break a line, and contains no formulas", () => {
     ["-1.5", "-1.5"],
     ["=1+1", "'=1+1"],
     ["x;=1+1", "x;'=1+1"],
+    ["x\n=1+1", `"x\n'=1+1"`],
+    [" =1+1", "' =1+1"],
     ["@sum(a,b)", '"\'@sum(a,b)"'],
     ["", ""],
   ];

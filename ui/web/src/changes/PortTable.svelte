@@ -1,5 +1,10 @@
 <script lang="ts">
+  import { saveFile } from "../control/logs/download";
+  import { rfc3339 } from "../history/times";
   import type { Session } from "../session.svelte";
+  import { fileName } from "../share/file-name";
+  import { csvFile } from "../table/csv";
+  import { tableStrings } from "../table/strings";
   import Icon from "../views/Icon.svelte";
   import SortHead from "../views/SortHead.svelte";
   import Answer from "./Answer.svelte";
@@ -44,8 +49,20 @@
     return (reachable === "container-networks" && networks.length > 0 ? networks : addresses).join(", ");
   }
 
-  function usersOf({ users, moreUsers }: OpenPort): string {
-    const names = users.slice(0, USERS_SHOWN).map(({ client }) => client.label);
+  function download(): void {
+    const lines = rows.map((row) => [
+      `${row.port}/${row.protocol}`,
+      row.owner.label,
+      row.owner.host,
+      `${changeStrings.reaches[row.reachable]} ${placesOf(row)}`.trim(),
+      usersOf(row, Infinity),
+      row.users[0] ? rfc3339(row.users[0].lastSeenMs) : "",
+    ]);
+    saveFile(fileName("ports", "csv", nowMs), csvFile([heads.map(({ label }) => label), ...lines]));
+  }
+
+  function usersOf({ users, moreUsers }: OpenPort, max = USERS_SHOWN): string {
+    const names = users.slice(0, max).map(({ client }) => client.label);
     const more = users.length - names.length + moreUsers;
     return names.join(", ") + (more > 0 ? ` ${changeStrings.moreUsers(more)}` : "");
   }
@@ -68,6 +85,9 @@
 >
   {#snippet tools()}
     {#if needless.size > 0}{@render warning(changeStrings.needlessCount(needless.size))}{/if}
+    {#if rows.length > 0}
+      <button type="button" class="button" onclick={download}>{tableStrings.csv}</button>
+    {/if}
   {/snippet}
   <Rows
     label={changeStrings.tabs.ports}

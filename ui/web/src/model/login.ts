@@ -57,11 +57,23 @@ export function parseLoginStatus(raw: unknown): LoginStatus | null {
  * none.
  */
 export function parseLoginLink(raw: string): LoginLink | null {
-  const [, kind, value] = /#(login|token)=([^&\s]+)/.exec(raw) ?? [];
+  const [, kind, value] = /#(?:\S*[?&])?(login|token)=([^&\s]+)/.exec(raw) ?? [];
   if (value) return kind === "login" ? { code: value } : { token: value };
   const alone = raw.trim();
   if (/^v4\.public\.[\w.-]+$/.test(alone)) return { token: alone };
   return /^[\w-]{6,}$/.test(alone) ? { code: alone } : null;
+}
+
+/** Adds a token to the hash of a view, so that one link has both. An empty token changes nothing. */
+export function withToken(hash: string, token: string): string {
+  return token === "" ? hash : `${hash || "#/"}${hash.includes("?") ? "&" : "?"}token=${token}`;
+}
+
+/** The view in a hash with a login. Empty if the hash has only the login. */
+export function withoutLogin(hash: string): string {
+  return hash.startsWith("#/")
+    ? hash.replace(/(?<=[?&])(login|token)=[^&]*&?/g, "").replace(/[?&]$/, "")
+    : "";
 }
 
 /** The level in a token. Anyone can read it, because tokens are signed and not encrypted. `null` if it cannot be read. */
@@ -78,8 +90,12 @@ export function levelOfToken(token: string): Level | null {
 
 /** Whether a login may be sent over this connection: it is encrypted, or it does not leave the machine. */
 export function isPrivate(page: string): boolean {
-  const { protocol, hostname } = new URL(page);
-  return protocol === "https:" || /^(localhost|.+\.localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
+  return page.startsWith("https:") || isLocal(page);
+}
+
+/** Whether an address means the machine of the browser. For everybody else, it means another machine. */
+export function isLocal(page: string): boolean {
+  return /^(localhost|.+\.localhost|127(\.\d+){3}|\[::1\])$/.test(new URL(page).hostname);
 }
 
 /** The address of the same page over HTTPS, with the login link if there is one. */

@@ -158,6 +158,8 @@ export interface Peer {
   fileEnd: string;
   /** Whether the peer answers questions about the history, such as `api/changes`. */
   hasChanges: boolean;
+  /** The sites that may show the page in a frame. */
+  embedOrigins: string[];
 }
 
 export type SourceState = "ok" | "degraded" | "off";
@@ -297,6 +299,7 @@ export function parsePeer(raw: unknown): Peer | null {
       meshProblems: number(f["meshProblems"]),
       hasHistory: fields(f["capabilities"])?.["historic_reports"] === true,
       fileEnd: text(fields(f["file"])?.["to"]),
+      embedOrigins: list(f["embedOrigins"], nonEmptyText),
       hasChanges: fields(f["capabilities"])?.["changes"] === true,
     }
   );

@@ -40,10 +40,16 @@ const SETTINGS = [
   "layer", // what the map shows besides connections
   "pin", // the network or volume that stands out in the layer
   "range", // the period of charts and sparklines
-  "screen", // `kiosk` or `embed`
+  "screen", // one of `SCREENS`
+  "theme", // the theme of a screen
 ] as const;
 
 export type Setting = (typeof SETTINGS)[number];
+
+/** Ways to show a view without bars and controls: on a wall screen, or in a frame of another page. */
+export const SCREENS = ["kiosk", "embed"] as const;
+
+export type Screen = (typeof SCREENS)[number];
 
 /** The panel that is open below the map, if any. */
 export type Panel = "" | "peers" | "changes";
@@ -156,6 +162,9 @@ const RESERVED: ReadonlySet<string> = new Set([
   PANEL,
   TAB,
   PERIOD,
+  // A login in the hash is no part of the view.
+  "login",
+  "token",
   ...TABLE_PARAMS,
   ...SETTINGS,
 ]);
@@ -225,6 +234,11 @@ export function formatHash(view: View): string {
   for (const [name, value] of Object.entries(view.settings)) if (value !== "") params.set(name, value);
   const search = params.toString();
   return `#/${encodeURIComponent(view.topologyId)}${search === "" ? "" : `?${search}`}`;
+}
+
+/** Empty for the full page. */
+export function screenOf({ settings }: View): Screen | "" {
+  return SCREENS.find((screen) => screen === settings.screen) ?? "";
 }
 
 /** Views with the same result have the same layout. A spot belongs to one layout. */

@@ -1,7 +1,11 @@
 /**
  * The token of this browser. It is stored in `localStorage`, and not in a cookie: browsers send cookies to all ports of a
  * host, so web servers in containers of this host would get the token.
+ *
+ * A wall screen or frame can have its own token, which stays in its address. So it needs no storage, and has no effect on other tabs.
  */
+import { levelOfToken, parseLoginLink } from "../model/login";
+import { parseHash, screenOf } from "../model/url";
 
 /** The tenants of a service share one origin, and so one storage. Each path has its own token. */
 const KEY = `scope.token${new URL(".", document.baseURI).pathname.slice(0, -1)}`;
@@ -12,15 +16,30 @@ const KEY = `scope.token${new URL(".", document.baseURI).pathname.slice(0, -1)}`
  */
 const BEARER = "base64url.bearer.authorization.scope.";
 
-let token = read();
+/** Whether another page shows this one in a frame. That page could trick the user into clicks. */
+export const isFramed = window.self !== window.top;
+
+/** The token of this wall screen or frame. Empty if it has none. */
+export const screenToken = screenTokenIn(location.hash);
+
+/** A frame never uses the login of the browser, which may allow controls. */
+const usesStorage = !isFramed && screenToken === "";
+
+let token = usesStorage ? read() : screenToken;
 const listeners = new Set<() => void>();
 
 // Other tabs of this browser log in and out too.
 window.addEventListener("storage", (event) => {
-  if (event.key !== KEY && event.key !== null) return;
+  if (!usesStorage || (event.key !== KEY && event.key !== null)) return;
   token = read();
   for (const listener of listeners) listener();
 });
+
+/** The token in the hash of a wall screen or frame. Empty unless its level is `view`, because everybody at a screen can read its address. */
+export function screenTokenIn(hash: string): string {
+  const link = isFramed || screenOf(parseHash(hash)) !== "" ? parseLoginLink(hash) : null;
+  return link && "token" in link && levelOfToken(link.token) === "view" ? link.token : "";
+}
 
 /** Empty without a login. */
 export function currentToken(): string {
@@ -30,6 +49,7 @@ export function currentToken(): string {
 /** Stores a token. An empty text removes it. */
 export function setToken(next: string): void {
   token = next;
+  if (!usesStorage) return;
   try {
     if (next === "") localStorage.removeItem(KEY);
     else localStorage.setItem(KEY, next);

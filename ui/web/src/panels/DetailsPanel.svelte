@@ -213,7 +213,7 @@
           {/if}
         </div>
       {/if}
-      {#if target && !session.isPast && !isDemo && !account.isHosted && detail.status === "shown"}
+      {#if target && !session.isPast && !isDemo && !account.isHosted && session.screen === "" && detail.status === "shown"}
         <ActionBar
           {target}
           {jobs}

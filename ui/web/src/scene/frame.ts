@@ -7,9 +7,43 @@ import type { SceneArea } from "./elements";
 import type { Emphasis, Focus } from "./focus";
 import type { Palette } from "./palette";
 import type { Scene } from "./scene";
+import type { PathSink } from "./shapes";
+
+/** The part of the canvas API that the map may use. `share/svg-canvas.ts` implements it too, to save the map as SVG. */
+export interface Canvas2D
+  extends
+    PathSink,
+    Pick<
+      CanvasRenderingContext2D,
+      | "fillStyle"
+      | "strokeStyle"
+      | "globalAlpha"
+      | "lineWidth"
+      | "lineCap"
+      | "lineJoin"
+      | "setLineDash"
+      | "font"
+      | "textAlign"
+      | "textBaseline"
+      | "fillText"
+      | "measureText"
+      | "beginPath"
+      | "roundRect"
+      | "fillRect"
+      | "strokeRect"
+      | "drawImage"
+      | "save"
+      | "restore"
+    > {
+  readonly canvas: { width: number; height: number };
+  setTransform(a: number, b: number, c: number, d: number, e: number, f: number): void;
+  fill(): void;
+  stroke(): void;
+  clip(): void;
+}
 
 export interface Frame extends DrawList {
-  ctx: CanvasRenderingContext2D;
+  ctx: Canvas2D;
   /** Device pixels per CSS pixel. */
   ratio: number;
   palette: Palette;

@@ -17,6 +17,8 @@ export interface GestureEvents {
 
 /** A press that moves at most this many pixels is a click. */
 const CLICK_PX = 4;
+/** The same for a finger, which is less steady. */
+const TAP_PX = 10;
 
 /**
  * Zoom per pixel of scrolling. Browsers report a pinch on a touchpad as a wheel event with ctrl. Its steps are small, so it
@@ -33,6 +35,7 @@ const GESTURE_PAUSE_MS = 200;
 export class Gestures {
   private readonly pressed = new Map<number, Point>();
   private travelled = 0;
+  private clickPx = CLICK_PX;
   private isDragging = false;
   private scrolling = { isPan: false, untilMs: 0 };
   private readonly off = new AbortController();
@@ -60,6 +63,7 @@ export class Gestures {
     this.element.setPointerCapture(event.pointerId);
     this.pressed.set(event.pointerId, at(event));
     this.travelled = this.pressed.size > 1 ? Infinity : 0;
+    this.clickPx = event.pointerType === "touch" ? TAP_PX : CLICK_PX;
     // A finger covers the node under it, so touch only moves the map.
     this.isDragging = event.pointerType !== "touch" && this.events.grab(at(event));
   }
@@ -73,7 +77,7 @@ export class Gestures {
     this.pressed.set(event.pointerId, now);
     this.travelled += Math.hypot(now.x - before.x, now.y - before.y);
     if (other) this.pinch(before, now, other[1]);
-    else if (this.travelled <= CLICK_PX) return;
+    else if (this.travelled <= this.clickPx) return;
     else if (this.isDragging) this.events.drag(now, false);
     else this.events.pan(now.x - before.x, now.y - before.y);
   }
@@ -88,7 +92,7 @@ export class Gestures {
   private up(event: PointerEvent): void {
     const pressed = this.pressed.delete(event.pointerId);
     if (!pressed) return;
-    if (this.travelled <= CLICK_PX) this.events.click(at(event), event.pointerType === "touch");
+    if (this.travelled <= this.clickPx) this.events.click(at(event), event.pointerType === "touch");
     else if (this.isDragging) this.events.drag(at(event), true);
     this.isDragging = false;
   }
@@ -97,7 +101,7 @@ export class Gestures {
   private cancel({ pointerId }: PointerEvent): void {
     const last = this.pressed.get(pointerId);
     this.pressed.delete(pointerId);
-    if (last && this.isDragging && this.travelled > CLICK_PX) this.events.drag(last, true);
+    if (last && this.isDragging && this.travelled > this.clickPx) this.events.drag(last, true);
   }
 
   private wheel(event: WheelEvent): void {

@@ -67,6 +67,8 @@ const ORIGIN: Point = { x: 0, y: 0 };
 /** Maximum distance in pixels between an edge and the pointer that selects it. For touch it is larger. */
 const EDGE_REACH_PX = 6;
 const EDGE_REACH_COARSE_PX = 16;
+/** The same for a node that is dragged. Otherwise nodes have the reach of edges. */
+const NODE_REACH_PX = 5;
 
 export class MapView {
   readonly scene = new Scene();
@@ -319,7 +321,7 @@ export class MapView {
     const radius = NODE_RADIUS * zoom;
     const area = this.scene.areaAt(point);
     const isCovered = area !== null && this.isClosed();
-    const node = this.scene.hit(point, 5 / zoom);
+    const node = this.scene.hit(point, Math.max(NODE_REACH_PX, reachPx) / zoom);
     if (node && (!isCovered || radius >= DOT_RADIUS || this.scene.standsOut(node))) return { id: node.id };
     const hasEdges = radius >= DOT_RADIUS && !this.isClosed();
     const isVisible = (edge: SceneEdge): boolean =>

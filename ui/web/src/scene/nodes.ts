@@ -3,9 +3,8 @@ import type { NodeStatus, RunState } from "../model/status";
 import { glyphOf, traceGlyph } from "./glyphs";
 import type { Palette } from "./palette";
 import type { SceneNode } from "./elements";
+import type { Canvas2D } from "./frame";
 import { trace, traceInner, type Outline } from "./shapes";
-
-export type Canvas2D = CanvasRenderingContext2D | OffscreenCanvasRenderingContext2D;
 
 /** Everything that decides how a node looks, except its position. */
 interface NodeStyle {

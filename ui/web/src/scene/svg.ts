@@ -1,8 +1,8 @@
-/** Converts the shapes of the map to SVG path data, for icons in the rest of the page. */
+/** Converts the shapes of the map to SVG path data, for icons in the rest of the page, and for the saved map. */
 import { traceGlyph, type Strokes } from "./glyphs";
 import { trace, traceInner, type PathSink, type Shape } from "./shapes";
 
-class SvgPath implements PathSink {
+export class SvgPath implements PathSink {
   data = "";
 
   moveTo(x: number, y: number): void {

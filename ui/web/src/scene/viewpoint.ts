@@ -44,6 +44,8 @@ export class Viewpoint {
   viewport: Viewport = { width: 1, height: 1, covered: 0 };
   /** Id of the layout on the map. */
   layout = "";
+  /** Whether each layout is fitted to the screen, unless the user has moved the map. */
+  keepsWhole = false;
   /** The cameras that the user has moved, by layout. */
   private readonly cameras = new Map<string, Camera>();
   private flight: { from: Camera; to: Camera; startMs: number } | null = null;
@@ -159,6 +161,7 @@ export class Viewpoint {
     if (this.scene.items.size === 0) return;
     if (!this.framed) this.frameAll();
     else if (this.refit && isComplete) this.fitAnew();
+    else if (this.keepsWhole && !this.touched) this.fit();
     else if (isFresh) this.follow(before);
   }
 

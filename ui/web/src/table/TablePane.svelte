@@ -10,6 +10,7 @@
   import { outlineOf } from "../scene/shapes";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
+  import { fileName } from "../share/file-name";
   import { strings } from "../strings";
   import { viewStrings } from "../views/strings";
   import type { Theme } from "../theme.svelte";
@@ -17,8 +18,8 @@
   import SortHead from "../views/SortHead.svelte";
   import { SteadyRows } from "../views/steady-rows.svelte";
   import ColumnMenu from "./ColumnMenu.svelte";
-  import { columnsOf, textOf, type Column, type Context } from "./columns";
-  import { BYTE_ORDER_MARK, toCsv } from "./csv";
+  import { columnsOf, elapsedSince, nodeRows, textOf, type Column, type Context } from "./columns";
+  import { csvFile } from "./csv";
   import { formatOrder, orderOf, sorted } from "./order";
   import { tableStrings } from "./strings";
 
@@ -59,10 +60,7 @@
   const context = $derived<Context>({
     graph: session.graph,
     trafficOf,
-    elapsedMs: (receivedMs) =>
-      session.shown.pastMs === null
-        ? Math.max(0, nowMs - session.state.clockOffsetMs - receivedMs)
-        : nowMs - receivedMs,
+    elapsedMs: (receivedMs) => elapsedSince(receivedMs, nowMs, session.shown),
   });
 
   const steady = new SteadyRows();
@@ -148,17 +146,8 @@
   }
 
   function download(): void {
-    const head = heads.map((column) =>
-      "unit" in column && column.unit !== "" ? `${column.label} (${column.unit})` : column.label,
-    );
-    const lines = rows.map((node) => [
-      node.label,
-      ...columns.map((column) => String(column.valueOf(node, context))),
-    ]);
-    saveFile(
-      `${session.title}.csv`,
-      new Blob([BYTE_ORDER_MARK, toCsv([head, ...lines])], { type: "text/csv" }),
-    );
+    const name = fileName(session.shown.view.topologyId, "csv", nowMs);
+    saveFile(name, csvFile(nodeRows(rows, columns, context)));
   }
 
   /** A name that does not fit is cut before its end, because the ends of long names differ most. */
@@ -174,7 +163,7 @@
 </script>
 
 <section aria-label={tableStrings.label(session.title)} style:padding-inline-end="{covered}px">
-  <div class="tools">
+  <div class="tools not-on-screens">
     <p role="status">
       {tableStrings.count(strings.nodeCount(rows.length), session.nodes.size - rows.length)}
     </p>

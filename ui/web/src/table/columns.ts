@@ -5,6 +5,7 @@ import type { Graph } from "../model/graph";
 import type { Traffic } from "../model/node-traffic";
 import type { MetadataRow, Metric, NodeSummary } from "../model/protocol";
 import { NAME } from "../model/sort";
+import type { State } from "../model/state";
 import { strings } from "../strings";
 import { tableStrings } from "./strings";
 
@@ -70,6 +71,25 @@ export function columnsOf(nodes: Iterable<NodeSummary>, hasTraffic: boolean): Co
   return columns
     .filter(({ id }) => !ids.has(id) && ids.add(id))
     .sort((a, b) => (a.importance || Infinity) - (b.importance || Infinity) || 0);
+}
+
+/** The head, and the exact values of each node, for a CSV file. */
+export function nodeRows(
+  nodes: readonly NodeSummary[],
+  columns: readonly Column[],
+  context: Context,
+): string[][] {
+  const head = columns.map(({ label, unit }) => (unit === "" ? label : `${label} (${unit})`));
+  const rows = nodes.map((node) => [
+    node.label,
+    ...columns.map((column) => String(column.valueOf(node, context))),
+  ]);
+  return [[strings.name, ...head], ...rows];
+}
+
+/** See `elapsedMs` in {@link Context}. `shownMs` is the moment that the table shows, by the peer's clock. */
+export function elapsedSince(receivedMs: number, shownMs: number, { pastMs, clockOffsetMs }: State): number {
+  return pastMs === null ? Math.max(0, shownMs - clockOffsetMs - receivedMs) : shownMs - receivedMs;
 }
 
 /** The text of a node in one column. */

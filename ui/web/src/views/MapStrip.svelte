@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { untrack } from "svelte";
   import { findingsOf, type Finding } from "../model/findings";
   import type { NodeSummary } from "../model/protocol";
   import { liveUrl } from "../net/api";
@@ -54,6 +55,11 @@
     // A comparison has nodes of two moments, and its own summary.
     const nodes = session.changeMarks ? [] : [...(members ?? session.allNodes).values()];
     void session.jobs.run(findingsOf(nodes, coarseMs)).then((found) => (findings = found));
+  });
+
+  // Nobody clicks the hint on a wall screen, whose layout would become worse for weeks.
+  $effect(() => {
+    if (session.screen === "kiosk" && gain >= GAIN_HINT) untrack(() => map?.tidy());
   });
 
   const { missingEdges } = $derived(session);

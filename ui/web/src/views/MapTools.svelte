@@ -35,7 +35,7 @@
   });
 </script>
 
-<div class="bottom" style:visibility={hasFocusBar ? "hidden" : null}>
+<div class="bottom not-on-screens" style:visibility={hasFocusBar ? "hidden" : null}>
   {#if weighable}
     <div class="lines">
       <span aria-hidden="true">{viewStrings.linesLabel}</span>
@@ -62,7 +62,7 @@
   </p>
 </div>
 
-<div class="tools" bind:this={tools}>
+<div class="tools not-in-kiosk" bind:this={tools}>
   {#if isLayered}<LayerButton {session} />{/if}
   <button
     type="button"

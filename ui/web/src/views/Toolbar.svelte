@@ -1,18 +1,20 @@
 <script lang="ts">
+  import type { CommandContext } from "../commands/command";
   import { strings } from "../strings";
   import { afterChoosing, chosenValues, optionChoices } from "../model/options";
   import MetricChooser from "../metrics/MetricChooser.svelte";
   import type { OptionGroup } from "../model/protocol";
-  import type { Session } from "../session.svelte";
+  import ShareTools from "../share/ShareTools.svelte";
   import { groupingName } from "./grouping-name";
   import Icon from "./Icon.svelte";
   import SegmentedControl from "./SegmentedControl.svelte";
   import ViewTools from "./ViewTools.svelte";
 
   interface Props {
-    session: Session;
+    context: CommandContext;
   }
-  let { session }: Props = $props();
+  let { context }: Props = $props();
+  const { session } = $derived(context);
 
   /** Whether the options of the topology are visible. On narrow screens, this also applies to all other choices. */
   let isOpen = $state(false);
@@ -63,6 +65,7 @@
 
 <section class="toolbar" class:open={isOpen} aria-label={strings.toolbar}>
   <ViewTools {session} />
+  <ShareTools {context} />
   {#if groupings.length > 0}
     <div class="choices">
       <SegmentedControl

@@ -2,6 +2,15 @@
 import { formatAge, plural } from "../model/format";
 
 export const viewStrings = {
+  copyLink: "Copy a link to this view",
+  linkCopied: "The link is copied. It opens exactly this view.",
+  linkCopiedLocal:
+    "The link is copied. It works only on this machine, because its address is local. Open the page with the name of its host to get a link for others.",
+  linkNotCopied:
+    "The browser does not allow copying. Copy the address of the page instead: it contains the view.",
+  share: "Share",
+  shareHint: "Save the map as a file, or show it on another screen",
+
   loginLevels: {
     view: "may see the map",
     logs: "may read logs",

@@ -1,0 +1,67 @@
+<!-- The buttons of a wall screen. They appear when a person moves the pointer or touches the screen. -->
+<script lang="ts">
+  import { untrack } from "svelte";
+  import type { MapView } from "../scene/map";
+  import type { Session } from "../session.svelte";
+  import { leaveScreen } from "./kiosk";
+  import { screenStrings } from "./strings";
+  import { keepAwake, watchIdle } from "./unattended";
+
+  interface Props {
+    session: Session;
+    map: MapView | undefined;
+  }
+  let { session, map }: Props = $props();
+
+  /** Time without input after which the buttons and the pointer disappear. */
+  const HIDE_MS = 4000;
+  /** Time without input after which the screen closes the details and shows the whole map again. */
+  const RESET_MS = 60_000;
+
+  let isIdle = $state(false);
+
+  $effect(keepAwake);
+  $effect(() => watchIdle(HIDE_MS, (idle) => (isIdle = idle)));
+  $effect(() => watchIdle(RESET_MS, (idle) => idle && reset()));
+  $effect(() => {
+    const viewpoint = map?.viewpoint;
+    untrack(() => viewpoint?.fit());
+  });
+
+  function reset(): void {
+    session.closeAll();
+    map?.viewpoint.fit();
+  }
+
+  function toggleFullScreen(): void {
+    void (document.fullscreenElement
+      ? document.exitFullscreen()
+      : document.documentElement.requestFullscreen());
+  }
+</script>
+
+<div class="kiosk-tools" class:idle={isIdle}>
+  {#if document.fullscreenEnabled}
+    <button type="button" class="button" onclick={toggleFullScreen}>{screenStrings.fullScreen}</button>
+  {/if}
+  <button type="button" class="button" title="{screenStrings.leave} (k)" onclick={() => leaveScreen(session)}
+    >{screenStrings.leave}</button
+  >
+</div>
+
+<style>
+  div {
+    display: flex;
+    gap: 6px;
+    color: var(--text);
+    transition: opacity 300ms;
+  }
+
+  .idle:not(:has(:focus-visible)) {
+    opacity: 0;
+  }
+
+  :global(body:has(.kiosk-tools.idle) *) {
+    cursor: none !important;
+  }
+</style>

@@ -1,0 +1,27 @@
+/** Switches between the full page and a screen. */
+import { withToken } from "../model/login";
+import { formatHash, parseHash } from "../model/url";
+import { screenToken } from "../net/token";
+import type { Session } from "../session.svelte";
+
+export function enterKiosk(session: Session): void {
+  session.closeAll();
+  session.setPanel("");
+  session.setSetting("screen", "kiosk", "push");
+}
+
+/** The page is loaded again, because the screen may have another login than the browser. */
+export function leaveScreen(session: Session): void {
+  history.replaceState(null, "", fullPageHash(session));
+  location.reload();
+}
+
+/** The same view with all bars. It has the view link of the screen, for browsers that have no login. */
+export function fullPageHash(session: Session): string {
+  // A screen without a valid login has no state, so only the address has the view.
+  const view = session.state.view.topologyId === "" ? parseHash(location.hash) : session.state.view;
+  return withToken(
+    formatHash({ ...view, settings: { ...view.settings, screen: "", theme: "" } }),
+    screenToken,
+  );
+}

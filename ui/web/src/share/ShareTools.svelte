@@ -1,0 +1,123 @@
+<!-- The buttons "Copy a link" and "Share" of the toolbar. -->
+<script lang="ts">
+  import type { CommandContext } from "../commands/command";
+  import { viewStrings } from "../views/strings";
+  import Icon from "../views/Icon.svelte";
+  import Outdated from "../views/Outdated.svelte";
+  import { copyLink } from "./copy-link";
+  import { notice } from "./notice.svelte";
+
+  let { context }: { context: CommandContext } = $props();
+
+  /** Distances of the menu from its button and from the sides of the window, in pixels. */
+  const GAP_PX = 8;
+  const WIDTH_PX = 420;
+
+  let button = $state<HTMLElement>();
+  let menu = $state<HTMLElement>();
+  /** The upper left corner of the open menu. */
+  let corner = $state.raw<{ left: number; top: number } | null>(null);
+
+  function onbeforetoggle({ newState }: ToggleEvent): void {
+    const { left = 0, bottom = 0 } = button?.getBoundingClientRect() ?? {};
+    const leftMax = innerWidth - WIDTH_PX - GAP_PX;
+    corner =
+      newState === "open" ? { left: Math.max(GAP_PX, Math.min(left, leftMax)), top: bottom + GAP_PX } : null;
+    if (corner) notice.clear();
+  }
+</script>
+
+<div class="share">
+  <button
+    type="button"
+    class="icon-button"
+    aria-label={viewStrings.copyLink}
+    title={viewStrings.copyLink}
+    onclick={copyLink}><Icon name="link" /></button
+  >
+  <button type="button" class="button" popovertarget="share" title={viewStrings.shareHint} bind:this={button}
+    ><Icon name="download" size={14} /><span>{viewStrings.share}</span></button
+  >
+  <div
+    id="share"
+    popover="auto"
+    role="dialog"
+    aria-label={viewStrings.share}
+    style:left="{corner?.left ?? 0}px"
+    style:top="{corner?.top ?? 0}px"
+    style:inline-size="min({WIDTH_PX}px, 100vw - {2 * GAP_PX}px)"
+    style:max-block-size="calc(100dvh - {(corner?.top ?? 0) + GAP_PX}px)"
+    bind:this={menu}
+    {onbeforetoggle}
+  >
+    {#if corner}
+      {#await import("./ShareMenu.svelte") then { default: ShareMenu }}
+        <ShareMenu {context} onclose={() => menu?.hidePopover()} />
+      {:catch}
+        <Outdated />
+      {/await}
+    {/if}
+  </div>
+  <p role="status" class:shown={notice.text !== ""} class:problem={notice.kind === "problem"}>
+    {notice.text}
+  </p>
+</div>
+
+<style>
+  .share,
+  .button {
+    display: inline-flex;
+    align-items: center;
+    gap: 5px;
+  }
+
+  #share {
+    position: fixed;
+    inset: auto;
+    margin: 0;
+    padding: 14px 16px 16px;
+    border: 0;
+    border-radius: var(--radius-l);
+    background: var(--surface);
+    box-shadow:
+      var(--shadow-l),
+      0 0 0 1px var(--line);
+    color: var(--text);
+    overflow-y: auto;
+  }
+
+  p {
+    position: fixed;
+    z-index: 3;
+    inset: auto 0 96px;
+    inline-size: fit-content;
+    max-inline-size: min(440px, 90vw);
+    margin: 0 auto;
+    border-radius: var(--radius);
+    pointer-events: none;
+  }
+
+  .shown {
+    padding: 8px 14px;
+    background: var(--text);
+    box-shadow: var(--shadow-l);
+    color: var(--surface);
+  }
+
+  .shown.problem {
+    background: var(--warn-soft);
+    box-shadow:
+      var(--shadow-l),
+      0 0 0 1px var(--warn);
+    color: var(--warn);
+  }
+
+  /* Narrow screens have no room for the text. */
+  @media (width < 760px) {
+    span {
+      position: absolute;
+      inline-size: 1px;
+      clip-path: inset(50%);
+    }
+  }
+</style>

@@ -1,0 +1,35 @@
+/** The files that the page can save. The menu and the commands list them, and `files.ts` creates them. */
+import type { Mode } from "../model/url";
+import { strings } from "../strings";
+import type { Source } from "./files";
+import { notice } from "./notice.svelte";
+
+export const FORMATS = {
+  svg: { subject: "the map", type: "SVG" },
+  png: { subject: "the map", type: "PNG" },
+  mmd: { subject: "the diagram", type: "Mermaid" },
+  d2: { subject: "the diagram", type: "D2" },
+  nodes: { subject: "the nodes", type: "CSV" },
+  edges: { subject: "the edges", type: "CSV" },
+  view: { subject: "this view", type: "JSON" },
+  report: { subject: "everything", type: "JSON" },
+} as const;
+
+export type Format = keyof typeof FORMATS;
+
+/** The map gets no updates while the page shows the resources or the honeycomb. */
+export function isPossible(format: Format, mode: Mode): boolean {
+  return FORMATS[format].subject !== "the map" || mode === "map" || mode === "table";
+}
+
+export function titleOf(format: Format): string {
+  return `Save ${FORMATS[format].subject} as ${FORMATS[format].type}`;
+}
+
+/** Loads the code that creates files, and saves one. */
+export function saveAs(format: Format, source: Source): void {
+  import("./files").then(
+    ({ save }) => save(format, source),
+    () => notice.show(strings.scriptFailed, "problem"),
+  );
+}

@@ -1,0 +1,31 @@
+/** Addresses that show a view on a wall screen or in a frame. They contain no login, except one that the user has pasted. */
+import { levelOfToken, parseLoginLink, withToken } from "../model/login";
+import { formatHash, type Screen, type View } from "../model/url";
+import { escapeXml } from "./xml";
+
+export type Pasted =
+  | { kind: "added"; token: string }
+  /** `code`: a link that works only once. `strong`: a login above `view`. */
+  | { kind: "code" | "strong" | "unreadable" };
+
+export function parsePasted(text: string): Pasted {
+  const link = parseLoginLink(text);
+  if (!link) return { kind: "unreadable" };
+  if ("code" in link) return { kind: "code" };
+  const level = levelOfToken(link.token);
+  return level === "view" ? { kind: "added", token: link.token } : { kind: level ? "strong" : "unreadable" };
+}
+
+/** Open details and panels would cover the map. The spot is left out, because the screen has another size. */
+export function screenLink(page: string, view: View, screen: Screen, token: string): string {
+  const url = new URL(page);
+  // The address can contain the password of a reverse proxy.
+  url.username = url.password = url.search = "";
+  const settings = { ...view.settings, charts: "", screen };
+  url.hash = withToken(formatHash({ ...view, cards: [], pathTo: "", panel: "", spot: "", settings }), token);
+  return url.href;
+}
+
+export function frameHtml(link: string, title: string): string {
+  return `<iframe src="${escapeXml(link)}" title="${escapeXml(title)}" width="100%" height="480" loading="lazy"></iframe>`;
+}
