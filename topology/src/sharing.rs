@@ -1,4 +1,4 @@
-//! What running containers share: networks, volumes and network namespaces.
+//! The networks, volumes and network namespaces that running containers share.
 //!
 //! The result lists groups and not pairs, so its size is linear in the number of containers. Each host has its own groups. Networks of
 //! several hosts are joined only if the facts prove that they are one network (`spanning`).

@@ -30,7 +30,7 @@ struct Answer<'a> {
     join: JoinCommand,
 }
 
-/// What people must do on a machine to add it. It names the file of a secret, and never contains the secret.
+/// The command that adds a machine. It names the file of a secret, and never contains the secret.
 #[derive(Default, Serialize)]
 struct JoinCommand {
     /// Empty if no peer has an address that another machine can dial.

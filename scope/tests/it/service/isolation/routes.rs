@@ -10,13 +10,14 @@ use super::twins::containers;
 const ROUTER: &str = include_str!("../../../../../ui/src/router.rs");
 
 /// The routes whose answers to `GET` contain markers. They prove that the tests can see markers.
-pub(super) const WITH_MARKERS: [&str; 9] = [
+pub(super) const WITH_MARKERS: [&str; 10] = [
     "/api/topology/{t}",
     "/api/topology/{t}/ws",
     "/api/topology/{t}/{*id}",
     "/api/edge/{source}/{target}",
     "/api/search/{t}/fields",
     "/api/report",
+    "/api/sharing",
     "/api/probes",
     "/api/peers",
     "/api/live",
