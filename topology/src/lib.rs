@@ -62,6 +62,7 @@ pub mod resolve;
 pub mod search;
 pub mod services;
 pub mod sharing;
+pub mod stable_name;
 pub mod summary;
 pub mod sums;
 pub mod synthetic;

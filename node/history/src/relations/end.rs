@@ -1,6 +1,5 @@
 //! The ends of relations. Their names stay the same if a container is replaced or a process starts again.
 
-mod generated_names;
 #[cfg(test)]
 mod tests;
 
@@ -10,10 +9,8 @@ use serde::{Deserialize, Serialize};
 use topology::Cluster;
 use topology::fact::{Container, Listener, Process};
 use topology::graph::HostGraph;
+use topology::stable_name::StableName;
 use topology::sums::OTHER_ADDRESSES;
-use topology::view::options::image_name;
-
-use generated_names::{is_generated, workload};
 
 /// The start of the name of [`End::several_clients`].
 const SEVERAL_CLIENTS: &str = "several clients on ";
@@ -57,16 +54,13 @@ impl End {
     /// the id is known is named by this id.
     #[must_use]
     pub fn of_container(host_name: &str, container: &Container) -> Self {
-        if let Some((project, service)) = service_of(container) {
-            return Self { project: project.to_owned(), ..Self::new(EndKind::Service, service, host_name) };
-        }
-        let (name, image) = (container.name.as_str(), image_name(&container.image));
-        if container.id.is_service() {
-            Self::new(EndKind::Program, name.strip_suffix(".service").unwrap_or(name), host_name)
-        } else if !image.is_empty() && (name.is_empty() || is_generated(name)) {
-            Self::new(EndKind::Image, image, host_name)
-        } else {
-            Self::new(EndKind::Container, if name.is_empty() { container.id.short() } else { name }, host_name)
+        match StableName::of(container) {
+            StableName::Service { project, name } => {
+                Self { project: project.to_owned(), ..Self::new(EndKind::Service, name, host_name) }
+            }
+            StableName::Unit(name) => Self::new(EndKind::Program, name, host_name),
+            StableName::Image(name) => Self::new(EndKind::Image, name, host_name),
+            StableName::Container(name) => Self::new(EndKind::Container, name, host_name),
         }
     }
 
@@ -151,20 +145,4 @@ impl fmt::Display for End {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.project.is_empty() { f.pad(&self.name) } else { f.pad(&format!("{}/{}", self.project, self.name)) }
     }
-}
-
-/// The project and the name of the service that a container belongs to. The project can be empty.
-fn service_of(container: &Container) -> Option<(&str, &str)> {
-    let label = |name: &str| container.labels.get(name).map(String::as_str).filter(|value| !value.is_empty());
-    let labels = |project, service| Some((label(project).unwrap_or_default(), label(service)?));
-    // An image that Compose has built has the labels of Compose. So the labels of the other orchestrators come first.
-    if let Some((namespace, pod)) = labels("io.kubernetes.pod.namespace", "io.kubernetes.pod.name") {
-        return Some((namespace, workload(pod)));
-    }
-    if let Some((stack, service)) = labels("com.docker.stack.namespace", "com.docker.swarm.service.name") {
-        let in_stack = service.strip_prefix(stack).and_then(|rest| rest.strip_prefix('_'));
-        return Some((stack, in_stack.unwrap_or(service)));
-    }
-    labels("com.amazonaws.ecs.task-definition-family", "com.amazonaws.ecs.container-name")
-        .or_else(|| labels("com.docker.compose.project", "com.docker.compose.service"))
 }
