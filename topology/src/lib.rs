@@ -11,6 +11,7 @@
 //!                  ▼
 //!               View: part per host ─ join ─▶ Node ─▶ ViewDiff
 //!                                              ├─▶ summary, detail (text for people, created on request)
+//!                                              ├─▶ diagram (SVG, Mermaid or D2, with stable names)
 //!                                              └─▶ search (the nodes that match a text)
 //! ```
 //!
@@ -47,6 +48,7 @@ pub mod codec;
 pub mod condition;
 pub mod demo;
 pub mod detail;
+pub mod diagram;
 pub mod fact;
 pub mod gauges;
 pub mod graph;

@@ -4,6 +4,7 @@
 //! host a 10.0.0.1/24                       the following lines are facts of host a
 //! container web 172.17.0.2 image=nginx:1.27 publish=8080:80 state=exited
 //! container db 172.17.0.3 started=later    it started after all flows
+//! container c1 name=web compose=shop/web   its id follows from `c1`; it has the labels of a Compose service
 //! process 20 nginx in web listen 80        listens on every address of its namespace
 //! process 30 curl                          in no container
 //! flow 30 -> 172.17.0.2:80                 outgoing
@@ -160,6 +161,11 @@ impl Scribe {
                 Some(("init", pid)) => container.init_pid = Some(pid.parse().expect("a pid")),
                 Some(("started", "later")) => container.started_at = Some(Timestamp(NOW.0 + 1000)),
                 Some(("label", label)) => drop(container.labels.insert(label.into(), "system".into())),
+                Some(("name", name)) => container.name = name.into(),
+                Some(("compose", name)) => {
+                    let labels = ["project", "service"].map(|label| format!("com.docker.compose.{label}"));
+                    container.labels.extend(labels.into_iter().zip(name.split('/').map(str::to_owned)));
+                }
                 Some(("state", "exited")) => container.state = ContainerState::Exited(1),
                 Some(("state", "paused")) => container.state = ContainerState::Paused,
                 Some(("runtime", runtime)) => container.runtime = runtime.into(),

@@ -3,6 +3,7 @@
 
 mod demo;
 mod details;
+mod diagram;
 mod drawn;
 mod edges;
 mod fixture;
