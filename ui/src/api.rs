@@ -74,7 +74,7 @@ pub(crate) fn kind_in_query(query: &mut BTreeMap<String, String>) -> Result<View
 }
 
 /// Removes the search `q` from a query. It is not an option of the view: without other parameters, it searches all nodes.
-fn take_search(query: &mut BTreeMap<String, String>) -> Result<Option<Search>, ApiError> {
+pub(crate) fn take_search(query: &mut BTreeMap<String, String>) -> Result<Option<Search>, ApiError> {
     Ok(query.remove("q").map(|text| Search::parse(&text)).transpose()?)
 }
 
@@ -244,7 +244,7 @@ async fn conditional(
 
 /// Answers 304 if the client has the same document. The ETag is a hash of the document. This is for documents that have no version,
 /// or that change less often than the cluster.
-pub(crate) fn if_changed(server: &ServerState, headers: &HeaderMap, document: SharedJson) -> Response {
+pub(crate) fn if_changed(server: &ServerState, headers: &HeaderMap, document: impl Hash + IntoResponse) -> Response {
     let mut hasher = DefaultHasher::new();
     document.hash(&mut hasher);
     let tag = format!("W/\"{:x}-{:x}\"", server.started.0, hasher.finish());

@@ -6,6 +6,7 @@ use axum::http::header::{HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE}
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use topology::ViewKind;
+use topology::diagram::DiagramTooLarge;
 use topology::search::SearchError;
 
 use crate::control::ControlError;
@@ -47,6 +48,8 @@ pub(crate) enum ApiError {
         topology = .kind.id()
     )]
     SearchedLiveView { kind: ViewKind, search: String },
+    #[error(transparent)]
+    Diagram(#[from] DiagramTooLarge),
     #[error("the header Host is missing or malformed")]
     BadHost,
     #[error("the header {0} may appear only once")]
@@ -145,6 +148,7 @@ impl ApiError {
             | Self::BadMetricsInterval(_)
             | Self::Search(_)
             | Self::SearchedLiveView { .. }
+            | Self::Diagram(_)
             | Self::WhichTopology
             | Self::BadHost
             | Self::BadBody(_)

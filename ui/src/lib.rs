@@ -51,6 +51,7 @@ mod clock;
 mod config;
 mod connection;
 pub mod control;
+mod diagram;
 mod embedding;
 mod error;
 mod etag;

@@ -26,7 +26,7 @@ use crate::hosted::InvitationError;
 use crate::logins::{RequiredLevel, refuse_peers, require};
 use crate::server_state::ServerState;
 use crate::{
-    api, assets, gauges, host_api, login_api, metrics, past, questions, summed_addresses, terminal, unwatched,
+    api, assets, diagram, gauges, host_api, login_api, metrics, past, questions, summed_addresses, terminal, unwatched,
     weave_scope,
 };
 
@@ -136,6 +136,9 @@ fn map_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
         .route("/api/edge/{source}/{target}", get(api::edge))
         .route("/api/search/{t}", get(api::search))
         .route("/api/search/{t}/fields", get(api::search_fields))
+        .route("/api/map.svg", get(diagram::svg))
+        .route("/api/map.mmd", get(diagram::mermaid))
+        .route("/api/map.d2", get(diagram::d2))
         .route("/api/screen", get(gauges::screen))
         .route("/api/report", get(api::report).post(api::missing))
         .route("/api/sharing", get(api::sharing))

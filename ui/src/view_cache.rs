@@ -9,6 +9,7 @@ use serde::{Serialize, Serializer};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use topology::detail::{Detail, EdgeDetail, ViewEdges};
+use topology::diagram::{Diagram, DiagramTooLarge, Grouping};
 use topology::search::{FieldCompletion, MissingMetrics, Search, SearchResult, completions};
 use topology::summary::Summary;
 use topology::sums::FetchedAddresses;
@@ -141,6 +142,22 @@ impl ViewCache {
         let mut kept = lock(&kept);
         let cluster = self.follow(&mut kept);
         completions(&kept.view, &cluster, now)
+    }
+
+    /// The diagram of the view. With a search, only of the nodes that match.
+    pub(crate) fn diagram(
+        &self,
+        kind: ViewKind,
+        options: ViewOptions,
+        search: Option<&Search>,
+        grouping: Grouping,
+        now: Timestamp,
+    ) -> Result<Diagram, DiagramTooLarge> {
+        let kept = self.slot(kind, options);
+        let mut kept = lock(&kept);
+        let cluster = self.follow(&mut kept);
+        let found = search.map(|search| search.find(&kept.view, &cluster, now));
+        Diagram::of(&kept.view, &cluster, found.as_ref(), grouping)
     }
 
     /// The report of the whole cluster, and the cluster version that it shows.

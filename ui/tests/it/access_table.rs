@@ -69,7 +69,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 80] = [
+const ROWS: [Row; 83] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -83,6 +83,9 @@ const ROWS: [Row; 80] = [
     get("/api/edge/{source}/{target}"),
     get("/api/search/{t}"),
     get("/api/search/{t}/fields"),
+    get("/api/map.svg"),
+    get("/api/map.mmd"),
+    get("/api/map.d2"),
     get("/api/screen"),
     get("/api/report"),
     get("/api/sharing"),

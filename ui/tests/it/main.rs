@@ -2,6 +2,7 @@
 
 mod access_table;
 mod api;
+mod diagram;
 mod edges;
 mod forwarding;
 mod harness;
