@@ -12,7 +12,9 @@ async function waitForValue(page, name, unit, low, high) {
   const isRight = ([name, unit, low, high]) => {
     const label = window.mapTexts.find(({ text }) => text === name);
     const above = window.mapTexts.filter(({ x, y }) => label && Math.abs(x - label.x) < 2 && y < label.y);
-    const text = above.sort((a, b) => b.y - a.y)[0]?.text ?? "";
+    // The unit can be in a line of its own.
+    const [last = "", before = ""] = above.sort((a, b) => b.y - a.y).map(({ text }) => text);
+    const text = /^\d/.test(last) ? last : before + last;
     const value = parseFloat(text.replace(",", "")) * 1024 ** ("KMG".indexOf(/[KMG]/.exec(text)?.[0]) + 1);
     return text.endsWith(unit) && value >= low && value <= high;
   };

@@ -82,7 +82,7 @@
     <span class="note" role="status" title={feed.note}>{feed.note}</span>
     <button
       type="button"
-      class="icon-button"
+      class="icon-button not-on-screens"
       aria-label={chartStrings.close(metric.label, nodeLabel)}
       onclick={onclose}><Icon name="close" size={13} /></button
     >

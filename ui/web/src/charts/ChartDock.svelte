@@ -113,10 +113,12 @@
       <h2>{chartStrings.title}</h2>
       {#if session.hasPast}<RangeChoice {charts} />{/if}
       {#if session.isPast}<span class="past">{chartStrings.until(formatMoment(endMs, nowMs))}</span>{/if}
-      <p>{rows.length < CHARTS_MAX ? chartStrings.addHint : chartStrings.full(CHARTS_MAX)}</p>
+      <p class="not-on-screens">
+        {rows.length < CHARTS_MAX ? chartStrings.addHint : chartStrings.full(CHARTS_MAX)}
+      </p>
       <button
         type="button"
-        class="icon-button"
+        class="icon-button not-on-screens"
         aria-label={chartStrings.closeAll}
         title={chartStrings.closeAll}
         onclick={() => charts.closeAll()}><Icon name="close" /></button
@@ -147,7 +149,7 @@
   section {
     display: flex;
     flex-direction: column;
-    block-size: min(52vh, 160px + var(--count) * 90px);
+    block-size: min(52vh, 175px + var(--count) * 65px);
     min-block-size: 130px;
     border-block-start: 1px solid var(--line-strong);
     background: var(--surface);

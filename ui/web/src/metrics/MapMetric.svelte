@@ -48,7 +48,7 @@
           </li>
         {/each}
       </ul>
-      {#if hasGroups}<p class="groups">{metricStrings.highest}</p>{/if}
+      {#if hasGroups && covered === 0}<p class="groups">{metricStrings.highest}</p>{/if}
     {:else}
       <p>{metricStrings.noValues}</p>
     {/if}
@@ -123,7 +123,15 @@
     font-size: 11px;
   }
 
-  @media (width < 560px) {
+  /* The tools and the list of a layer fill the bottom of a narrow map. */
+  @media (width < 760px) {
+    .legend {
+      inset-block: 46px auto;
+      inset-inline: 16px auto;
+      padding-block: 5px;
+      gap: 2px;
+    }
+
     .groups {
       display: none;
     }

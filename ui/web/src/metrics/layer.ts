@@ -7,7 +7,7 @@ import type { Frame, MetricLayer } from "../scene/frame";
 import type { Scene } from "../scene/scene";
 
 /** Opacity of the fill of a box. Its title must stay readable. */
-const BOX_ALPHA = 0.24;
+const BOX_ALPHA = 0.16;
 
 export class FillLayer implements MetricLayer {
   /** The boxes for which `highest` was computed. Each layout has a new list. */

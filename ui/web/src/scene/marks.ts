@@ -8,6 +8,9 @@ import type { Frame } from "./frame";
 import { colourOf } from "./nodes";
 import { labelFont, TEXT_PX_MIN, textWidth } from "./text";
 
+/** Radius in pixels from which a node has room for a value with its unit below it. */
+const TWO_LINES_RADIUS = 13;
+
 export function drawMarks(frame: Frame): void {
   const { ctx, scene, palette, radius, isSparse, isClosed, detail } = frame;
   ctx.textAlign = "center";
@@ -48,17 +51,16 @@ function drawMetric(frame: Frame, item: SceneNode, { x, y }: Point): void {
   const metric = metricOf(item, radius);
   if (!metric) return;
   const hasLine = hasSparklines(radius) && item.history.length > 1;
-  const font = labelFont(Math.min(14, radius * 0.42));
-  const long = formatMetric(metric.format, metric.value);
-  // A short percentage has its whole unit too.
-  const isLong = metric.format !== "percent" && textWidth(ctx, font, long) < 1.7 * radius;
-  ctx.font = font;
+  const size = Math.max(TEXT_PX_MIN, Math.min(14, radius * 0.42));
+  // A percentage fits into one line. Other units get their own line if there is room.
+  const lines =
+    metric.format === "percent" || hasLine || radius < TWO_LINES_RADIUS
+      ? [formatMetricShort(metric.format, metric.value)]
+      : formatMetric(metric.format, metric.value).split(" ");
+  const firstY = y + (hasLine ? -0.3 * radius : 0.5) - ((lines.length - 1) * (size + 1)) / 2;
+  ctx.font = labelFont(size);
   ctx.fillStyle = palette.text;
-  ctx.fillText(
-    isLong ? long : formatMetricShort(metric.format, metric.value),
-    x,
-    y + (hasLine ? -0.3 * radius : 0.5),
-  );
+  lines.forEach((line, i) => ctx.fillText(line, x, firstY + i * (size + 1)));
   if (!hasLine) return;
   const highest = Math.max(...item.history) || 1;
   ctx.beginPath();
