@@ -107,7 +107,7 @@ describe("scale", () => {
     ["percent", [0, 0.1, 0.2, 0.4, 45], [0.3, 1, 3, 10, 30]],
     ["percent", [20, 35, 58], [10, 20, 30, 40, 50]],
     ["filesize", [MIB, 2 * MIB, 300 * MIB], [1, 4, 16, 64, 256].map((count) => count * MIB)],
-    ["filesize", [400 * MIB, 550 * MIB], [100, 200, 300, 400, 500].map((count) => count * MIB)],
+    ["filesize", [400 * MIB, 550 * MIB], [128, 256, 384, 512, 640].map((count) => count * MIB)],
     ["rate", [0, 0], [16, 64, 256, 1024, 4096]],
   ])("has round limits for %s %j", (format, values, limits) => {
     scaleOf(values, format, null).limits.forEach((limit, i) => expect(limit).toBeCloseTo(limits[i] ?? NaN));

@@ -4,7 +4,6 @@
   import { groupOf, searchForGroup } from "../model/grouping";
   import type { NodeSummary } from "../model/protocol";
   import { statusOf } from "../model/status";
-  import { PALETTES } from "../scene/palette";
   import type { Session } from "../session.svelte";
   import { strings } from "../strings";
   import type { Theme } from "../theme.svelte";
@@ -13,7 +12,7 @@
   import CellGrid from "./CellGrid.svelte";
   import { arrange, MARGIN_PX, update, type Cell, type Comb } from "./comb";
   import Legend from "./Legend.svelte";
-  import { looksOf, metricOf, stateOf, type Look } from "./looks";
+  import { looksOf, metricOf, shortName, stateOf, type Look } from "./looks";
   import { TEXT_RADIUS_MIN, type Face } from "./painter";
   import { scaleOf, stepOf, type Scale } from "./scale";
   import { combStrings as words } from "./strings";
@@ -34,7 +33,7 @@
   let height = $state(0);
   let tidyCount = $state(0);
 
-  const palette = $derived(PALETTES[theme.name]);
+  const { palette } = $derived(theme);
   const looks = $derived(looksOf(theme.name, palette));
   const { topologyId, grouping, metricId } = $derived(session.shown.view);
   /** A comparison also has the nodes that are gone. */
@@ -81,7 +80,7 @@
     return own ? formatMetric(own.format, own.value) : "";
   }
 
-  function faceOf({ id }: Cell): Face | undefined {
+  function faceOf({ id, block }: Cell): Face | undefined {
     const node = session.nodes.get(id);
     const hasTexts = comb.radius >= TEXT_RADIUS_MIN;
     return (
@@ -89,7 +88,7 @@
         look: lookOf(node),
         isInTrouble: node.troubles.length > 0,
         isPale: session.marked?.has(id) === false,
-        name: hasTexts ? node.label : "",
+        name: hasTexts ? shortName(node.label, block.group) : "",
         value: hasTexts ? valueOf(node) : "",
       }
     );

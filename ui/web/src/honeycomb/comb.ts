@@ -49,7 +49,7 @@ export interface Comb extends Style, Size {
   disorder: number;
 }
 
-const RADIUS_MAX = 52;
+const RADIUS_MAX = 60;
 /** Smaller cells cannot be told apart. If these do not fit, the user has to scroll. */
 const RADIUS_MIN = 3.5;
 /** Titles are left out if they would make the cells smaller than this. */
@@ -126,16 +126,11 @@ function largest(titlePx: number, radiusMin: number, fits: (style: Style) => boo
   return null;
 }
 
-/** Adds a block to the right of the last one, or below all others. It has at least one free place. */
+/** Adds a block to the right of the last one, or below all others. */
 function append(blocks: Block[], group: string, ids: readonly string[], style: Style, screen: Size): void {
   const { radius, titlePx } = style;
-  const count = Math.ceil(ids.length * 1.02);
-  const room = screen.width - 2 * MARGIN_PX;
-  // A block has about the shape of the screen, so that a single one can fill it.
-  const aspect = Math.max(1, screen.width / Math.max(1, screen.height));
-  const wanted = Math.ceil(Math.sqrt((count * aspect * rowPx(radius)) / columnPx(radius)));
-  const columns = Math.max(1, Math.min(wanted, Math.floor(room / columnPx(radius) - 0.5)));
-  const rows = Math.ceil(count / columns);
+  const columns = columnsFor(ids.length, radius, screen);
+  const rows = Math.ceil(ids.length / columns);
   const width = Math.max((columns + (rows > 1 ? 0.5 : 0)) * columnPx(radius), titlePx && TITLE_WIDTH_MIN);
   const height = titlePx + rows * rowPx(radius) + radius / 2;
   const last = blocks.at(-1);
@@ -144,6 +139,14 @@ function append(blocks: Block[], group: string, ids: readonly string[], style: S
   const top = isBeside ? (last?.top ?? MARGIN_PX / 2) : bottomOf(blocks) + gapPx(style) / 2;
   const places = Array.from({ length: columns * rows }, (_, i) => ids[i] ?? null);
   blocks.push({ group, left: isBeside ? beside : MARGIN_PX, top, width, height, columns, places });
+}
+
+/** A block has about the shape of the screen, so that a single one can fill it. Its last row has free places, if the screen is wide enough. */
+function columnsFor(count: number, radius: number, { width, height }: Size): number {
+  const aspect = Math.max(1, width / Math.max(1, height));
+  const rows = Math.max(1, Math.floor(Math.sqrt((count * columnPx(radius)) / (aspect * rowPx(radius)))));
+  const most = Math.floor((width - 2 * MARGIN_PX) / columnPx(radius) - 0.5);
+  return Math.max(1, Math.min(most, Math.floor(count / rows) + 1));
 }
 
 /** The lowest edge of the last line of blocks. */

@@ -54,3 +54,9 @@ export function stateOf(node: NodeSummary): CellState {
 export function metricOf(node: NodeSummary, metricId: string): Metric | undefined {
   return node.metrics.find(({ id, valueEmpty }) => id === metricId && !valueEmpty);
 }
+
+/** Compose begins each name with that of the project. The title of the group already has this part. */
+export function shortName(name: string, group: string): string {
+  const rest = name.startsWith(group) ? /^[-_](\D.*)/.exec(name.slice(group.length))?.[1] : undefined;
+  return rest ?? name;
+}

@@ -8,6 +8,9 @@ import type { Look } from "./looks";
 /** Smaller cells have no texts. */
 export const TEXT_RADIUS_MIN = 24;
 
+/** In smaller cells a warning sign would hardly be seen. So a cell in trouble shows only its trouble, and no value. */
+const WARNING_RADIUS_MIN = 10;
+
 const PALE_ALPHA = 0.16;
 
 export interface Face {
@@ -97,13 +100,16 @@ export class Painter {
     const { ctx } = this;
     const radius = comb.radius - Math.min(2, 0.35 + comb.radius * 0.05);
     ctx.globalAlpha = face.isPale ? PALE_ALPHA : 1;
-    if (face.look.fill !== "") this.fill(CORNERS, cell, radius, face.look.fill);
-    else this.outline(CORNERS, cell, radius - 0.6, palette.edge, 1);
-    if (face.name !== "") this.drawTexts(cell, face, radius);
-    if (face.isInTrouble) {
-      const hasTexts = face.name !== "";
-      const at = hasTexts ? { x: cell.x, y: cell.y - 0.58 * radius } : cell;
-      this.drawWarning(at, radius * (hasTexts ? 0.24 : 0.68), palette);
+    if (face.isInTrouble && comb.radius < WARNING_RADIUS_MIN) {
+      this.fill(CORNERS, cell, radius, palette.danger);
+      this.fill(TRIANGLE, cell, 0.55 * radius, palette.surface);
+    } else {
+      if (face.look.fill !== "") this.fill(CORNERS, cell, radius, face.look.fill);
+      else this.outline(CORNERS, cell, radius - 0.6, palette.edge, 1);
+      if (face.name !== "") this.drawTexts(cell, face, radius);
+      if (face.isInTrouble && face.name === "") this.drawWarning(cell, 0.68 * radius, palette);
+      else if (face.isInTrouble)
+        this.drawWarning({ x: cell.x, y: cell.y - 0.58 * radius }, 0.24 * radius, palette);
     }
     ctx.globalAlpha = 1;
   }

@@ -30,8 +30,7 @@ export function scaleOf(values: readonly number[], format: string, before: Scale
       end: limitAt(top + 2),
     };
   }
-  const unit = isBytes ? 1024 ** Math.floor(Math.log2(largest / STEPS) / 10) : 1;
-  const step = unit * roundUp(largest / STEPS / unit);
+  const step = isBytes ? 2 ** Math.round(Math.log2(largest / STEPS)) : roundUp(largest / STEPS);
   return { limits: Array.from(count, (_, i) => (i + 1) * step), end: 1.5 * STEPS * step };
 }
 

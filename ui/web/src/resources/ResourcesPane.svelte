@@ -7,6 +7,7 @@
   import type { Theme } from "../theme.svelte";
   import MetricsNotes from "../views/MetricsNotes.svelte";
   import SegmentedControl from "../views/SegmentedControl.svelte";
+  import { withoutOutside } from "./boxes";
   import { Matches } from "./matches";
   import { FirstOrder } from "./order";
   import { Sources } from "./sources.svelte";
@@ -26,7 +27,7 @@
   let { session, theme, covered, nowMs }: Props = $props();
 
   /** Heights of the rows of hosts, containers and processes. */
-  const ROW_PX = [132, 100, 52];
+  const ROW_PX = [138, 104, 50];
   const TOPOLOGIES = { host: "hosts", container: "containers", process: "processes", outside: "hosts" };
   const RESOURCES = (["cpu", "memory"] as const).map((value) => ({ value, label: words.resources[value] }));
 
@@ -47,7 +48,10 @@
   const matches = $derived(session.found && new Matches(session.found, session.allNodes));
   const selected = $derived(session.card && "id" in session.card ? session.card.id : "");
 
-  const sources: Sources = new Sources(untrack(() => session), () => hostsOnScreen.map(({ id }) => id));
+  const sources: Sources = new Sources(
+    untrack(() => session),
+    () => hostsOnScreen.map(({ id }) => id),
+  );
   const hosts = $derived([...(sources.hosts?.values() ?? [])].filter(({ pseudo }) => !pseudo));
   const totals = $derived(order.sorted(hosts.map((host) => usageOf(host, resource))));
   /** The host and the part of it that the view is zoomed into. */
@@ -58,7 +62,7 @@
   });
   const depth = $derived([hostId, partId].filter((id) => id !== "").length);
   const head = $derived(path[depth - 1]);
-  const rows = $derived(foundFirst(depth === 0 ? totals : (head?.parts ?? [])));
+  const rows = $derived(foundFirst(depth === 0 ? totals : partsOf(head)));
   const scale = $derived(
     rows.reduce((most, row) => Math.max(most, (depth === 0 ? row.capacity : row.value) ?? 0), 0),
   );
@@ -82,12 +86,13 @@
   const emptiness = $derived.by(() => {
     if (sources.hosts === null) return sources.hasFailed ? words.hostsFailed : words.loading;
     if (depth > 0 && !head) return path[0] && !sources.details.has(hostId) ? words.loading : words.gone;
-    if (rows.length > 0 || head?.parts.length === 0) return "";
+    if (rows.length > 0 || (head && partsOf(head).length === 0)) return "";
     return totals.length === 0 ? words.noHosts : words.nothingFound;
   });
 
-  const palette = $derived(PALETTES[theme.name]);
-  const colours = new GroupColours(PALETTES.light.groups.length);
+  const { palette } = $derived(theme);
+  /** The last colour of the map is nearly grey. Here grey means "outside containers". */
+  const colours = new GroupColours(PALETTES.light.groups.length - 1);
 
   $effect(() => {
     void [inside, matches === null];
@@ -98,6 +103,10 @@
   function withParts(total: Usage): Usage {
     const details = total.node.stale ? null : sources.details.get(total.id);
     return details ? order.withSortedParts(usageOf(details, resource)) : total;
+  }
+
+  function partsOf(usage: Usage | undefined): Usage[] {
+    return (usage && onlyContainers ? withoutOutside(usage) : usage)?.parts ?? [];
   }
 
   function foundFirst(all: readonly Usage[]): readonly Usage[] {
@@ -204,6 +213,7 @@
     <li><i class="outside"></i>{words.outside}</li>
     <li><i class="unused"></i>{words.unused}</li>
     <li title={words.excessReasons[resource]}><i class="shrunk"></i>{words.shrunk}</li>
+    <li class="how">{words.how}</li>
   </ul>
 </section>
 
@@ -316,6 +326,16 @@
     inline-size: 18px;
     block-size: 10px;
     border-radius: 3px;
+  }
+
+  .how {
+    margin-inline-start: auto;
+  }
+
+  @media (width < 1100px) {
+    .how {
+      display: none;
+    }
   }
 
   .contained {

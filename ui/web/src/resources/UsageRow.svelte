@@ -49,8 +49,9 @@
   const tipBox = $derived(boxes.find(({ key }) => key === pointed?.key));
   const status = $derived(statusOf(usage.node, nowMs));
   const inContainers = $derived(usage.kind === "host" ? withoutOutside(usage) : usage);
-  const isDivided = $derived(usage.kind !== "host" || usage.parts.length > 0);
-  const hasOwnColour = $derived(usage.kind === "container");
+  const container = $derived(
+    host.parts.find((part) => part.kind === "container" && (part === usage || part.parts.includes(usage))),
+  );
   const pid = $derived(usage.node.metadata.find(({ id }) => id === "pid")?.value);
   const about = $derived(pid ? `PID ${pid}` : usage.parts.length > 0 ? countOf(usage.parts) : "");
 
@@ -62,8 +63,8 @@
 
   /** A process has the colour of its container. */
   function colourOfBox(box: Box): string | undefined {
-    const container = [onlyOf(box), box.parent].find((one) => one?.kind === "container");
-    return container && rest.colourOf(container.node);
+    const owner = [onlyOf(box), box.parent].find((one) => one?.kind === "container");
+    return owner && rest.colourOf(owner.node);
   }
 
   function choose(box: Box): void {
@@ -84,7 +85,7 @@
   class:pale={matches && !matches.concerns(usage)}
   role="group"
   aria-label={nameOf(usage)}
-  style:--colour={hasOwnColour ? rest.colourOf(usage.node) : null}
+  style:--colour={container && rest.colourOf(container.node)}
 >
   <div class="head">
     {#if usage.kind === "outside"}
@@ -128,7 +129,7 @@
     {#if usage.value}
       <div class="used" title={amountOf(usage, resource)} style:inline-size={percent(usage.value)}></div>
     {/if}
-    {#if isDivided && inContainers.value && usage.kind !== "outside"}
+    {#if inContainers.value && (container || inContainers !== usage)}
       <div
         class="used contained"
         title={usage.kind === "host"
@@ -151,6 +152,7 @@
           type="button"
           class="box"
           class:lower={box.level > 0}
+          class:rest={!only || only.kind === "outside"}
           class:shrunk={excessOf(box.parent) !== null}
           class:found={box.parts.some((part) => matches?.finds(part))}
           class:pale={matches && !box.parts.some((part) => matches.concerns(part))}
@@ -171,7 +173,7 @@
           {/if}
         </button>
       {:else}
-        <p>{usage.parts.length > 0 && onlyContainers ? words.noContainers : absence}</p>
+        <p>{magnified !== usage ? words.noContainers : absence}</p>
       {/each}
     </div>
   {/if}
@@ -267,8 +269,8 @@
   }
 
   .funnel {
-    block-size: 12px;
-    background: color-mix(in srgb, var(--off) 12%, transparent);
+    block-size: 18px;
+    background: color-mix(in srgb, var(--off) 14%, transparent);
     transition: clip-path var(--move);
   }
 
@@ -276,7 +278,7 @@
     position: relative;
     block-size: 30px;
     border-radius: 0 0 4px 4px;
-    background: color-mix(in srgb, var(--off) 12%, transparent);
+    background: color-mix(in srgb, var(--off) 14%, transparent);
   }
 
   .deep {
@@ -323,6 +325,11 @@
     inset-block-start: 30px;
     block-size: 26px;
     font-size: 11px;
+    font-weight: 400;
+  }
+
+  .rest {
+    font-style: italic;
     font-weight: 400;
   }
 

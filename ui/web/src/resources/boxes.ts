@@ -1,8 +1,8 @@
 /** Places the parts of a host or container side by side, and their parts below them. */
 import { sumOf, type Usage } from "./usage";
 
-/** Minimum width of a box in pixels. People can hit it, and it has room for "+12". */
-export const BOX_PX_MIN = 32;
+/** Minimum width of a box in pixels. People can hit it, and it has room for "+123". */
+export const BOX_PX_MIN = 40;
 
 export interface Box {
   /** Unique in its row, and the same after an update. */
@@ -50,7 +50,7 @@ function joined(parts: readonly Usage[], isSmall: (part: Usage) => boolean): Usa
  * distorted by this, so its small boxes get no room.
  */
 function widened(widths: readonly number[], room: number): number[] {
-  const smallPx = room < 4 * BOX_PX_MIN ? 0 : BOX_PX_MIN;
+  const smallPx = room < 3 * BOX_PX_MIN ? 0 : BOX_PX_MIN;
   const large = widths.filter((width) => width >= BOX_PX_MIN);
   const free = room - smallPx * (widths.length - large.length);
   const factor = Math.min(1, free / large.reduce((sum, width) => sum + width, 0));

@@ -29,7 +29,8 @@ export const resourceStrings = {
   noValue: "no value",
   silent: (age: string): string => (age === "" ? "not recorded" : `silent for ${age}`),
 
-  shrunk: "Drawn smaller to fit",
+  how: "The bars of a list have one scale. The boxes magnify the used part.",
+  shrunk: "Sum exceeds the parent",
   excess: (parts: string, sum: string, whole: string): string =>
     `The sum of ${parts} is ${sum}, but the whole is ${whole}. So the boxes are drawn smaller.`,
   excessReasons: {

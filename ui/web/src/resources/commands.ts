@@ -1,0 +1,24 @@
+/** The commands of the resources view. */
+import type { Command, CommandContext } from "../commands/command";
+
+export function commands({ session }: CommandContext): Command[] {
+  if (session.mode !== "resources") return [];
+  const onlyContainers = session.setting("boxes") === "containers";
+  const group = "Resources";
+  return [
+    {
+      id: "resources-only-containers",
+      title: "Show only containers",
+      group,
+      isChosen: onlyContainers,
+      run: () => session.setSetting("boxes", onlyContainers ? "" : "containers"),
+    },
+    {
+      id: "resources-all-hosts",
+      title: "Zoom out to all hosts",
+      group,
+      isDisabled: session.setting("inside") === "",
+      run: () => session.setSetting("inside", "", "push"),
+    },
+  ];
+}
