@@ -32,7 +32,7 @@
 <section
   id="panes"
   aria-label={paneStrings.panes}
-  style:block-size="{height}px"
+  style:--height="{height}px"
   style:min-block-size="{HEIGHT_MIN}px"
   bind:offsetHeight={shown}
 >
@@ -74,6 +74,7 @@
     position: relative;
     display: flex;
     flex-direction: column;
+    block-size: var(--height);
     background: var(--surface);
     border-block-start: 1px solid var(--line-strong);
   }
@@ -99,5 +100,19 @@
     background: var(--warn-soft);
     color: var(--warn);
     font-size: 12px;
+  }
+
+  /* A phone has room for one thing at a time. */
+  @media (width < 560px) {
+    section {
+      position: fixed;
+      z-index: 3;
+      inset: 0;
+      block-size: auto;
+    }
+
+    section > :global([role="separator"]) {
+      display: none;
+    }
   }
 </style>

@@ -153,4 +153,12 @@
     inline-size: 26px;
     block-size: 26px;
   }
+
+  /* The buttons for the window are larger on touch screens. */
+  @media (pointer: coarse) {
+    h2 {
+      margin-inline-end: 12px;
+      line-height: 38px;
+    }
+  }
 </style>

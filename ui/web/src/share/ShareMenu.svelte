@@ -1,6 +1,7 @@
 <!-- The content of the menu "Share". -->
 <script lang="ts">
   import type { CommandContext } from "../commands/command";
+  import { copyLink } from "./copy-link";
   import { isPossible, saveAs, titleOf, type Format } from "./formats";
   import ScreenLinks from "./ScreenLinks.svelte";
   import { shareStrings } from "./strings";
@@ -19,12 +20,21 @@
     { ...rows.data, formats: ["view", "report"] },
   ];
 
+  function copy(): void {
+    onclose();
+    void copyLink();
+  }
+
   function save(format: Format): void {
     onclose();
     saveAs(format, context);
   }
 </script>
 
+<div class="row">
+  <p>{rows.link.title}<span>{rows.link.hint}</span></p>
+  <button type="button" class="button wide" onclick={copy}>{shareStrings.copyLink}</button>
+</div>
 <h2>{shareStrings.save}</h2>
 {#each ROWS as { title, hint, formats } (title)}
   {@const disabled = !formats.every((format) => isPossible(format, context.session.mode))}
@@ -41,20 +51,20 @@
     {/each}
   </div>
 {/each}
-<h2 class="second">{shareStrings.screens}</h2>
+<h2>{shareStrings.screens}</h2>
 <ScreenLinks session={context.session} isHosted={context.account.isHosted} />
 
 <style>
   h2 {
-    margin: 0 0 4px;
+    margin: 10px 0 4px;
+    padding-block-start: 12px;
+    border-block-start: 1px solid var(--line);
     font-size: 13px;
     font-weight: 600;
   }
 
-  .second {
-    margin-block-start: 10px;
-    padding-block-start: 12px;
-    border-block-start: 1px solid var(--line);
+  .wide {
+    grid-column: span 2;
   }
 
   .row {

@@ -112,6 +112,13 @@
     color: var(--warn);
   }
 
+  /* The menu can copy the link too. */
+  @media (width < 560px) {
+    .icon-button {
+      display: none;
+    }
+  }
+
   /* Narrow screens have no room for the text. */
   @media (width < 760px) {
     span {

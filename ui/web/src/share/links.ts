@@ -21,7 +21,7 @@ export function screenLink(page: string, view: View, screen: Screen, token: stri
   const url = new URL(page);
   // The address can contain the password of a reverse proxy.
   url.username = url.password = url.search = "";
-  const settings = { ...view.settings, charts: "", screen };
+  const settings = { ...view.settings, screen };
   url.hash = withToken(formatHash({ ...view, cards: [], pathTo: "", panel: "", spot: "", settings }), token);
   return url.href;
 }

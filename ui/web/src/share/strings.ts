@@ -3,7 +3,9 @@ import { rfc3339 } from "../history/times";
 
 export const shareStrings = {
   save: "Save as a file",
+  copyLink: "Copy link",
   rows: {
+    link: { title: "Link", hint: "Opens exactly this view" },
     picture: { title: "Picture", hint: "The whole map, as you arranged it" },
     diagram: { title: "Diagram", hint: "Text for a README or a wiki" },
     tables: { title: "Tables", hint: "CSV for spreadsheets" },

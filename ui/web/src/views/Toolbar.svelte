@@ -177,6 +177,7 @@
 
   @media (width < 760px) {
     .toolbar {
+      column-gap: 6px;
       padding-inline: 10px;
     }
 

@@ -159,6 +159,19 @@
     text-indent: calc(-1 * var(--prefix));
   }
 
+  /* In a narrow pane, the time would take half of each row. So it is above its line. */
+  @container (width < 480px) {
+    .wrapped:not(.without-prefix) .lines :global(.line) {
+      padding-inline-start: 11px;
+      text-indent: 0;
+    }
+
+    .wrapped:not(.without-prefix) .lines :global(.prefix) {
+      display: block;
+      font-size: 10px;
+    }
+  }
+
   .only-found .lines :global(.line:not(.match)),
   .without-prefix .lines :global(.prefix) {
     display: none;
