@@ -33,6 +33,7 @@ export class MockPeer {
     this.resources = undefined;
     this.stopped = container("old-job", { image: "batch", state: "Exited (1)" });
     this.probes = probes ?? [probe("tokyo", "ok", "")];
+    this.version = "0.1.0";
     this.mesh = { open: false, listen: ["0.0.0.0:4030", "[::]:4030"], epoch: 3, version: 41, problems: [] };
     this.discovery = [];
     this.peers = [peer("tokyo", { isSelf: true })];
@@ -223,7 +224,7 @@ export class MockPeer {
     if (path === "api")
       return json(response, {
         id: "12D3Koo",
-        version: "0.1.0",
+        version: this.version,
         hostname: "tokyo",
         plugins: [],
         capabilities: { changes: this.changes.isOn, historic_reports: this.history !== undefined },

@@ -156,7 +156,7 @@ test("a copied link opens the same view", async () => {
   await page.goto("about:blank");
   await open(hash);
   await panel("api").waitFor();
-  assert.equal(await metricChooser().getAttribute("aria-label"), "Fill nodes by: Memory");
+  assert.match(await metricChooser().textContent(), /Memory$/);
 });
 
 test("the search marks the nodes that the peer finds, and esc clears it", async () => {

@@ -48,13 +48,11 @@
   }
 </script>
 
-<button
-  type="button"
-  class="button chooser"
-  popovertarget="metrics"
-  aria-haspopup="menu"
-  aria-label="{metricStrings.chooser}: {pinned}"
-  ><span class="muted">{metricStrings.short}</span>{pinned}<Icon name="chevron" size={13} /></button
+<button type="button" class="button chooser" popovertarget="metrics" aria-haspopup="menu"
+  ><span class="muted" aria-hidden="true">{metricStrings.short}</span><span class="hidden-visually"
+    >{metricStrings.chooser}:</span
+  >
+  {pinned}<Icon name="chevron" size={13} /></button
 >
 <div id="metrics" popover="auto" bind:this={menu} {ontoggle}>
   <div

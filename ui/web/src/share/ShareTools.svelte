@@ -18,14 +18,20 @@
   /** The upper left corner of the open menu. */
   let corner = $state.raw<{ left: number; top: number } | null>(null);
 
-  function onbeforetoggle({ newState }: ToggleEvent): void {
+  function place(): void {
     const { left = 0, bottom = 0 } = button?.getBoundingClientRect() ?? {};
-    const leftMax = innerWidth - WIDTH_PX - GAP_PX;
-    corner =
-      newState === "open" ? { left: Math.max(GAP_PX, Math.min(left, leftMax)), top: bottom + GAP_PX } : null;
-    if (corner) notice.clear();
+    corner = { left: Math.max(GAP_PX, Math.min(left, innerWidth - WIDTH_PX - GAP_PX)), top: bottom + GAP_PX };
+  }
+
+  function onbeforetoggle({ newState }: ToggleEvent): void {
+    corner = null;
+    if (newState !== "open") return;
+    place();
+    notice.clear();
   }
 </script>
+
+<svelte:window onresize={() => corner && place()} />
 
 <div class="share">
   <button
