@@ -143,6 +143,18 @@ test("details, search, table and counts are those of the moment, and the past ha
   ignoreErrors("status of 404");
 });
 
+test("a layer is that of the moment, and is off in a comparison", async () => {
+  mock.sharing.fill();
+  await page.goto(`${url}#/containers?layer=networks&time=${iso(times.start)}`);
+  const list = page.getByRole("region", { name: "Networks" });
+  // The mock has only the networks of the present. Three of their members did not exist then.
+  await list.getByText("1 of 3 possible pairs talk · 3 not on the map").waitFor();
+  assert.equal(requestsOf("sharing")[0].searchParams.get("timestamp"), iso(times.start));
+  assert.equal(await page.getByRole("button", { name: "not watched" }).count(), 0);
+  await ui.button("Compare").click();
+  await list.getByText("Layers are off").waitFor();
+});
+
 test("a comparison marks and lists the differences on a map that does not move", async () => {
   await page.goto(`${url}#/containers?time=${iso(times.joined)}`);
   await waitForNodes(JOINED);
