@@ -9,6 +9,7 @@ mod launch;
 mod level;
 mod list;
 mod login;
+mod map;
 mod mesh;
 mod parse;
 mod questions;
@@ -33,6 +34,7 @@ pub(crate) use list::{EdgesArgs, Listed, PsArgs};
 pub(crate) use login::{
     LOGIN_DURATION, LOGIN_DURATION_MAX, LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs,
 };
+pub(crate) use map::MapArgs;
 pub(crate) use questions::{
     AskArgs, ChangesArgs, EventsArgs, ExportArgs, PolicyArgs, PolicyFormat, PortsArgs, UnusedArgs,
 };
@@ -135,6 +137,13 @@ pub(crate) enum CliCommand {
     ///
     /// Examples: `scope edges`; `scope edges web`.
     Edges(EdgesArgs),
+    /// Print the map as a diagram in SVG, Mermaid or D2, or compare it with a file
+    ///
+    /// The text changes only if a node, a connection or a port appears or disappears. It stays the same if containers are replaced
+    /// or scaled, and it is the same on each host. So you can keep it in a repository.
+    ///
+    /// Examples: `scope map --output map.svg`; `scope map --format d2 --group host`; `scope map project:shop --check docs/shop.mmd`.
+    Map(MapArgs),
     /// List what has changed on all hosts: containers, images, ports and connections
     ///
     /// Each host keeps its own history, and this command asks all of them. A connection is new if its two ends have not talked on this

@@ -20,6 +20,7 @@ mod log;
 mod login;
 mod logs;
 mod manual;
+mod map;
 mod map_address;
 mod memory;
 mod name_service;
@@ -89,6 +90,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Open(open) => open::open(*open)?,
         CliCommand::Ps(wanted) => ps::ps(&wanted)?,
         CliCommand::Edges(wanted) => edges::edges(&wanted)?,
+        CliCommand::Map(wanted) => return map::map(&wanted),
         CliCommand::Changes(wanted) => return changes::changes(&wanted),
         CliCommand::Ports(wanted) => return ports::ports(&wanted),
         CliCommand::Unused(wanted) => return unused::unused(&wanted),

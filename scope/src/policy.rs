@@ -1,25 +1,22 @@
 //! `scope policy`: prints rules that allow the connections that were seen, and no others.
 
-use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use history::policy::WARNING;
 use hyper::Method;
 
 use crate::args::{PolicyArgs, PolicyFormat};
 use crate::host_answers::{INCOMPLETE, note, parameter};
 use crate::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::stdout::print_bytes;
 
 /// Prints the rules. Repeats their warnings on standard error, because the rules usually go to a file.
 pub(crate) fn policy(args: &PolicyArgs) -> Result<ExitCode> {
     let request = ApiRequest::new(Method::GET, path(args)?);
     // The peer has replaced all characters that are not printable ASCII.
     let text = block_on(LocalPeer::find(&args.running)?.bytes(request))?;
-    match io::stdout().write_all(&text).and_then(|()| io::stdout().flush()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {}
-        written => written.context("cannot write to standard output")?,
-    }
+    print_bytes(&text)?;
     let text = String::from_utf8_lossy(&text);
     let warnings: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix(WARNING)).collect();
     warnings.iter().copied().for_each(note);

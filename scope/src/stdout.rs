@@ -18,6 +18,14 @@ pub(crate) fn print_line_if_read(line: impl Display) -> Result<bool> {
     write(&mut io::stdout().lock(), &line).context("cannot write to standard output")
 }
 
+/// Prints a document as it is. The caller knows that it has no control characters. A closed pipe is no error.
+pub(crate) fn print_bytes(document: &[u8]) -> Result<()> {
+    match io::stdout().write_all(document).and_then(|()| io::stdout().flush()) {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+        written => written.context("cannot write to standard output"),
+    }
+}
+
 fn write(to: &mut impl Write, line: &impl Display) -> io::Result<bool> {
     match writeln!(to, "{}", escaped(&line.to_string())).and_then(|()| to.flush()) {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),

@@ -13,8 +13,9 @@ use crate::harness::image::traffic;
 use crate::harness::lab::lab;
 use crate::harness::logs;
 use crate::harness::mesh::MEET_BOUND;
-use crate::harness::peer::BINARY;
+use crate::harness::peer::{self, BINARY};
 use crate::harness::process::Process;
+use crate::harness::wait::{ensure, wait_for};
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web/e2e/views");
 
@@ -47,6 +48,7 @@ fn each_view_of_the_page_shows_real_containers() {
     let mesh = closed_mesh::launch_with(&operator, vec![alpha, beta], &["--allow-embed", EMBEDDING_SITE]);
     mesh.wait_met(MEET_BOUND);
     mesh.peers[0].api().wait_view("containers", |view| view.has(&["proxy", "cruncher"]));
+    check_diagrams(&mesh.hosts);
 
     let links = ["view", "logs"].map(|level| login_link(&mesh.hosts[0], level));
     let tests = fs::read_dir(TESTS).expect("the tests exist").map(|entry| entry.expect("a file").path());
@@ -80,6 +82,22 @@ fn start_gallery(docker: &Dockerd, disk: &Path) {
 fn run(docker: &Dockerd, project: &str, name: &str, options: &[&str], script: &str) {
     let project = format!("--label=com.docker.compose.project={project}");
     docker.run(name, &[options, &[&project]].concat(), &["sh", "-c", script]);
+}
+
+/// `scope map` prints the same text on both hosts, and this text has the connections of the gallery.
+fn check_diagrams(hosts: &[Host]) {
+    let edges = [
+        r#"n_cruncher_beta -->|"8080"| n_proxy_alpha"#,
+        r#"n_proxy_alpha -->|"80"| n_web_alpha"#,
+        r#"n_web_alpha -->|"5432"| n_db_alpha"#,
+    ];
+    for (format, parts) in [("mermaid", &edges[..]), ("d2", &["n_db_alpha"]), ("svg", &[">db</text>"])] {
+        wait_for("equal diagrams with the connections of the gallery", MEET_BOUND, || {
+            let printed = |host| peer::run(host, "map", &["--format", format, "--group", "none"]).stdout;
+            let [one, other] = [&hosts[0], &hosts[1]].map(|host| String::from_utf8_lossy(&printed(host)).into_owned());
+            ensure(one == other && parts.iter().all(|part| one.contains(part)), || format!("{one}\n{other}"))
+        });
+    }
 }
 
 fn login_link(host: &Host, level: &str) -> String {

@@ -9,6 +9,7 @@ mod fake_docker;
 mod fake_peer;
 mod file_limit;
 mod login;
+mod map;
 mod older_versions;
 mod open;
 mod peer_container;

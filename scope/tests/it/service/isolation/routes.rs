@@ -10,12 +10,15 @@ use super::twins::containers;
 const ROUTER: &str = include_str!("../../../../../ui/src/router.rs");
 
 /// The routes whose answers to `GET` contain markers. They prove that the tests can see markers.
-pub(super) const WITH_MARKERS: [&str; 10] = [
+pub(super) const WITH_MARKERS: [&str; 13] = [
     "/api/topology/{t}",
     "/api/topology/{t}/ws",
     "/api/topology/{t}/{*id}",
     "/api/edge/{source}/{target}",
     "/api/search/{t}/fields",
+    "/api/map.svg",
+    "/api/map.mmd",
+    "/api/map.d2",
     "/api/report",
     "/api/sharing",
     "/api/probes",

@@ -1,0 +1,69 @@
+//! The flags of `scope map`.
+
+use std::path::PathBuf;
+
+use clap::builder::PossibleValuesParser;
+use clap::{Args, ValueEnum};
+use topology::ViewKind;
+
+use super::running_peer::RunningPeerArgs;
+use super::time::{PastTime, past_time};
+
+/// Flags of `scope map`.
+#[derive(Debug, Args)]
+pub(crate) struct MapArgs {
+    /// Draw only the nodes that this search finds, such as `project:shop`
+    #[arg(value_name = "WORDS")]
+    pub(crate) words: Vec<String>,
+
+    /// The language of the diagram [default: by the ending of FILE (.svg, .d2), or else mermaid]
+    #[arg(long, value_enum)]
+    format: Option<MapFormat>,
+
+    /// What the nodes stand for
+    #[arg(long, default_value = "containers", value_parser = PossibleValuesParser::new(ViewKind::ALL.map(ViewKind::id)))]
+    pub(crate) topology: String,
+
+    /// Draw a box around each Compose project, Swarm stack and Kubernetes namespace, or around each host
+    #[arg(long, default_value = "project", value_parser = ["project", "host", "none"])]
+    pub(crate) group: String,
+
+    /// Also draw stopped containers, system containers, and the processes outside of containers
+    #[arg(short, long)]
+    pub(crate) all: bool,
+
+    /// Draw a past moment: a duration before now such as `2h`, or a time such as `2026-11-22T09:30:00Z`
+    #[arg(long, value_name = "TIME", value_parser = past_time)]
+    pub(crate) at: Option<PastTime>,
+
+    /// Write the diagram to this file, instead of printing it
+    #[arg(short, long, value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
+
+    /// Compare the diagram with this file, and print the lines that differ. If there are any, the exit code is 4
+    #[arg(long, value_name = "FILE", conflicts_with = "output")]
+    pub(crate) check: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) running: RunningPeerArgs,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum MapFormat {
+    Svg,
+    Mermaid,
+    D2,
+}
+
+impl MapArgs {
+    /// The usual ending of a file in the wanted format. The route of the API has it too.
+    pub(crate) fn extension(&self) -> &'static str {
+        let file = self.output.as_ref().or(self.check.as_ref());
+        let of_file = || MapFormat::from_str(file?.extension()?.to_str()?, true).ok();
+        match self.format.or_else(of_file).unwrap_or(MapFormat::Mermaid) {
+            MapFormat::Svg => "svg",
+            MapFormat::Mermaid => "mmd",
+            MapFormat::D2 => "d2",
+        }
+    }
+}

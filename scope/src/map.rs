@@ -1,0 +1,52 @@
+//! `scope map`: prints the map as a diagram, or compares it with a file.
+
+use std::collections::HashSet;
+use std::fs;
+use std::path::Path;
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result};
+use hyper::Method;
+
+use crate::args::MapArgs;
+use crate::host_answers::{note, parameter};
+use crate::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::stdout::{print_bytes, print_line};
+
+/// Exit code if the file differs. Errors have 1, so a script can tell a changed map from a peer that does not answer.
+const DIFFERS: u8 = 4;
+
+pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
+    // The peer has replaced all characters that are not printable.
+    let diagram = block_on(LocalPeer::find(&args.running)?.bytes(ApiRequest::new(Method::GET, path(args))))?;
+    match (&args.check, &args.output) {
+        (Some(file), _) => return check(file, &String::from_utf8_lossy(&diagram)),
+        (None, Some(file)) => fs::write(file, diagram).with_context(|| format!("cannot write {}", file.display()))?,
+        (None, None) => print_bytes(&diagram)?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn path(args: &MapArgs) -> String {
+    let options = if args.all { "&system=all&stopped=both&pseudo=show" } else { "" };
+    let search = parameter("q", (!args.words.is_empty()).then(|| args.words.join(" ")));
+    let time = parameter("timestamp", args.at);
+    format!("/api/map.{}?topology={}&group={}{options}{search}{time}", args.extension(), args.topology, args.group)
+}
+
+/// Compares lines, because Git may have changed the line breaks.
+fn check(file: &Path, diagram: &str) -> Result<ExitCode> {
+    let name = file.display();
+    let stored = fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
+    if stored.lines().eq(diagram.lines()) {
+        return Ok(ExitCode::SUCCESS);
+    }
+    for (sign, text, other) in [('-', &*stored, diagram), ('+', diagram, &*stored)] {
+        let others: HashSet<&str> = other.lines().collect();
+        text.lines()
+            .filter(|line| !others.contains(line))
+            .try_for_each(|line| print_line(format_args!("{sign}{line}")))?;
+    }
+    note(&format!("the map (+) differs from {name} (-); to update the file, replace --check by --output"));
+    Ok(DIFFERS.into())
+}

@@ -1,0 +1,37 @@
+//! Tests `scope map` with the peer of a demo.
+
+use std::fs;
+
+use crate::command::{run, said, scope};
+
+#[test]
+fn a_written_diagram_passes_the_check_until_it_differs_from_the_map() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (state_dir, file) = (directory.path().join("state"), directory.path().join("map.d2"));
+    let launch = run(scope("launch", &state_dir).args(["--detach", "--demo", "5", "--http-addr", "127.0.0.1:0"]));
+    let map = |arguments: &[&str]| run(scope("map", &state_dir).current_dir(&directory).args(arguments));
+    let searched = map(&["--group", "none", "service:web", "or", "service:redis"]);
+    let picture = map(&["--format", "svg", "--topology", "hosts"]);
+    let written = map(&["--output", "map.d2"]);
+    let equal = map(&["--check", "map.d2"]);
+    let edited = fs::read_to_string(&file).and_then(|text| fs::write(&file, text.replace("5432", "5433")));
+    let different = map(&["--check", "map.d2"]);
+    let missing = map(&["--check", "other.d2"]);
+    run(&mut scope("stop", &state_dir));
+
+    for output in [&launch, &searched, &picture, &written, &equal] {
+        assert_eq!(output.status.code(), Some(0), "{}", said(output));
+    }
+    edited.expect("the command has written the file");
+    let want = r#"flowchart LR
+  accTitle: Map of containers
+  n_redis_shop["redis<br>shop"]
+  n_web_shop["web<br>shop"]
+  n_web_shop -->|"6379"| n_redis_shop
+"#;
+    assert_eq!(String::from_utf8_lossy(&searched.stdout), want);
+    assert!(String::from_utf8_lossy(&picture.stdout).contains(">vm-1.example.org</text>"));
+    let edge = "g_shop.n_shop_api -> g_shop.n_shop_postgres";
+    assert_eq!(String::from_utf8_lossy(&different.stdout), format!("-{edge}: \"5433\"\n+{edge}: \"5432\"\n"));
+    assert_eq!([different.status.code(), missing.status.code()], [Some(4), Some(1)]);
+}
