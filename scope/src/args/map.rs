@@ -20,7 +20,7 @@ pub(crate) struct MapArgs {
     #[arg(long, value_enum)]
     format: Option<MapFormat>,
 
-    /// What the nodes stand for
+    /// The kind of nodes to draw
     #[arg(long, default_value = "containers", value_parser = PossibleValuesParser::new(ViewKind::ALL.map(ViewKind::id)))]
     pub(crate) topology: String,
 
