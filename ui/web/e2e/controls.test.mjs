@@ -211,6 +211,26 @@ test("dangerous actions ask first", async () => {
   ignoreErrors("status of 404");
 });
 
+test("the palette asks the same questions as the buttons, and leaves ctrl+k to a terminal", async () => {
+  await openAs("exec");
+  await action("Remove").waitFor();
+  await page.keyboard.press("Control+k");
+  await page.keyboard.type("remove web\n");
+  await panel("web")
+    .getByText(/^Remove web\?/)
+    .waitFor();
+  await page.keyboard.press("Enter");
+  await action("Stop").waitFor();
+  assert.deepEqual(mock.controls.changes, []);
+
+  await page.keyboard.press("Control+k");
+  await page.keyboard.type("terminal\n");
+  const session = await terminal();
+  await page.keyboard.press("Control+k");
+  await until(() => session.typed === "\v", "the program gets ctrl+k");
+  assert.equal(await page.getByRole("dialog", { name: "Commands" }).count(), 0);
+});
+
 test("a signal reaches the process that the page shows, and no newer one with its number", async () => {
   await openAs("exec");
   await panel("web").getByRole("button", { name: "worker-7" }).click();

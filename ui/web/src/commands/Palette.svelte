@@ -112,12 +112,13 @@
   <ul id="commands" role="listbox" tabindex="-1" aria-label={texts.palette} hidden={rows.length === 0}>
     {#each rows as command, i (command.id)}
       {@const key = keyLabel(command, hasSingleKeys)}
+      {@const isInGroup = text === "" && rows[i - 1]?.group === command.group}
       <!-- svelte-ignore a11y_click_events_have_key_events (the field keeps the focus and handles the keys) -->
       <li
         id="command-{i}"
         role="option"
         aria-selected={i === active}
-        class:first={text === "" && i > 0 && rows[i - 1]?.group !== command.group}
+        class:first={text === "" && i > 0 && !isInGroup}
         onpointermove={({ pointerType }) => pointerType === "mouse" && (activeId = command.id)}
         onclick={() => run(command)}
       >
@@ -125,7 +126,7 @@
         {#if command.isChosen}
           <span class="chosen" role="img" aria-label={texts.chosen}><Icon name="check" size={14} /></span>
         {/if}
-        <span class="group">{command.group}</span>
+        <span class="group">{isInGroup ? "" : command.group}</span>
         <span class="key"
           >{#if key !== ""}<kbd>{key}</kbd>{/if}</span
         >

@@ -55,7 +55,7 @@ export const commandStrings = {
 
   palette: "Commands",
   paletteField: "Command or node",
-  palettePlaceholder: "Type a command or the name of a node",
+  palettePlaceholder: "Find a command or a node",
   paletteHints: [
     ["↑ ↓", "choose"],
     ["enter", "run"],
