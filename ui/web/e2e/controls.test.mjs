@@ -213,14 +213,12 @@ test("dangerous actions ask first", async () => {
 
 test("the palette asks the same questions as the buttons, and leaves ctrl+k to a terminal", async () => {
   await openAs("exec");
-  await action("Remove").waitFor();
+  await action("Kill").waitFor();
   await page.keyboard.press("Control+k");
-  await page.keyboard.type("remove web\n");
-  await panel("web")
-    .getByText(/^Remove web\?/)
-    .waitFor();
-  await page.keyboard.press("Enter");
-  await action("Stop").waitFor();
+  await page.keyboard.type("kill web\n");
+  await panel("web").getByText("Send a signal to the main process of web?").waitFor();
+  await page.keyboard.press("Escape");
+  await action("Kill").waitFor();
   assert.deepEqual(mock.controls.changes, []);
 
   await page.keyboard.press("Control+k");

@@ -1,13 +1,10 @@
 /** The texts that the first map needs. A translation would be another object with the same keys. */
 import { plural, formatRate } from "./model/format";
 import { traffic, type EdgeStats } from "./model/edges";
-import type { GROUPINGS } from "./model/grouping";
 
 export const strings = {
   appName: "scope",
   nav: "Topologies",
-  subNav: "Grouping",
-  all: "All",
   tabTitle: (name: string, nodes: number, edges: number, filtered: number): string =>
     `${name}: ${plural(nodes, "node", "nodes")}, ${plural(edges, "edge", "edges")}` +
     (filtered > 0 ? `, ${filtered} hidden by options` : ""),
@@ -15,27 +12,8 @@ export const strings = {
   searchLabel: "Search nodes",
   searchPlaceholder: "Search, e.g. cpu > 50%",
 
-  toolbar: "View",
-  options: (changed: number): string => (changed === 0 ? "Options" : `Options (${changed})`),
-  showAs: "Show the nodes as",
-  asMap: "Map",
-  asTable: "Table",
-  asResources: "Resources",
-  asHoneycomb: "Honeycomb",
-  changes: "Changes",
-  changesHint: "What has changed, what is missing, open ports, and unused containers (c)",
-
-  groupingLabel: "Boxes",
-  groupings: {
-    project: "by project",
-    host: "by host",
-    network: "by network",
-    image: "by image",
-    none: "none",
-  } satisfies Record<(typeof GROUPINGS)[number], string>,
   /** Title of the box with all nodes that have no group. */
   ungrouped: "others",
-  groupingByLabel: (name: string): string => `by label ${name}`,
   boxTip: (title: string, isAlone: boolean): string => (isAlone ? "Show all nodes" : `Show only ${title}`),
   shortLived: "short-lived",
 

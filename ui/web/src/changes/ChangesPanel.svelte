@@ -2,6 +2,7 @@
   import { onMount } from "svelte";
   import type { Session } from "../session.svelte";
   import { strings } from "../strings";
+  import { viewStrings } from "../views/strings";
   import Icon from "../views/Icon.svelte";
   import SegmentedControl from "../views/SegmentedControl.svelte";
   import type { Change, MissingRelation } from "./answers";
@@ -55,8 +56,8 @@
   }
 </script>
 
-<section id="changes" aria-label={strings.changes} style:padding-inline-end="{covered}px">
-  <h2 class="hidden-visually">{strings.changes}</h2>
+<section id="changes" aria-label={viewStrings.changes} style:padding-inline-end="{covered}px">
+  <h2 class="hidden-visually">{viewStrings.changes}</h2>
   <header>
     <div class="tabs" role="tablist" aria-label={changeStrings.tabsLabel}>
       {#each TABS as one (one)}

@@ -1,6 +1,6 @@
 /** The commands of all parts of the page. The first map does not need them, so they are loaded after it. */
 import type { Command, CommandContext, CommandSource } from "./command";
-import { mapCommands, metricCommands, selectionCommands } from "./map";
+import { groupingCommands, mapCommands, metricCommands, selectionCommands } from "./map";
 import { offeredCommands } from "./offers.svelte";
 import { modeCommands, panelCommands, searchCommands, topologyCommands } from "./view";
 
@@ -13,6 +13,7 @@ const SOURCES: readonly CommandSource[] = [
   searchCommands,
   selectionCommands,
   mapCommands,
+  groupingCommands,
   metricCommands,
   panelCommands,
   offeredCommands,

@@ -1,5 +1,8 @@
 /** Commands for the map, its metrics and the selected node. */
+import type { MetricChoice } from "../model/metrics";
 import { HOP_CHOICES, LINE_MODES } from "../model/url";
+import { metricIdOf, resourceOf } from "../resources/usage";
+import type { Session } from "../session.svelte";
 import { groupingName } from "../views/grouping-name";
 import { viewStrings } from "../views/strings";
 import { inGroup, type Command, type CommandContext } from "./command";
@@ -24,22 +27,25 @@ export function mapCommands({ session, map }: CommandContext): Command[] {
       isChosen: session.lines === lines,
       run: () => session.setLineMode(lines),
     })),
-    ...session.groupings.map((grouping) => ({
-      id: `grouping-${grouping}`,
-      title: texts.grouping(groupingName(grouping)),
-      words: "group",
-      isChosen: session.grouping === grouping,
-      run: () => session.setGrouping(grouping),
-    })),
   ]);
   return commands.map((command) => ({ ...command, isDisabled: session.mode !== "map" }));
 }
 
+export function groupingCommands({ session }: CommandContext): Command[] {
+  return session.groupings.map((grouping) => ({
+    id: `grouping-${grouping}`,
+    title: texts.grouping(groupingName(grouping)),
+    group: texts.groups.map,
+    words: "group",
+    isChosen: session.grouping === grouping,
+    isDisabled: session.mode !== "map" && session.mode !== "honeycomb",
+    run: () => session.setGrouping(grouping),
+  }));
+}
+
 /** `<`, `>` and `q` are the keys of Weave Scope. */
 export function metricCommands({ session }: CommandContext): Command[] {
-  const { metrics } = session;
-  const { metricId } = session.state.view;
-  const at = metrics.findIndex(({ id }) => id === metricId);
+  const { metrics, at } = metricsOf(session);
   const choose = (index: number) => (): void =>
     session.setMetric(metrics.at(index % metrics.length)?.id ?? "");
   const commands = inGroup(texts.groups.metrics, [
@@ -54,6 +60,17 @@ export function metricCommands({ session }: CommandContext): Command[] {
     { id: "no-metric", title: texts.noMetric, keys: ["q"], run: () => session.setMetric("") },
   ]);
   return commands.map((command) => ({ ...command, isDisabled: session.mode === "table" }));
+}
+
+/** The metrics that the view can show, and the index of the shown one. The resources view always shows CPU or memory. */
+function metricsOf({ mode, metrics, state }: Session): { metrics: readonly MetricChoice[]; at: number } {
+  const { metricId } = state.view;
+  if (mode !== "resources") return { metrics, at: metrics.findIndex(({ id }) => id === metricId) };
+  const resources = ["cpu", "memory"] as const;
+  return {
+    metrics: resources.map((one) => ({ id: metricIdOf(one, metrics), label: texts.resources[one] })),
+    at: resources.indexOf(resourceOf(metricId)),
+  };
 }
 
 export function selectionCommands({ session }: CommandContext): Command[] {

@@ -24,13 +24,13 @@ export function settingCommands({ theme }: CommandContext, singleKeys: Preferenc
   }));
 }
 
-export function pageCommands({ account }: CommandContext, keyboard: Keyboard): Command[] {
+export function pageCommands({ session, account }: CommandContext, keyboard: Keyboard): Command[] {
   return inGroup(texts.groups.page, [
     {
       id: "login",
       title: account.isLoggedIn ? texts.showLogin : strings.loginButton,
       words: "login account",
-      isDisabled: account.status === null || account.isShutOut,
+      isDisabled: account.status === null || account.isShutOut || session.screen !== "",
       run: () => openPopover("account"),
     },
     {

@@ -32,6 +32,7 @@ export const commandStrings = {
   lines: (name: string): string => `Lines: ${name}`,
   grouping: (name: string): string => `Boxes: ${name}`,
   metric: (label: string): string => `Metric: ${label}`,
+  resources: { cpu: "CPU", memory: "Memory" },
   previousMetric: "Previous metric",
   nextMetric: "Next metric",
   noMetric: "No metric",

@@ -4,11 +4,9 @@ import { afterChoosing, chosenValues, optionChoices } from "../model/options";
 import { MODES, type Panel } from "../model/url";
 import { closePanel, hasFocus } from "../panels/close";
 import type { Session } from "../session.svelte";
+import { MODE_KEYS } from "../views/mode-keys";
 import { inGroup, type Command, type CommandContext } from "./command";
 import { commandStrings as texts } from "./strings";
-
-/** `g`, `t` and `r` are the keys of Weave Scope. */
-const MODE_KEYS = { map: "g", table: "t", resources: "r", honeycomb: "o" };
 
 export function modeCommands({ session }: CommandContext): Command[] {
   return inGroup(texts.groups.view, [
@@ -47,6 +45,7 @@ export function topologyCommands({ session }: CommandContext): Command[] {
       id: `option-${group.id}-${value}`,
       title: texts.option(group.id, label),
       isChosen: chosenValues(group, view).includes(value),
+      isDisabled: session.mode === "resources",
       run: () => session.setOption(group.id, afterChoosing(group, view, value)),
     })),
   );
@@ -56,7 +55,13 @@ export function topologyCommands({ session }: CommandContext): Command[] {
 export function searchCommands({ session }: CommandContext): Command[] {
   const { query, onlyFound } = session.state.view;
   return inGroup(texts.groups.search, [
-    { id: "search", title: texts.search, keys: ["/"], run: () => document.getElementById("search")?.focus() },
+    {
+      id: "search",
+      title: texts.search,
+      keys: ["/"],
+      isDisabled: session.screen !== "",
+      run: () => document.getElementById("search")?.focus(),
+    },
     {
       id: "search-only",
       title: texts.onlyFound,
@@ -93,7 +98,12 @@ export function panelCommands({ session }: CommandContext): Command[] {
       isDisabled,
       run: () => session.setPanel("changes", tab),
     })),
-    { id: "sources", title: texts.sources, run: () => openPopover("sources") },
+    {
+      id: "sources",
+      title: texts.sources,
+      isDisabled: session.screen !== "",
+      run: () => openPopover("sources"),
+    },
     { id: "escape", title: texts.escape, keys: ["Escape"], run: () => escape(session) },
   ]);
 }

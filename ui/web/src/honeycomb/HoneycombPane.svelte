@@ -1,5 +1,6 @@
 <!-- The honeycomb: one cell for each node of the topology, in groups, coloured by a metric or by the state. -->
 <script lang="ts">
+  import { offerCommands } from "../commands/offers.svelte";
   import { formatMetric } from "../model/format";
   import { groupOf, searchForGroup } from "../model/grouping";
   import type { NodeSummary } from "../model/protocol";
@@ -8,6 +9,7 @@
   import { strings } from "../strings";
   import type { Theme } from "../theme.svelte";
   import EmptyState from "../views/EmptyState.svelte";
+  import { viewStrings } from "../views/strings";
   import MetricsNotes from "../views/MetricsNotes.svelte";
   import CellGrid from "./CellGrid.svelte";
   import { arrange, MARGIN_PX, update, type Cell, type Comb } from "./comb";
@@ -116,6 +118,16 @@
     const isAlone = session.filterQuery === searchForGroup(grouping, group);
     return [titleOf(group), strings.nodeCount(count), ...(group ? [strings.boxTip(group, isAlone)] : [])];
   }
+
+  offerCommands(() => [
+    {
+      id: "honeycomb-tidy",
+      title: words.tidy,
+      group: viewStrings.asHoneycomb,
+      keys: ["a"],
+      run: () => (tidyCount += 1),
+    },
+  ]);
 </script>
 
 <section aria-label={words.label}>

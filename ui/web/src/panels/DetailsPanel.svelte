@@ -8,6 +8,7 @@
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { OpenCharts } from "../charts/address";
+  import { offerCommands } from "../commands/offers.svelte";
   import ActionBar from "../control/ActionBar.svelte";
   import type { Panes } from "../control/panes.svelte";
   import { formatMoment } from "../history/times";
@@ -100,6 +101,16 @@
   const isCollapsed = $derived(width === 0 && wantsMap);
   const collapseLabel = $derived(isCollapsed ? panelStrings.expand : panelStrings.collapse);
 
+  offerCommands(() => [
+    {
+      id: "details-json",
+      title: panelStrings.json,
+      group: panelStrings.detailsLabel(name),
+      isChosen: isRaw,
+      run: () => (isRaw = !isRaw),
+    },
+  ]);
+
   /** What a parent is, for example `Host`. */
   function kindOf(topologyId: string): string {
     return strings.parentKinds[topologyId] ?? session.find(topologyId)?.name ?? topologyId;
@@ -143,7 +154,7 @@
             runState={status.runState}
             stale={status.stale}
             icon={summary.icon}
-            colour={map?.colourOf(summary, theme.name)}
+            colour={map?.colourOf(summary, theme.palette)}
           />
         {/if}
         {#if ends}

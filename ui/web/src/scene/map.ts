@@ -20,7 +20,7 @@ import type { Focus } from "./focus";
 import type { ChangeLayer, MetricLayer, Overlay } from "./frame";
 import { Sprites } from "./nodes";
 import { paint } from "./paint";
-import { PALETTES, type Palette, type ThemeName } from "./palette";
+import { PALETTES, type Palette } from "./palette";
 import { areBoxesClosed, buildDrawList, DOT_RADIUS, hasSparklines, isDrawn } from "./draw-list";
 import { Gestures } from "./gestures";
 import { labelWidth } from "./labels";
@@ -207,8 +207,7 @@ export class MapView {
   }
 
   /** The colour that a node has on this map, or would have if it were on the map. */
-  colourOf(node: NodeSummary, theme: ThemeName): string {
-    const palette = PALETTES[theme];
+  colourOf(node: NodeSummary, palette: Palette): string {
     return palette.groups[this.scene.colourOf(node)] ?? palette.neutral;
   }
 

@@ -220,7 +220,7 @@
                   pseudo={node.pseudo}
                   icon={node.icon}
                   stale={node.stale?.state ?? null}
-                  colour={map?.colourOf(node, theme.name)}
+                  colour={map?.colourOf(node, theme.palette)}
                 />
                 <span>{start}</span>{#if end !== ""}<span class="end">{end}</span>{/if}
                 {#if silent !== ""}<span class="silent">{silent}</span>{/if}

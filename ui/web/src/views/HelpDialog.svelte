@@ -22,13 +22,14 @@
 
   const LEGENDS = ["connections", "traffic"] as const;
 
+  /** If two views use a key for similar commands, it is listed once. */
   const keys = $derived(
     [
       [PALETTE_KEYS, helpStrings.palette],
       ...commands.map((command) => [keyLabel(command, hasSingleKeys), command.title]),
       ...helpStrings.keys,
       ...(isHosted ? [] : helpStrings.terminalKeys),
-    ].filter(([key]) => key !== ""),
+    ].filter(([key], i, all) => key !== "" && all.findIndex(([other]) => other === key) === i),
   );
 </script>
 
@@ -55,7 +56,7 @@
       <section>
         <h3>{helpStrings.helpKeys}</h3>
         <dl>
-          {#each keys as [key, what], i (i)}<dt><kbd>{key}</kbd></dt>
+          {#each keys as [key, what] (key)}<dt><kbd>{key}</kbd></dt>
             <dd>{what}</dd>{/each}
         </dl>
       </section>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import type { CommandContext } from "../commands/command";
   import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import { afterChoosing, chosenValues, optionChoices } from "../model/options";
   import MetricChooser from "../metrics/MetricChooser.svelte";
   import type { OptionGroup } from "../model/protocol";
@@ -19,11 +20,13 @@
   /** Whether the options of the topology are visible. On narrow screens, this also applies to all other choices. */
   let isOpen = $state(false);
 
+  /** The resources view always shows all hosts, so the choices of the topology have no effect on it. */
+  const hasChoices = $derived(session.mode !== "resources");
   const groupings = $derived(
-    session.family && session.family.subTopologies.length > 0
+    hasChoices && session.family && session.family.subTopologies.length > 0
       ? [session.family, ...session.family.subTopologies].map((topology, i) => ({
           value: topology.id,
-          label: i === 0 ? strings.all : topology.name,
+          label: i === 0 ? viewStrings.all : topology.name,
           title: strings.tabTitle(
             topology.name,
             session.countOf(topology),
@@ -35,7 +38,7 @@
       : [],
   );
 
-  const options = $derived(session.topology?.options ?? []);
+  const options = $derived(hasChoices ? (session.topology?.options ?? []) : []);
   const changed = $derived(options.filter((group) => chosen(group).join() !== group.defaultValue).length);
   /** By what the nodes are really grouped. If no node has the chosen property, there are no boxes. */
   const grouping = $derived(session.groupings.includes(session.grouping) ? session.grouping : "none");
@@ -63,13 +66,13 @@
   }
 </script>
 
-<section class="toolbar" class:open={isOpen} aria-label={strings.toolbar}>
+<section class="toolbar" class:open={isOpen} aria-label={viewStrings.toolbar}>
   <ViewTools {session} />
   <ShareTools {context} />
   {#if groupings.length > 0}
     <div class="choices">
       <SegmentedControl
-        label={strings.subNav}
+        label={viewStrings.subNav}
         choices={groupings}
         chosen={[session.topology?.id ?? ""]}
         onchoose={(id) => session.openTopology(id)}
@@ -81,16 +84,16 @@
       type="button"
       id="changes-button"
       class="button changes"
-      title={strings.changesHint}
+      title={viewStrings.changesHint}
       aria-expanded={session.changesOpen}
       onclick={() => session.setPanel(session.changesOpen ? "" : "changes")}
-      ><Icon name="changes" size={14} />{strings.changes}</button
+      ><Icon name="changes" size={14} /><span>{viewStrings.changes}</span></button
     >
   {/if}
   <span class="space"></span>
   {#if session.groupings.length > 1 && (session.mode === "map" || session.mode === "honeycomb")}
     <label class="choices">
-      <span class="label">{strings.groupingLabel}</span>
+      <span class="label">{viewStrings.groupingLabel}</span>
       <select
         class="field"
         value={grouping}
@@ -103,15 +106,15 @@
   {#if session.metrics.length > 0 && session.mode === "map"}
     <div class="choices"><MetricChooser {session} /></div>
   {/if}
-  <button
-    type="button"
-    class="button options"
-    class:unused={options.length === 0}
-    aria-expanded={isOpen}
-    onclick={() => (isOpen = !isOpen)}
-  >
-    {strings.options(changed)}<Icon name={isOpen ? "up" : "chevron"} size={13} />
-  </button>
+  {#if hasChoices}<button
+      type="button"
+      class="button options"
+      class:unused={options.length === 0}
+      aria-expanded={isOpen}
+      onclick={() => (isOpen = !isOpen)}
+    >
+      {viewStrings.options(changed)}<Icon name={isOpen ? "up" : "chevron"} size={13} />
+    </button>{/if}
   {#if isOpen && options.length > 0}<div class="choices row">
       {#each options as group (group.id)}
         <SegmentedControl
@@ -196,6 +199,14 @@
       order: 1;
       flex-basis: 100%;
       justify-content: start;
+    }
+  }
+
+  /* A phone has room for one line of icons. */
+  @media (width < 440px) {
+    .changes span {
+      position: absolute;
+      clip-path: inset(50%);
     }
   }
 

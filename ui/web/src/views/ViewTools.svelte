@@ -1,7 +1,8 @@
 <script lang="ts">
   import type { Session } from "../session.svelte";
-  import { strings } from "../strings";
+  import { viewStrings } from "./strings";
   import Icon from "./Icon.svelte";
+  import { MODE_KEYS } from "./mode-keys";
 
   interface Props {
     session: Session;
@@ -9,19 +10,19 @@
   let { session }: Props = $props();
 
   const choices = [
-    { mode: "map", icon: "map", label: strings.asMap },
-    { mode: "table", icon: "table", label: strings.asTable },
-    { mode: "resources", icon: "resources", label: strings.asResources },
-    { mode: "honeycomb", icon: "honeycomb", label: strings.asHoneycomb },
+    { mode: "map", icon: "map", label: viewStrings.asMap },
+    { mode: "table", icon: "table", label: viewStrings.asTable },
+    { mode: "resources", icon: "resources", label: viewStrings.asResources },
+    { mode: "honeycomb", icon: "honeycomb", label: viewStrings.asHoneycomb },
   ] as const;
 </script>
 
-<div class="segments" role="group" aria-label={strings.showAs}>
+<div class="segments" role="group" aria-label={viewStrings.showAs}>
   {#each choices as { mode, icon, label } (label)}
     <button
       type="button"
       aria-pressed={session.mode === mode}
-      title="{label} (v)"
+      title="{label} ({MODE_KEYS[mode]})"
       onclick={() => session.setMode(mode)}><Icon name={icon} size={14} /><span>{label}</span></button
     >
   {/each}
@@ -60,13 +61,17 @@
       0 0 0 1px var(--chosen-line);
   }
 
-  /* Narrow screens have no room for both texts. */
-  @media (width < 760px) {
+  /* The toolbar must stay in one line, because the map moves when its height changes. First, only the chosen mode keeps its name. */
+  @media (width < 1400px) {
+    [aria-pressed="false"] span {
+      position: absolute;
+      clip-path: inset(50%);
+    }
+  }
+
+  @media (width < 1100px) {
     span {
       position: absolute;
-      inline-size: 1px;
-      block-size: 1px;
-      overflow: hidden;
       clip-path: inset(50%);
     }
   }

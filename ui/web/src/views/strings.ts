@@ -1,7 +1,30 @@
 /** The texts of the views that the page loads only when it needs them. */
 import { formatAge, plural } from "../model/format";
+import type { GROUPINGS } from "../model/grouping";
 
 export const viewStrings = {
+  subNav: "Grouping",
+  all: "All",
+  toolbar: "View",
+  options: (changed: number): string => (changed === 0 ? "Options" : `Options (${changed})`),
+  showAs: "Show the nodes as",
+  asMap: "Map",
+  asTable: "Table",
+  asResources: "Resources",
+  asHoneycomb: "Honeycomb",
+  changes: "Changes",
+  changesHint: "What has changed, what is missing, open ports, and unused containers (c)",
+
+  groupingLabel: "Boxes",
+  groupings: {
+    project: "by project",
+    host: "by host",
+    network: "by network",
+    image: "by image",
+    none: "none",
+  } satisfies Record<(typeof GROUPINGS)[number], string>,
+  groupingByLabel: (name: string): string => `by label ${name}`,
+
   copyLink: "Copy a link to this view",
   linkCopied: "The link is copied. It opens exactly this view.",
   linkCopiedLocal:
