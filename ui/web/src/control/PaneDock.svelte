@@ -103,7 +103,7 @@
   }
 
   /* A phone has room for one thing at a time. */
-  @media (width < 560px) {
+  @media (width < 560px), (pointer: coarse) and (height < 480px) {
     section {
       position: fixed;
       z-index: 3;

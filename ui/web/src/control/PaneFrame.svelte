@@ -160,5 +160,9 @@
       margin-inline-end: 12px;
       line-height: 38px;
     }
+
+    .tools {
+      row-gap: 6px;
+    }
   }
 </style>

@@ -112,7 +112,7 @@ function canvasMeasure(): Measure {
 }
 
 function newCanvas(width: number, height: number): OffscreenCanvasRenderingContext2D {
-  const ctx = new OffscreenCanvas(width, height).getContext("2d", { alpha: false });
+  const ctx = new OffscreenCanvas(width, height).getContext("2d");
   if (!ctx) throw new Error(`the browser cannot create an image of ${width} × ${height} pixels`);
   return ctx;
 }

@@ -6,8 +6,8 @@ export const shareStrings = {
   copyLink: "Copy link",
   rows: {
     link: { title: "Link", hint: "Opens exactly this view" },
-    picture: { title: "Picture", hint: "The whole map, as you arranged it" },
-    diagram: { title: "Diagram", hint: "Text for a README or a wiki" },
+    picture: { title: "Picture", hint: "The whole map" },
+    diagram: { title: "Diagram", hint: "Text for a README" },
     tables: { title: "Tables", hint: "CSV for spreadsheets" },
     data: { title: "Data", hint: "JSON for scripts" },
   },

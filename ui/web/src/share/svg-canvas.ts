@@ -4,7 +4,7 @@ import { SvgPath } from "../scene/svg";
 import { escapeXml } from "./xml";
 
 /** Distance from the middle of a text to its baseline, relative to the font size. Many SVG editors ignore `dominant-baseline`. */
-const MIDDLE_TO_BASELINE = 0.32;
+const MIDDLE_TO_BASELINE = 0.28;
 
 const ANCHORS = { left: "start", start: "start", center: "middle", right: "end", end: "end" } as const;
 

@@ -50,6 +50,7 @@
   .opener {
     display: inline-flex;
     align-items: center;
+    align-self: center;
     gap: 6px;
     block-size: 30px;
     padding-inline: 8px;
