@@ -43,6 +43,13 @@ describe("places", () => {
     expect(cells.filter(isOutside).length).toBe(0);
   });
 
+  it("has titles whenever they fit", () => {
+    expect([13, 800].map((groups) => arrange(members(10_000, groups), DESKTOP).titlePx > 0)).toEqual([
+      true,
+      false,
+    ]);
+  });
+
   it("becomes higher than the screen before the cells become too small", () => {
     const comb = arrange(members(10_000, 4), PHONE);
     expect(comb.radius).toBe(3.5);

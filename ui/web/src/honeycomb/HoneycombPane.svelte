@@ -131,7 +131,7 @@
 </script>
 
 <section aria-label={words.label}>
-  <div class="tools" style:margin-inline-end="{covered}px">
+  <div class="tools not-on-screens" style:margin-inline-end="{covered}px">
     <p>
       {strings.nodeCount(nodes.length)}{groupCount > 1 ? ` · ${words.groupCount(groupCount)}` : ""}
     </p>

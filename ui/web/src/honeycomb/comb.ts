@@ -42,6 +42,7 @@ interface Style {
 }
 
 export interface Comb extends Style, Size {
+  members: readonly Member[];
   blocks: Block[];
   /** Block by block, row by row. */
   cells: Cell[];
@@ -50,10 +51,8 @@ export interface Comb extends Style, Size {
 }
 
 const RADIUS_MAX = 60;
-/** Smaller cells cannot be told apart. If these do not fit, the user has to scroll. */
+/** Smaller cells cannot be told apart. If these do not fit, the titles are left out, and then the user has to scroll. */
 const RADIUS_MIN = 3.5;
-/** Titles are left out if they would make the cells smaller than this. */
-const TITLED_RADIUS_MIN = 5;
 const TITLE_PX = 18;
 const TITLE_WIDTH_MIN = 64;
 export const MARGIN_PX = 16;
@@ -81,18 +80,21 @@ export function arrange(members: readonly Member[], screen: Size): Comb {
   };
   const fits = (style: Style): boolean => heightOf(blocksFor(style)) <= screen.height;
   const hasTitles = groups.some(([group]) => group !== "");
-  const titled = hasTitles ? largest(TITLE_PX, TITLED_RADIUS_MIN, fits) : null;
-  const style = titled ?? largest(0, RADIUS_MIN, fits) ?? { radius: RADIUS_MIN, titlePx: 0 };
-  return combOf(blocksFor(style), style, screen, 0);
+  const titled = hasTitles ? largest(TITLE_PX, fits) : null;
+  const style = titled ?? largest(0, fits) ?? { radius: RADIUS_MIN, titlePx: 0 };
+  return { ...placed(blocksFor(style), style, screen), members, disorder: 0 };
 }
 
 /** Adds and removes cells, and moves no others. Returns `before` if nothing has changed. */
 export function update(before: Comb, members: readonly Member[], screen: Size): Comb {
+  // Most updates change only metrics.
+  const isSame = ({ id, group }: Member, i: number): boolean =>
+    id === members[i]?.id && group === members[i].group;
+  if (before.members.length === members.length && before.members.every(isSame)) return before;
+
   const groupOf = new Map(members.map(({ id, group }) => [id, group]));
   const stays = (id: string | null, block: Block): boolean => id !== null && groupOf.get(id) === block.group;
   const kept = new Set(before.cells.filter(({ id, block }) => stays(id, block)).map(({ id }) => id));
-  if (kept.size === before.cells.length && kept.size === members.length) return before;
-
   const added = groupsOf(members.filter(({ id }) => !kept.has(id)));
   const blocks = before.blocks.map((block) => {
     const places = block.places.map((id) =>
@@ -106,7 +108,9 @@ export function update(before: Comb, members: readonly Member[], screen: Size): 
   const appended = homeless.reduce((sum, [, ids]) => sum + ids.length, 0);
   const disorder = Math.max(0, before.disorder + before.cells.length - members.length + 2 * appended);
   const isUntidy = disorder > Math.max(DISORDER_MIN, DISORDER_SHARE * members.length);
-  return isUntidy || kept.size === 0 ? arrange(members, screen) : combOf(blocks, before, screen, disorder);
+  return isUntidy || kept.size === 0
+    ? arrange(members, screen)
+    : { ...placed(blocks, before, screen), members, disorder };
 }
 
 function groupsOf(members: readonly Member[]): Map<string, string[]> {
@@ -120,8 +124,8 @@ function groupsOf(members: readonly Member[]): Map<string, string[]> {
 }
 
 /** The style with the largest cells that fit. `null` if none fits. */
-function largest(titlePx: number, radiusMin: number, fits: (style: Style) => boolean): Style | null {
-  for (let radius = RADIUS_MAX; radius >= radiusMin; radius *= 0.95)
+function largest(titlePx: number, fits: (style: Style) => boolean): Style | null {
+  for (let radius = RADIUS_MAX; radius >= RADIUS_MIN; radius *= 0.95)
     if (fits({ radius, titlePx })) return { radius, titlePx };
   return null;
 }
@@ -162,7 +166,11 @@ function heightOf(blocks: readonly Block[]): number {
   return bottomOf(blocks) + MARGIN_PX / 2;
 }
 
-function combOf(blocks: Block[], { radius, titlePx }: Style, { width }: Size, disorder: number): Comb {
+function placed(
+  blocks: Block[],
+  { radius, titlePx }: Style,
+  { width }: Size,
+): Omit<Comb, "members" | "disorder"> {
   const cells: Cell[] = [];
   for (const block of blocks) {
     block.places.forEach((id, i) => {
@@ -171,5 +179,5 @@ function combOf(blocks: Block[], { radius, titlePx }: Style, { width }: Size, di
       if (id !== null) cells.push({ id, block, x, y: block.top + titlePx + radius + row * rowPx(radius) });
     });
   }
-  return { radius, titlePx, width, height: heightOf(blocks), blocks, cells, disorder };
+  return { radius, titlePx, width, height: heightOf(blocks), blocks, cells };
 }

@@ -148,7 +148,7 @@
 {/snippet}
 
 <section aria-label={words.label} style:padding-inline-end="{covered}px" style:--found={palette.found}>
-  <div class="tools">
+  <div class="tools not-in-kiosk">
     <nav aria-label={words.path}>
       {#if depth === 0}
         <span>{sources.hosts ? summary : ""}</span>

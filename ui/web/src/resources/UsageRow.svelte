@@ -38,7 +38,8 @@
   let { usage, host, resource, scale, onlyContainers, absence, matches, selected, nowMs, ...rest }: Props =
     $props();
 
-  /** Narrower boxes show only their name. */
+  /** Minimum widths of a box with a name, and of one with a value too. */
+  const NAME_PX_MIN = 28;
   const VALUE_PX_MIN = 150;
 
   let width = $state(0);
@@ -167,7 +168,9 @@
           onpointerleave={() => (pointed = null)}
           onblur={() => (pointed = null)}
         >
-          <span class:count={!only}>{only ? nameOf(only) : `+${box.parts.length}`}</span>
+          {#if box.width >= NAME_PX_MIN}<span class:count={!only}
+              >{only ? nameOf(only) : `+${box.parts.length}`}</span
+            >{/if}
           {#if box.width >= VALUE_PX_MIN}
             <span class="value">{formatAmount(only ? only.value : sumOf(box.parts), resource)}</span>
           {/if}

@@ -4,6 +4,9 @@ import { sumOf, type Usage } from "./usage";
 /** Minimum width of a box in pixels. People can hit it, and it has room for "+123". */
 export const BOX_PX_MIN = 40;
 
+/** Narrower boxes would consist only of their border and padding. */
+const SLIVER_PX = 10;
+
 export interface Box {
   /** Unique in its row, and the same after an update. */
   key: string;
@@ -47,14 +50,14 @@ function joined(parts: readonly Usage[], isSmall: (part: Usage) => boolean): Usa
 
 /**
  * Gives small boxes the minimum width. The room comes from the empty rest, and then from the large boxes. A narrow parent would be
- * distorted by this, so its small boxes get no room.
+ * distorted by this, so its small boxes keep their width, or are left out.
  */
 function widened(widths: readonly number[], room: number): number[] {
-  const smallPx = room < 3 * BOX_PX_MIN ? 0 : BOX_PX_MIN;
+  if (room < 3 * BOX_PX_MIN) return widths.map((width) => (width < SLIVER_PX ? 0 : width));
   const large = widths.filter((width) => width >= BOX_PX_MIN);
-  const free = room - smallPx * (widths.length - large.length);
+  const free = room - BOX_PX_MIN * (widths.length - large.length);
   const factor = Math.min(1, free / large.reduce((sum, width) => sum + width, 0));
-  return widths.map((width) => (width >= BOX_PX_MIN ? width * factor : smallPx));
+  return widths.map((width) => (width >= BOX_PX_MIN ? width * factor : BOX_PX_MIN));
 }
 
 /** A host as if it had only its containers. */
