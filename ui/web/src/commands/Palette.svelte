@@ -28,11 +28,18 @@
 
   const { session, account } = $derived(context);
   const possible = $derived(commands.filter(({ isDisabled }) => !isDisabled));
-  const hasNodes = $derived(session.shown.loaded && !account.isShutOut);
-  /** The nodes at the time when the palette opened. So the metrics of a large map cause no work here. */
-  const nodes = $derived(hasNodes ? untrack(nodeCommands).map(entryOf) : []);
+  /** The topology whose nodes are loaded. Empty if there is none. */
+  const topologyId = $derived(
+    session.shown.loaded && !account.isShutOut ? session.shown.view.topologyId : "",
+  );
+  /** The nodes are read once, and ranked once for each text. So the updates of a large map cause no work for each node here. */
+  const nodes = $derived(topologyId === "" ? [] : untrack(nodeCommands).map(entryOf));
   const text = $derived(typed.trim());
-  const found = $derived(text === "" ? [] : rank([...possible.map(entryOf), ...nodes], text));
+  const foundNodes = $derived(text === "" ? [] : rank(nodes, text));
+  const found = $derived(
+    text === "" ? [] : rank([...possible, ...foundNodes.slice(0, RESULTS_MAX)].map(entryOf), text),
+  );
+  const foundCount = $derived(found.length + Math.max(0, foundNodes.length - RESULTS_MAX));
   const rows = $derived(
     text === "" ? byGroup(possible) : [...found.slice(0, RESULTS_MAX), ...searchCommand()],
   );
@@ -59,7 +66,7 @@
 
   function searchCommand(): Command[] {
     const run = (): void => session.setQuery(text);
-    return hasNodes
+    return topologyId !== ""
       ? [{ id: "search-for", title: texts.searchFor(text), group: texts.groups.search, run }]
       : [];
   }
@@ -136,7 +143,7 @@
   <p>
     {#each texts.paletteHints as [key, what] (key)}<span class="hint"><kbd>{key}</kbd> {what}</span>{/each}
     <span role="status">
-      {text === "" ? "" : texts.results(Math.min(found.length, RESULTS_MAX), found.length)}
+      {text === "" ? "" : texts.results(Math.min(foundCount, RESULTS_MAX), foundCount)}
     </span>
   </p>
 </dialog>

@@ -185,6 +185,9 @@
 
 <style>
   .row {
+    /* Forced colours would remove the bars and boxes. */
+    forced-color-adjust: none;
+    color: var(--text);
     --move: 500ms ease-out;
 
     font-variant-numeric: tabular-nums;

@@ -53,11 +53,13 @@
       {/each}
     </div>
     <div class="columns">
-      <section>
+      <section class="keys">
         <h3>{helpStrings.helpKeys}</h3>
         <dl>
-          {#each keys as [key, what] (key)}<dt><kbd>{key}</kbd></dt>
-            <dd>{what}</dd>{/each}
+          {#each keys as [key, what] (key)}<div>
+              <dt><kbd>{key}</kbd></dt>
+              <dd>{what}</dd>
+            </div>{/each}
         </dl>
       </section>
       <section>
@@ -94,7 +96,7 @@
 
 <style>
   dialog {
-    inline-size: min(640px, 92vw);
+    inline-size: min(980px, 92vw);
     padding: 0;
     border: 0;
     border-radius: var(--radius-l);
@@ -166,6 +168,25 @@
     grid-template-columns: max-content 1fr;
     gap: 7px 12px;
     margin: 0;
+  }
+
+  @media (width >= 1000px) {
+    .columns {
+      grid-template-columns: 3fr 2fr;
+    }
+  }
+
+  .keys dl {
+    display: block;
+    columns: 240px;
+  }
+
+  .keys div {
+    display: grid;
+    grid-template-columns: 64px 1fr;
+    gap: 10px;
+    padding-block-end: 7px;
+    break-inside: avoid;
   }
 
   dd {
