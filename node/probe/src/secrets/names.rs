@@ -89,8 +89,10 @@ impl Meaning {
 /// Whether this is a label that says where Traefik serves a container. Its middle is the name of a router, such as `password-manager`,
 /// and says nothing about the value.
 fn is_route(name: &str) -> bool {
-    let option = name.strip_prefix("traefik.").and_then(|rest| rest.rsplit('.').next());
-    option.is_some_and(|option| option.eq_ignore_ascii_case("rule") || option.eq_ignore_ascii_case("entrypoints"))
+    name.strip_prefix("traefik.").and_then(|rest| rest.rsplit_once('.')).is_some_and(|(owner, option)| {
+        let is_router = owner.split('.').nth(1) == Some("routers") || owner.ends_with("frontend");
+        is_router && (option.eq_ignore_ascii_case("rule") || option.eq_ignore_ascii_case("entrypoints"))
+    })
 }
 
 /// Whether a new word begins with the capital at `at`, as in `dbPassword` and `DBPassword`.
