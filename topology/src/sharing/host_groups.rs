@@ -39,6 +39,10 @@ const SYSTEM_PATHS: [&str; 19] = [
 /// Maximum length of a chain of containers in which each uses the namespace of the next one.
 const CHAIN_MAX: usize = 8;
 
+/// Maximum number of networks that a container gets from the owner of its namespace. The probes have the same limit. Without it, the
+/// facts of another peer could need memory for the product of their networks and their containers.
+const BORROWED_NETWORKS_MAX: usize = 64;
+
 /// A runtime and its user. Each has its own names for networks and volumes.
 type Runtime<'a> = (&'a str, Option<u32>);
 
@@ -75,7 +79,8 @@ impl<'a> HostContainers<'a> {
     pub(super) fn networks(&self) -> Vec<Group<'a>> {
         let mut networks = MembersByName::new();
         for &(container, owner) in &self.containers {
-            for (name, addresses) in owner.networks.iter().filter(|(name, _)| *name != SWARM_INGRESS) {
+            let count = if container.id == owner.id { usize::MAX } else { BORROWED_NETWORKS_MAX };
+            for (name, addresses) in owner.networks.iter().take(count).filter(|(name, _)| *name != SWARM_INGRESS) {
                 let Some(address) = addresses.first() else { continue };
                 let member = Member { container: owner, ..Member::new(container, &address.to_string()) };
                 networks.entry((name, Some(runtime(owner)))).or_default().push(member);

@@ -17,6 +17,10 @@ use crate::node::NodeId;
 
 const SWARM_SERVICE: &str = "com.docker.swarm.service.id";
 
+/// Maximum number of addresses of a member that are compared. A container has one for each IP version, but another peer can send
+/// thousands, and all containers in its namespace repeat them.
+const ADDRESSES_MAX: usize = 8;
+
 /// Moves the members of each network that spans hosts to its first part.
 pub(super) fn join<'a>(networks: Vec<Group<'a>>, cluster: &Cluster) -> Vec<Group<'a>> {
     let mut parts = DisjointSets((0..networks.len()).collect());
@@ -43,7 +47,7 @@ fn connected(networks: &[Group<'_>], cluster: &Cluster) -> Vec<(usize, usize)> {
     for (index, network) in networks.iter().enumerate().filter(|(_, network)| !is_bridge(network)) {
         for member in &network.members {
             memberships.insert((&member.id, network.name), index);
-            let own = member.container.networks.get(network.name).into_iter().flatten();
+            let own = member.container.networks.get(network.name).into_iter().flatten().take(ADDRESSES_MAX);
             addresses.extend(own.map(|address| ((&member.id, *address), index)));
         }
     }

@@ -139,3 +139,15 @@ fn a_host_with_too_many_members_leaves_room_for_the_others() {
     let members = |host| networks.iter().filter(|it| it.host == host).map(|it| it.members.len()).sum::<usize>();
     assert_eq!((members("a"), members("b"), omitted), (MEMBERS_MAX - 2, 2, 2));
 }
+
+#[test]
+fn a_sidecar_gets_a_limited_number_of_networks_from_its_owner() {
+    let cluster = changed("host a\ncontainer vpn 172.17.0.2\ncontainer download network=vpn", |it| {
+        if it.name == "vpn" {
+            it.networks = (0..100_u8).map(|number| (number.to_string(), vec![[10, 0, number, 2].into()])).collect();
+        }
+    });
+    let networks = Sharing::of(&cluster).networks;
+    let shared = networks.iter().filter(|it| it.members.len() == 2).count();
+    assert_eq!((networks.len(), shared), (100, 64));
+}
