@@ -108,8 +108,10 @@ fn or_unnamed(name: &str) -> &str {
 
 /// Replaces the characters that XML forbids, that a terminal executes, or that change how other text looks.
 fn printable(name: &str) -> String {
-    // The standard library escapes all characters that Unicode does not consider printable.
-    let is_printable = |character: char| matches!(character, ' '..='~') || character.escape_debug().len() == 1;
+    // The standard library escapes all characters that Unicode does not consider printable. It keeps a combining mark,
+    // such as an accent, only after another character.
+    let is_printable =
+        |character: char| matches!(character, ' '..='~') || format!("a{character}").escape_debug().count() == 2;
     let characters = name.trim().chars().take(NAME_CHARS_MAX);
     characters.map(|character| if is_printable(character) { character } else { char::REPLACEMENT_CHARACTER }).collect()
 }
