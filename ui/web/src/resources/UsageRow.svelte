@@ -128,7 +128,12 @@
       ></div>
     {/if}
     {#if usage.value}
-      <div class="used" title={amountOf(usage, resource)} style:inline-size={percent(usage.value)}></div>
+      <div
+        class="used"
+        class:undivided={usage.kind === "host" && usage.parts.length === 0}
+        title={amountOf(usage, resource)}
+        style:inline-size={percent(usage.value)}
+      ></div>
     {/if}
     {#if inContainers.value && (container || inContainers !== usage)}
       <div
@@ -268,6 +273,12 @@
 
   .used {
     background: var(--off);
+  }
+
+  /* Without values of the containers, it is unknown how much is outside of them. */
+  .undivided {
+    background: radial-gradient(var(--off) 1px, transparent 1.5px) 0 0 / 4px 4px;
+    box-shadow: inset 0 0 0 1px var(--off);
   }
 
   .contained {
