@@ -1,6 +1,6 @@
 /** The layers show real networks, volumes and namespaces, and the host names of proxies are links. */
 import assert from "node:assert/strict";
-import { clickNode, mapTexts, waitForTexts } from "../map-texts.mjs";
+import { clickNode, waitForTexts } from "../map-texts.mjs";
 import { checkLooks, onRealPage } from "../real-page.mjs";
 
 await onRealPage(async (page) => {
@@ -11,14 +11,15 @@ await onRealPage(async (page) => {
 });
 
 async function showsNetworks(page) {
-  const placeOfDb = async () => (await mapTexts(page)).find(({ text }) => text === "db");
-  const before = await placeOfDb();
+  const places = () =>
+    page.$$eval("[data-label][data-x]", (all) => all.map(({ dataset }) => [dataset.x, dataset.y]));
+  const before = await places();
   await page.getByRole("group", { name: "Layer" }).getByRole("button", { name: "Networks" }).click();
   const list = page.getByRole("region", { name: "Networks" });
   await list.getByRole("button", { name: /front.*1 of 1 possible pair talks/ }).waitFor();
   await list.getByRole("button", { name: /vpn.*network namespace, used by download/ }).waitFor();
   await waitForTexts(page, ["B", "F", "V"]);
-  assert.deepEqual(await placeOfDb(), before, "a layer moves no node");
+  assert.deepEqual(await places(), before, "a layer moves no node");
   await checkLooks(page, "networks");
 
   const back = list.getByRole("button", { name: /back.*1 of 3 possible pairs talk/ });

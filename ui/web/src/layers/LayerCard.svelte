@@ -40,7 +40,7 @@
     </button>
     <button
       type="button"
-      class="icon-button"
+      class="icon-button not-on-screens"
       aria-label={strings.close}
       title={strings.close}
       onclick={onclose}

@@ -17,6 +17,9 @@ const VOLUMES_MAX = 40;
 /** If a frame has more lines, they are straight. */
 const BENT_MAX = 60;
 
+/** If nodes are small and the screen shows more than this, only the chosen group and the nodes in focus have lines. */
+const SMALL_NODES_MAX = 40;
+
 /** Opacity of the lines outside the focus. */
 const PALE_ALPHA = 0.2;
 
@@ -26,7 +29,7 @@ const NAME_ZOOM = 0.6;
 type LineKind = "may-talk" | "namespace" | "writes" | "reads";
 
 const PENS = {
-  "may-talk": { width: 1.1, dashes: [5, 4], arrows: "none" },
+  "may-talk": { width: 1.3, dashes: [5, 4], arrows: "none" },
   namespace: { width: 4.5, dashes: [], arrows: "none" },
   writes: { width: 2.2, dashes: [], arrows: "filled" },
   reads: { width: 1.6, dashes: [2, 3], arrows: "open" },
@@ -66,7 +69,7 @@ export class GroupOverlay implements Overlay {
     const { scene } = frame;
     this.places.follow(scene);
     const attention = attentionOf(scene.focus, this.chosen);
-    const nearby = frame.detail === "shapes" && !frame.isSparse ? frame.nodes.map(({ id }) => id) : [];
+    const nearby = hasRoomForLines(frame) ? frame.nodes.map(({ id }) => id) : [];
     const groups = groupsWithLines(this.groups, attention, nearby);
     const isPale = (ids: readonly string[]): boolean =>
       attention.nodes.length > 0 && !this.chosen
@@ -101,6 +104,10 @@ export class GroupOverlay implements Overlay {
     // On a small map, the names of nodes matter more than the tags that they touch.
     return frame.isSparse ? [] : [...names, ...tags];
   }
+}
+
+function hasRoomForLines({ detail, isSparse, nodes }: Frame): boolean {
+  return detail === "shapes" && (!isSparse || nodes.length <= SMALL_NODES_MAX);
 }
 
 function present({ scene }: Frame, ids: readonly string[]): SceneNode[] {

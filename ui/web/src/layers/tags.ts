@@ -81,7 +81,7 @@ export function drawBoxTags(
     const { x, y } = frame.onScreen({ x: right, y: top });
     const tags = tagsOf(byBox.get(area) ?? [], chosen, frame.palette);
     const width = tags.reduce((sum, tag) => sum + widthOf(frame, tag) + GAP_PX, 0);
-    drawRow(frame, tags, { x: x - width, y: y - 3 });
+    drawRow(frame, tags, { x: x - width, y: y - 5 });
   }
 }
 

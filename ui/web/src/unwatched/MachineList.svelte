@@ -50,14 +50,13 @@
 </p>
 {#if count > 0}
   {#if answer.command === ""}
-    <p>{unwatchedStrings.howToAddUnknown}</p>
+    <p>{unwatchedStrings.howToAddUnknown} {answer.hint}</p>
   {:else}
-    <p>{unwatchedStrings.howToAdd}</p>
+    <p>{unwatchedStrings.howToAdd} {answer.hint}</p>
     <p class="command">
       <code>{answer.command}</code><CopyButton text={answer.command} what={unwatchedStrings.theCommand} />
     </p>
   {/if}
-  {#if answer.hint !== ""}<p class="minor">{answer.hint}</p>{/if}
   {@render rows(listed, false)}
   {#if count > listed.length}<p class="minor">{unwatchedStrings.more(count - listed.length)}</p>{/if}
 {/if}

@@ -27,7 +27,7 @@ export const unwatchedStrings = {
   unknown: "The peer has not answered yet.",
   none: "All machines of your networks that talk to these hosts are watched.",
   show: "Show the list",
-  howToAdd: "To add a machine, install scope on it and run:",
+  howToAdd: "To add a machine, install scope on it and run this command.",
   howToAddUnknown: "To add a machine, install scope on it and start it like on the other hosts.",
   theCommand: "the command",
   activity: ({ serves, uses, hosts, mayBeRouter }: Machine): string =>
