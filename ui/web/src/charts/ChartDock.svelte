@@ -149,7 +149,7 @@
   section {
     display: flex;
     flex-direction: column;
-    block-size: min(52vh, 175px + var(--count) * 65px);
+    block-size: min(52vh, 170px + var(--count) * 80px);
     min-block-size: 130px;
     border-block-start: 1px solid var(--line-strong);
     background: var(--surface);
