@@ -13,6 +13,8 @@ test("a kiosk shows the whole map after it has grown", async () => {
   const names = Array.from({ length: 16 }, (_, i) => `new${"abcdefghijklmnop"[i]}`);
   mock.add(...names.map((name) => container(name, { project: name, adjacency: [mock.byName("redis").id] })));
   await page.waitForFunction((names) => {
+    // Without input, the kiosk would fit the map after a minute anyway.
+    dispatchEvent(new Event("pointermove"));
     const { width, height } = document.querySelector("canvas");
     const visible = window.mapTexts.filter(({ x, y }) => Math.min(x, y, width - x, height - y) > 0);
     return names.every((name) => visible.some(({ text }) => text === name));

@@ -135,7 +135,7 @@ export class Account {
   private useHash(addressBefore: string): void {
     // The page chooses between the token of a screen and that of the browser when it is loaded.
     if (screenTokenIn(location.hash) !== screenToken) return location.reload();
-    const link = this.takeLink(new URL(addressBefore).hash);
+    const link = this.takeLink(addressBefore.replace(/^[^#]*/, ""));
     if (link) void this.use(link);
   }
 

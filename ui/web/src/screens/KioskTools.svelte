@@ -54,11 +54,12 @@
     display: flex;
     gap: 6px;
     color: var(--text);
-    transition: opacity 300ms;
   }
 
   .idle:not(:has(:focus-visible)) {
+    position: absolute;
     opacity: 0;
+    pointer-events: none;
   }
 
   :global(body:has(.kiosk-tools.idle) *) {
