@@ -49,3 +49,15 @@ test("a kiosk shows no map after its login has ended, and says why", async () =>
   await assertAccessible();
   ignoreErrors("401");
 });
+
+// This test is last, because its clock stays in the browser.
+test("a kiosk returns to its own view a minute after the last input", async () => {
+  await page.clock.install();
+  await open("#/containers?screen=kiosk&group=host");
+  await page.getByText(/^Live · /).waitFor();
+  await page.keyboard.press("t");
+  await page.getByRole("grid").waitFor();
+  await page.clock.fastForward("01:01");
+  await page.getByRole("grid").waitFor({ state: "detached" });
+  assert.equal(new URL(page.url()).hash, "#/containers?group=host&screen=kiosk");
+});

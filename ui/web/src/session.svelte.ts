@@ -310,6 +310,11 @@ export class Session {
     this.dispatch({ type: "unused", unused });
   }
 
+  /** Replaces the whole view. */
+  restore(view: View): void {
+    this.navigate(this.withTopology(view), "replace");
+  }
+
   setMode(mode: Mode): void {
     this.navigate({ ...this.state.view, mode });
   }

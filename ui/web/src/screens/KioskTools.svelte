@@ -1,6 +1,7 @@
 <!-- The buttons of a wall screen. They appear when a person moves the pointer or touches the screen. -->
 <script lang="ts">
   import { untrack } from "svelte";
+  import { parseHash } from "../model/url";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
   import { leaveScreen } from "./kiosk";
@@ -15,10 +16,12 @@
 
   /** Time without input after which the buttons and the pointer disappear. */
   const HIDE_MS = 4000;
-  /** Time without input after which the screen closes the details and shows the whole map again. */
+  /** Time without input after which the screen returns to its own view, and shows the whole map again. */
   const RESET_MS = 60_000;
 
   let isIdle = $state(false);
+  /** The address with which the screen was opened. A tap can filter the map or zoom into a host, and a screen has no bars to undo this. */
+  let ownHash = location.hash;
 
   $effect(keepAwake);
   $effect(() => watchIdle(HIDE_MS, (idle) => (isIdle = idle)));
@@ -29,7 +32,7 @@
   });
 
   function reset(): void {
-    session.closeAll();
+    session.restore({ ...parseHash(ownHash), cards: [], spot: "" });
     map?.viewpoint.fit();
   }
 
@@ -39,6 +42,8 @@
       : document.documentElement.requestFullscreen());
   }
 </script>
+
+<svelte:window onhashchange={() => (ownHash = location.hash)} />
 
 <div class="kiosk-tools" class:idle={isIdle}>
   {#if document.fullscreenEnabled}
