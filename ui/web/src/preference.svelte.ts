@@ -3,7 +3,7 @@
  * page of other users. It follows a setting of the system until the user chooses.
  */
 export class Preference {
-  /** A value from the address. It has priority over the stored one, and is not stored. */
+  /** A value from the address. It is not stored, and has priority until the user chooses. */
   linked = $state<string | null>(null);
   private chosen = $state<string | null>(null);
   private isOnInSystem = $state(false);
@@ -34,6 +34,7 @@ export class Preference {
 
   toggle(): void {
     this.chosen = this.values[this.isOn ? 0 : 1];
+    this.linked = null;
     try {
       localStorage.setItem(this.key, this.chosen);
     } catch {

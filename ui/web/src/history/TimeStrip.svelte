@@ -73,6 +73,9 @@
     });
   });
 
+  /** A screen does not show the strip. */
+  const isHidden = $derived(session.screen !== "");
+
   offerCommands(() =>
     inGroup(historyStrings.history, [
       {
@@ -80,9 +83,16 @@
         title: historyStrings.toggle,
         keys: ["h"],
         isChosen: isOpen,
+        isDisabled: isHidden,
         run: () => (timeline.isOpen = !isOpen),
       },
-      { id: "history-time", title: historyStrings.goTo, words: "past", run: () => void focusTimeField() },
+      {
+        id: "history-time",
+        title: historyStrings.goTo,
+        words: "past",
+        isDisabled: isHidden,
+        run: () => void focusTimeField(),
+      },
       ...(["earlier", "later"] as const).map((direction) => ({
         id: `history-${direction}`,
         title: historyStrings.steps[direction],

@@ -70,7 +70,7 @@
         <p class="problem"><Icon name="warn" size={14} /><span>{problem}</span></p>
       {/each}
       {#if mesh.open}<p class="note">{panelStrings.peersOpen}</p>{/if}
-      {#if unwatched.answer.total > 0 && !session.isPast}
+      {#if unwatched.answer.total > 0 && !session.isPast && session.screen === ""}
         <p class="note">
           {unwatchedStrings.sentence(unwatched.count)}
           <button type="button" class="link" popovertarget="unwatched">{unwatchedStrings.show}</button>

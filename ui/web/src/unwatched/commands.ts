@@ -8,7 +8,8 @@ export function commands({ session }: CommandContext): Command[] {
       id: "unwatched",
       title: unwatchedStrings.command,
       group: commandStrings.groups.panels,
-      isDisabled: session.isPast,
+      // The list belongs to the footer, which a screen does not have.
+      isDisabled: session.isPast || session.screen !== "",
       run: () => document.getElementById("unwatched")?.showPopover(),
     },
   ];
