@@ -1,6 +1,7 @@
 <!-- The resources view: a list of all hosts, or of the parts of one host or container. Only the rows on the screen exist. -->
 <script lang="ts">
   import { untrack } from "svelte";
+  import { offerCommands } from "../commands/offers.svelte";
   import type { NodeSummary } from "../model/protocol";
   import { GroupColours, PALETTES } from "../scene/palette";
   import type { Session } from "../session.svelte";
@@ -98,6 +99,10 @@
     void [inside, matches === null];
     scroller?.scrollTo(0, 0);
   });
+
+  offerCommands(() => [
+    { id: "resources-sort", title: words.sortCommand, group: words.label, run: () => (sortCount += 1) },
+  ]);
 
   /** The stream notices a silent host sooner than the details do. */
   function withParts(total: Usage): Usage {
