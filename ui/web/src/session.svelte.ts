@@ -6,6 +6,7 @@ import {
   liveUrl,
   get,
   optionsAt,
+  PAST_INTERVAL_MS,
   pathUrl,
   poll,
   searchFieldsUrl,
@@ -62,8 +63,6 @@ const SEARCH_INTERVAL_MS = 2000;
 /** Decides how soon the footer counts a silent host. The map shows it at once. */
 const PEER_INTERVAL_MS = 10_000;
 const MESH_INTERVAL_MS = 2000;
-/** The past does not change. Its requests are repeated only because one may have failed. */
-const PAST_INTERVAL_MS = 20_000;
 
 export class Session {
   state = $state.raw<State>(INITIAL);

@@ -3,6 +3,7 @@
   import { offerCommands } from "../commands/offers.svelte";
   import { formatMetric } from "../model/format";
   import { groupOf, searchForGroup } from "../model/grouping";
+  import { metricOf } from "../model/metrics";
   import type { NodeSummary } from "../model/protocol";
   import { statusOf } from "../model/status";
   import type { Session } from "../session.svelte";
@@ -14,7 +15,7 @@
   import CellGrid from "./CellGrid.svelte";
   import { arrange, MARGIN_PX, update, type Cell, type Comb } from "./comb";
   import Legend from "./Legend.svelte";
-  import { looksOf, metricOf, shortName, stateOf, type Look } from "./looks";
+  import { looksOf, shortName, stateOf, type Look } from "./looks";
   import { TEXT_RADIUS_MIN, type Face } from "./painter";
   import { scaleOf, stepOf, type Scale } from "./scale";
   import { combStrings as words } from "./strings";

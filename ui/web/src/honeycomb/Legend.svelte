@@ -1,8 +1,9 @@
 <!-- Explains the colours of the cells, and counts the cells of each kind. -->
 <script lang="ts">
   import { formatMetric } from "../model/format";
+  import { metricOf } from "../model/metrics";
   import type { NodeSummary } from "../model/protocol";
-  import { metricOf, stateOf, type CellState, type Look, type Looks } from "./looks";
+  import { stateOf, type CellState, type Look, type Looks } from "./looks";
   import type { Scale } from "./scale";
   import { combStrings as words } from "./strings";
 

@@ -1,5 +1,5 @@
 /** What a cell shows of its node. */
-import type { Metric, NodeSummary } from "../model/protocol";
+import type { NodeSummary } from "../model/protocol";
 import { statusOf } from "../model/status";
 import type { Palette, ThemeName } from "../scene/palette";
 
@@ -48,11 +48,6 @@ export function stateOf(node: NodeSummary): CellState {
   if (node.stale) return "silent";
   if (node.troubles.length > 0) return "trouble";
   return statusOf(node, 0).runState === "running" ? "running" : "stopped";
-}
-
-/** `undefined` if the node has no current value. */
-export function metricOf(node: NodeSummary, metricId: string): Metric | undefined {
-  return node.metrics.find(({ id, valueEmpty }) => id === metricId && !valueEmpty);
 }
 
 /** Compose begins each name with that of the project. The title of the group already has this part. */

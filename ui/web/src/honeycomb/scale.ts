@@ -1,4 +1,5 @@
 /** Divides the values of a metric into a few steps with round limits. Each step has a colour. */
+import { isBinary } from "../metrics/round";
 
 export const STEPS = 6;
 
@@ -19,7 +20,7 @@ const END_MIN: Readonly<Record<string, number>> = { percent: 1, filesize: 2 ** 2
 export function scaleOf(values: readonly number[], format: string, before: Scale | null): Scale {
   const largest = values.reduce((most, value) => Math.max(most, value), END_MIN[format] ?? 1);
   if (before && largest <= before.end) return before;
-  const isBytes = format === "filesize" || format === "rate";
+  const isBytes = isBinary(format);
   const isSkewed = values.filter((value) => value < largest / 8).length > values.length / 2;
   const count = { length: STEPS - 1 };
   if (isSkewed) {

@@ -1,9 +1,6 @@
 /** Asks the peer again and again what containers share. */
-import { get, messageOf, optionsAt, pathUrl, poll } from "../net/api";
+import { get, messageOf, optionsAt, PAST_INTERVAL_MS, pathUrl, poll } from "../net/api";
 import { parseSharing, type Sharing } from "./sharing";
-
-/** The past does not change. Its request is repeated only because it may have failed. */
-const PAST_INTERVAL_MS = 20_000;
 
 /** The newest answer to any request. With its ETag, the details of the next container need no new body. */
 let newest: { url: string; etag: string; sharing: Sharing } | undefined;

@@ -1,7 +1,7 @@
 /** Round values for the ends of scales and for the axes of charts. */
 
 /** Whether the values of a format are bytes. Their units are powers of two, so 512 KB is round and 500 KB is not. */
-function isBinary(format: string): boolean {
+export function isBinary(format: string): boolean {
   return format === "filesize" || format === "rate";
 }
 

@@ -1,5 +1,5 @@
 /** Decides which value of a metric fills a node how far. */
-import type { FillLevel } from "../model/metrics";
+import { metricOf, type FillLevel } from "../model/metrics";
 import type { Metric, NodeSummary } from "../model/protocol";
 import { roundUp } from "./round";
 
@@ -29,7 +29,7 @@ const LOADS = { empty: 0.1, fullMin: 10 };
 export function fillOf(nodes: Iterable<NodeSummary>, metricId: string): Fill | null {
   const found = new Map<string, Metric>();
   for (const node of nodes) {
-    const metric = node.metrics.find(({ id, valueEmpty }) => id === metricId && !valueEmpty);
+    const metric = metricOf(node, metricId);
     if (metric) found.set(node.id, metric);
   }
   const metrics = [...found.values()];

@@ -30,6 +30,11 @@ export interface FillLevel {
   format: string;
 }
 
+/** `undefined` if the node has no current value. */
+export function metricOf(node: NodeSummary, metricId: string): Metric | undefined {
+  return node.metrics.find(({ id, valueEmpty }) => id === metricId && !valueEmpty);
+}
+
 /** The current CPU usage of a node, if it has one. */
 export function cpuOf({ metrics }: NodeSummary): Metric | undefined {
   return metrics.find(({ label, valueEmpty }) => label === "CPU" && !valueEmpty);

@@ -166,6 +166,9 @@ async function errorBody(response: Response): Promise<unknown> {
   }
 }
 
+/** The past does not change. Its requests are repeated only because one may have failed. */
+export const PAST_INTERVAL_MS = 20_000;
+
 /**
  * Calls `ask` immediately, and again `everyMs` after each call has ended. Makes no calls while the page is hidden. Returns a
  * function that stops the calls.

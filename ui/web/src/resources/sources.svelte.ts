@@ -7,15 +7,13 @@ import { SvelteMap } from "svelte/reactivity";
 import { MomentReader } from "../history/moment";
 import { parseDetail, type NodeDetail } from "../model/node-details";
 import type { NodeSummary } from "../model/protocol";
-import { detailUrl, get, liveUrl, optionsAt, pathUrl, poll } from "../net/api";
+import { detailUrl, get, liveUrl, optionsAt, PAST_INTERVAL_MS, pathUrl, poll } from "../net/api";
 import { watchMembers } from "../net/members";
 import type { Session } from "../session.svelte";
 
 /** The details of a host can be large. So the pause between two rounds grows with the number of hosts on the screen. */
 const PAUSE_PER_HOST_MS = 1000;
 const PAUSE_MIN_MS = 2000;
-/** The past does not change. Its requests are repeated only because one may have failed. */
-const PAST_PAUSE_MS = 20_000;
 /** Hosts that the user scrolls past in less time are not requested. */
 const REST_MS = 120;
 
@@ -41,7 +39,7 @@ export class Sources {
       this.hasFailed = false;
       if (moment === "") return undefined;
       this.hosts = null;
-      return untrack(() => poll(PAST_PAUSE_MS, (signal) => this.fetchPastHosts(moment, signal)));
+      return untrack(() => poll(PAST_INTERVAL_MS, (signal) => this.fetchPastHosts(moment, signal)));
     });
     $effect(() => {
       if (!isLive) return undefined;
@@ -65,7 +63,7 @@ export class Sources {
 
   private watchDetails(ids: readonly string[], moment: string): () => void {
     for (const id of this.details.keys()) if (!ids.includes(id)) this.details.delete(id);
-    const pauseMs = moment === "" ? Math.max(PAUSE_MIN_MS, PAUSE_PER_HOST_MS * ids.length) : PAST_PAUSE_MS;
+    const pauseMs = moment === "" ? Math.max(PAUSE_MIN_MS, PAUSE_PER_HOST_MS * ids.length) : PAST_INTERVAL_MS;
     let stop: (() => void) | undefined;
     const timer = setTimeout(() => {
       stop = poll(pauseMs, (signal) => this.fetchDetails(ids, moment, signal));
