@@ -64,6 +64,20 @@ test("symbols work with Shift, AltGr and Option, and shortcuts of the browser ar
     );
 });
 
+test("a letter of another script runs the command of the Latin letter at its place", () => {
+  const commands = ["t", "l", "L"].map((key) => command(key, { keys: [key] }));
+  const cases: [string, KeyboardEventInit, string | undefined][] = [
+    ["е", { code: "KeyT" }, "t"],
+    ["Λ", { code: "KeyL", shiftKey: true }, "L"],
+    ["е", { code: "KeyT", altKey: true }, undefined],
+    // Dvorak and Turkish F have Latin letters at other places.
+    ["t", { code: "KeyK" }, "t"],
+    ["ı", { code: "KeyT" }, undefined],
+  ];
+  for (const [key, more, want] of cases)
+    expect(commandOfKey(commands, press(key, more), true)?.id, key).toBe(want);
+});
+
 test("without single keys, only keys that write no character work and are shown", () => {
   const commands = ["L", "Escape"].map((key) => command(key, { keys: [key] }));
   expect(["L", "Escape"].map((key) => commandOfKey(commands, press(key), false)?.id)).toEqual([
