@@ -9,6 +9,7 @@ import { PALETTES } from "../src/scene/palette";
 import { Scene } from "../src/scene/scene";
 import { fileName } from "../src/share/file-name";
 import { frameHtml, parsePasted, screenLink } from "../src/share/links";
+import { exceedsMermaid } from "../src/share/mermaid";
 import { pictureOf, pngRatio, toSvg } from "../src/share/picture";
 import { SvgCanvas } from "../src/share/svg-canvas";
 import { connectionRows } from "../src/share/view-data";
@@ -122,4 +123,10 @@ test("only a screen keeps a token in its address, and only with the level view",
   expect(screenTokenIn(`#/?screen=kiosk&token=${view}`)).toBe(view);
   expect(screenTokenIn(`#/?screen=kiosk&token=${exec}`)).toBe("");
   expect(screenTokenIn(`#/?token=${view}`)).toBe("");
+});
+
+test("a diagram with more than 500 edges or 50,000 characters is too large for Mermaid", () => {
+  const edges = (count: number): string => `flowchart LR\n${'  a -->|"80"| b\n'.repeat(count)}`;
+  const texts = [edges(500), edges(501), edges(1).padEnd(50_000), edges(1).padEnd(50_001)];
+  expect(texts.map(exceedsMermaid)).toEqual([false, true, false, true]);
 });

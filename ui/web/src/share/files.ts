@@ -11,6 +11,7 @@ import { columnsOf, elapsedSince, nodeRows } from "../table/columns";
 import { csvFile } from "../table/csv";
 import { fileName } from "./file-name";
 import type { Format } from "./formats";
+import { exceedsMermaid } from "./mermaid";
 import { notice } from "./notice.svelte";
 import { pictureOf, pngRatio, toPng, toSvg, type Picture } from "./picture";
 import { shareStrings } from "./strings";
@@ -50,7 +51,7 @@ const EXPORTS: Readonly<Record<Format, (source: Source) => Export | Promise<Expo
     name: fileName("report", "json", shownMs(session)),
     content: await fetchFile("api/report", optionsAt({}, session.moment)),
   }),
-  mmd: ({ session }) => diagram(session, "mmd"),
+  mmd: mermaid,
   d2: ({ session }) => diagram(session, "d2"),
 };
 
@@ -103,6 +104,13 @@ function viewJson(session: Session): string {
     ...nodesAndEdges(session.nodes, session.edgeStats),
   };
   return `${JSON.stringify(view, null, 2)}\n`;
+}
+
+async function mermaid({ session }: Source): Promise<Export> {
+  const file = await diagram(session, "mmd");
+  return exceedsMermaid(await file.content.text())
+    ? { ...file, warning: shareStrings.mermaidTooLarge }
+    : file;
 }
 
 async function diagram(session: Session, extension: string): Promise<Export> {

@@ -31,6 +31,8 @@ export const shareStrings = {
   refused: (status: number): string => `The peer answered with status ${status}.`,
   pngReduced:
     "The map is too large for readable names in a PNG. Save it as SVG, or hide nodes with the search.",
+  mermaidTooLarge:
+    "The diagram is too large for the default limits of Mermaid. Save it as D2 or SVG, or hide nodes with the search.",
   caption: (title: string, filter: string, metric: string, atMs: number): string =>
     [
       title,
