@@ -12,6 +12,7 @@ await onRealPage(
   async (page) => {
     await pressKeysBeforeTheirCodeArrives(page);
     await usePalette(page);
+    await useInputMethod(page);
     await pressKeysOfWeaveScope(page);
     await switchSingleKeysOff(page);
     await reduceMotion(page);
@@ -63,6 +64,23 @@ async function usePalette(page) {
   await waitForTexts(page, ["alpha", "beta"], ["web"]);
   await run(page, "containers");
   await waitForTexts(page, ["web", "db"]);
+}
+
+/** Enter and Escape accept and discard a word of an input method. These are the events of Chromium and of Safari. */
+async function useInputMethod(page) {
+  for (const [opener, field] of [
+    ["Control+k", palette(page).getByRole("combobox")],
+    ["/", page.locator("#search")],
+  ]) {
+    await page.keyboard.press(opener);
+    await field.fill("web");
+    for (const key of ["Enter", "Escape"])
+      for (const sign of [{ isComposing: true }, { keyCode: 229 }])
+        await field.dispatchEvent("keydown", { key, ...sign });
+    assert.equal(await field.inputValue(), "web");
+    await page.keyboard.press("Escape");
+  }
+  await page.keyboard.press("Escape");
 }
 
 async function pressKeysOfWeaveScope(page) {

@@ -5,6 +5,7 @@
   import { strings } from "../strings";
   import Icon from "../views/Icon.svelte";
   import type { Command, CommandContext } from "./command";
+  import { isComposing } from "./keyboard.svelte";
   import { keyLabel } from "./keys";
   import { entryOf, rank } from "./ranking";
   import { commandStrings as texts } from "./strings";
@@ -85,7 +86,7 @@
 
   function onkeydown(event: KeyboardEvent): void {
     const step = STEPS[event.key];
-    if (event.isComposing || (!step && event.key !== "Enter")) return;
+    if (isComposing(event) || (!step && event.key !== "Enter")) return;
     event.preventDefault();
     if (step) activeId = rows.at((active + step) % rows.length)?.id ?? "";
     else run(rows[active]);

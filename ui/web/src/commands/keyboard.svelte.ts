@@ -21,7 +21,7 @@ export class Keyboard {
   private readonly held: KeyboardEvent[] = [];
 
   press(event: KeyboardEvent): void {
-    if (event.defaultPrevented) return;
+    if (event.defaultPrevented || isComposing(event)) return;
     if (this.handler && !this.isOpening) return this.handler.press(event);
     const isForDialog = this.isOpening || [...this.held, event].some(opensPalette);
     if ((isTyped(event) && !isForDialog) || this.held.length >= HELD_MAX) return;
@@ -70,4 +70,12 @@ export function opensPalette({
 /** Whether the key was pressed in a field, or in logs or a terminal. */
 export function isTyped({ target }: KeyboardEvent): boolean {
   return target instanceof Element && target.closest("input, textarea, select, #panes") !== null;
+}
+
+/**
+ * Whether the key belongs to an input method, as for Japanese, where Enter accepts a word and Escape discards it. Safari ends the
+ * composition before it reports the key, so only the key code shows this.
+ */
+export function isComposing(event: KeyboardEvent): boolean {
+  return event.isComposing || event.keyCode === 229;
 }

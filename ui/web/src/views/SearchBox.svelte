@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { isComposing } from "../commands/keyboard.svelte";
   import { strings } from "../strings";
   import { QUERY_CHARS_MAX } from "../model/url";
   import type { Session } from "../session.svelte";
@@ -16,6 +17,7 @@
   const query = $derived(session.state.view.query);
 
   function onkeydown(event: KeyboardEvent): void {
+    if (isComposing(event)) return;
     if (hints?.press(event.key)) return event.preventDefault();
     if (event.key === "Enter") isOpen = false;
     if (event.key !== "Escape") return;

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { isComposing } from "../../commands/keyboard.svelte";
   import { paneStrings } from "../strings";
   import Icon from "../../views/Icon.svelte";
   import type { Found } from "./line-view";
@@ -26,6 +27,7 @@
   const keys = $derived(enterStep === 1 ? ["shift+enter", "enter"] : ["enter", "shift+enter"]);
 
   function onkeydown(event: KeyboardEvent & { currentTarget: HTMLInputElement }): void {
+    if (isComposing(event)) return;
     if (event.key === "Enter") ongo(event.shiftKey === (enterStep === 1) ? -1 : 1);
     if (event.key !== "Escape") return;
     event.stopPropagation();
