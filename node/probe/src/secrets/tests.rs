@@ -130,6 +130,12 @@ fn a_value_in_the_first_of_several_lines_ends_with_its_line() {
     assert_eq!(got, "DB_PASSWORD=***\nMODE=test");
 }
 
+#[test]
+fn a_value_does_not_end_inside_a_character() {
+    // Both characters end with the same byte.
+    assert_eq!(masked("€Bearer abc¬def x"), "€Bearer *** x");
+}
+
 proptest! {
     #[test]
     fn no_text_causes_a_panic(parts in proptest::collection::vec(part(), 0..40)) {

@@ -122,7 +122,9 @@ impl Scanner<'_> {
             _ if self.before(line_start) == b'\n' => b'\n',
             // The name is in the first line of a text with several lines.
             _ if line_start == 0 && self.find(start, |byte| byte == b'\n').is_some() => b'\n',
-            _ => self.before(start),
+            _ if self.before(start).is_ascii() => self.before(start),
+            // The last byte of a longer character is no separator. A value must not end at the same byte in another character.
+            _ => b' ',
         }
     }
 
