@@ -23,7 +23,7 @@ const tab = (name) => changes().getByRole("tab", { name });
 const marked = (label, mark) => node(label).and(page.locator(`[data-mark="${mark}"]`));
 
 /** The colours of `scene/palette.ts`. */
-const [RED, GREEN] = ["c4261d", "1a7f4b"];
+const [RED, GREEN] = ["9c1010", "087b52"];
 
 /** Waits until the canvas has pixels of a colour, or until it has none. */
 function waitForColour(colour, isShown = true) {
