@@ -139,11 +139,17 @@ impl LocalPeer {
 
     /// Sends a request and reads the whole answer.
     pub(crate) async fn bytes(&self, request: ApiRequest) -> Result<Bytes> {
+        Ok(self.whole_answer(request).await?.into_body())
+    }
+
+    /// Like [`Self::bytes`], with the headers.
+    pub(crate) async fn whole_answer(&self, request: ApiRequest) -> Result<Response<Bytes>> {
         let path = request.path.clone();
-        let body = Limited::new(self.send(request).await?.into_body(), ANSWER_BYTES_MAX);
+        let (head, body) = self.send(request).await?.into_parts();
+        let body = Limited::new(body, ANSWER_BYTES_MAX);
         let body = timeout(ANSWER_TIMEOUT, body.collect()).await.context("the peer stopped answering")?;
         let body = body.map_err(|error| anyhow!("the answer of {path} is incomplete: {error}"))?;
-        Ok(body.to_bytes())
+        Ok(Response::from_parts(head, body.to_bytes()))
     }
 
     /// Sends a request. The caller reads the body of the answer.

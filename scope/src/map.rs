@@ -5,8 +5,9 @@ use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use hyper::Method;
+use ui::DIAGRAM_NODES_HEADER;
 
 use crate::args::MapArgs;
 use crate::host_answers::{note, parameter};
@@ -17,21 +18,29 @@ use crate::stdout::{print_bytes, print_line};
 const DIFFERS: u8 = 4;
 
 pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
+    let request = ApiRequest::new(Method::GET, path(args)?);
+    let answer = block_on(LocalPeer::find(&args.running)?.whole_answer(request))?;
     // The peer has replaced all characters that are not printable.
-    let diagram = block_on(LocalPeer::find(&args.running)?.bytes(ApiRequest::new(Method::GET, path(args))))?;
-    match (&args.check, &args.output) {
-        (Some(file), _) => return check(file, &String::from_utf8_lossy(&diagram)),
-        (None, Some(file)) => fs::write(file, diagram).with_context(|| format!("cannot write {}", file.display()))?,
-        (None, None) => print_bytes(&diagram)?,
+    let diagram = answer.body();
+    if let Some(file) = &args.check {
+        return check(file, &String::from_utf8_lossy(diagram));
+    }
+    // A mistake in the search must not empty a file.
+    if answer.headers().get(DIAGRAM_NODES_HEADER).is_some_and(|count| count == "0") {
+        bail!("the diagram has no nodes: check the search and --at, or add --all");
+    }
+    match args.output.as_deref().filter(|file| *file != Path::new("-")) {
+        Some(file) => fs::write(file, diagram).with_context(|| format!("cannot write {}", file.display()))?,
+        None => print_bytes(diagram)?,
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn path(args: &MapArgs) -> String {
+fn path(args: &MapArgs) -> Result<String> {
     let options = if args.all { "&system=all&stopped=both&pseudo=show" } else { "" };
     let search = parameter("q", (!args.words.is_empty()).then(|| args.words.join(" ")));
     let time = parameter("timestamp", args.at);
-    format!("/api/map.{}?topology={}&group={}{options}{search}{time}", args.extension(), args.topology, args.group)
+    Ok(format!("/api/map.{}?topology={}&group={}{options}{search}{time}", args.extension()?, args.topology, args.group))
 }
 
 /// Compares lines, because Git may have changed the line breaks.

@@ -134,6 +134,12 @@ impl Diagram {
         Ok(Self { kind: view.kind(), groups, nodes, edges })
     }
 
+    /// Number of nodes.
+    #[must_use]
+    pub fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
     /// The text of the diagram. It ends with a line break.
     ///
     /// # Errors

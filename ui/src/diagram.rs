@@ -15,10 +15,14 @@ use crate::shown::Shown;
 /// The names in a diagram come from containers. So a browser that opens it may only apply its style sheet.
 const CSP: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; sandbox";
 
+/// The header of an answer that has the number of nodes in its diagram.
+pub const DIAGRAM_NODES_HEADER: &str = "x-scope-nodes";
+
 #[derive(Hash)]
 struct DiagramText {
     format: DiagramFormat,
     text: String,
+    node_count: usize,
 }
 
 /// `GET /api/map.svg`.
@@ -55,9 +59,11 @@ async fn serve(
     if search.is_some() {
         shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
     }
-    let render = || shown.views().diagram(kind, options, search.as_ref(), grouping, shown.now())?.text(format);
-    let text = shown.server.renders.run(render).await?;
-    let answer = if_changed(&shown.server, headers, DiagramText { format, text });
+    let render = || {
+        let diagram = shown.views().diagram(kind, options, search.as_ref(), grouping, shown.now())?;
+        diagram.text(format).map(|text| DiagramText { format, text, node_count: diagram.node_count() })
+    };
+    let answer = if_changed(&shown.server, headers, shown.server.renders.run(render).await?);
     Ok(([(CONTENT_SECURITY_POLICY, CSP)], answer).into_response())
 }
 
@@ -67,6 +73,7 @@ impl IntoResponse for DiagramText {
             DiagramFormat::Svg => "image/svg+xml; charset=utf-8",
             DiagramFormat::Mermaid | DiagramFormat::D2 => "text/plain; charset=utf-8",
         };
-        ([(CONTENT_TYPE, media_type)], Extension(StoredBytes(self.text.len())), self.text).into_response()
+        let node_count = [(DIAGRAM_NODES_HEADER, self.node_count)];
+        ([(CONTENT_TYPE, media_type)], node_count, Extension(StoredBytes(self.text.len())), self.text).into_response()
     }
 }

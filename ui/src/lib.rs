@@ -105,6 +105,7 @@ pub use audit::AuditLog;
 pub use certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
 pub use clock::round_trips::ClockRequests;
 pub use config::{Controls, ProxyLogin};
+pub use diagram::DIAGRAM_NODES_HEADER;
 pub use embedding::{EmbedOrigin, EmbedOriginError};
 pub use gauges::FetchedGauges;
 pub use history_stores::History;

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Result, bail};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 use topology::ViewKind;
@@ -12,7 +13,7 @@ use super::time::{PastTime, past_time};
 /// Flags of `scope map`.
 #[derive(Debug, Args)]
 pub(crate) struct MapArgs {
-    /// Draw only the nodes that this search finds, such as `project:shop`
+    /// Draw only the nodes that this search finds, such as `project:shop`. `'project:"shop"'` needs the exact name
     #[arg(value_name = "WORDS")]
     pub(crate) words: Vec<String>,
 
@@ -57,13 +58,19 @@ enum MapFormat {
 
 impl MapArgs {
     /// The usual ending of a file in the wanted format. The route of the API has it too.
-    pub(crate) fn extension(&self) -> &'static str {
+    ///
+    /// # Errors
+    /// If the name of the file stands for a format that scope cannot write, and `--format` is missing.
+    pub(crate) fn extension(&self) -> Result<&'static str> {
         let file = self.output.as_ref().or(self.check.as_ref());
-        let of_file = || MapFormat::from_str(file?.extension()?.to_str()?, true).ok();
-        match self.format.or_else(of_file).unwrap_or(MapFormat::Mermaid) {
+        let ending = file.and_then(|file| file.extension()?.to_str()).unwrap_or_default().to_ascii_lowercase();
+        if self.format.is_none() && ["png", "jpg", "jpeg", "pdf", "dot", "json"].contains(&ending.as_str()) {
+            bail!("cannot write the format {ending}: use .svg, .mmd or .d2, or the menu Share of the page");
+        }
+        Ok(match self.format.or_else(|| MapFormat::from_str(&ending, true).ok()).unwrap_or(MapFormat::Mermaid) {
             MapFormat::Svg => "svg",
             MapFormat::Mermaid => "mmd",
             MapFormat::D2 => "d2",
-        }
+        })
     }
 }

@@ -13,6 +13,8 @@ fn a_written_diagram_passes_the_check_until_it_differs_from_the_map() {
     let searched = map(&["--group", "none", "service:web", "or", "service:redis"]);
     let picture = map(&["--format", "svg", "--topology", "hosts"]);
     let written = map(&["--output", "map.d2"]);
+    let empty = map(&["--output", "map.d2", "no-such-container"]);
+    let unknown_format = map(&["--output", "map.png"]);
     let equal = map(&["--check", "map.d2"]);
     let edited = fs::read_to_string(&file).and_then(|text| fs::write(&file, text.replace("5432", "5433")));
     let different = map(&["--check", "map.d2"]);
@@ -33,5 +35,8 @@ fn a_written_diagram_passes_the_check_until_it_differs_from_the_map() {
     assert!(String::from_utf8_lossy(&picture.stdout).contains(">vm-1.example.org</text>"));
     let edge = "g_shop.n_shop_api -> g_shop.n_shop_postgres";
     assert_eq!(String::from_utf8_lossy(&different.stdout), format!("-{edge}: \"5433\"\n+{edge}: \"5432\"\n"));
-    assert_eq!([different.status.code(), missing.status.code()], [Some(4), Some(1)]);
+    assert_eq!(different.status.code(), Some(4));
+    for (output, cause) in [(&missing, "cannot read"), (&empty, "no nodes"), (&unknown_format, "format png")] {
+        assert!(output.status.code() == Some(1) && said(output).contains(cause), "{}", said(output));
+    }
 }
