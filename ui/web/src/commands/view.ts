@@ -117,11 +117,13 @@ export function openPopover(id: string): void {
 
 /**
  * Closes the panel below the map if it has the focus. Otherwise does the first possible of these steps: closes the visible
- * details, closes this panel, clears the search.
+ * details, closes this panel, zooms out of the resources by one level, clears the search.
  */
 function escape(session: Session): void {
   const { panel } = session.state.view;
+  const inside = session.mode === "resources" ? session.setting("inside") : "";
   if (panel !== "" && (hasFocus(panel) || !session.card)) closePanel(session);
   else if (session.card) session.closeTop();
+  else if (inside !== "") session.setSetting("inside", /^([^/]*)\//.exec(inside)?.[1] ?? "", "push");
   else session.setQuery("");
 }

@@ -6,6 +6,7 @@
   import { metricOf } from "../model/metrics";
   import type { NodeSummary } from "../model/protocol";
   import { statusOf } from "../model/status";
+  import { shortName } from "../model/short-name";
   import type { Session } from "../session.svelte";
   import { strings } from "../strings";
   import type { Theme } from "../theme.svelte";
@@ -15,7 +16,7 @@
   import CellGrid from "./CellGrid.svelte";
   import { arrange, MARGIN_PX, update, type Cell, type Comb } from "./comb";
   import Legend from "./Legend.svelte";
-  import { looksOf, shortName, stateOf, type Look } from "./looks";
+  import { looksOf, stateOf, type Look } from "./looks";
   import { TEXT_RADIUS_MIN, type Face } from "./painter";
   import { scaleOf, stepOf, type Scale } from "./scale";
   import { combStrings as words } from "./strings";

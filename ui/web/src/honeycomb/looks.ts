@@ -49,9 +49,3 @@ export function stateOf(node: NodeSummary): CellState {
   if (node.troubles.length > 0) return "trouble";
   return statusOf(node, 0).runState === "running" ? "running" : "stopped";
 }
-
-/** Compose begins each name with that of the project. The title of the group already has this part. */
-export function shortName(name: string, group: string): string {
-  const rest = name.startsWith(group) ? /^[-_](\D.*)/.exec(name.slice(group.length))?.[1] : undefined;
-  return rest ?? name;
-}

@@ -1,6 +1,6 @@
 <!-- The resources view: a list of all hosts, or of the parts of one host or container. Only the rows on the screen exist. -->
 <script lang="ts">
-  import { untrack } from "svelte";
+  import { tick, untrack } from "svelte";
   import { offerCommands } from "../commands/offers.svelte";
   import type { NodeSummary } from "../model/protocol";
   import { GroupColours, PALETTES } from "../scene/palette";
@@ -132,6 +132,16 @@
     // The button that had the focus is gone.
     scroller?.focus();
   }
+
+  /** Zooms into `usage`, and scrolls to the first row of `wanted`. */
+  async function zoomInto(usage: Usage, host: Usage, wanted: readonly Usage[] = []): Promise<void> {
+    if (usage.id === host.id) zoom(host.id);
+    else zoom(host.id, usage.id);
+    await tick();
+    const ids = new Set(wanted.map(({ id }) => id));
+    const index = rows.findIndex(({ id }) => ids.has(id));
+    if (index > 0) scroller?.scrollTo(0, headPx + index * rowPx);
+  }
 </script>
 
 {#snippet row(usage: Usage, host: Usage, isHead: boolean)}
@@ -148,7 +158,7 @@
     absence={absenceOf(usage)}
     colourOf={({ rank }) => palette.groups[colours.indexOf(rank)] ?? palette.neutral}
     onopen={({ id, kind }) => session.open({ topologyId: TOPOLOGIES[kind], id }, true)}
-    onzoom={({ id }) => (id === host.id ? zoom(id) : zoom(host.id, id))}
+    onzoom={(target, wanted) => void zoomInto(target, host, wanted)}
   />
 {/snippet}
 

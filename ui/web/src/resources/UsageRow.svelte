@@ -11,7 +11,7 @@
   import { boxesOf, withoutOutside, type Box } from "./boxes";
   import type { Matches } from "./matches";
   import { resourceStrings as words } from "./strings";
-  import { amountOf, countOf, excessNoteOf, formatAmount, linesOf, nameOf } from "./texts";
+  import { amountOf, countOf, excessNoteOf, formatAmount, linesOf, nameOf, nameWithin } from "./texts";
   import { excessOf, sumOf, type Resource, type Usage } from "./usage";
 
   interface Props {
@@ -31,7 +31,8 @@
     nowMs: number;
     colourOf: (node: NodeSummary) => string;
     onopen: (usage: Usage) => void;
-    onzoom: (usage: Usage) => void;
+    /** `wanted` are the parts that the user wants to see. */
+    onzoom: (usage: Usage, wanted?: readonly Usage[]) => void;
     /** Whether the view is already zoomed into this row. */
     isHead?: boolean;
   }
@@ -41,6 +42,10 @@
   /** Minimum widths of a box with a name, and of one with a value too. */
   const NAME_PX_MIN = 28;
   const VALUE_PX_MIN = 150;
+  /** Usual widths of a character, of a value, and of the border and padding of a box. */
+  const CHAR_PX = 6.7;
+  const VALUE_PX = 60;
+  const EDGES_PX = 9;
 
   let width = $state(0);
   let pointed = $state.raw<{ key: string; at: Point } | null>(null);
@@ -62,6 +67,12 @@
     return parts.length === 1 ? parts[0] : undefined;
   }
 
+  function labelOf(box: Box): string {
+    const only = onlyOf(box);
+    const room = box.width - EDGES_PX - (box.width >= VALUE_PX_MIN ? VALUE_PX : 0);
+    return only ? nameWithin(only, room / CHAR_PX) : `+${box.parts.length}`;
+  }
+
   /** A process has the colour of its container. */
   function colourOfBox(box: Box): string | undefined {
     const owner = [onlyOf(box), box.parent].find((one) => one?.kind === "container");
@@ -71,7 +82,8 @@
   function choose(box: Box): void {
     const only = onlyOf(box);
     if (only && only.kind !== "outside") rest.onopen(only);
-    else rest.onzoom(only ?? box.parent);
+    else if (only) rest.onzoom(only);
+    else rest.onzoom(box.parent, box.parts);
   }
 
   function point({ key }: Box, event: PointerEvent | FocusEvent): void {
@@ -173,9 +185,7 @@
           onpointerleave={() => (pointed = null)}
           onblur={() => (pointed = null)}
         >
-          {#if box.width >= NAME_PX_MIN}<span class:count={!only}
-              >{only ? nameOf(only) : `+${box.parts.length}`}</span
-            >{/if}
+          {#if box.width >= NAME_PX_MIN}<span class:count={!only}>{labelOf(box)}</span>{/if}
           {#if box.width >= VALUE_PX_MIN}
             <span class="value">{formatAmount(only ? only.value : sumOf(box.parts), resource)}</span>
           {/if}

@@ -1,5 +1,7 @@
 /** Describes rows and boxes in words. */
 import { formatBytes, formatNumber, formatPercent } from "../model/format";
+import { groupOf } from "../model/grouping";
+import { shortName } from "../model/short-name";
 import type { Box } from "./boxes";
 import { resourceStrings as words } from "./strings";
 import { excessOf, sumOf, type Resource, type Usage } from "./usage";
@@ -13,6 +15,12 @@ export function formatAmount(value: number | null, resource: Resource): string {
 
 export function nameOf({ kind, node }: Usage): string {
   return kind === "outside" ? words.outside : node.label;
+}
+
+/** The name for a box with room for about `chars` characters. A longer name loses its project, so that its own part stays visible. */
+export function nameWithin(usage: Usage, chars: number): string {
+  const name = nameOf(usage);
+  return name.length > chars ? shortName(name, groupOf(usage.node, "project")) : name;
 }
 
 /** `3 GB of 8 GB · 37.5 %`, or only the value if there is no capacity. */
