@@ -77,6 +77,7 @@ await onRealPage(
     await stored;
     await waitForLine("CPU", "cruncher");
     await waitForLine("Network out", "web");
+    await dock.getByText("The history has no samples").first().waitFor({ state: "detached" });
 
     // The charts of the past end at its moment.
     const pastSecond = Number(await cursor.getAttribute("aria-valuemax")) - 2;

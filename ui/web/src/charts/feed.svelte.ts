@@ -34,9 +34,10 @@ export class Feed {
 
   constructor(readonly card: NodeCard) {}
 
+  /** The stored samples, or the recent ones if none are stored. */
   seriesOf(metricId: string): Series {
     const chart = this.stored?.chartOf(metricId);
-    if (chart) return { samples: chart.samples, gapMs: chart.period.gapMs };
+    if (chart && chart.samples.length > 0) return { samples: chart.samples, gapMs: chart.period.gapMs };
     const metric = this.node?.metrics.find(({ id }) => id === metricId);
     return { samples: metric ? recentSamples(metric) : [], gapMs: this.gapMs };
   }
@@ -62,11 +63,14 @@ export class Feed {
     if (signal.aborted) return;
     this.node = node;
     this.stored = stored;
-    this.gapMs = moment === "" ? RECENT_GAP_MS : STORED_GAP_MS;
+    // With stored samples the page asks less often, so the last recent sample can be older.
+    this.gapMs = moment === "" && !stored ? RECENT_GAP_MS : STORED_GAP_MS;
     this.isLoaded = true;
     if (answer.type === "missing") this.note = moment === "" ? chartStrings.gone : chartStrings.absent;
     else if (!current) this.note = chartStrings.unreachable;
     else if (current.stack && rangeMs > RECENT_MS) this.note = chartStrings.notStored;
+    else if (stored?.firstMs === null && stored.problem === "" && moment === "")
+      this.note = chartStrings.noneStored;
     else this.note = sentence(stored?.problem ?? "");
   }
 }
