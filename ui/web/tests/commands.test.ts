@@ -24,7 +24,8 @@ test("the best match comes first, and a risky command last", () => {
     command("Show the resources"),
     command("Show the honeycomb"),
     command("Boxes: by host", { words: "group" }),
-    ...["cobweb", "webhook", "web-2", "web", "postgres"].map((name) => command(name)),
+    command("Save the map as SVG", { words: "export download" }),
+    ...["exporter", "cobweb", "webhook", "web-2", "web", "postgres"].map((name) => command(name)),
   ].map(entryOf);
   const cases: [string, string[]][] = [
     ["web", ["web", "web-2", "Logs: web", "webhook", "cobweb", "Restart: web"]],
@@ -32,6 +33,8 @@ test("the best match comes first, and a risky command last", () => {
     [" WEB  rest", ["Restart: web"]],
     ["start", []],
     ["group host", ["Boxes: by host"]],
+    ["export", ["Save the map as SVG", "exporter"]],
+    ["exporter", ["exporter"]],
     ["hnycmb", ["Show the honeycomb"]],
     ["(.*", []],
   ];

@@ -14,7 +14,9 @@ const WHOLE_WORD = 10;
 const START_OF_WORD = 8;
 const INSIDE_WORD = 3;
 const SCATTERED = 1;
-/** A match in the context has this share of the points. */
+/** Points for one of the further words of a command. So "export" finds the commands that save before it finds `exporter`. */
+const SYNONYM = 9.5;
+/** Another match in the context has this share of the points. */
 const CONTEXT_SHARE = 0.5;
 /** Further points if the typed text is the whole title, or its beginning. */
 const WHOLE_TITLE = 10;
@@ -55,7 +57,10 @@ function pointsOf({ command, title, context }: Entry, words: readonly string[], 
   let sum = title === text ? WHOLE_TITLE : title.startsWith(text) ? START_OF_TITLE : 0;
   for (const word of words) {
     const inTitle = pointsIn(title, word);
-    const points = Math.max(inTitle, CONTEXT_SHARE * pointsIn(context, word)) || scatteredIn(title, word);
+    const inContext = command.words?.split(" ").includes(word)
+      ? SYNONYM
+      : CONTEXT_SHARE * pointsIn(context, word);
+    const points = Math.max(inTitle, inContext) || scatteredIn(title, word);
     if (points === 0 || (command.isRisky && inTitle < START_OF_WORD)) return 0;
     sum += points;
   }
