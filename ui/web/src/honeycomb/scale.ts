@@ -1,7 +1,10 @@
 /** Divides the values of a metric into a few steps with round limits. Each step has a colour. */
-import { isBinary } from "../metrics/round";
+import { isBinary, roundUpDecimal } from "../metrics/round";
 
 export const STEPS = 6;
+
+/** These are closer together than those of an axis, so that the values use most of the colours. */
+const STEP_FACTORS = [1, 1.5, 2, 3, 5];
 
 export interface Scale {
   /** The lowest value of each step except the first, in ascending order. */
@@ -31,7 +34,9 @@ export function scaleOf(values: readonly number[], format: string, before: Scale
       end: limitAt(top + 2),
     };
   }
-  const step = isBytes ? 2 ** Math.round(Math.log2(largest / STEPS)) : roundUp(largest / STEPS);
+  const step = isBytes
+    ? 2 ** Math.round(Math.log2(largest / STEPS))
+    : roundUpDecimal(largest / STEPS, STEP_FACTORS);
   return { limits: Array.from(count, (_, i) => (i + 1) * step), end: 1.5 * STEPS * step };
 }
 
@@ -45,8 +50,3 @@ const powerOfFour = (index: number): number => 4 ** index;
 
 /** 1, 3, 10, 30 and so on. */
 const oneOrThree = (index: number): number => (index % 2 === 0 ? 1 : 3) * 10 ** Math.floor(index / 2);
-
-function roundUp(value: number): number {
-  const power = 10 ** Math.floor(Math.log10(value));
-  return power * ([1, 1.5, 2, 3, 5].find((digit) => digit * power >= value) ?? 10);
-}
