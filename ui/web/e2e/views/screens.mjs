@@ -49,8 +49,13 @@ async function checkOwnKiosk(page) {
   await logsButton(page).waitFor();
   await page.keyboard.press("k");
   await page.getByText(/^Live · /).waitFor();
+  const requests = [];
+  page.on("request", (request) => requests.push(request.url()));
   await page.locator('[data-label="web"]').getByRole("button").press("Enter");
   await page.getByRole("heading", { name: "Uses" }).waitFor();
+  // Buttons would appear only after the request for the actions, which starts with the details. A later request proves that there was none.
+  await Promise.all([page.waitForRequest(/\/api\?later$/), page.evaluate(() => void fetch("api?later"))]);
+  assert.doesNotMatch(requests.join("\n"), /\/actions\b/);
   assert.equal(await logsButton(page).count(), 0);
 }
 
