@@ -35,7 +35,7 @@ pub use probe;
 pub use probes::ProbeConfig;
 pub use redaction::Redaction;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
-pub use ui::{Access, EmbedOrigin, RevokedLogins, has_page, peers};
+pub use ui::{Access, DIAGRAM_NODES_HEADER, EmbedOrigin, RevokedLogins, has_page, peers};
 
 use std::io;
 use std::net::SocketAddr;

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail};
 use hyper::Method;
-use ui::DIAGRAM_NODES_HEADER;
+use node::DIAGRAM_NODES_HEADER;
 
 use crate::args::MapArgs;
 use crate::host_answers::{note, parameter};
