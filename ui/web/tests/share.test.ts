@@ -22,7 +22,7 @@ const tokenOf = (level: string): string =>
   `v4.public.${btoa(JSON.stringify({ level }) + "s".repeat(64)).replaceAll("=", "")}`;
 
 /** Places the nodes in rows of 30. */
-function svgOf(list: NodeSummary[]): string {
+function svgOf(list: NodeSummary[], legend: string[][] = []): string {
   const nodes = byId(list);
   const scene = new Scene();
   scene.reducedMotion = true;
@@ -30,11 +30,17 @@ function svgOf(list: NodeSummary[]): string {
   const reply = { layout: "t", xy, areas: [], curves: [], isDraft: false, fresh: true, gain: 1 };
   const placed = list.map(({ id }) => ({ id, box: "", width: 100 }));
   finish(scene.place(placed, [], reply, nodes, graphOf(nodes)));
-  const picture = pictureOf(scene, PALETTES.dark, "caption");
+  const picture = pictureOf(scene, PALETTES.dark, "caption", legend);
   return picture ? toSvg(picture, measure) : "";
 }
 
 const textsOf = (svg: string) => [...svg.matchAll(/<text [^>]*>([^<]*)</g)].map(([, text]) => text);
+
+test("the legend of a picture wraps between its entries, above the caption", () => {
+  const long = "x".repeat(62);
+  const texts = textsOf(svgOf([node("web")], [["a", "b", long], ["c"]]));
+  expect(texts.slice(-4)).toEqual(["a · b", long, "c", "caption"]);
+});
 
 test("the SVG names all nodes, also more than the screen does", () => {
   const names = Array.from({ length: 450 }, (_, i) => `node-${i}`);

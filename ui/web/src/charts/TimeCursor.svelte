@@ -120,4 +120,23 @@
     font-variant-numeric: tabular-nums;
     white-space: nowrap;
   }
+
+  /* The labels of the axis fade out on both sides of the time. */
+  .time::before,
+  .time::after {
+    content: "";
+    position: absolute;
+    inset-block: 2px 0;
+    inline-size: 56px;
+  }
+
+  .time::before {
+    right: 100%;
+    background: linear-gradient(to left, var(--surface) 65%, transparent);
+  }
+
+  .time::after {
+    left: 100%;
+    background: linear-gradient(to right, var(--surface) 65%, transparent);
+  }
 </style>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import type { Palette } from "../scene/palette";
   import type { ShownGroup } from "./groups";
+  import { hostOf } from "./legend";
   import { hasAllPairs } from "./selection";
   import { layerStrings } from "./strings";
   import { summaryOf } from "./summary";
@@ -26,7 +27,6 @@
     const first = (ofSelected.length > 0 ? ofSelected : groups).slice(0, ROWS_MAX);
     return pinned && !first.includes(pinned) ? [pinned, ...first] : first;
   });
-  const hasSeveralHosts = $derived(groups.some(({ host }) => host !== groups[0]?.host));
 
   // A row that disappears gets no event for the pointer that leaves it.
   $effect(() => () => onpreview(""));
@@ -35,6 +35,7 @@
 <ul>
   {#each rows as group (group.id)}
     {@const isPinned = group === pinned}
+    {@const host = hostOf(group, groups)}
     <li>
       <button
         type="button"
@@ -48,7 +49,7 @@
       >
         <span class="tag" style:background={colourOf(group, palette)}>{group.tag}</span>
         <span class="name">{group.name}</span>
-        {#if hasSeveralHosts}<span class="host">{group.host || layerStrings.allHosts}</span>{/if}
+        {#if host}<span class="host" title={group.host}>{host}</span>{/if}
         <span class="summary">{summaryOf(group)}</span>
         {#if isPinned && group.kind === "network" && !hasAllPairs(group)}
           <span class="summary">{layerStrings.tooManyPairs}</span>

@@ -1,12 +1,16 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import { keepClear } from "../scene/cards";
+  import type { Viewpoint } from "../scene/viewpoint";
   import { strings } from "../strings";
   import Icon from "../views/Icon.svelte";
   import type { Layer } from "./choice";
+  import { linesOf } from "./legend";
   import type { Group } from "./sharing";
   import { layerStrings } from "./strings";
 
   interface Props {
+    viewpoint: Viewpoint;
     layer: Layer;
     groups: readonly Group[];
     notes: readonly string[];
@@ -14,7 +18,7 @@
     /** The list of the groups. */
     children: Snippet;
   }
-  let { layer, groups, notes, onclose, children }: Props = $props();
+  let { viewpoint, layer, groups, notes, onclose, children }: Props = $props();
 
   let pageWidth = $state(innerWidth);
   const isNarrow = $derived(pageWidth < 760);
@@ -22,17 +26,11 @@
   let isOpen = $derived(!isNarrow);
 
   const { name } = $derived(layerStrings.layers[layer]);
-  const lines = $derived.by((): (keyof typeof layerStrings.legend)[] => {
-    if (layer === "volumes") return ["writes", "reads"];
-    return groups.some(({ kind }) => kind === "namespace")
-      ? ["talks", "mayTalk", "namespace"]
-      : ["talks", "mayTalk"];
-  });
 </script>
 
 <svelte:window bind:innerWidth={pageWidth} />
 
-<section aria-label={name}>
+<section aria-label={name} {@attach keepClear(viewpoint)}>
   <header>
     <button type="button" class="title" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
       {name}{#if groups.length > 0}<span>{groups.length}</span>{/if}
@@ -54,7 +52,8 @@
   </div>
   {#if groups.length > 0}
     <p class="legend">
-      {#each lines as line (line)}<span><i class={line}></i>{layerStrings.legend[line]}</span>{/each}
+      {#each linesOf(groups) as line (line)}<span><i class={line}></i>{layerStrings.legend[line]}</span
+        >{/each}
     </p>
   {/if}
 </section>

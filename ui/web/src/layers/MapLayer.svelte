@@ -22,6 +22,7 @@
   const INTERVAL_MS = 5000;
 
   const watch = new SharingWatch(() => session.moment, INTERVAL_MS);
+  const viewpoint = $derived(map.viewpoint);
   const layer = $derived(layerOf(session));
   /** The map of a comparison has the edges of two moments, so its counts would be wrong. */
   const isComparing = $derived(session.changeMarks !== null);
@@ -72,7 +73,7 @@
 </script>
 
 {#if layer !== ""}
-  <LayerCard {layer} groups={groups?.all ?? []} {notes} onclose={() => setLayer(session, "")}>
+  <LayerCard {viewpoint} {layer} groups={groups?.all ?? []} {notes} onclose={() => setLayer(session, "")}>
     {#if groups && groups.all.length > 0}
       <GroupList
         groups={groups.all}

@@ -6,6 +6,7 @@ import type { Frame, Overlay } from "../scene/frame";
 import { drawCurves } from "../scene/lines";
 import { fitText, labelFont, TEXT_PX_MIN } from "../scene/text";
 import { shortName, type ShownGroup, type ShownGroups } from "./groups";
+import { legendOf } from "./legend";
 import { VOLUME_HALF, type End, type Places } from "./places";
 import { attentionOf, emphasise, groupsWithLines, pairsOf } from "./selection";
 import { areTagsOnBoxes, colourOf, drawBoxTags, drawNodeTags, groupsOfBoxes } from "./tags";
@@ -63,6 +64,10 @@ export class GroupOverlay implements Overlay {
 
   emphasise(emphasis: Emphasis, focus: Focus): Emphasis {
     return emphasise(emphasis, focus, this.groups, this.chosen);
+  }
+
+  legend(): string[][] {
+    return legendOf(this.groups.all);
   }
 
   drawEdges(frame: Frame): void {

@@ -45,6 +45,14 @@ export const layerStrings = {
     writes: "may write",
     reads: "only reads",
   },
+  lineStyles: {
+    talks: "Solid line",
+    mayTalk: "Dashed line",
+    namespace: "Double line",
+    writes: "Solid line to a volume",
+    reads: "Dotted line",
+  },
+  tag: (tag: string, name: string, host: string): string => `${tag}: ${name}${host && ` (${host})`}`,
 
   pairs: (talking: number, possible: number): string =>
     `${formatNumber(talking)} of ${plural(possible, "possible pair talks", "possible pairs talk")}`,

@@ -1,10 +1,11 @@
 <!-- Fills the nodes of the map by the chosen metric, and explains the scale. -->
 <script lang="ts">
-  import { formatMetric, formatPercent } from "../model/format";
+  import { keepClear } from "../scene/cards";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session.svelte";
   import { FillLayer } from "./layer";
-  import { fillOf, valueAt, type Fill } from "./scale";
+  import { textAt } from "./legend";
+  import { fillOf } from "./scale";
   import { metricStrings } from "./strings";
 
   interface Props {
@@ -17,6 +18,9 @@
 
   const fill = $derived(fillOf(session.mapNodes.values(), session.shownMetricId));
   const isPreview = $derived(session.shownMetricId !== session.state.view.metricId);
+  /** A preview alone must not move the map. */
+  const isPinned = $derived(Boolean(session.state.view.metricId));
+  const viewpoint = $derived(map.viewpoint);
   const hasGroups = $derived(session.mapNodes.size < session.nodes.size || session.groupings.length > 1);
 
   $effect(() => map.setMetric(fill && new FillLayer(fill.levels)));
@@ -24,16 +28,16 @@
     const shown = map;
     return () => shown.setMetric(null);
   });
-
-  function textAt(level: number, { scale, format }: Fill): string {
-    if (scale.kind === "share") return formatPercent(100 * level);
-    const text = formatMetric(format, valueAt(level, scale));
-    return level === 0 && scale.empty > 0 ? metricStrings.atMost(text) : text;
-  }
 </script>
 
 {#if session.shown.loaded}
-  <div class="legend" role="group" aria-label={metricStrings.legend} style:--covered="{covered}px">
+  <div
+    class="legend"
+    role="group"
+    aria-label={metricStrings.legend}
+    style:--covered="{covered}px"
+    {@attach isPinned && keepClear(viewpoint)}
+  >
     {#if fill}
       <p>
         <strong>{fill.label}</strong>

@@ -63,7 +63,9 @@ export function panBy(camera: Camera, dx: number, dy: number): Camera {
 }
 
 /** The part of the screen that the whole map may fill, as distances from the sides. */
-function margins(viewport: Viewport): Record<"left" | "right" | "bottom" | "width" | "height", number> {
+export function margins(
+  viewport: Viewport,
+): Record<"left" | "right" | "bottom" | "width" | "height", number> {
   const free = viewport.width - viewport.covered;
   const left = Math.min(MARGIN.left, free * MARGIN_SHARE.left);
   const right = Math.min(MARGIN.right, free * MARGIN_SHARE.right);

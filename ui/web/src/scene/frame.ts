@@ -76,4 +76,6 @@ export interface Overlay {
   drawEdges(frame: Frame): void;
   /** Returns the parts of the screen that labels must not cover. */
   drawNodes(frame: Frame): Bounds[];
+  /** Explains the tags and lines in a saved picture. Each paragraph is a list of entries. */
+  legend(): string[][];
 }

@@ -46,6 +46,8 @@ export class Viewpoint {
   layout = "";
   /** Whether each layout is fitted to the screen, unless the user has moved the map. */
   keepsWhole = false;
+  /** Computes the camera that shows the whole map. Cards on the map replace it: see `cards.ts`. */
+  wholeCamera = fit;
   /** The cameras that the user has moved, by layout. */
   private readonly cameras = new Map<string, Camera>();
   private flight: { from: Camera; to: Camera; startMs: number } | null = null;
@@ -53,6 +55,8 @@ export class Viewpoint {
   private framed = false;
   /** Whether the user has moved or zoomed the map since it was last fitted. */
   private touched = false;
+  /** The width that a panel covered when the map was last fitted. */
+  private fittedCover = 0;
   /** Set when the options have changed. Then the whole map is shown after the next layout, unless `touched` is set. */
   private refit = false;
   /** The spot in the address of the page. */
@@ -92,8 +96,13 @@ export class Viewpoint {
       this.flight = { ...this.flight, from: shifted(this.flight.from), to: shifted(this.flight.to) };
     this.revealSelected();
     // The map has made room for the panel, so it returns when the panel closes.
-    if (shift < 0 && !this.touched && this.outside() > 0) this.fit();
+    if (shift < 0 && !this.touched && (this.fittedCover > pixels || this.outside() > 0)) this.fit();
     this.draw();
+  }
+
+  /** Fits the map again after a card on it has changed, unless the user has moved the map or reads details. */
+  makeRoom(): void {
+    if (this.framed && !this.touched && this.viewport.covered === 0) this.fit();
   }
 
   /**
@@ -130,7 +139,8 @@ export class Viewpoint {
   fit(how: "move" | "fly" = "fly"): void {
     const bounds = this.scene.bounds();
     this.touched = false;
-    if (bounds) this[how](fit(bounds, this.viewport));
+    this.fittedCover = this.viewport.covered;
+    if (bounds) this[how](this.wholeCamera(bounds, this.viewport));
     this.events.onFit();
   }
 
@@ -241,7 +251,7 @@ export class Viewpoint {
     const bounds = this.scene.bounds();
     if (!bounds || this.viewport.width <= 1) return;
     const left = cameraAt(this.spot, this.scene.items) ?? this.cameras.get(this.layout);
-    this.move(left ?? fit(bounds, this.viewport));
+    this.move(left ?? this.wholeCamera(bounds, this.viewport));
     this.touched = left !== undefined;
     this.framed = true;
   }

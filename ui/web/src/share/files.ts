@@ -2,6 +2,8 @@
 import type { CommandContext } from "../commands/command";
 import { saveFile } from "../control/logs/download";
 import { rfc3339 } from "../history/times";
+import { legendOf } from "../metrics/legend";
+import { fillOf } from "../metrics/scale";
 import { sentence } from "../model/format";
 import { nodeTraffic } from "../model/node-traffic";
 import { errorOf, optionsAt, pathUrl, type Options } from "../net/api";
@@ -81,7 +83,9 @@ function picture({ session, map, theme }: Source): Picture {
     metric?.label ?? "",
     shownMs(session),
   );
-  const whole = map && pictureOf(map.scene, theme.palette, caption);
+  const fill = fillOf(session.mapNodes.values(), session.shownMetricId);
+  const legend = [...(map?.scene.overlay?.legend() ?? []), ...(fill ? [legendOf(fill)] : [])];
+  const whole = map && pictureOf(map.scene, theme.palette, caption, legend);
   if (!whole) throw new Error(shareStrings.noNodes);
   return whole;
 }

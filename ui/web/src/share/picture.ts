@@ -13,6 +13,9 @@ import { SvgCanvas, type Measure } from "./svg-canvas";
 /** Space around the map, and below it for the caption, in pixels. */
 const MARGIN = 40;
 const CAPTION_HEIGHT = 24;
+/** Height of a line of the legend, and a generous width of its letters, in pixels. */
+const LINE_HEIGHT = 22;
+const LETTER_WIDTH = 8;
 /** A small map gets this width, so that its caption fits. */
 const WIDTH_MIN = 560;
 
@@ -32,23 +35,45 @@ export interface Picture extends Size {
   palette: Palette;
   /** One line that says what the picture shows. */
   caption: string;
+  /** The lines above the caption. */
+  legend: string[];
   /** The map position in the centre of the picture. */
   centre: Point;
 }
 
-/** `null` if the map has no nodes. */
-export function pictureOf(scene: Scene, palette: Palette, caption: string): Picture | null {
+/** `null` if the map has no nodes. `paragraphs` has the entries of the legend. */
+export function pictureOf(
+  scene: Scene,
+  palette: Palette,
+  caption: string,
+  paragraphs: readonly string[][] = [],
+): Picture | null {
   const bounds = scene.bounds();
   if (!bounds) return null;
   const { left, top, right, bottom } = bounds;
+  const width = Math.max(WIDTH_MIN, Math.ceil(right - left) + 2 * MARGIN);
+  const legend = paragraphs.flatMap((entries) => wrap(entries, (width - MARGIN) / LETTER_WIDTH));
+  const below = CAPTION_HEIGHT + legend.length * LINE_HEIGHT;
   return {
     scene,
     palette,
     caption,
-    width: Math.max(WIDTH_MIN, Math.ceil(right - left) + 2 * MARGIN),
-    height: Math.ceil(bottom - top) + 2 * MARGIN + CAPTION_HEIGHT,
-    centre: { x: (left + right) / 2, y: (top + bottom + CAPTION_HEIGHT) / 2 },
+    legend,
+    width,
+    height: Math.ceil(bottom - top) + 2 * MARGIN + below,
+    centre: { x: (left + right) / 2, y: (top + bottom + below) / 2 },
   };
+}
+
+/** Joins entries to lines. Only a line with a single entry can have more than `lettersMax` letters. */
+function wrap(entries: readonly string[], lettersMax: number): string[] {
+  const lines: string[] = [];
+  for (const entry of entries) {
+    const longer = `${lines.at(-1) ?? ""} · ${entry}`;
+    if (lines.length > 0 && longer.length <= lettersMax) lines[lines.length - 1] = longer;
+    else lines.push(entry);
+  }
+  return lines;
 }
 
 export function toSvg(picture: Picture, measure: Measure = canvasMeasure()): string {
@@ -74,7 +99,7 @@ export function toPng(picture: Picture): Promise<Blob> {
 }
 
 function paintPicture(
-  { scene, palette, caption, centre, width, height }: Picture,
+  { scene, palette, caption, legend, centre, width, height }: Picture,
   ctx: Canvas2D,
   ratio: number,
 ): void {
@@ -85,9 +110,10 @@ function paintPicture(
   paint({ ...drawList, ctx, ratio, palette, scene, zoom: camera.zoom, onScreen }, new Sprites());
 
   const font = minorFont(14);
-  const text = fitText(ctx, font, caption, width - MARGIN);
+  const lines = [...legend, caption].map((line) => fitText(ctx, font, line, width - MARGIN));
   Object.assign(ctx, { font, fillStyle: palette.muted, textAlign: "left", textBaseline: "middle" });
-  ctx.fillText(text, MARGIN / 2, height - CAPTION_HEIGHT);
+  const top = height - CAPTION_HEIGHT - legend.length * LINE_HEIGHT;
+  lines.forEach((line, i) => ctx.fillText(line, MARGIN / 2, top + i * LINE_HEIGHT));
 }
 
 /** The screen leaves out details of large maps, to be fast. A picture is painted only once, so it has them all. */
