@@ -96,7 +96,7 @@ test("the page of a tenant offers no controls, and requests nothing outside of i
   await page.getByText("Invitation ID").waitFor();
   await page.getByText("This service only shows the map.").waitFor();
   await page.getByRole("button", { name: "Help and shortcuts" }).click();
-  await page.getByText("show this help").waitFor();
+  await page.getByRole("dialog").getByText("Help and shortcuts").first().waitFor();
   assert.equal(await page.getByText(/terminal/i).count(), 0);
   assert.equal(await page.getByRole("button", { name: /^(Logs|Stop|Restart)$/ }).count(), 0);
   const paths = requests.map(({ path }) => path);
