@@ -1,6 +1,7 @@
 //! Runs the browser tests in `ui/web/e2e/views` against real containers. They share two hosts, because starting these takes longer than
 //! most of the tests.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -52,7 +53,8 @@ fn each_view_of_the_page_shows_real_containers() {
 
     let links = ["view", "logs"].map(|level| login_link(&mesh.hosts[0], level));
     let tests = fs::read_dir(TESTS).expect("the tests exist").map(|entry| entry.expect("a file").path());
-    let failures: Vec<_> = tests.filter_map(|test| run_in_browser(&test, &links).err()).collect();
+    let sorted: BTreeSet<_> = tests.collect();
+    let failures: Vec<_> = sorted.into_iter().filter_map(|test| run_in_browser(&test, &links).err()).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
