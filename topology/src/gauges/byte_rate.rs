@@ -1,4 +1,4 @@
-//! Bytes per second in two bytes.
+//! A rate in bytes per second, rounded so that it fits into 16 bits.
 
 use serde::{Deserialize, Serialize};
 

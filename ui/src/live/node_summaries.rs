@@ -17,7 +17,7 @@ pub(super) struct NodeSummaries<'a> {
     pub(super) now: Timestamp,
 }
 
-/// What all rows with one id have in common.
+/// The fields of a metadata row that are the same in every node.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct RowKind {

@@ -51,7 +51,10 @@ export interface Comb extends Style, Size {
 }
 
 const RADIUS_MAX = 60;
-/** Smaller cells cannot be told apart. If these do not fit, the titles are left out, and then the user has to scroll. */
+/**
+ * Minimum radius of a cell in pixels. If cells of this size do not fit on the screen, the groups lose their titles. If they still
+ * do not fit, the view scrolls.
+ */
 const RADIUS_MIN = 3.5;
 const TITLE_PX = 18;
 const TITLE_WIDTH_MIN = 64;

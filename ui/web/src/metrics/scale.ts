@@ -1,4 +1,4 @@
-/** Decides which value of a metric fills a node how far. */
+/** Converts the value of a metric to the fill level of a node. */
 import { metricOf, type FillLevel } from "../model/metrics";
 import type { Metric, NodeSummary } from "../model/protocol";
 import { roundUp } from "./round";
