@@ -51,6 +51,7 @@ mod clock;
 mod config;
 mod connection;
 pub mod control;
+mod deflate;
 mod diagram;
 mod embedding;
 mod error;

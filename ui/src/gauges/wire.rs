@@ -12,6 +12,8 @@ use topology::codec::{self, VALUE_BYTES_MAX};
 use topology::gauges::Gauges;
 use tracing::debug;
 
+use crate::deflate::take_blocks;
+
 /// Number of bytes that are decompressed in one step.
 const STEP_BYTES: usize = 16 * 1024;
 
@@ -39,8 +41,7 @@ impl GaugeEncoder {
     /// Ends a batch. Returns all remaining bytes of it.
     pub(super) fn end_batch(&mut self) -> Bytes {
         self.write_record(&[]);
-        self.0.flush().expect(MEMORY);
-        std::mem::take(self.0.get_mut()).into()
+        take_blocks(&mut self.0).into()
     }
 
     fn write_record(&mut self, bytes: &[u8]) {

@@ -3,7 +3,7 @@
 //! The text is a raw DEFLATE stream (RFC 1951). All blocks except the last one end at a byte, and refer to no earlier text. So the
 //! blocks of several texts can be joined to one stream, without compressing them again for each client.
 
-use std::io::{BufWriter, Read as _, Write as _};
+use std::io::{BufWriter, Read as _};
 
 use axum::body::Bytes;
 use flate2::Compression;
@@ -11,14 +11,10 @@ use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use serde::Serialize;
 
+use crate::deflate::{LAST_BLOCK, take_blocks};
+
 /// Size of the buffer before the compressor, because serde writes a few bytes at a time.
 const BUFFER_BYTES: usize = 16 * 1024;
-
-/// The empty last block.
-const END: [u8; 2] = [0x03, 0x00];
-
-/// The header of a GZIP stream without name and time, from an unknown system (RFC 1952, section 2.3).
-pub(crate) const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 
 /// A compressed document. Clones share the text.
 #[derive(Clone, Debug)]
@@ -27,14 +23,11 @@ pub(crate) struct DeflatedJson(Bytes);
 impl DeflatedJson {
     /// Serializes and compresses a document. This can take tens of milliseconds.
     pub(crate) fn new(document: &impl Serialize) -> Self {
-        const MEMORY: &str = "writing to memory cannot fail";
         let mut writer =
             BufWriter::with_capacity(BUFFER_BYTES, DeflateEncoder::new(Vec::new(), Compression::default()));
         serde_json::to_writer(&mut writer, document).expect("plain data with string keys can be serialized");
-        // `flush` ends a block at a byte.
-        writer.flush().expect(MEMORY);
-        let mut blocks = std::mem::take(writer.get_mut().get_mut());
-        blocks.extend(END);
+        let mut blocks = take_blocks(&mut writer.into_inner().expect("writing to memory cannot fail"));
+        blocks.extend(LAST_BLOCK);
         Self(blocks.into())
     }
 
@@ -45,7 +38,7 @@ impl DeflatedJson {
 
     /// Like [`Self::parts`], but without the last block, so that more blocks can follow.
     pub(crate) fn open_parts(&self, bytes_max: usize) -> impl ExactSizeIterator<Item = Bytes> + Send + use<> {
-        parts(self.0.slice(..self.0.len() - END.len()), bytes_max)
+        parts(self.0.slice(..self.0.len() - LAST_BLOCK.len()), bytes_max)
     }
 
     /// The uncompressed text in parts of at most `bytes_max`. Each part is decompressed when it is needed.
@@ -82,6 +75,7 @@ mod tests {
     use flate2::read::GzDecoder;
 
     use super::*;
+    use crate::deflate::GZIP_HEADER;
 
     fn document(length: usize) -> Vec<String> {
         (0..length).map(|number| format!("node {number}")).collect()

@@ -14,11 +14,12 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, interval_at};
 use tracing::debug;
 
-use super::deflated_json::{GZIP_HEADER, stored_block};
+use super::deflated_json::stored_block;
 use super::format::NumberedMessage;
 use super::subscriber::ViewSubscriber;
 use super::{LiveMessage, PART_BYTES};
 use crate::accept_encoding::accepts_gzip;
+use crate::deflate::GZIP_HEADER;
 
 /// Interval of comments without content. Many proxies close connections that are silent for a minute.
 const COMMENT: Duration = Duration::from_secs(30);
