@@ -356,7 +356,8 @@ impl GaugeHistory {
         id: &ContainerId,
         column: impl Fn(&ContainerGauges) -> &[V] + 'a,
     ) -> impl DoubleEndedIterator<Item = TimedValue<V>> + 'a {
-        let prefix = id.prefix();
+        // Most hosts have no blocks, because nobody looks at their gauges.
+        let prefix = if self.containers.blocks.is_empty() { 0 } else { id.prefix() };
         self.containers
             .iter()
             .filter_map(move |block| Some((block.at, row(&block.containers, &prefix, column(block))?)))

@@ -27,6 +27,13 @@ fn check(text: &str) -> Result<Arc<str>, InvalidId> {
     }
 }
 
+/// The order of texts. Most ids differ in their first 16 bytes, and these are compared without a call of `memcmp`.
+#[inline]
+fn compare(a: &str, b: &str) -> Ordering {
+    let start = |text: &str| text.as_bytes().first_chunk().map(|bytes| u128::from_be_bytes(*bytes));
+    start(a).zip(start(b)).map_or(Ordering::Equal, |(a, b)| a.cmp(&b)).then_with(|| a.cmp(b))
+}
+
 /// Reads an id without an intermediate `String`.
 struct IdVisitor;
 
@@ -74,7 +81,7 @@ macro_rules! id {
 
         impl Ord for $name {
             fn cmp(&self, other: &Self) -> Ordering {
-                if Arc::ptr_eq(&self.0, &other.0) { Ordering::Equal } else { self.0.cmp(&other.0) }
+                if Arc::ptr_eq(&self.0, &other.0) { Ordering::Equal } else { compare(&self.0, &other.0) }
             }
         }
 
@@ -222,6 +229,23 @@ mod tests {
         let cases = [("4f5e", true), ("", false), ("a;b", false), ("a b", false), ("ä", false), (&long, false)];
         for (text, want) in cases {
             assert_eq!(ContainerId::new(text).is_ok(), want, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn ids_have_the_order_of_their_texts() {
+        let texts = [
+            "0123456789abcde",
+            "0123456789abcdef",
+            "0123456789abcdef0",
+            "0123456789abcdef1",
+            "0123456789abcdff",
+            "1",
+            "1023456789abcdee",
+        ];
+        for (a, b) in texts.iter().flat_map(|a| texts.map(|b| (*a, b))) {
+            let [first, second] = [a, b].map(|text| ContainerId::new(text).expect("an id"));
+            assert_eq!(first.cmp(&second), a.cmp(b), "{a} and {b}");
         }
     }
 

@@ -20,11 +20,11 @@ mod report_matcher;
 
 use std::net::IpAddr;
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 
 use crate::claims::Party;
 use crate::fact::Protocol;
-use party_numbering::{NumberedParty, RelationKey};
+use party_numbering::RelationKey;
 pub use report::FlowRef;
 pub(crate) use report::HostEdges;
 use report::{FlowReport, FlowReports, ServerReport};
@@ -72,21 +72,24 @@ pub(crate) fn relations<'a>(sources: impl Iterator<Item = HostEdges<'a>>) -> Vec
     let mut ledger = RelationBuilder::default();
     ledger.by_bond.reserve(reports.client_reports.len());
     ledger.relations.reserve(reports.client_reports.len());
-    let mut heard_of = vec![Vec::new(); reports.client_reports.len()];
-    for (number, heard) in reports.server_reports.iter().enumerate() {
-        for told in heard.candidates.iter() {
-            heard_of[*told].push(number);
-        }
+    let mut pairs = Vec::with_capacity(reports.server_reports.len());
+    for (server, heard) in reports.server_reports.iter().enumerate() {
+        pairs.extend(heard.candidates.iter().map(|client| (*client, server)));
     }
+    pairs.sort_unstable();
+    let mut pairs = pairs.into_iter().peekable();
     let mut is_explained = vec![false; reports.server_reports.len()];
-    for (report, mut numbers) in reports.client_reports.iter().zip(heard_of) {
+    let (mut numbers, mut heard) = (Vec::new(), Vec::new());
+    for (index, report) in reports.client_reports.iter().enumerate() {
+        numbers.extend(std::iter::from_fn(|| pairs.next_if(|(client, _)| *client == index)).map(|(_, server)| server));
         // If the reports come from several servers, the client can have used any of these servers. Then keep only the
         // server reports that match no other client, because only these reports are certain.
         if reports.leads_to_several(report, &numbers) {
             numbers.retain(|number| reports.is_of_one_client(&reports.server_reports[*number]));
         }
         numbers.iter().for_each(|number| is_explained[*number] = true);
-        let heard: Vec<&ServerReport<'_>> = numbers.into_iter().map(|number| &reports.server_reports[number]).collect();
+        heard.clear();
+        heard.extend(numbers.drain(..).map(|number| &reports.server_reports[number]));
         ledger.add_client_report(&reports, report, &heard);
     }
     for (heard, _) in reports.server_reports.iter().zip(is_explained).filter(|(_, is_explained)| !is_explained) {
@@ -123,26 +126,18 @@ impl RelationBuilder {
 
     /// Adds a client's report and the server reports that match it.
     fn add_client_report(&mut self, reports: &FlowReports<'_>, report: &FlowReport<'_>, heard: &[&ServerReport<'_>]) {
-        let mut servers: Vec<(NumberedParty, &Party)> = Vec::new();
-        let mut known = HashSet::default();
-        for server in heard.iter().map(|heard| report.server_as(heard)) {
-            if known.insert(server.0.ident) {
-                servers.push(server);
-            }
-        }
-        if servers.is_empty() {
-            servers.push((report.server, &report.edge.server));
-        }
-        for (end, party) in &servers {
-            let bond = RelationKey { server: end.ident, ..report.bond() };
-            let relation = self.entry(bond, report, party);
-            let is_alone = servers.len() == 1;
-            let told = if is_alone { &mut relation.client_flows } else { &mut relation.shared_client_flows };
-            told.push(reports.flow_ref(report.host, report.flow));
-        }
+        let (bond, flow) = (report.bond(), reports.flow_ref(report.host, report.flow));
+        let Some(first) = heard.first().map(|heard| report.server_as(heard).0.ident) else {
+            return self.entry(bond, report, &report.edge.server).client_flows.push(flow);
+        };
+        let is_alone = heard.iter().all(|heard| report.server_as(heard).0.ident == first);
         for heard in heard {
             let (end, party) = report.server_as(heard);
-            let relation = self.entry(RelationKey { server: end.ident, ..report.bond() }, report, party);
+            let relation = self.entry(RelationKey { server: end.ident, ..bond }, report, party);
+            let told = if is_alone { &mut relation.client_flows } else { &mut relation.shared_client_flows };
+            if told.last() != Some(&flow) {
+                told.push(flow.clone());
+            }
             let told = if heard.is_of_one { &mut relation.server_flows } else { &mut relation.shared_server_flows };
             told.push(reports.flow_ref(heard.host, heard.flow));
         }

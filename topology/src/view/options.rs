@@ -174,16 +174,22 @@ const SYSTEM_IMAGES: [&str; 10] = [
     "openshift/origin-pod",
 ];
 
+/// Labels of system containers, with their values.
+const SYSTEM_LABELS: [(&str, &str); 3] = [
+    ("works.weave.role", "system"),
+    ("io.kubernetes.docker.type", "podsandbox"),
+    ("io.kubernetes.pod.namespace", "kube-system"),
+];
+
 fn is_system(container: &Container) -> bool {
-    let label = |name: &str| container.labels.get(name).map(String::as_str);
     let image = image_name(&container.image);
     container.id.is_service()
         || SYSTEM_NAMES.contains(&container.name.as_str())
         || SYSTEM_IMAGES.contains(&image)
-        || image.rsplit('/').next() == Some("pause")
-        || label("works.weave.role") == Some("system")
-        || label("io.kubernetes.docker.type") == Some("podsandbox")
-        || label("io.kubernetes.pod.namespace") == Some("kube-system")
+        || image == "pause"
+        || image.ends_with("/pause")
+        // Unlike a lookup, this reads only the texts that have the right length.
+        || container.labels.iter().any(|(name, value)| SYSTEM_LABELS.contains(&(name, value)))
 }
 
 /// The name of an image without tag and digest. The registry and its port are kept.
@@ -204,6 +210,7 @@ pub(crate) fn image_tag(image: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::ContainerId;
 
     fn query(text: &str) -> BTreeMap<String, String> {
         let pairs = text.split('&').filter_map(|pair| pair.split_once('='));
@@ -233,6 +240,25 @@ mod tests {
         }
         assert_eq!(ViewOptions::defaults(ViewKind::Containers), application);
         assert_eq!(ViewOptions::from_query(ViewKind::Processes, &query("t=1s")).unconnected, UnconnectedNodes::Hide);
+    }
+
+    #[test]
+    fn a_system_container_is_recognised_by_its_image_or_a_label() {
+        let cases = [
+            ("nginx", ("tier", "system"), false),
+            ("pause:3.9", ("", ""), true),
+            ("registry.k8s.io/pause:3.9", ("", ""), true),
+            ("team/unpause", ("", ""), false),
+            ("nginx", ("works.weave.role", "system"), true),
+            ("nginx", ("io.kubernetes.docker.type", "podsandbox"), true),
+            ("nginx", ("io.kubernetes.pod.namespace", "kube-system"), true),
+            ("nginx", ("io.kubernetes.pod.namespace", "system"), false),
+        ];
+        for (image, (name, value), want) in cases {
+            let (id, labels) = (ContainerId::new("a").expect("an id"), [(name.into(), value.into())].into());
+            let container = Container { image: image.into(), labels, ..Container::new(id) };
+            assert_eq!(is_system(&container), want, "{image} with {name}={value}");
+        }
     }
 
     #[test]

@@ -138,7 +138,13 @@ impl<'a> FlowReports<'a> {
         for source in &sources {
             numbers.peer(&source.graph.peer);
         }
-        let mut reports = Self { sources: Vec::new(), client_reports: Vec::new(), server_reports: Vec::new() };
+        let flows = || sources.iter().flat_map(|source| source.graph.flows.values());
+        let count = |direction| flows().filter(|flow| flow.key.direction == direction).count();
+        let mut reports = Self {
+            sources: Vec::new(),
+            client_reports: Vec::with_capacity(count(Direction::Outgoing)),
+            server_reports: Vec::with_capacity(count(Direction::Incoming)),
+        };
         for (host, source) in sources.iter().enumerate() {
             reports.read(host, source, &mut numbers);
         }

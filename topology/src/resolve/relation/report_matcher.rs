@@ -10,7 +10,7 @@
 use std::net::IpAddr;
 use std::rc::Rc;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashMapExt as _};
 
 use super::party_numbering::PartyNumber;
 use super::report::{ClientOrigin, FlowReport, FlowReports, ReportMatchKey, ServerReport};
@@ -26,7 +26,7 @@ impl FlowReports<'_> {
     /// Finds the client reports that each server report can match.
     pub(super) fn join(&mut self) {
         let mut heard = std::mem::take(&mut self.server_reports);
-        let mut matches = ReportMatcher::new(self, self.slots());
+        let mut matches = ReportMatcher::new(self, heard.len());
         for heard in &mut heard {
             heard.candidates = matches.of(heard);
             heard.is_of_one = self.is_of_one(heard);
@@ -49,7 +49,7 @@ struct ReportGroupKey {
 #[derive(Default)]
 struct ReportGroup {
     all: Rc<[usize]>,
-    /// The reports in `all`, by the server that they lead to.
+    /// The reports in `all`, by the server that they lead to. Empty if all lead to the same server.
     by_server: HashMap<PartyNumber, Rc<[usize]>>,
     /// Two reports that replace a long list: the first report, and the first report of another client.
     few: Rc<[usize]>,
@@ -57,9 +57,10 @@ struct ReportGroup {
 
 impl ReportGroup {
     fn of(reports: &FlowReports<'_>, all: Vec<usize>) -> Self {
+        let server = |told: &usize| reports.client_reports[*told].server.ident;
         let mut by_server: HashMap<PartyNumber, Vec<usize>> = HashMap::default();
-        for told in &all {
-            by_server.entry(reports.client_reports[*told].server.ident).or_default().push(*told);
+        if all.iter().any(|told| server(told) != server(&all[0])) {
+            all.iter().for_each(|told| by_server.entry(server(told)).or_default().push(*told));
         }
         let client = |told: &usize| reports.client_reports[*told].client.ident;
         let first = all.first();
@@ -82,8 +83,9 @@ struct ReportMatcher<'r, 'a> {
 }
 
 impl<'r, 'a> ReportMatcher<'r, 'a> {
-    fn new(reports: &'r FlowReports<'a>, slots: HashMap<ReportMatchKey, Vec<usize>>) -> Self {
-        Self { reports, slots, alike: HashMap::default(), spent: HashMap::default() }
+    fn new(reports: &'r FlowReports<'a>, server_reports: usize) -> Self {
+        let (alike, spent) = (HashMap::with_capacity(server_reports), HashMap::with_capacity(server_reports));
+        Self { reports, slots: reports.slots(), alike, spent }
     }
 
     /// Indexes of the client reports that a server's report can match.
