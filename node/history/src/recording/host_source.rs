@@ -3,9 +3,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashMapExt as _};
 
 use super::entries::{self, Entry};
+
+/// The usual size of an entry.
+const ENTRY_BYTES: usize = 100;
 
 /// The entries of a host at one moment: its snapshots, followed by its records. The last value of a key counts.
 #[derive(Default, PartialEq)]
@@ -44,7 +47,7 @@ impl HostSource {
     /// Near moments begin with the same pieces, so only the keys in the other pieces can differ. A step forward reads no shared piece.
     pub(super) fn changes_since<'a>(&'a self, old: &'a Self) -> Vec<Entry<'a>> {
         let shared = self.0.iter().zip(&old.0).take_while(|(new, old)| new == old).count();
-        let mut changes = Changes::default();
+        let mut changes = Changes::for_pieces(&self.0[shared..]);
         read_pieces(&self.0[shared..]).for_each(|(key, value)| changes.of(key).new = value);
         let new_keys = changes.list.len();
         read_pieces(&old.0[shared..]).for_each(|(key, value)| changes.of(key).old = Some(value));
@@ -65,7 +68,6 @@ fn read_pieces(pieces: &[Piece]) -> impl Iterator<Item = Entry<'_>> {
 }
 
 /// The keys that may differ between two moments. They keep the order of the snapshot, because sorted facts are faster to store.
-#[derive(Default)]
 struct Changes<'a> {
     list: Vec<Change<'a>>,
     indexes: HashMap<&'a [u8], usize>,
@@ -79,6 +81,12 @@ struct Change<'a> {
 }
 
 impl<'a> Changes<'a> {
+    /// Has room for the entries of the largest piece, which is usually a snapshot.
+    fn for_pieces(pieces: &[Piece]) -> Self {
+        let entries = pieces.iter().map(|piece| piece.range.len() / ENTRY_BYTES).max().unwrap_or(0);
+        Self { list: Vec::with_capacity(entries), indexes: HashMap::with_capacity(entries) }
+    }
+
     fn of(&mut self, key: &'a [u8]) -> &mut Change<'a> {
         let index = *self.indexes.entry(key).or_insert(self.list.len());
         if index == self.list.len() {

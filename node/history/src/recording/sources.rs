@@ -7,7 +7,7 @@ use foldhash::HashMap;
 use rusqlite::{Connection, MAIN_DB, OptionalExtension as _};
 use topology::HostId;
 
-use super::batch;
+use super::batch::{self, Record};
 use super::bytes::{PLAIN_BYTES_MAX, Unpacker};
 use super::host_source::{HostSource, Piece};
 use super::schema::{self, Position};
@@ -92,10 +92,17 @@ enum RowKey {
     Batch(Position),
 }
 
+/// A decompressed row.
+struct PlainRow {
+    bytes: Arc<Vec<u8>>,
+    /// The records of a batch. Each moment reads those of several minutes, and this list is faster to read than the bytes.
+    records: Box<[Record]>,
+}
+
 /// Reads moments. It keeps the decompressed rows of the last one, because a near moment needs most of them too.
 #[derive(Default)]
 pub(super) struct SourceReader {
-    rows: HashMap<RowKey, Arc<Vec<u8>>>,
+    rows: HashMap<RowKey, Arc<PlainRow>>,
 }
 
 impl SourceReader {
@@ -138,8 +145,8 @@ pub(super) fn in_gap(connection: &Connection, runs: (Option<&Run>, &Run), at: Po
 struct Loader<'a> {
     connection: &'a Connection,
     /// The rows of the previous moment.
-    earlier: HashMap<RowKey, Arc<Vec<u8>>>,
-    rows: &'a mut HashMap<RowKey, Arc<Vec<u8>>>,
+    earlier: HashMap<RowKey, Arc<PlainRow>>,
+    rows: &'a mut HashMap<RowKey, Arc<PlainRow>>,
     unpacker: Unpacker,
 }
 
@@ -150,7 +157,7 @@ impl Loader<'_> {
         let mut pieces = Vec::new();
         for position in (newest.base != newest.position).then_some(newest.base).into_iter().chain([newest.position]) {
             let Some(row) = self.row(RowKey::Snapshot { stay, position })? else { return Ok(None) };
-            pieces.push(Piece::whole(row));
+            pieces.push(Piece::whole(row.bytes.clone()));
         }
         Ok(Some((newest.position, HostSource(pieces))))
     }
@@ -169,7 +176,7 @@ impl Loader<'_> {
                 unreadable = Some(position);
                 continue;
             };
-            for record in batch::read(&row) {
+            for record in &row.records {
                 let Some((snapshot, source)) = hosts.get_mut(&start.saturating_add(record.stay)) else { continue };
                 // A record at the position of a snapshot can be newer than the snapshot.
                 if !(*snapshot..=at).contains(&first.saturating_add(record.delay)) {
@@ -179,7 +186,7 @@ impl Loader<'_> {
                     unreadable = Some(position);
                     break;
                 }
-                source.0.push(Piece { row: row.clone(), range: record.entries });
+                source.0.push(Piece { row: row.bytes.clone(), range: record.entries.clone() });
             }
         }
         hosts.retain(|_, (snapshot, _)| unreadable.is_none_or(|position| position < *snapshot));
@@ -187,13 +194,23 @@ impl Loader<'_> {
     }
 
     /// `None` if the row is missing, malformed or too large.
-    fn row(&mut self, key: RowKey) -> rusqlite::Result<Option<Arc<Vec<u8>>>> {
+    fn row(&mut self, key: RowKey) -> rusqlite::Result<Option<Arc<PlainRow>>> {
         let row = match self.earlier.remove(&key) {
-            Some(row) => self.unpacker.count(row.len()).map(|()| row),
-            None => self.packed(key)?.and_then(|packed| self.unpacker.unpack(&packed)).map(Arc::new),
+            Some(row) => self.unpacker.count(row.bytes.len() + size_of_val(&*row.records)).map(|()| row),
+            None => self.packed(key)?.and_then(|packed| self.unpack(key, &packed)).map(Arc::new),
         };
         self.rows.extend(row.clone().map(|row| (key, row)));
         Ok(row)
+    }
+
+    fn unpack(&mut self, key: RowKey, packed: &[u8]) -> Option<PlainRow> {
+        let bytes = self.unpacker.unpack(packed)?;
+        let counted = |record| self.unpacker.count(size_of::<Record>()).map(|()| record);
+        let records = match key {
+            RowKey::Snapshot { .. } => Box::default(),
+            RowKey::Batch(_) => batch::read(&bytes).map(counted).collect::<Option<_>>()?,
+        };
+        Some(PlainRow { bytes: Arc::new(bytes), records })
     }
 
     fn packed(&self, key: RowKey) -> rusqlite::Result<Option<Vec<u8>>> {
