@@ -2,6 +2,8 @@
 //! [`Cluster`]. All copies of a cluster share the facts, so a copy is cheap. A change of one host rebuilds the entry of
 //! that host, and the edges of other hosts that depend on the changed part.
 
+mod host_resolution;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
@@ -16,11 +18,16 @@ use crate::id::{HostId, Timestamp};
 use crate::key::FactKey;
 use crate::liveness::HostLiveness;
 use crate::resolve::{
-    self, AddressIndex, ClusterLookup, DependentHosts, Edge, EdgeList, HostEdges, OutdatedEdges, Relation, Resolution,
-    ResolutionDependencies, ResolvedFacts, ReusableEdges,
+    self, AddressIndex, DependentHosts, Edge, EdgeList, HostEdges, OutdatedEdges, Relation, Resolution,
+    ResolutionDependencies, ResolvedFacts,
 };
 use crate::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
 use crate::sums::InternetAddresses;
+use crate::threads::Threads;
+use host_resolution::HostResolution;
+
+/// Maximum number of hosts whose new edges are in memory before they replace the old ones.
+const RESOLVED_AT_ONCE: usize = 32;
 
 /// The facts of one host, and the claims and edges derived from them.
 #[derive(Clone, Debug)]
@@ -111,6 +118,7 @@ pub struct Cluster {
     /// The relations, computed on first use. All versions of the cluster with the same hosts, facts and edges share
     /// them.
     relations: Arc<OnceLock<Arc<Vec<Relation>>>>,
+    threads: Threads,
 }
 
 impl Cluster {
@@ -130,6 +138,7 @@ impl Cluster {
     /// edges or hosts reads the flows of all hosts. Later calls return the stored result.
     #[must_use]
     pub fn relations(&self) -> Arc<Vec<Relation>> {
+        // This must not use the threads. One of them can wait for the result while the other one computes it.
         let make = || {
             resolve::relations(self.hosts.values().map(|entry| {
                 let HostEntry { graph, claims, edges, confirming_edges, .. } = &**entry;
@@ -156,6 +165,12 @@ impl Cluster {
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version
+    }
+
+    /// The threads that may work on this cluster, see [`ClusterWriter::with_threads`].
+    #[must_use]
+    pub fn threads(&self) -> &Threads {
+        &self.threads
     }
 }
 
@@ -198,19 +213,23 @@ pub struct ClusterWriter {
 }
 
 impl ClusterWriter {
+    /// A writer that shares the work for several hosts among threads. The views of its clusters do so too. The results are the same
+    /// as with one thread, which is the default.
+    #[must_use]
+    pub fn with_threads(threads: Threads) -> Self {
+        Self { cluster: Cluster { threads, ..Cluster::default() }, ..Self::default() }
+    }
+
     /// The current cluster. First resolves the flows of all hosts that changed, and of the hosts that depend on these
     /// changes.
     #[must_use]
     pub fn cluster(&mut self) -> Cluster {
-        for peer in std::mem::take(&mut self.outdated_claims) {
-            self.rebuild_claims(&peer);
-            self.take_rules(&peer);
-        }
+        self.rebuild_claims();
         if std::mem::take(&mut self.are_rules_outdated) {
             self.rebuild_services();
         }
-        for (peer, outdated) in std::mem::take(&mut self.outdated_edges) {
-            self.resolve(&peer, &outdated);
+        while !self.outdated_edges.is_empty() {
+            self.resolve_some();
         }
         self.cluster.clone()
     }
@@ -221,6 +240,24 @@ impl ClusterWriter {
         let is_new = !self.cluster.hosts.contains_key(peer);
         let differs = self.entry(peer).take(changes);
         self.changed(peer, is_new || differs);
+    }
+
+    /// Like [`Self::apply`] for several hosts. `changes_of` gets the source of one host, and runs on the thread that changes this host.
+    pub fn apply_all<S: Send, C: IntoIterator<Item = FactChange>>(
+        &mut self,
+        sources: BTreeMap<&HostId, S>,
+        changes_of: impl Fn(S) -> C + Sync,
+    ) {
+        for peer in sources.keys() {
+            self.apply(peer, []);
+        }
+        let entries = self.cluster.hosts.iter_mut().filter(|(peer, _)| sources.contains_key(peer));
+        let entries: Vec<_> = entries.map(|(_, entry)| Arc::make_mut(entry)).collect();
+        let tasks = entries.into_iter().zip(sources).collect();
+        let results = self.cluster.threads.map(tasks, |(entry, (peer, source))| (peer, entry.take(changes_of(source))));
+        for (peer, differs) in results.collect::<Vec<_>>() {
+            self.changed(peer, differs);
+        }
     }
 
     /// Adds blocks to the gauges of a host.
@@ -287,7 +324,8 @@ impl ClusterWriter {
         self.outdated_edges.remove(peer);
         let mut last = self.resolutions.remove(peer).unwrap_or_default();
         self.dependent_hosts.replace(peer, &mut last.dependencies, ResolutionDependencies::default());
-        self.replace_claims(peer, &entry.claims, &AddressClaims::default());
+        let (old, new) = (&entry.claims, &AddressClaims::default());
+        self.replace_claims(peer, &ClaimDifferences::between(old, new), old, new);
         self.take_rules(peer);
     }
 
@@ -309,13 +347,21 @@ impl ClusterWriter {
         Arc::make_mut(entry)
     }
 
-    /// Derives the claims of a host from its facts.
-    fn rebuild_claims(&mut self, peer: &HostId) {
-        let Some(entry) = self.cluster.hosts.get_mut(peer) else { return };
-        let new = Arc::new(AddressClaims::of(&entry.graph));
-        let old = std::mem::replace(&mut Arc::make_mut(entry).claims, new.clone());
-        let differences = self.replace_claims(peer, &old, &new);
-        self.outdated_edges.entry(peer.clone()).or_default().own = differences;
+    /// Derives the claims of the changed hosts from their facts.
+    fn rebuild_claims(&mut self) {
+        let outdated = std::mem::take(&mut self.outdated_claims);
+        let entries = outdated.iter().filter_map(|peer| self.cluster.hosts.get(peer));
+        let tasks = entries.map(|entry| (entry.graph.clone(), entry.claims.clone())).collect();
+        let rebuilt = self.cluster.threads.map(tasks, |(graph, old)| {
+            let new = Arc::new(AddressClaims::of(&graph));
+            (graph.peer.clone(), ClaimDifferences::between(&old, &new), old, new)
+        });
+        for (peer, differences, old, new) in rebuilt {
+            self.replace_claims(&peer, &differences, &old, &new);
+            self.entry(&peer).claims = new;
+            self.take_rules(&peer);
+            self.outdated_edges.entry(peer).or_default().own = differences;
+        }
     }
 
     /// Copies the service rules of a host to `rules`.
@@ -349,8 +395,13 @@ impl ClusterWriter {
     }
 
     /// Replaces the claims of a host in the indexes, and marks the edges of other hosts that can change.
-    fn replace_claims(&mut self, peer: &HostId, old: &AddressClaims, new: &AddressClaims) -> ClaimDifferences {
-        let differences = ClaimDifferences::between(old, new);
+    fn replace_claims(
+        &mut self,
+        peer: &HostId,
+        differences: &ClaimDifferences,
+        old: &AddressClaims,
+        new: &AddressClaims,
+    ) {
         if differences.layout {
             InternetAddresses::replace_claims(&mut self.cluster.internet, old, new);
         }
@@ -359,44 +410,49 @@ impl ClusterWriter {
             // the edges of every host can change.
             outdate_all(&mut self.outdated_edges, self.cluster.hosts.keys());
         } else if !differences.is_empty() {
-            for (address, asker) in self.dependent_hosts.of(&differences, new).filter(|(_, asker)| *asker != peer) {
+            for (address, asker) in self.dependent_hosts.of(differences, new).filter(|(_, asker)| *asker != peer) {
                 let last = self.resolutions.get(asker);
                 if let Some(outdated) =
-                    last.and_then(|last| last.dependencies.outdated_at(address, &differences, [old, new]))
+                    last.and_then(|last| last.dependencies.outdated_at(address, differences, [old, new]))
                 {
                     self.outdated_edges.entry(asker.clone()).or_default().add(outdated);
                 }
             }
         }
-        differences
     }
 
-    /// Resolves the outdated flows of a host. The version of the host's entry grows if its edges changed.
-    fn resolve(&mut self, peer: &HostId, outdated: &OutdatedEdges) {
-        let Some(entry) = self.cluster.hosts.get(peer) else { return };
+    /// Resolves the outdated flows of up to [`RESOLVED_AT_ONCE`] hosts.
+    fn resolve_some(&mut self) {
+        let with_old_facts = |(peer, outdated): (HostId, OutdatedEdges)| {
+            let entry = &**self.cluster.hosts.get(&peer)?;
+            Some((entry, self.resolutions.get_mut(&peer).and_then(|last| last.facts.take()), outdated))
+        };
+        let outdated = std::iter::from_fn(|| self.outdated_edges.pop_first()).take(RESOLVED_AT_ONCE);
+        let tasks = outdated.filter_map(with_old_facts).collect();
+        let (cluster, index) = (&self.cluster, &self.index);
+        let resolve = |(entry, old_facts, outdated): (_, Option<ResolvedFacts>, _)| {
+            HostResolution::of(entry, old_facts.as_ref(), &outdated, cluster, index)
+        };
+        for resolution in cluster.threads.map(tasks, resolve).collect::<Vec<_>>() {
+            self.store_resolution(resolution);
+        }
+    }
+
+    /// Stores the edges and lookups of a host. The version of the host's entry grows if its edges changed.
+    fn store_resolution(&mut self, resolved: HostResolution) {
+        let HostResolution { graph, resolution, is_complete, differs } = resolved;
+        let Resolution { edges, confirming_edges, dependencies, has_edge } = resolution;
+        let (peer, flows) = (graph.peer.clone(), graph.flows.values().len());
         let last = self.resolutions.entry(peer.clone()).or_default();
-        let (old_facts, now) = (last.facts.take(), (&*entry.graph, &*entry.claims));
-        let reusable = old_facts.as_ref().and_then(|old| ReusableEdges::new((old, &entry.edges), now, outdated));
-        let is_complete = reusable.is_none();
-
-        let claims_of = &|peer: &HostId| self.cluster.hosts.get(peer).map(|entry| &*entry.claims);
-        let around = ClusterLookup { index: &self.index, services: &self.cluster.internet.services, claims_of };
-        let Resolution { edges, confirming_edges, dependencies, has_edge } =
-            resolve::resolve(now, &around, &entry.edges, reusable);
         if is_complete {
-            self.dependent_hosts.replace(peer, &mut last.dependencies, dependencies);
-            last.lookups = entry.graph.flows.values().len();
+            self.dependent_hosts.replace(&peer, &mut last.dependencies, dependencies);
+            last.lookups = flows;
         } else {
-            last.lookups += self.dependent_hosts.add(peer, &mut last.dependencies, dependencies);
+            last.lookups += self.dependent_hosts.add(&peer, &mut last.dependencies, dependencies);
         }
-        let has_few_lookups = last.lookups <= 2 * entry.graph.flows.values().len();
-        last.facts =
-            has_edge.filter(|_| has_few_lookups).map(|has_edge| ResolvedFacts { graph: entry.graph.clone(), has_edge });
+        last.facts = has_edge.filter(|_| last.lookups <= 2 * flows).map(|has_edge| ResolvedFacts { graph, has_edge });
 
-        if *entry.edges == edges && *entry.confirming_edges == confirming_edges {
-            return;
-        }
-        let Some(entry) = self.cluster.hosts.get_mut(peer).map(Arc::make_mut) else { return };
+        let Some(entry) = self.cluster.hosts.get_mut(&peer).filter(|_| differs).map(Arc::make_mut) else { return };
         self.last_version += 1;
         entry.version = self.last_version;
         entry.edges = Arc::new(edges);

@@ -1,4 +1,5 @@
 //! The model behind the map: it turns facts of hosts into views. Pure: no IO, no clock, no tasks. Time is an argument.
+//! The calling thread does all work, unless the writer of a cluster was given more [`Threads`].
 //!
 //! ```text
 //!  FactChange ─▶ ClusterWriter ─▶ HostGraph ─▶ AddressClaims ──┐
@@ -68,6 +69,7 @@ pub mod stable_name;
 pub mod summary;
 pub mod sums;
 pub mod synthetic;
+mod threads;
 pub mod unwatched;
 pub mod usage;
 pub mod view;
@@ -81,4 +83,5 @@ pub use liveness::{HostLiveness, StaleSince};
 pub use metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
 pub use metric::{MetricRow, MetricSample, MetricValue};
 pub use node::{ImageHost, Node, NodeId, NodeSubject};
+pub use threads::Threads;
 pub use view::{View, ViewKind, ViewOptions};

@@ -1,5 +1,7 @@
 //! Summaries: nodes as people and API clients see them in a view. Weave Scope calls this `NodeSummary`.
 
+mod compact;
+
 use serde::{Serialize, Serializer};
 
 use crate::cluster::Cluster;
@@ -11,6 +13,7 @@ use crate::metric::{self, MetricRow, SampleSelection};
 use crate::node::{Node, NodeId, NodeSubject};
 use crate::services::Service;
 use crate::view::options::image_name;
+pub use compact::{CompactWriter, RowKind};
 
 /// A node with its labels and rows. Empty lists are omitted in JSON, because Weave Scope's page fails on them.
 #[derive(Clone, Debug, PartialEq, Serialize)]

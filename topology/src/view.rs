@@ -151,14 +151,14 @@ impl View {
             self.replace_host_part(&peer, 0, ClockOffset::default(), HostPart::default());
             self.rendered_hosts.remove(&peer);
         }
+        let is_rendered = |peer, version| self.rendered_hosts.get(peer).is_some_and(|it| it.version == version);
+        let changed = cluster.hosts().filter(|(peer, entry)| !is_rendered(*peer, entry.version)).collect();
+        let (kind, options) = (self.kind, self.options);
+        let parts = cluster.threads().map(changed, |(peer, entry)| (peer, entry, HostPart::of(kind, options, entry)));
         let mut with_new_clock = BTreeSet::new();
-        for (peer, entry) in cluster.hosts() {
-            let rendered = self.rendered_hosts.get(peer);
-            if rendered.is_none_or(|rendered| rendered.version != entry.version) {
-                with_new_clock.extend(rendered.filter(|rendered| rendered.clock != entry.clock).map(|_| peer));
-                let part = HostPart::of(self.kind, self.options, entry, &mut self.join);
-                self.replace_host_part(peer, entry.version, entry.clock, part);
-            }
+        for (peer, entry, part) in parts {
+            with_new_clock.extend(self.rendered_hosts.get(peer).filter(|it| it.clock != entry.clock).map(|_| peer));
+            self.replace_host_part(peer, entry.version, entry.clock, part);
         }
         let mut diff = self.join.redraw_touched();
         self.add_nodes_of(&with_new_clock, &mut diff);
@@ -177,14 +177,15 @@ impl View {
 
     /// Replaces what a host contributes to the view.
     fn replace_host_part(&mut self, peer: &HostId, version: u64, clock: ClockOffset, part: HostPart) {
-        let places: Vec<VertexIndex> = part.shares.iter().map(|(place, _)| *place).collect();
-        for (place, share) in part.shares {
+        let (filtered, shares) = (part.filtered, part.into_shares(&mut self.join));
+        let places: Vec<VertexIndex> = shares.iter().map(|(place, _)| *place).collect();
+        for (place, share) in shares {
             self.join.put(peer, place, share);
         }
         let old = self.rendered_hosts.remove(peer).unwrap_or_default();
         for place in old.places.into_iter().filter(|place| places.binary_search(place).is_err()) {
             self.join.take(peer, place);
         }
-        self.rendered_hosts.insert(peer.clone(), RenderedHost { version, clock, places, filtered: part.filtered });
+        self.rendered_hosts.insert(peer.clone(), RenderedHost { version, clock, places, filtered });
     }
 }

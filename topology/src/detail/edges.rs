@@ -1,14 +1,12 @@
 //! The edges of a view, with the metrics that the page needs to draw them.
 
-use std::collections::BTreeSet;
-
-use foldhash::HashMap;
 use serde::Serialize;
 
 use super::connection_metrics::{FlowIndex, TrafficAggregate};
 use crate::cluster::Cluster;
 use crate::liveness::StaleSince;
 use crate::node::NodeId;
+use crate::resolve::Relation;
 use crate::summary;
 use crate::view::View;
 use crate::view::part;
@@ -59,29 +57,35 @@ impl ViewEdges {
         let relations = cluster.relations();
         let tellers = FlowIndex::new(cluster, &relations);
         let kind = drawn.kind();
-        let mut tallies: HashMap<(NodeId, NodeId), (TrafficAggregate, BTreeSet<u16>)> = HashMap::default();
-        for relation in relations.iter() {
-            let ends = (part::client_id(kind, &relation.client), part::server_id(kind, &relation.server));
-            let (Some(source), Some(target)) = ends else { continue };
-            let (tally, ports) = tallies.entry((source, target)).or_default();
-            tally.take(relation, &tellers);
-            ports.insert(relation.port);
-        }
-        let drawn = tallies.into_iter().filter(|((source, target), _)| drawn.has_edge(source, target));
-        let mut edges: Vec<EdgeMetrics> =
-            drawn.map(|(ends, (tally, ports))| EdgeMetrics::of(ends, &tally, ports)).collect();
-        edges.sort_unstable_by(|a, b| (&a.source, &a.target).cmp(&(&b.source, &b.target)));
-        Self { edges }
+        let ends = |relation: &Relation| {
+            Some((part::client_id(kind, &relation.client)?, part::server_id(kind, &relation.server)?))
+        };
+        let mut sorted: Vec<_> = relations.iter().filter_map(|it| Some((ends(it)?, it))).collect();
+        sorted.sort_by(|(a, _), (b, _)| a.cmp(b));
+        let measure = |of_edge: &[((NodeId, NodeId), &Relation)]| {
+            let ((source, target), _) =
+                of_edge.first().filter(|((source, target), _)| drawn.has_edge(source, target))?;
+            let mut tally = TrafficAggregate::default();
+            of_edge.iter().for_each(|(_, relation)| tally.take(relation, &tellers));
+            let ports = of_edge.iter().map(|(_, relation)| relation.port).collect();
+            Some(EdgeMetrics::of((source.clone(), target.clone()), &tally, ports))
+        };
+        let by_edge = sorted.chunk_by(|(a, _), (b, _)| a == b).collect();
+        Self { edges: cluster.threads().map(by_edge, measure).flatten().collect() }
     }
 }
 
 impl EdgeMetrics {
-    fn of((source, target): (NodeId, NodeId), tally: &TrafficAggregate, ports: BTreeSet<u16>) -> Self {
+    fn of((source, target): (NodeId, NodeId), tally: &TrafficAggregate, mut ports: Vec<u16>) -> Self {
+        ports.sort_unstable();
+        ports.dedup();
+        ports.truncate(PORTS_MAX);
+        ports.shrink_to_fit();
         let figures = tally.figures();
         Self {
             source,
             target,
-            ports: ports.into_iter().take(PORTS_MAX).collect(),
+            ports,
             open: figures.open,
             sent: figures.sent,
             received: figures.received,

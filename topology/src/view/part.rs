@@ -16,42 +16,81 @@ use crate::liveness::HostLiveness;
 use crate::node::{ImageHost, NodeId, NodeSubject};
 use crate::resolve::EdgeList;
 
-/// The contribution of one host to a view.
+/// Position of a node id in [`HostPart::ids`].
+type IdIndex = u32;
+
+/// The contribution of one host to a view. It depends only on the entry of that host.
 #[derive(Debug, Default)]
 pub(super) struct HostPart {
-    /// Sorted by vertex.
-    pub(super) shares: Vec<(VertexIndex, NodeShare)>,
+    /// The nodes that the host knows or has an edge with. An id can be listed several times.
+    ids: Vec<NodeId>,
+    /// A group is listed once for each member.
+    subjects: Vec<(IdIndex, NodeSubject)>,
+    edges: Vec<(IdIndex, IdIndex)>,
+    life: HostLiveness,
     /// Number of containers that the options exclude.
     pub(super) filtered: usize,
 }
 
 impl HostPart {
-    /// Renders a part. `join` gets a vertex for each new node id.
-    pub(super) fn of(kind: ViewKind, options: ViewOptions, entry: &HostEntry, join: &mut ViewJoin) -> Self {
-        let (known_vertices, subjects, filtered) = Default::default();
-        let edges = Vec::with_capacity(entry.edges.iter().len());
-        let mut part = PartBuilder { kind, join, known_vertices, subjects, edges, filtered };
+    pub(super) fn of(kind: ViewKind, options: ViewOptions, entry: &HostEntry) -> Self {
+        let part = Self { edges: Vec::with_capacity(entry.edges.iter().len()), life: entry.life, ..Self::default() };
+        let mut builder = PartBuilder { kind, part, inside: HashMap::default(), outside: HashMap::default() };
         match kind {
-            ViewKind::Processes | ViewKind::ProcessesByName => part.take_processes(&entry.graph),
+            ViewKind::Processes | ViewKind::ProcessesByName => builder.take_processes(&entry.graph),
             ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
-                part.take_containers(options, &entry.graph);
+                builder.take_containers(options, &entry.graph);
             }
-            ViewKind::Hosts => part.take_host(&entry.graph),
+            ViewKind::Hosts => builder.take_host(&entry.graph),
         }
-        part.take_edges(&entry.edges);
-        part.finish(entry.life)
+        builder.take_edges(&entry.edges);
+        builder.part
+    }
+
+    /// Combines the subjects and the edges of each vertex into one share. `join` gets a vertex for each new node id. The result is
+    /// sorted by vertex.
+    pub(super) fn into_shares(self, join: &mut ViewJoin) -> Vec<(VertexIndex, NodeShare)> {
+        let vertices: Vec<VertexIndex> = self.ids.into_iter().map(|id| join.place(id)).collect();
+        let vertex = |index: IdIndex| vertices[index as usize];
+        let mut subjects: Vec<_> = self.subjects.into_iter().map(|(index, subject)| (vertex(index), subject)).collect();
+        let mut edges: Vec<_> =
+            self.edges.into_iter().map(|(client, server)| (vertex(client), vertex(server))).collect();
+        subjects.sort_by_key(|(vertex, _)| *vertex);
+        edges.sort_unstable_by_key(|(client, server)| u64::from(*client) << 32 | u64::from(*server));
+        edges.dedup();
+
+        let mut shares = Vec::with_capacity(subjects.len());
+        let mut subjects = subjects.into_iter().peekable();
+        let mut edges = edges.chunk_by(|a, b| a.0 == b.0).peekable();
+        while let Some(vertex) = subjects.peek().map(|it| it.0).into_iter().chain(edges.peek().map(|it| it[0].0)).min()
+        {
+            let subject = std::iter::from_fn(|| subjects.next_if(|it| it.0 == vertex)).map(|it| it.1).reduce(combine);
+            let targets = edges.next_if(|it| it[0].0 == vertex).unwrap_or_default().iter().map(|it| it.1).collect();
+            shares.push((vertex, NodeShare { subject, targets, life: self.life }));
+        }
+        shares
+    }
+
+    fn add_id(&mut self, id: NodeId) -> IdIndex {
+        self.ids.push(id);
+        IdIndex::try_from(self.ids.len() - 1).expect("fewer than 2³² nodes fit into memory")
+    }
+
+    /// Adds a node that the host knows.
+    fn know(&mut self, id: NodeId, subject: NodeSubject) -> IdIndex {
+        let index = self.add_id(id);
+        self.subjects.push((index, subject));
+        index
     }
 }
 
-struct PartBuilder<'a> {
+struct PartBuilder {
     kind: ViewKind,
-    join: &'a mut ViewJoin,
-    /// Many edges have the same party. Its node id is built and looked up only once.
-    known_vertices: HashMap<NodeSource, Option<VertexIndex>>,
-    /// A group is listed once for each member.
-    subjects: Vec<(VertexIndex, NodeSubject)>,
-    edges: Vec<(VertexIndex, VertexIndex)>,
-    filtered: usize,
+    part: HostPart,
+    /// The nodes of parties in the cluster. Many edges have the same party, and its node id is built only once.
+    inside: HashMap<NodeSource, Option<IdIndex>>,
+    /// The nodes of parties outside the cluster.
+    outside: HashMap<NodeId, IdIndex>,
 }
 
 /// The fact from which the node id of a party follows, by its address in memory. Addresses are faster to compare than ids.
@@ -73,6 +112,9 @@ impl NodeSource {
             (ViewKind::Processes | ViewKind::ProcessesByName, Party::Process { process, .. }) => {
                 Self::Process(Arc::as_ptr(process))
             }
+            (ViewKind::Containers, Party::Process { container: Some(container), .. }) => {
+                Self::Container(Arc::as_ptr(container))
+            }
             (_, Party::Process { container: Some(container), .. }) => Self::ProcessIn(Arc::as_ptr(container)),
             (_, Party::Process { container: None, .. }) => Self::ProcessOn(host),
             (_, Party::Container { container, .. }) => Self::Container(Arc::as_ptr(container)),
@@ -81,10 +123,11 @@ impl NodeSource {
     }
 }
 
-impl PartBuilder<'_> {
+impl PartBuilder {
     fn take_processes(&mut self, graph: &HostGraph) {
-        self.known_vertices.reserve(graph.processes.len() * 3 / 2);
-        self.subjects.reserve(graph.processes.len());
+        self.inside.reserve(graph.processes.len() * 3 / 2);
+        self.part.ids.reserve(graph.processes.len() * 3 / 2);
+        self.part.subjects.reserve(graph.processes.len());
         for process in graph.processes.values() {
             let Some(id) = of_process(self.kind, &graph.peer, process, None) else { continue };
             let subject = match self.kind {
@@ -96,16 +139,16 @@ impl PartBuilder<'_> {
                 },
                 _ => NodeSubject::Group { members: 1, hosts: Vec::new() },
             };
-            let vertex = self.know(id, subject);
-            self.known_vertices.insert(NodeSource::Process(Arc::as_ptr(process)), Some(vertex));
+            let index = self.part.know(id, subject);
+            self.inside.insert(NodeSource::Process(Arc::as_ptr(process)), Some(index));
         }
     }
 
     fn take_containers(&mut self, options: ViewOptions, graph: &HostGraph) {
-        self.known_vertices.reserve(graph.containers.len() * 3);
+        self.inside.reserve(graph.containers.len() * 3);
         for container in graph.containers.values() {
             if !options.show(container) {
-                self.filtered += 1;
+                self.part.filtered += 1;
                 continue;
             }
             let Some(id) = of_container(self.kind, &graph.peer, container) else { continue };
@@ -120,70 +163,49 @@ impl PartBuilder<'_> {
                 }
                 _ => NodeSubject::Group { members: 1, hosts: Vec::new() },
             };
-            self.know(id, subject);
+            let index = self.part.know(id, subject);
+            self.inside.insert(NodeSource::Container(Arc::as_ptr(container)), Some(index));
         }
         if !options.hide_uncontained {
-            self.know(NodeId::Uncontained(graph.peer.clone()), NodeSubject::Pseudo { host: Some(graph.host.clone()) });
+            self.part
+                .know(NodeId::Uncontained(graph.peer.clone()), NodeSubject::Pseudo { host: Some(graph.host.clone()) });
         }
     }
 
     fn take_host(&mut self, graph: &HostGraph) {
         let subject = NodeSubject::Host { peer: graph.peer.clone(), host: graph.host.clone() };
-        self.know(NodeId::Host(graph.peer.clone()), subject);
+        self.part.know(NodeId::Host(graph.peer.clone()), subject);
     }
 
     /// Adds the host's edges, and the nodes outside the cluster at which an edge starts or ends.
     fn take_edges(&mut self, edges: &EdgeList) {
-        let mut outside: HashMap<VertexIndex, &Party> = HashMap::default();
+        let mut outside: HashMap<IdIndex, &Party> = HashMap::default();
         for edge in edges.iter() {
-            let Some(client) = self.vertex_of(&edge.client, client_id) else { continue };
+            let Some(client) = self.index_of(&edge.client, client_id) else { continue };
             for party in std::iter::once(&edge.server).chain(&edge.servers) {
-                let Some(server) = self.vertex_of(party, server_id) else { continue };
-                if self.edges.last() != Some(&(client, server)) {
-                    self.edges.push((client, server));
+                let Some(server) = self.index_of(party, server_id) else { continue };
+                if self.part.edges.last() != Some(&(client, server)) {
+                    self.part.edges.push((client, server));
                 }
-                for (vertex, party) in [(server, party), (client, &edge.client)] {
+                for (index, party) in [(server, party), (client, &edge.client)] {
                     if party.peer().is_none() {
-                        outside.insert(vertex, party);
+                        outside.insert(index, party);
                     }
                 }
             }
         }
-        self.subjects.extend(outside.into_iter().map(|(vertex, party)| match party {
-            Party::Service(service) => (vertex, NodeSubject::Service { service: service.clone() }),
-            _ => (vertex, NodeSubject::Pseudo { host: None }),
+        self.part.subjects.extend(outside.into_iter().map(|(index, party)| match party {
+            Party::Service(service) => (index, NodeSubject::Service { service: service.clone() }),
+            _ => (index, NodeSubject::Pseudo { host: None }),
         }));
     }
 
-    fn vertex_of(&mut self, party: &Party, id: fn(ViewKind, &Party) -> Option<NodeId>) -> Option<VertexIndex> {
-        let mut find = || id(self.kind, party).map(|id| self.join.place(id));
-        match NodeSource::of(self.kind, party) {
-            Some(source) => *self.known_vertices.entry(source).or_insert_with(find),
-            None => find(),
+    fn index_of(&mut self, party: &Party, id: fn(ViewKind, &Party) -> Option<NodeId>) -> Option<IdIndex> {
+        let Self { kind, part, inside, outside } = self;
+        match NodeSource::of(*kind, party) {
+            Some(source) => *inside.entry(source).or_insert_with(|| id(*kind, party).map(|id| part.add_id(id))),
+            None => Some(*outside.entry(id(*kind, party)?).or_insert_with_key(|id| part.add_id(id.clone()))),
         }
-    }
-
-    fn know(&mut self, id: NodeId, subject: NodeSubject) -> VertexIndex {
-        let vertex = self.join.place(id);
-        self.subjects.push((vertex, subject));
-        vertex
-    }
-
-    /// Combines the subjects and the edges of each vertex into one share.
-    fn finish(mut self, life: HostLiveness) -> HostPart {
-        self.subjects.sort_by_key(|(vertex, _)| *vertex);
-        self.edges.sort_unstable_by_key(|(client, server)| u64::from(*client) << 32 | u64::from(*server));
-        self.edges.dedup();
-        let mut shares = Vec::with_capacity(self.subjects.len());
-        let mut subjects = self.subjects.into_iter().peekable();
-        let mut edges = self.edges.chunk_by(|a, b| a.0 == b.0).peekable();
-        while let Some(vertex) = subjects.peek().map(|it| it.0).into_iter().chain(edges.peek().map(|it| it[0].0)).min()
-        {
-            let subject = std::iter::from_fn(|| subjects.next_if(|it| it.0 == vertex)).map(|it| it.1).reduce(combine);
-            let targets = edges.next_if(|it| it[0].0 == vertex).unwrap_or_default().iter().map(|it| it.1).collect();
-            shares.push((vertex, NodeShare { subject, targets, life }));
-        }
-        HostPart { shares, filtered: self.filtered }
     }
 }
 

@@ -6,15 +6,17 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use topology::cluster::ClusterWriter;
+use topology::detail::ViewEdges;
 use topology::fact::{
     Direction, Fact, Flow, FlowKey, FlowOwner, InterfaceAddress, Listener, ListenerKey, Namespace, Protocol, RemoteName,
 };
 use topology::gauges::{FlowGauges, Gauges};
 use topology::graph::FactChange;
 use topology::services::{RulePattern, ServiceRule};
+use topology::summary::CompactWriter;
 use topology::synthetic::SyntheticHost;
 use topology::view::options::{ContainerRoleFilter, ContainerStateFilter, UnconnectedNodes, ViewOptions};
-use topology::{Cluster, HostId, HostLiveness, Netns, Node, NodeId, ProcessId, Timestamp, View, ViewKind};
+use topology::{Cluster, HostId, HostLiveness, Netns, Node, NodeId, ProcessId, Threads, Timestamp, View, ViewKind};
 
 const HOSTS: u32 = 3;
 
@@ -246,8 +248,11 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn an_updated_view_equals_a_view_rendered_from_scratch(events in prop::collection::vec(event(), 1..20)) {
-        let mut writer = ClusterWriter::default();
+    fn an_updated_view_equals_a_view_rendered_from_scratch(
+        events in prop::collection::vec(event(), 1..20),
+        threads in 1..=2_usize,
+    ) {
+        let mut writer = ClusterWriter::with_threads(Threads::start(threads));
         let mut views = views();
         let mut shown: Vec<BTreeMap<NodeId, Arc<Node>>> = vec![BTreeMap::new(); views.len()];
         for event in events.iter().chain([&Event::Look]) {
@@ -283,6 +288,32 @@ proptest! {
             prop_assert_eq!(nodes(view), nodes(&scratch), "{:?}", view.kind());
             prop_assert_eq!(view.stats(), scratch.stats(), "{:?}", view.kind());
         }
+    }
+}
+
+#[test]
+fn several_threads_give_the_same_edges_and_text_as_one() {
+    let hosts: Vec<_> = (0..40).map(|number| SyntheticHost::new(number, 40)).collect();
+    let peers: Vec<_> = hosts.iter().map(|host| host.peer()).collect();
+    let (mut one, mut two) = (ClusterWriter::default(), ClusterWriter::with_threads(Threads::start(2)));
+    for step in 0..3 {
+        let changes = |host: &SyntheticHost| if step == 0 { host.changes() } else { host.churn(step) };
+        let changed = || peers.iter().zip(hosts.iter().map(changes)).skip(step as usize);
+        changed().for_each(|(peer, changes)| one.apply(peer, changes));
+        two.apply_all(changed().collect(), |changes| changes);
+        let [one, two] = [&mut one, &mut two].map(|writer| {
+            let cluster = writer.cluster();
+            let view = View::of(&cluster, ViewKind::Containers, ViewOptions::default());
+            let nodes = nodes(&view);
+            let mut writer = CompactWriter::new(&cluster, Timestamp(0));
+            let texts = writer.write(&(0..).zip(nodes.values().map(Arc::as_ref)).collect::<Vec<_>>());
+            assert!(texts.len() > 100 && texts.len() == nodes.len());
+            (
+                serde_json::to_string(&(texts, writer.into_row_kinds())).expect("JSON"),
+                ViewEdges::of_view(&view, &cluster),
+            )
+        });
+        assert!(one == two && !one.1.edges.is_empty(), "step {step}");
     }
 }
 

@@ -1,7 +1,6 @@
 //! The metrics of edges in the messages of `/api/live`.
 
-use std::collections::HashMap;
-
+use foldhash::HashMap;
 use serde::Serialize;
 use topology::detail::{EdgeMetrics, ViewEdges};
 use topology::{Cluster, NodeId, StaleSince, View};

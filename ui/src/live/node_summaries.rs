@@ -1,15 +1,16 @@
-//! The nodes in the messages of `/api/live`. Most of a Weave Scope summary is the same for all nodes: the labels, priorities and types
-//! of its rows. A message has these once, and each node has only its values.
+//! The nodes in the messages of `/api/live`.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
-use topology::summary::Summary;
-use topology::{Cluster, MetadataRow, Node, NodeSubject, Timestamp, condition};
+use topology::summary::CompactWriter;
+use topology::{Cluster, Node, Timestamp};
 
-/// The fields `nodes` and `rows` of a message. Each summary is created while it is serialized, because a view can have thousands.
+/// Number of nodes whose uncompressed text is in memory at the same time. A view can have many thousands.
+const NODES_AT_ONCE: usize = 256;
+
+/// The fields `nodes` and `rows` of a message.
 pub(super) struct NodeSummaries<'a> {
     /// The nodes with their keys.
     pub(super) nodes: Vec<(u32, &'a Node)>,
@@ -17,78 +18,27 @@ pub(super) struct NodeSummaries<'a> {
     pub(super) now: Timestamp,
 }
 
-/// The fields of a metadata row that are the same in every node.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct RowKind {
-    label: &'static str,
-    priority: f64,
-    data_type: &'static str,
-    truncate: u8,
-}
-
-type RowKinds = BTreeMap<&'static str, RowKind>;
-
-#[derive(Serialize)]
-struct KeyedSummary<'a> {
-    key: u32,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    created: Option<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    troubles: Vec<&'static str>,
-    #[serde(flatten)]
-    summary: Summary,
-    #[serde(serialize_with = "values_by_id", skip_serializing_if = "Vec::is_empty")]
-    values: Vec<MetadataRow>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    labels: Option<&'a BTreeMap<String, String>>,
-}
-
-impl<'a> NodeSummaries<'a> {
-    fn summary(&self, key: u32, node: &'a Node) -> KeyedSummary<'a> {
-        let mut summary = Summary::compact(node, self.cluster, self.now);
-        let mut values = std::mem::take(&mut summary.metadata);
-        // This is the default tag, and many containers have it.
-        values.retain(|row| row.id != "docker_image_tag" || row.value != "latest");
-        let labels = match &node.subject {
-            NodeSubject::Container { container, .. } if !container.labels.is_empty() => Some(&container.labels),
-            _ => None,
-        };
-        let created = condition::created_at(&node.subject, self.cluster).map(|at| at.to_string());
-        KeyedSummary { key, created, troubles: condition::troubles(&node.subject).collect(), summary, values, labels }
-    }
-}
-
 impl Serialize for NodeSummaries<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut fields = serializer.serialize_map(None)?;
         if !self.nodes.is_empty() {
-            let list = NodeList { summaries: self, kinds: RefCell::default() };
+            let list =
+                NodeList { nodes: &self.nodes, writer: RefCell::new(CompactWriter::new(self.cluster, self.now)) };
             fields.serialize_entry("nodes", &list)?;
-            fields.serialize_entry("rows", &list.kinds.into_inner())?;
+            fields.serialize_entry("rows", &list.writer.into_inner().into_row_kinds())?;
         }
         fields.end()
     }
 }
 
-/// Serializes the nodes, and collects the kinds of their rows.
 struct NodeList<'a> {
-    summaries: &'a NodeSummaries<'a>,
-    kinds: RefCell<RowKinds>,
+    nodes: &'a [(u32, &'a Node)],
+    writer: RefCell<CompactWriter<'a>>,
 }
 
 impl Serialize for NodeList<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut kinds = self.kinds.borrow_mut();
-        let summaries = self.summaries.nodes.iter().map(|(key, node)| self.summaries.summary(*key, node));
-        serializer.collect_seq(summaries.inspect(|summary| {
-            for &MetadataRow { id, label, priority, data_type, truncate, .. } in &summary.values {
-                kinds.entry(id).or_insert(RowKind { label, priority, data_type, truncate });
-            }
-        }))
+        let mut writer = self.writer.borrow_mut();
+        serializer.collect_seq(self.nodes.chunks(NODES_AT_ONCE).flat_map(|nodes| writer.write(nodes)))
     }
-}
-
-fn values_by_id<S: Serializer>(rows: &[MetadataRow], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_map(rows.iter().map(|row| (row.id, &row.value)))
 }

@@ -6,10 +6,11 @@
 //!
 //! Nodes have short keys in the stream, so that a metric value needs only a few bytes.
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::str::FromStr;
 
+use foldhash::{HashMap, HashSet};
 use serde::{Serialize, Serializer};
 use topology::summary::Summary;
 use topology::{Cluster, HostId, MetricRow, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
@@ -96,7 +97,7 @@ impl NumberedMessages {
             shown: Cluster::default(),
             metrics_cluster: Cluster::default(),
             newest: StatePosition { stream: u32::from_le_bytes(random_bytes()), number: 0 },
-            nodes: HashMap::new(),
+            nodes: HashMap::default(),
             edges: StreamedEdges::default(),
             last_key: 0,
             removed: VecDeque::new(),
@@ -113,6 +114,18 @@ impl NumberedMessages {
     pub(crate) fn document_since(&self, since: Option<StatePosition>, now: Timestamp) -> impl Serialize + use<'_> {
         let known = since.filter(|since| self.has(*since) && since.number >= self.complete_after);
         self.document(known.map_or(0, |since| since.number), now)
+    }
+
+    /// Updates the view. Returns whether a node changed.
+    fn update_nodes(&mut self, cluster: &Cluster, changed: u64) -> bool {
+        let diff = self.view.update(cluster);
+        for id in &diff.removed {
+            self.remove(id, changed);
+        }
+        for node in diff.added.iter().chain(&diff.updated) {
+            self.put(node, cluster, changed);
+        }
+        !diff.is_empty()
     }
 
     fn put(&mut self, node: &Node, cluster: &Cluster, changed: u64) {
@@ -136,13 +149,11 @@ impl NumberedMessages {
 
     /// Updates the metrics of all edges, and of the nodes of all hosts with new measurements. Returns whether a value changed.
     fn update_metrics(&mut self, cluster: &Cluster, changed: u64) -> bool {
-        if self.metrics_cluster.version() == cluster.version() {
-            return false;
-        }
         let hosts: HashSet<&HostId> = newly_measured(&self.metrics_cluster, cluster).collect();
         let mut differs = self.edges.update(&self.view, cluster, changed);
         for node in self.view.nodes().filter(|node| node.subject.peer().is_some_and(|peer| hosts.contains(peer))) {
-            let Some(known) = self.nodes.get_mut(&node.id) else { continue };
+            // A node that changes with this message has new metrics already.
+            let Some(known) = self.nodes.get_mut(&node.id).filter(|known| known.changed < changed) else { continue };
             for (metric, row) in known.metrics.iter_mut().zip(measure(node, cluster)) {
                 let value = |row: &MetricRow| (row.id, row.value.to_bits(), row.max.to_bits(), row.value_empty);
                 if value(&metric.row) != value(&row) {
@@ -157,11 +168,15 @@ impl NumberedMessages {
 
     /// Everything that changed after message number `since`.
     fn document(&self, since: u64, now: Timestamp) -> StreamMessage<'_> {
-        let has_news = |streamed: &&StreamedNode| {
+        let has_news = |(_, streamed): &(&NodeId, &StreamedNode)| {
             streamed.changed > since || streamed.metrics.iter().any(|metric| metric.changed > since)
         };
-        let mut nodes: Vec<_> =
-            self.view.nodes().filter_map(|node| Some((self.nodes.get(&node.id).filter(has_news)?, &**node))).collect();
+        let mut nodes: Vec<_> = self
+            .nodes
+            .iter()
+            .filter(has_news)
+            .filter_map(|(id, streamed)| Some((streamed, &**self.view.node(id)?)))
+            .collect();
         nodes.sort_unstable_by_key(|(streamed, _)| streamed.key);
         let mut metrics = BTreeMap::new();
         for (streamed, metric) in
@@ -197,16 +212,14 @@ impl NumberedMessages {
 impl ViewMessages for NumberedMessages {
     fn update(&mut self, cluster: &Cluster, trigger: MessageTrigger) -> bool {
         let next = self.newest.number + 1;
-        let diff = self.view.update(cluster);
-        for id in &diff.removed {
-            self.remove(id, next);
-        }
-        for node in diff.added.iter().chain(&diff.updated) {
-            self.put(node, cluster, next);
-        }
-        let has_new_metrics = trigger == MessageTrigger::MetricsInterval && self.update_metrics(cluster, next);
+        let measures =
+            trigger == MessageTrigger::MetricsInterval && self.metrics_cluster.version() != cluster.version();
+        // The metrics of edges need the relations, and the cluster keeps them.
+        let find_relations = || measures.then(|| cluster.relations());
+        let (has_new_nodes, _) = cluster.threads().join(|| self.update_nodes(cluster, next), find_relations);
+        let has_new_metrics = measures && self.update_metrics(cluster, next);
         self.shown = cluster.clone();
-        let differs = has_new_metrics || !diff.is_empty();
+        let differs = has_new_nodes || has_new_metrics;
         self.newest.number += u64::from(differs);
         differs
     }
