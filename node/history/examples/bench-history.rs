@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use history::recording::{Direction, Recording, Replay};
+use history::recording::{Direction, Moment, Recording, Replay};
 use topology::cluster::ClusterWriter;
 use topology::fact::Fact;
 use topology::gauges::{GaugeSummary, Gauges};
@@ -134,28 +134,37 @@ fn gauges(host: SyntheticHost, now: Timestamp, load: Load, random: &mut Random) 
 /// Measures moments over five minutes, so that some of them are just before a snapshot.
 fn measure_replay(recording: &Arc<Recording>) -> Result {
     let (kind, mut first) = (ViewKind::Containers, Times::default());
-    let new_viewer = || (Replay::new(recording.clone()), View::new(kind, ViewOptions::defaults(kind)));
     let mut at = Timestamp(START.0 + 6 * 60_000);
+    let new_viewer = || (Replay::new(recording.clone()), View::new(kind, ViewOptions::defaults(kind)));
     for step in 0..30 {
-        let (mut replay, mut view) = new_viewer();
-        first.measure(|| replay.go_to(Timestamp(at.0 + step * 10_100)).map(|moment| view.update(&moment.cluster)))?;
+        first.measure(|| {
+            let (mut replay, mut view) = new_viewer();
+            show(&mut replay, &mut view, Timestamp(at.0 + step * 10_100)).map(|_| (replay, view))
+        })?;
     }
     println!("  first past map: {} (limit: 100 ms for 50 hosts)", first.summary());
 
     let (mut replay, mut view) = new_viewer();
-    view.update(&replay.go_to(at)?.cluster);
+    let mut shown = show(&mut replay, &mut view, at)?;
     for (name, direction) in [("next", Direction::Later), ("previous", Direction::Earlier)] {
         let mut times = Times::default();
         for _ in 0..100 {
-            times.measure(|| -> Result {
+            let next = times.measure(|| -> Result<_> {
                 at = recording.nearest_change(at, direction, kind)?.ok_or("there is no further change")?;
-                view.update(&replay.go_to(at)?.cluster);
-                Ok(())
+                show(&mut replay, &mut view, at)
             })?;
+            // A peer also frees the previous moment after its answer.
+            drop(std::mem::replace(&mut shown, next));
         }
         println!("  {name} change: {} (limit: 16 ms)", times.summary());
     }
     Ok(())
+}
+
+/// Moves a replay and its view, as a peer does for a request.
+fn show(replay: &mut Replay, view: &mut View, at: Timestamp) -> Result<Moment> {
+    let threads = replay.threads().clone();
+    Ok(threads.run(|| replay.go_to(at).inspect(|moment| drop(view.update(&moment.cluster))))?)
 }
 
 #[derive(Default)]

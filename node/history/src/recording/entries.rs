@@ -3,6 +3,7 @@
 
 use topology::cluster::{ClusterWriter, HostEntry};
 use topology::fact::{Fact, Host};
+use topology::graph::FactChange;
 use topology::{ClockOffset, FactKey, HostId, HostLiveness, Timestamp, codec};
 
 use super::bytes::{Reader, put_bytes, put_number, put_signed};
@@ -47,20 +48,34 @@ pub(super) fn read(bytes: &[u8]) -> impl Iterator<Item = Entry<'_>> {
     std::iter::from_fn(move || Some((reader.bytes()?, reader.bytes()?)))
 }
 
-/// Decodes entries, and applies them to a host. An entry that cannot be decoded removes its key.
-pub(super) fn apply(writer: &mut ClusterWriter, host: &HostId, entries: &[Entry<'_>]) {
-    let decode = |&(key, value): &Entry<'_>| {
-        let change = codec::decode_change(key, (!value.is_empty()).then_some(value));
-        change.or_else(|_| codec::decode_change(key, None)).ok()
-    };
-    writer.apply(host, entries.iter().filter_map(decode));
-    for &(key, value) in entries {
-        match key {
-            LIFE => writer.set_life(host, decode_life(value).unwrap_or_default()),
-            CLOCK => writer.set_clock(host, ClockOffset { ahead_ms: Reader(value).signed().unwrap_or(0) }),
-            _ => {}
+/// Decodes entries, and applies them to their hosts. An entry that cannot be decoded removes its key. `entries_of` runs on the thread
+/// that changes a host, so only the entries of a few hosts are in memory at once.
+pub(super) fn apply<'a>(
+    writer: &mut ClusterWriter,
+    hosts: &[&HostId],
+    entries_of: impl Fn(&HostId) -> Vec<Entry<'a>> + Sync,
+) {
+    let mut conditions = vec![(None, None); hosts.len()];
+    let sources = hosts.iter().zip(&mut conditions).map(|(host, condition)| (*host, (*host, condition))).collect();
+    writer.apply_all(sources, |(host, condition)| {
+        let entries = entries_of(host);
+        let value = |key| entries.iter().find(|(other, _)| *other == key).map(|(_, value)| *value);
+        *condition = (value(LIFE), value(CLOCK));
+        entries.into_iter().filter_map(decode)
+    });
+    for (host, (life, clock)) in hosts.iter().zip(conditions) {
+        if let Some(life) = life {
+            writer.set_life(host, decode_life(life).unwrap_or_default());
+        }
+        if let Some(clock) = clock {
+            writer.set_clock(host, ClockOffset { ahead_ms: Reader(clock).signed().unwrap_or(0) });
         }
     }
+}
+
+fn decode((key, value): Entry<'_>) -> Option<FactChange> {
+    let change = codec::decode_change(key, (!value.is_empty()).then_some(value));
+    change.or_else(|_| codec::decode_change(key, None)).ok()
 }
 
 fn put_fact(bytes: &mut Vec<u8>, key: &FactKey, fact: Option<&Fact>) {

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+use std::thread::available_parallelism;
 
 use rusqlite::Connection;
 use topology::cluster::ClusterWriter;
 use topology::gauges::GaugeHistory;
-use topology::{Cluster, HostId, Timestamp};
+use topology::{Cluster, HostId, Threads, Timestamp};
 
 use super::host_source::HostSource;
 use super::samples::{self, SampleReader};
@@ -16,6 +17,12 @@ use super::sources::{self, SourceReader, Sources};
 use super::timeline::{Run, Timeline};
 use super::{Recording, entries};
 use crate::database::DatabaseError;
+
+/// Maximum number of threads that build a moment. The host has other work, and the allocator of a peer has only two arenas.
+const THREADS_MAX: usize = 2;
+
+/// Number of cores that this process may use. Finding it reads files of the cgroup.
+static CORES: LazyLock<usize> = LazyLock::new(|| available_parallelism().map_or(1, usize::from));
 
 /// The map at a past moment.
 #[derive(Clone, Debug)]
@@ -44,6 +51,7 @@ pub struct UnknownHost {
 /// A [`View`](topology::View) can follow the clusters of one replay. Their versions cannot be compared with those of other clusters.
 pub struct Replay {
     recording: Arc<Recording>,
+    threads: Threads,
     /// The [generation](crate::database::Database::generation) from which `reader` has its rows.
     generation: u64,
     reader: SourceReader,
@@ -63,11 +71,19 @@ struct OwnGauges {
 }
 
 impl Replay {
-    /// A replay that has read nothing yet.
+    /// A replay that has read nothing yet. It starts up to two threads, which end when it and its clusters are dropped.
     #[must_use]
     pub fn new(recording: Arc<Recording>) -> Self {
-        let (reader, writer, hosts) = Default::default();
-        Self { recording, generation: 0, reader, writer, hosts, gauges: None }
+        let threads = Threads::start(THREADS_MAX.min(*CORES));
+        let (reader, hosts) = Default::default();
+        let writer = ClusterWriter::with_threads(threads.clone());
+        Self { recording, threads, generation: 0, reader, writer, hosts, gauges: None }
+    }
+
+    /// The threads of this replay. A move and the updates of its views are faster if they [run](Threads::run) there together.
+    #[must_use]
+    pub fn threads(&self) -> &Threads {
+        &self.threads
     }
 
     /// The map at any time.
@@ -117,12 +133,9 @@ impl Replay {
 
     fn set_hosts(&mut self, hosts: BTreeMap<HostId, HostSource>) {
         self.hosts.keys().filter(|host| !hosts.contains_key(*host)).for_each(|host| self.writer.forget(host));
-        for (host, source) in &hosts {
-            let old = self.hosts.get(host);
-            if old != Some(source) {
-                entries::apply(&mut self.writer, host, &source.changes_since(old.unwrap_or(&HostSource::default())));
-            }
-        }
+        let (old, empty) = (&self.hosts, HostSource::default());
+        let changed: Vec<_> = hosts.keys().filter(|host| old.get(*host) != hosts.get(*host)).collect();
+        entries::apply(&mut self.writer, &changed, |host| hosts[host].changes_since(old.get(host).unwrap_or(&empty)));
         self.hosts = hosts;
     }
 
