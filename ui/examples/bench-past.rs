@@ -17,7 +17,8 @@ use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
 use topology::demo::{Demo, STEP};
 use topology::{Cluster, HostId, Timestamp};
 use ui::{Access, App, History, Listeners, PeerAbout, Registry};
@@ -46,6 +47,7 @@ async fn main() -> Result {
         // A new server has no replay.
         let mut page = Page::open(&recording, &cluster).await?;
         times.push(page.ask(&format!("timestamp={}", at(360 + number * 300 / FIRST_MAPS))).await?.1);
+        page.close().await?;
     }
     print("first past map", times);
 
@@ -106,7 +108,8 @@ struct Answer {
 struct Page {
     address: SocketAddr,
     connection: SendRequest<Body>,
-    _server: DropGuard,
+    stop: CancellationToken,
+    server: JoinHandle<()>,
 }
 
 impl Page {
@@ -119,11 +122,18 @@ impl Page {
         let history = History { recording: Some(recording.clone()), ..History::default() };
         let app = App::new(about, cluster.1, peers.1, Registry::default(), access).with_history(history);
         let server = ui::serve(Listeners::from(listener), app, stop.clone());
-        tokio::spawn(async move { (server.await, cluster.0, peers.0) });
+        let server = tokio::spawn(async move { drop((server.await, cluster.0, peers.0)) });
 
         let (connection, driver) = http1::handshake(TokioIo::new(TcpStream::connect(address).await?)).await?;
         tokio::spawn(driver);
-        Ok(Self { address, connection, _server: stop.drop_guard() })
+        Ok(Self { address, connection, stop, server })
+    }
+
+    /// Waits until the server has ended, so that it does not free its replay during the next measurement.
+    async fn close(self) -> Result {
+        drop(self.connection);
+        self.stop.cancel();
+        Ok(self.server.await?)
     }
 
     /// Asks for a map of containers. The time does not include the work of a client, which decompresses and parses the answer.

@@ -14,7 +14,6 @@ use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::Response;
 use axum::routing::{any, get, post};
 use tokio::time::{Instant, timeout};
-use tower_http::CompressionLevel::Fastest;
 use tower_http::compression::CompressionLayer;
 
 use crate::answer_limit::limit_answers;
@@ -119,8 +118,7 @@ async fn needs_invitation() -> ApiError {
 fn map_routes(server: &Arc<ServerState>) -> Router<Arc<ServerState>> {
     let history = Router::new()
         .route("/api/history", get(past::overview::serve))
-        // Somebody drags a marker and waits for each answer. The default level would need a third of this time.
-        .route("/api/history/map", get(past::map::serve).layer(CompressionLayer::new().quality(Fastest)))
+        .route("/api/history/map", get(past::map::serve))
         .route("/api/history/metrics/{t}/{*id}", get(past::stored_metrics::of_node))
         .route("/api/changes", get(questions::changes))
         .route("/api/ports", get(questions::ports))

@@ -3,7 +3,6 @@
 //! they read.
 
 use std::convert::Infallible;
-use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +14,8 @@ use futures_util::stream;
 use lz4_flex::block::{compress_prepend_size, decompress_size_prepended};
 use serde::Serialize;
 use tokio::time::Instant;
+
+use crate::json_parts::for_each_part;
 
 /// Size of the parts before compression. For each client that does not read, the server has one uncompressed part in memory.
 const PART_BYTES: usize = 16 * 1024;
@@ -31,17 +32,15 @@ pub(crate) struct SharedJson {
 impl SharedJson {
     /// Serializes a document. This can take tens of milliseconds.
     pub(crate) fn new(document: &impl Serialize) -> Self {
-        let mut writer = PartWriter::default();
-        serde_json::to_writer(&mut writer, document).expect("plain data with string keys can be serialized");
-        writer.end_part();
-        Self { parts: writer.parts.into() }
+        let mut parts = Vec::new();
+        for_each_part(document, PART_BYTES, &mut |text| parts.push(compress_prepend_size(text).into()));
+        Self { parts: parts.into() }
     }
 
     /// The parts of the text, in order. Each has [`PART_BYTES`] bytes, except the last one.
     pub(crate) fn parts(&self) -> impl ExactSizeIterator<Item = Bytes> + Send + use<> {
         let parts = self.parts.clone();
-        (0..parts.len())
-            .map(move |index| decompress_size_prepended(&parts[index]).expect("`PartWriter` compressed it").into())
+        (0..parts.len()).map(move |index| decompress_size_prepended(&parts[index]).expect("`new` compressed it").into())
     }
 
     /// Whether two documents use the same memory.
@@ -84,47 +83,6 @@ impl RecentJson {
     /// Frees the text if it is older than [`AGE_MAX`].
     pub(crate) fn sweep(&mut self) {
         self.0.take_if(|(_, at, _)| at.elapsed() >= AGE_MAX);
-    }
-}
-
-/// Compresses text in parts of [`PART_BYTES`].
-#[derive(Default)]
-struct PartWriter {
-    part: Vec<u8>,
-    parts: Vec<Box<[u8]>>,
-}
-
-impl PartWriter {
-    fn end_part(&mut self) {
-        if !self.part.is_empty() {
-            self.parts.push(compress_prepend_size(&self.part).into());
-            self.part.clear();
-        }
-    }
-}
-
-impl Write for PartWriter {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let taken = bytes.len().min(PART_BYTES - self.part.len());
-        self.part.extend_from_slice(&bytes[..taken]);
-        if self.part.len() == PART_BYTES {
-            self.end_part();
-        }
-        Ok(taken)
-    }
-
-    /// Most writes of JSON have a few bytes.
-    #[inline]
-    fn write_all(&mut self, mut bytes: &[u8]) -> io::Result<()> {
-        while self.part.len() + bytes.len() >= PART_BYTES {
-            bytes = &bytes[self.write(bytes)?..];
-        }
-        self.part.extend_from_slice(bytes);
-        Ok(())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }
 

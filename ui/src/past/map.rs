@@ -5,15 +5,20 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::response::{IntoResponse as _, Response};
 use history::recording::{Direction, Moment, Recording};
 use serde::Serialize;
-use topology::{HostId, Timestamp, ViewKind, ViewOptions};
+use tokio::task::spawn_blocking;
+use topology::{HostId, Threads, Timestamp, ViewKind, ViewOptions};
 
 use super::PastError;
 use super::replays::ViewedReplay;
+use crate::accept_encoding::accepts_gzip;
 use crate::api::{Params, kind_in_query, refuse_search};
 use crate::client::Client;
 use crate::error::{ApiError, bad_parameter};
+use crate::gzip_json::GzipJson;
 use crate::live::{NumberedMessages, StatePosition, ViewMessages as _};
 use crate::metrics::MessageTrigger;
 use crate::server_state::ServerState;
@@ -36,6 +41,8 @@ struct MapStream {
     messages: NumberedMessages,
     /// The moment that `messages` show.
     shown: Option<Moment>,
+    /// The moment of the change before `shown`, after a step back. The next step back needs it again.
+    earlier: Option<Moment>,
 }
 
 #[derive(Clone, Copy)]
@@ -47,6 +54,7 @@ struct MapRequest {
     /// Whether the metrics of unchanged nodes and of edges are updated too. This reads the flows of all hosts, which takes longer than the
     /// rest of a step. Live views also send the structure first.
     trigger: MessageTrigger,
+    accepts_gzip: bool,
     now: Timestamp,
 }
 
@@ -74,17 +82,25 @@ pub(crate) async fn serve(
     client: Client,
     time: PastTime,
     Params(query): Params,
-) -> Result<SharedJson, ApiError> {
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
     let past = server.past()?;
-    let request = MapRequest::parse(query, time, server.clock.now())?;
+    let request = MapRequest::parse(query, &headers, time, server.clock.now())?;
     let lease = past.replays.lease(past.turns.wait(client).await, request.at, request.since);
     let recording = past.recording.clone();
-    let (_, answer) = lease.run(move |replay| request.answer(&recording, replay)).await?;
+    let (_, (answer, replaced)) = lease.run(move |replay| request.answer(&recording, replay)).await?;
+    // Freeing the replaced facts and edges takes a tenth of a step. The client need not wait for this.
+    spawn_blocking(move || drop(replaced));
     Ok(answer)
 }
 
 impl MapRequest {
-    fn parse(mut query: BTreeMap<String, String>, time: PastTime, now: Timestamp) -> Result<Self, ApiError> {
+    fn parse(
+        mut query: BTreeMap<String, String>,
+        headers: &HeaderMap,
+        time: PastTime,
+        now: Timestamp,
+    ) -> Result<Self, ApiError> {
         let kind = kind_in_query(&mut query)?;
         refuse_search(kind, &query)?;
         let direction = match query.get("move").map(String::as_str) {
@@ -105,32 +121,51 @@ impl MapRequest {
             direction,
             since,
             trigger,
+            accepts_gzip: accepts_gzip(headers),
             now,
         })
     }
 
-    fn answer(self, recording: &Recording, replay: &mut ViewedReplay) -> Result<SharedJson, PastError> {
+    /// Also returns the moment that the client had before.
+    fn answer(self, recording: &Recording, replay: &mut ViewedReplay) -> Result<(Response, Option<Moment>), PastError> {
         let mut stream = replay.streams.take(self.view, self.since);
+        let replaced = stream.shown.clone();
         let change = match self.direction {
             Some(direction) => self.nearest_change(direction, recording, replay, &mut stream)?,
             None => None,
         };
         let at = change.unwrap_or(self.at);
+        let has_stepped_back = change.is_some() && self.direction == Some(Direction::Earlier);
+        if !has_stepped_back && replaced.as_ref().is_none_or(|replaced| replaced.at != at) {
+            stream.earlier = None;
+        }
         let moment = match stream.shown.take() {
             Some(moment) if change == Some(moment.at) => moment,
             _ => replay.go_to(at)?,
         };
+        // A step back has moved the replay further. The next requests of the page are about this moment.
+        replay.show(&moment);
         stream.messages.update(&moment.cluster, self.trigger);
-        let answer = SharedJson::new(&MapAnswer {
+        let document = MapAnswer {
             message: stream.messages.document_since(self.since, at),
             timestamp: at.to_string(),
             at_end: self.direction.is_some() && change.is_none(),
             recorded: moment.is_recorded,
             unknown_hosts: moment.unknown.iter().map(|host| UnknownHost { id: &host.id, name: &host.name }).collect(),
-        });
+        };
+        let answer = self.encode(document, moment.cluster.threads());
         stream.shown = Some(moment);
         replay.streams.put(stream);
-        Ok(answer)
+        Ok((answer, replaced))
+    }
+
+    /// Somebody drags a marker and waits for each answer. The compression of the router would need a third of this time.
+    fn encode(self, document: impl Serialize, threads: &Threads) -> Response {
+        if self.accepts_gzip {
+            GzipJson::new(&document, threads).into_response()
+        } else {
+            SharedJson::new(&document).into_response()
+        }
     }
 
     /// The nearest moment at which the view changed. The recording does not know the options of the view, so this function looks at the
@@ -146,12 +181,16 @@ impl MapRequest {
         let mut passed = self.at;
         for _ in 0..CHANGES_PER_MOVE_MAX {
             let Some(change) = next_from(passed)?.filter(|change| *change <= self.now) else { return Ok(None) };
-            let before = match direction {
-                Direction::Later => passed,
-                Direction::Earlier => next_from(change)?.unwrap_or_default(),
+            let [before, after] = match direction {
+                Direction::Later => [stream.moment_at(passed, replay)?, stream.moment_at(change, replay)?],
+                Direction::Earlier => {
+                    let after = stream.moment_at(change, replay)?;
+                    let before = stream.moment_at(next_from(change)?.unwrap_or_default(), replay)?;
+                    [stream.earlier.insert(before).clone(), after]
+                }
             };
-            stream.go_to(before, replay)?;
-            if stream.go_to(change, replay)? {
+            stream.show(before);
+            if stream.show(after) {
                 return Ok(Some(change));
             }
             passed = change;
@@ -161,13 +200,15 @@ impl MapRequest {
 }
 
 impl MapStream {
-    /// Shows the structure of another moment. Returns whether it differs.
-    fn go_to(&mut self, at: Timestamp, replay: &mut ViewedReplay) -> Result<bool, PastError> {
-        if self.shown.as_ref().is_some_and(|shown| shown.at == at) {
-            return Ok(false);
-        }
-        let moment = self.shown.insert(replay.go_to(at)?);
-        Ok(self.messages.update(&moment.cluster, MessageTrigger::Structure))
+    /// Moves the replay only if the stream does not have the moment.
+    fn moment_at(&self, at: Timestamp, replay: &mut ViewedReplay) -> Result<Moment, PastError> {
+        let known = self.shown.iter().chain(&self.earlier).find(|moment| moment.at == at);
+        known.map_or_else(|| replay.go_to(at), |moment| Ok(moment.clone()))
+    }
+
+    /// Shows the structure of a moment. Returns whether it differs.
+    fn show(&mut self, moment: Moment) -> bool {
+        self.messages.update(&self.shown.insert(moment).cluster, MessageTrigger::Structure)
     }
 }
 
@@ -181,7 +222,12 @@ impl MapStreams {
     fn take(&mut self, view: (ViewKind, ViewOptions), since: Option<StatePosition>) -> MapStream {
         let index = since.and_then(|since| self.0.iter().position(|stream| stream.messages.has(since)));
         let continued = index.and_then(|index| self.0.remove(index)).filter(|stream| stream.view == view);
-        continued.unwrap_or_else(|| MapStream { view, messages: NumberedMessages::new(view.0, view.1), shown: None })
+        continued.unwrap_or_else(|| MapStream {
+            view,
+            messages: NumberedMessages::new(view.0, view.1),
+            shown: None,
+            earlier: None,
+        })
     }
 
     fn put(&mut self, stream: MapStream) {

@@ -20,7 +20,8 @@ use crate::live::StatePosition;
 use crate::metrics::HttpMetrics;
 use crate::view_cache::{ViewCache, lock};
 
-/// Maximum number of replays. Each needs about as much memory as the live cluster.
+/// Maximum number of replays. Each needs about as much memory as the live cluster, plus the facts in which the moments of its
+/// streams differ.
 const REPLAYS_MAX: usize = 4;
 
 /// A client gets no further replay if it was the last user of this many. A page that compares two moments needs two.
@@ -151,23 +152,29 @@ impl ViewedReplay {
     /// Moves the replay and its views. This blocks.
     pub(super) fn go_to(&mut self, at: Timestamp) -> Result<Moment, PastError> {
         let moment = lock(&self.replay).go_to(at)?;
+        self.show(&moment);
+        Ok(moment)
+    }
+
+    /// Moves only the views, to a moment that this replay has returned.
+    pub(super) fn show(&mut self, moment: &Moment) {
         self.cluster.send_replace(moment.cluster.clone());
-        if std::mem::replace(&mut self.at, at) != at {
+        if std::mem::replace(&mut self.at, moment.at) != moment.at {
             self.views.forget_texts();
         }
-        Ok(moment)
     }
 }
 
 impl ReplayLease {
-    /// Runs `work` on a thread for blocking work. If it fails, the replay is dropped.
+    /// Runs `work` on the threads of the replay. If it fails, the replay is dropped.
     pub(super) async fn run<R: Send + 'static>(
         mut self,
         work: impl FnOnce(&mut ViewedReplay) -> Result<R, PastError> + Send + 'static,
     ) -> Result<(Self, R), PastError> {
         let result = spawn_blocking(move || {
             let mut replay = self.replay.take().expect("a lease ends with its first failure");
-            let result = work(&mut replay)?;
+            let threads = lock(&replay.replay).threads().clone();
+            let result = threads.run(|| work(&mut replay))?;
             self.replay = Some(replay);
             Ok((self, result))
         });

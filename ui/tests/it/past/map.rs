@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use flate2::read::GzDecoder;
+
 use super::*;
 
 /// A client that applies the messages, as the page does.
@@ -92,6 +94,62 @@ async fn a_move_skips_changes_that_the_options_hide() {
     let message = page.go(&served, time, "&move=later&stopped=both").await;
     assert_eq!(message["timestamp"], at(20).to_string());
     assert_eq!(served.get("/api/history/map?move=up").await.status, StatusCode::BAD_REQUEST);
+}
+
+#[tokio::test]
+async fn steps_back_show_the_right_moments_between_other_requests() {
+    let (served, _stores) = recorded().await;
+    let mut page = Page::default();
+    // The page asks for the metrics after each step.
+    let requests = [
+        (45, "&move=earlier&only=structure", 40, "client queue web"),
+        (40, "", 40, "client queue web"),
+        (40, "&move=earlier&only=structure", 30, "client web"),
+        (30, "&move=later&only=structure", 40, "client queue web"),
+        (40, "&move=earlier&only=structure", 30, "client web"),
+        (15, "", 15, "cache client web"),
+        (35, "&move=earlier&only=structure", 30, "client web"),
+        (30, "&move=earlier&only=structure", 10, "cache client web"),
+        (10, "", 10, "cache client web"),
+    ];
+    for (from, more, to, want) in requests {
+        let message = page.go(&served, at(from), more).await;
+        assert_eq!(
+            (&message["timestamp"], page.containers().as_str()),
+            (&json!(at(to).to_string()), want),
+            "{from}{more}"
+        );
+        assert_eq!(containers_at(&served, &format!("timestamp={}&stopped=running", at(to))).await, want);
+    }
+}
+
+#[tokio::test]
+async fn other_requests_after_a_step_back_use_the_same_replay() {
+    let (served, _stores) = recorded().await;
+    let replay_at = async |second| {
+        let answer = served.get(&format!("/api/report?timestamp={}", at(second))).await;
+        answer.header("etag").split('-').nth(1).expect("the number of the replay").to_owned()
+    };
+    let first = replay_at(35).await;
+    // This step also looks at the change at 20 s, which is far from the next request.
+    let step = Page::default().go(&served, at(35), "&move=earlier&topology=containers&stopped=running").await;
+    assert_eq!((&step["timestamp"], replay_at(35).await), (&json!(at(30).to_string()), first));
+}
+
+#[tokio::test]
+async fn a_map_is_compressed_once_if_the_client_accepts_gzip() {
+    let (served, _stores) = recorded().await;
+    let path = format!("/api/history/map?timestamp={}", at(5));
+    let plain = served.get(&path).await.json();
+    for (accept, want) in [("gzip, br", "gzip"), ("gzip;q=0", ""), ("gzip; Q=0", ""), ("identity", "")] {
+        let answer = served.ask("GET", &path, &[("accept-encoding", accept)]).await;
+        assert_eq!(answer.header("content-encoding"), want, "{accept}");
+        assert!(answer.header("vary").eq_ignore_ascii_case("accept-encoding"), "{accept}");
+        let body = &answer.body[..];
+        let message: serde_json::Result<Value> =
+            if want.is_empty() { serde_json::from_slice(body) } else { serde_json::from_reader(GzDecoder::new(body)) };
+        assert_eq!(message.expect("JSON")["nodes"].as_array().map(Vec::len), plain["nodes"].as_array().map(Vec::len));
+    }
 }
 
 #[tokio::test]
