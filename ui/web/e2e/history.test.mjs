@@ -235,6 +235,8 @@ test("a file starts at its end and has no present, and a peer without a history 
   await page.keyboard.press("Shift+L");
   await ui.waitForTime(history.fileEndMs);
   assert.equal(await page.getByText(/live/i).count(), 0);
+  await ui.strip.getByText(/^\w{3} \d+, \d{4}, \d\d:\d\d:\d\d$/).waitFor();
+  assert.equal(await ui.strip.getByText(/ago|just now/).count(), 0);
 
   mock.history = undefined;
   await page.goto(url);

@@ -14,7 +14,7 @@
   import { historyStrings } from "./strings";
   import TimeField from "./TimeField.svelte";
   import { Timeline } from "./timeline.svelte";
-  import { formatMoment, formatTimeAgo, rfc3339 } from "./times";
+  import { formatFullDate, formatMoment, formatTimeAgo, rfc3339 } from "./times";
   import Track from "./Track.svelte";
 
   interface Props {
@@ -170,11 +170,23 @@
       {#if fileEnd !== ""}<span class="file" title={historyStrings.fileHint}>{historyStrings.file}</span>{/if}
       {#if lastMs !== undefined}
         <Icon name="clock" size={14} />
-        <span class="moment"
-          ><b>{timesMs.map((atMs) => formatMoment(atMs, nowMs)).join(" → ")}</b><span
-            class:wide={timesMs.length > 1}>, {formatTimeAgo(lastMs, nowMs)}</span
-          ></span
-        >
+        {#if fileEnd === ""}
+          <span class="moment"
+            ><b>{timesMs.map((atMs) => formatMoment(atMs, nowMs)).join(" → ")}</b><span
+              class:wide={timesMs.length > 1}>, {formatTimeAgo(lastMs, nowMs)}</span
+            ></span
+          >
+        {:else}
+          <!-- The clock of a file stands at its end, so an age would make an old incident look recent. -->
+          {@const [firstMs = lastMs, ...othersMs] = timesMs}
+          <span class="moment"
+            ><b
+              >{[formatFullDate(firstMs), ...othersMs.map((atMs) => formatMoment(atMs, firstMs))].join(
+                " → ",
+              )}</b
+            ></span
+          >
+        {/if}
       {:else if session.state.link.status === "live"}
         <span class="state-dot"></span><b class="live">{historyStrings.live}</b>
       {/if}

@@ -34,12 +34,17 @@ export function formatDay(atMs: number): string {
   return `${MONTHS[date.getMonth()] ?? ""} ${date.getDate()}`;
 }
 
+/** `Dec 24, 2025, 14:03:20`. */
+export function formatFullDate(atMs: number): string {
+  return [formatDay(atMs), new Date(atMs).getFullYear(), formatClock(atMs)].join(", ");
+}
+
 /** `14:03:20` on the day of `nowMs`, `Dec 24, 14:03:20` in its year, and otherwise `Dec 24, 2025, 14:03:20`. */
 export function formatMoment(atMs: number, nowMs: number): string {
   const [date, now] = [new Date(atMs), new Date(nowMs)];
   if (date.toDateString() === now.toDateString()) return formatClock(atMs);
-  const year = date.getFullYear() === now.getFullYear() ? [] : [date.getFullYear()];
-  return [formatDay(atMs), ...year, formatClock(atMs)].join(", ");
+  if (date.getFullYear() === now.getFullYear()) return `${formatDay(atMs)}, ${formatClock(atMs)}`;
+  return formatFullDate(atMs);
 }
 
 /** `12 minutes ago`. The page's clock ticks only every few seconds, so the last ten seconds are `just now`. */
