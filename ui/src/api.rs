@@ -26,7 +26,7 @@ use topology::search::Search;
 use topology::services::RejectedHostRules;
 use topology::sharing::Sharing;
 use topology::sums::FetchedAddresses;
-use topology::{HostId, NodeId, Timestamp, ViewKind, ViewOptions};
+use topology::{HostId, NodeId, StaleSince, Timestamp, ViewKind, ViewOptions};
 use tracing::debug;
 
 use crate::error::{ApiError, quoted};
@@ -395,6 +395,9 @@ struct Probe<'a> {
     /// Time of the last contact in RFC 3339, by the local clock. `None` if neither the mesh nor the metrics of the host
     /// contain a time.
     last_seen: Option<String>,
+    /// `None` if the host is live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stale: Option<StaleSince>,
     sources: Vec<ProbeSource<'a>>,
 }
 
@@ -436,6 +439,7 @@ impl<'a> Probe<'a> {
             hostname: entry.graph.name(),
             version: &entry.graph.host.scope_version,
             last_seen: last_seen.map(|at| at.to_string()),
+            stale: entry.life.stale(),
             sources: sources.chain(refused.map(ProbeSource::of_services)).collect(),
         }
     }

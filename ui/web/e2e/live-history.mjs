@@ -98,6 +98,10 @@ async function dragIntoThePast() {
 async function seeEverythingAsItWas() {
   await goTo(beforeMs);
   await expectRunning(killedContainer);
+  await page
+    .getByRole("contentinfo")
+    .getByRole("button", { name: /^\d+ hosts/ })
+    .waitFor();
   await ui.edge(...edge).waitFor({ state: "attached" });
   await expectImage(oldImage);
 }
@@ -117,6 +121,10 @@ async function seeTheResult() {
   for (const end of edge) await expectRunning(end);
   await ui.edge(...edge).waitFor({ state: "detached" });
   await expectSilentOrAbsent(killedContainer);
+  await page
+    .getByRole("contentinfo")
+    .getByRole("button", { name: /^1 of \d+ hosts not responding/ })
+    .waitFor();
   await expectImage(newImage);
 }
 

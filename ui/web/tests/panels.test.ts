@@ -107,6 +107,7 @@ test("sources without data come before degraded ones", () => {
     id: "p",
     hostname: "h",
     version: "",
+    stale: null,
     sources: [source("a", "ok"), source("b", "degraded"), source("c", "off")],
   };
   const chosen = { ...source("d", "off"), mode: "disabled" };

@@ -179,6 +179,8 @@ export interface Probe {
   id: string;
   hostname: string;
   version: string;
+  /** `null` if the host is live. */
+  stale: Stale | null;
   sources: Source[];
 }
 
@@ -322,6 +324,7 @@ export function parseProbes(raw: unknown): Probe[] {
       id,
       hostname: shownText(f["hostname"]) || id,
       version: shownText(f["version"]),
+      stale: parseStale(f["stale"]),
       sources: list(f["sources"], parseSource),
     })),
   );

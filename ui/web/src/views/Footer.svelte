@@ -23,10 +23,15 @@
   const probes = $derived(session.state.probes ?? []);
   const problems = $derived(sourceProblems(probes));
   const peer = $derived(session.state.peer);
-  const peerCounts = $derived(peer && !session.isPast ? peer.peerCounts : NO_PEERS);
+  const peerCounts = $derived(peer?.peerCounts ?? NO_PEERS);
   /** Number of hosts on the map. Peers that only show the map, such as `scope open`, are not counted. */
   const hosts = $derived(probes.length);
-  const silent = $derived(peerCounts.suspect + peerCounts.gone);
+  /** The state of the mesh is not recorded, so a past map counts its hosts. */
+  const silent = $derived(
+    session.isPast
+      ? probes.filter(({ stale }) => stale && stale.state !== "unknown").length
+      : peerCounts.suspect + peerCounts.gone,
+  );
   /** The time strip says whether the page is live or shows the past. Then the footer only reports problems. */
   const isInStrip = $derived(
     session.isPast || (session.past && link.status === "live" && !session.socketsBlocked),
