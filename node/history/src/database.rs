@@ -4,8 +4,10 @@
 //! - After an error, the connection is closed. The next call opens it again, and SQLite recovers from the log.
 //! - A damaged file is renamed, and a new one is started. So no content of the file can prevent a start.
 //! - The file stops growing before the disk is full. It then reuses the space of its oldest rows.
+//! - If the disk is full or read-only, queries still read the file and its log.
 
 mod portable;
+mod unwritable;
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -13,7 +15,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use rusqlite::config::DbConfig;
-use rusqlite::{Connection, ErrorCode, OpenFlags, Transaction};
+use rusqlite::{Connection, ErrorCode, MAIN_DB, OpenFlags, Transaction};
 use tracing::{info, warn};
 
 pub(crate) use portable::PortableFile;
@@ -60,6 +62,8 @@ pub struct DatabaseError {
 enum Cause {
     #[error("the disk is full")]
     Full,
+    #[error("the disk is read-only")]
+    ReadOnly,
     #[error("another program has locked it")]
     Locked,
     #[error("it is damaged, or another version of scope has written it")]
@@ -126,7 +130,7 @@ impl Database {
         let result = self.try_write(change).map_err(|cause| self.fail(cause));
         let failure = result.as_ref().err().map(ToString::to_string);
         match (&self.failure, &failure) {
-            (None, Some(error)) => warn!(error, "history is not stored"),
+            (old, Some(error)) if *old != failure => warn!(error, "history is not stored"),
             (Some(_), None) => info!(file = %self.path.display(), "history is stored again"),
             _ => {}
         }
@@ -139,7 +143,7 @@ impl Database {
         &mut self,
         query: impl FnOnce(&Connection) -> rusqlite::Result<T>,
     ) -> Result<T, DatabaseError> {
-        let result = self.connection().and_then(|connection| Ok(query(connection)?));
+        let result = self.connection_for_queries().and_then(|connection| Ok(query(connection)?));
         result.map_err(|cause| self.fail(cause))
     }
 
@@ -165,6 +169,8 @@ impl Database {
             self.generation += 1;
             return Err(io::Error::from(io::ErrorKind::NotFound).into());
         }
+        // The disk may work again.
+        self.connection.take_if(|connection| connection.is_readonly(MAIN_DB).unwrap_or(true));
         let (pages_max, delete_oldest) = (self.pages_max(), self.schema.delete_oldest);
         let file_pages_max = (self.bytes_max - 2 * self.log_bytes()) / PAGE_BYTES;
         let transaction = self.connection()?.transaction()?;
@@ -210,9 +216,9 @@ impl Database {
 
     fn open(&self) -> Result<Connection, Cause> {
         // SQLite would create a file that all users can read. Its log gets the mode of this file.
-        match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&self.path) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error.into()),
-            _ => {}
+        match OpenOptions::new().append(true).create(true).mode(0o600).open(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => return Err(Cause::ReadOnly),
+            opened => drop(opened?),
         }
         let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let mut connection = Connection::open_with_flags(&self.path, flags)?;
@@ -304,14 +310,14 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 mod tests {
     use super::*;
 
-    static SCHEMA: Schema = Schema {
+    pub(super) static SCHEMA: Schema = Schema {
         application_id: 1,
         version: 1,
         sql: "CREATE TABLE rows (id INTEGER PRIMARY KEY, bytes BLOB)",
         delete_oldest: |file| Ok(file.execute("DELETE FROM rows WHERE id = (SELECT min(id) FROM rows)", [])? > 0),
     };
 
-    fn add(database: &mut Database, bytes: u32) {
+    pub(super) fn add(database: &mut Database, bytes: u32) {
         database.write(|file| file.execute("INSERT INTO rows (bytes) VALUES (zeroblob(?))", [bytes])).unwrap();
     }
 
