@@ -93,6 +93,7 @@ need_for_test() {
     need hostname "sets the names of the test hosts" has hostname
     need bind9 "the tests start their own DNS server" has named
     need nftables "the tests split networks with it" has nft
+    need e2fsprogs "creates a disk that fails during a test" has mkfs.ext4
     need faketime "gives test hosts a wrong clock" has faketime
     need bind9-dnsutils "the tests query their DNS server" has dig
     need g++ "builds the fuzzer" has c++

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use libp2p_identity::Keypair;
 use sha2::{Digest as _, Sha256};
+use tracing::warn;
 
 use crate::state_dir::{StateDir, StateDirError, StoredFile};
 use crate::{Epoch, OriginId, PeerId};
@@ -74,17 +75,24 @@ impl Identity {
     /// Loads the identity from `state_dir` and starts a new run with the next epoch. Creates the identity if it does not
     /// exist. Blocks while it waits for the disk.
     ///
+    /// If the disk is too full for the epoch or a new key, this run gets a temporary key. So two runs never have the same key and epoch.
+    ///
     /// # Errors
     /// [`IdentityError`]. The epoch on disk may already be increased. A stored key is unchanged.
     pub fn open(state_dir: StateDir) -> Result<Identity, IdentityError> {
         let lock = lock(&state_dir)?;
         state_dir.remove_temporary_files()?;
         let stored = read_key(&state_dir)?;
-        // The epoch is written before a new key. So if there is a key but no epoch, the epoch was lost.
         let epoch = next_epoch(&state_dir, stored.is_some())?;
-        let keypair = match stored {
-            Some(keypair) => keypair,
-            None => create_key(&state_dir)?,
+        // The epoch is written before a new key. So if there is a key but no epoch, the epoch was lost.
+        let keypair = match write_epoch(&state_dir, epoch.0)
+            .and_then(|()| stored.map_or_else(|| create_key(&state_dir), Ok))
+        {
+            Err(error) if error.is_disk_full() => {
+                warn!(%error, "the disk is full: this run has a temporary key, and logins of other runs are invalid");
+                Keypair::generate_ed25519()
+            }
+            stored => stored?,
         };
         let key_path = state_dir.path_of(KEY_FILE);
         let peer = PeerId::try_from(keypair.public()).map_err(|_| IdentityError::NotAKey(key_path))?;
@@ -127,7 +135,7 @@ impl Identity {
     pub fn replace_key(&mut self) -> Result<(), IdentityError> {
         self.keypair = Keypair::generate_ed25519();
         self.origin.peer = PeerId::try_from(self.keypair.public()).expect("the key is an ed25519 key");
-        write_key(&self.state_dir, &self.keypair)
+        Ok(write_key(&self.state_dir, &self.keypair)?)
     }
 
     /// The id of this peer.
@@ -174,18 +182,18 @@ fn read_key(state_dir: &StateDir) -> Result<Option<Keypair>, IdentityError> {
     }
 }
 
-fn create_key(state_dir: &StateDir) -> Result<Keypair, IdentityError> {
+fn create_key(state_dir: &StateDir) -> Result<Keypair, StateDirError> {
     let keypair = Keypair::generate_ed25519();
     write_key(state_dir, &keypair)?;
     Ok(keypair)
 }
 
-fn write_key(state_dir: &StateDir, keypair: &Keypair) -> Result<(), IdentityError> {
+fn write_key(state_dir: &StateDir, keypair: &Keypair) -> Result<(), StateDirError> {
     let bytes = keypair.to_protobuf_encoding().expect("an ed25519 key has an encoding");
-    Ok(state_dir.write(KEY_FILE, 0o600, &bytes)?)
+    state_dir.write(KEY_FILE, 0o600, &bytes)
 }
 
-/// Increases the epoch on disk by one and returns it.
+/// The epoch on disk, plus one.
 fn next_epoch(state_dir: &StateDir, has_key: bool) -> Result<Epoch, IdentityError> {
     let path = state_dir.path_of(EPOCH_FILE);
     let last = match state_dir.read(EPOCH_FILE, FILE_BYTES_MAX)? {
@@ -193,15 +201,11 @@ fn next_epoch(state_dir: &StateDir, has_key: bool) -> Result<Epoch, IdentityErro
         None if has_key => return Err(IdentityError::EpochLost(path)),
         None => Some(0),
     };
-    let Some(epoch) = last.and_then(|last| last.checked_add(1)) else {
-        return Err(IdentityError::NotAnEpoch(path));
-    };
-    write_epoch(state_dir, epoch)?;
-    Ok(Epoch(epoch))
+    last.and_then(|last| last.checked_add(1)).map(Epoch).ok_or(IdentityError::NotAnEpoch(path))
 }
 
-fn write_epoch(state_dir: &StateDir, epoch: u64) -> Result<(), IdentityError> {
-    Ok(state_dir.write(EPOCH_FILE, 0o600, format!("{epoch}\n").as_bytes())?)
+fn write_epoch(state_dir: &StateDir, epoch: u64) -> Result<(), StateDirError> {
+    state_dir.write_or_overwrite(EPOCH_FILE, format!("{epoch}\n").as_bytes())
 }
 
 fn parse_epoch(bytes: &[u8]) -> Option<u64> {

@@ -118,6 +118,15 @@ pub enum StateDirError {
     },
 }
 
+impl StateDirError {
+    /// Whether the disk has no space left, or the user has reached a quota.
+    #[must_use]
+    pub fn is_disk_full(&self) -> bool {
+        let Self::Io { source, .. } = self else { return false };
+        matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+    }
+}
+
 impl StateDir {
     /// Opens the state directory. If it is missing, creates a directory that only its owner can open.
     ///
@@ -193,6 +202,31 @@ impl StateDir {
             File::from(self.reopen()?).sync_all()
         };
         write().map_err(failed("write", self.path_of(name)))
+    }
+
+    /// Like [`Self::write`] with mode 0600, for a small file that a peer needs at its start. If the disk is full, this overwrites the
+    /// existing file in place. That needs no free space, except on file systems that copy on write, such as Btrfs and ZFS. But it is
+    /// not atomic.
+    ///
+    /// # Errors
+    /// [`StateDirError`]
+    pub fn write_or_overwrite(&self, name: &str, bytes: &[u8]) -> Result<(), StateDirError> {
+        match self.write(name, 0o600, bytes) {
+            Err(full) if full.is_disk_full() => {
+                let mut file = self.open_file(name, OFlags::WRONLY).map_err(|_| full)?;
+                let written = file.write_all(bytes).and_then(|()| file.set_len(bytes.len() as u64));
+                written.and_then(|()| file.sync_all()).map_err(failed("write", self.path_of(name)))
+            }
+            written => written,
+        }
+    }
+
+    /// Renames a file. This replaces a file with the new name.
+    ///
+    /// # Errors
+    /// [`StateDirError`], also if the file is missing.
+    pub fn rename(&self, name: &str, new_name: &str) -> Result<(), StateDirError> {
+        renameat(&self.dir, name, &self.dir, new_name).map_err(failed("rename", self.path_of(name)))
     }
 
     /// Deletes a file. A missing file is no error.

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use topology::HostId;
+use tracing::warn;
 use ui::remote::{IncomingStream, PeerStreams};
 use ui::{AuditLog, CertificateError, RevokedLogins, Tls};
 
@@ -200,7 +201,10 @@ fn certificate(config: &Config) -> Result<Tls, ControlSetupError> {
     let Tls { certificate, key } = Tls::create(&config.access.host_names, now)?;
     let expires = now + SignedDuration::from_hours(24 * ui::CERTIFICATE_DAYS);
     let stored = StoredCertificate { expires, certificate, key };
-    config.state_dir.write(CERTIFICATE_FILE, 0o600, &serde_json::to_vec(&stored).expect("plain data"))?;
+    match config.state_dir.write(CERTIFICATE_FILE, 0o600, &serde_json::to_vec(&stored).expect("plain data")) {
+        Err(error) if error.is_disk_full() => warn!(%error, "the disk is full: the next run has another certificate"),
+        written => written?,
+    }
     Ok(Tls { certificate: stored.certificate, key: stored.key })
 }
 

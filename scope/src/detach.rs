@@ -56,7 +56,7 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
             bail!("the peer ended at once ({status}):\n{lines}");
         }
         if Instant::now() > deadline {
-            bail!("the peer does not work yet; see {}", log_path.display());
+            bail!("the peer does not work yet, or its disk is full. Its process is {pid}; see {}", log_path.display());
         }
         thread::sleep(LOOK_EVERY);
     }

@@ -3,14 +3,18 @@
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use futures_util::future::OptionFuture;
 use node::Membership;
 use node::probe::host::{is_in_container, join_host_cgroups};
+use node::state_dir::StateDirError;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::level_filters::LevelFilter;
 use tracing::{info, warn};
@@ -21,8 +25,11 @@ use crate::host_names;
 use crate::local_peer::LocalPeer;
 use crate::log;
 use crate::memory;
-use crate::run_file::RunFile;
+use crate::run_file::{RunFile, RunFileGuard};
 use crate::systemd;
+
+/// Time between two attempts to write the run file.
+const RUN_FILE_RETRY: Duration = Duration::from_secs(2);
 
 /// Number of threads for HTTP. The probes, the hub and the network have their own threads.
 const WORKERS: usize = 2;
@@ -160,16 +167,21 @@ where
     let stop = CancellationToken::new();
     tokio::spawn(stop_on_signal(stop.clone())?);
     tokio::spawn(memory::return_freed());
-    let mut guard = None;
+    let (mut guard, mut retry) = (None, JoinSet::new());
     node::run(config, listener, stop, |peer| {
         info!(%peer, address = address.map(display), "serving");
         let local_peer = LocalPeer::in_state_dir(state_dir.path());
-        match RunFile::write(state_dir, address, uses_service, arguments) {
+        let write = move || RunFile::write(state_dir.clone(), address, uses_service, arguments.clone());
+        match write() {
             Ok(written) => guard = Some(written),
-            Err(error) => warn!(
-                error = format!("{error:#}"),
-                "no run file: `scope stop` and other commands cannot find this peer"
-            ),
+            Err(error) => {
+                warn!(
+                    error = format!("{error:#}"),
+                    "no run file: `scope stop` and other commands cannot find this peer"
+                );
+                // The set keeps the guard that the task returns.
+                retry.spawn(repeat_until_written(write));
+            }
         }
         // The greeting follows the run file, because people and scripts may run the next command as soon as they see it. The task ends
         // with the peer at the latest.
@@ -182,6 +194,16 @@ where
     .context("the peer failed")?;
     info!("ended");
     Ok(())
+}
+
+/// Tries again and again to write the run file, for example until a full disk has room.
+async fn repeat_until_written(write: impl Fn() -> Result<RunFileGuard, StateDirError>) -> RunFileGuard {
+    loop {
+        sleep(RUN_FILE_RETRY).await;
+        if let Ok(guard) = write() {
+            return guard;
+        }
+    }
 }
 
 /// Allows this process to open this number of files, if the system permits it.

@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 
 const FILE: &str = "run.json";
 
+/// The name of the run file while no peer runs. The next peer reuses its space, so it can write its run file on a full disk.
+const SPARE_FILE: &str = "run.spare";
+
 /// Maximum number of bytes that are read from a run file.
 const BYTES_MAX: u64 = 1 << 20;
 
@@ -41,7 +44,7 @@ fn start_time(pid: i32) -> Option<u64> {
 }
 
 impl RunFile {
-    /// Writes the run file of this process, which serves the map on `http_addr`. Dropping the guard removes the file.
+    /// Writes the run file of this process, which serves the map on `http_addr`. The file counts until the guard is dropped.
     pub(crate) fn write(
         state_dir: StateDir,
         http_addr: Option<SocketAddr>,
@@ -50,7 +53,10 @@ impl RunFile {
     ) -> Result<RunFileGuard, StateDirError> {
         let pid = rustix::process::getpid().as_raw_nonzero().get();
         let run = Self { pid, start: start_time(pid).unwrap_or(0), http_addr, uses_service, arguments };
-        state_dir.write(FILE, 0o600, &serde_json::to_vec(&run).expect("plain data"))?;
+        // A peer that was killed has left its file.
+        let _ = state_dir.rename(FILE, SPARE_FILE);
+        state_dir.write_or_overwrite(SPARE_FILE, &serde_json::to_vec(&run).expect("plain data"))?;
+        state_dir.rename(SPARE_FILE, FILE)?;
         Ok(RunFileGuard(state_dir))
     }
 
@@ -77,14 +83,14 @@ impl RunFile {
     }
 }
 
-/// Removes the run file when dropped.
+/// Renames the run file to [`SPARE_FILE`] when dropped.
 #[derive(Debug)]
 pub(crate) struct RunFileGuard(StateDir);
 
 impl Drop for RunFileGuard {
     fn drop(&mut self) {
-        // If the file cannot be removed, `RunFile::read` ignores it later, because the process in it has ended.
-        let _ = self.0.remove(FILE);
+        // If this fails, `RunFile::read` ignores the file later, because the process in it has ended.
+        let _ = self.0.rename(FILE, SPARE_FILE);
     }
 }
 
@@ -114,7 +120,7 @@ mod tests {
         fs::write(&path, b"{").expect("writes");
         assert!(RunFile::find(dir.path()).is_err());
         drop(guard);
-        assert_eq!(RunFile::find(dir.path()).expect("the guard removed the file"), None);
+        assert_eq!(RunFile::find(dir.path()).expect("the guard renamed the file"), None);
     }
 
     #[test]

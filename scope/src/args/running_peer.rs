@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use node::state_dir::{StateDir, StateDirError};
-use rustix::fs::{StatVfsMountFlags, statvfs};
+use rustix::fs::{Mode, OFlags, open};
+use rustix::io::Errno;
 
 use crate::run_file::RunFile;
 
@@ -103,7 +104,9 @@ impl RunningPeerArgs {
 fn default_state_dir() -> Option<PathBuf> {
     if rustix::process::geteuid().is_root() {
         let [system, volatile] = [SYSTEM_STATE_DIR, VOLATILE_STATE_DIR].map(Path::new);
-        let is_volatile = is_read_only(system) && !is_read_only(volatile);
+        // A disk can become read-only while its peer runs. Commands must still find that peer.
+        let has_peer = matches!(RunFile::find(system), Ok(Some(_)));
+        let is_volatile = !has_peer && is_read_only(system) && !is_read_only(volatile);
         return Some(if is_volatile { volatile } else { system }.into());
     }
     user_state_dir("scope")
@@ -118,6 +121,8 @@ pub(super) fn user_state_dir(name: &str) -> Option<PathBuf> {
 
 /// Whether the file system of `path` is read-only. If `path` does not exist, this checks the closest existing directory above it.
 pub(crate) fn is_read_only(path: &Path) -> bool {
-    let file_system = path.ancestors().find_map(|part| statvfs(part).ok());
-    file_system.is_some_and(|it| it.f_flag.contains(StatVfsMountFlags::RDONLY))
+    // After an error of the disk, ext4 can refuse all writes although its mount has no flag for this. So this tries to create a file
+    // without a name, which disappears at once.
+    let create = |directory| open(directory, OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty());
+    path.ancestors().find(|part| part.is_dir()).is_some_and(|directory| matches!(create(directory), Err(Errno::ROFS)))
 }

@@ -1,4 +1,4 @@
-//! Tests the map of past moments on real hosts: in the API, on the page, in an exported file, and on a disk that is full.
+//! Tests the map of past moments on real hosts: in the API, on the page, in an exported file, and on a disk that is full or read-only.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
@@ -24,6 +24,9 @@ use crate::page::look;
 const WEB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web");
 
 const NEW_IMAGE: &str = "demo/busybox:2";
+
+/// Flags of a peer that observes only its processes and connections.
+const FEW_SOURCES: [&str; 2] = ["--no-docker", "--no-ebpf"];
 
 #[test]
 fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_were() {
@@ -96,23 +99,115 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
 fn a_full_disk_is_reported_and_does_not_stop_the_peer() {
     let lab = lab!();
     let host = lab.host("alpha");
-    host.run("mkdir", &[STATE_DIR]);
-    host.run("mount", &["-t", "tmpfs", "-o", "size=100m,mode=700", "tmpfs", STATE_DIR]);
-    let peer = Peer::launch(&host, &["--no-docker", "--no-ebpf"]);
+    mount_small_disk(&host);
+    let peer = Peer::launch(&host, &FEW_SOURCES);
     let api = peer.api();
-    wait_problem(&api, None);
+    let before = recorded_host(&api);
 
-    let filler = format!("{STATE_DIR}/filler");
-    host.run("sh", &["-c", &format!("cat /dev/zero > {filler} || true")]);
+    fill_disk(&host);
     wait_problem(&api, Some("the disk is full"));
-    let status = String::from_utf8_lossy(&peer::run(&host, "status", &[]).stdout).into_owned();
+    let status = host.run(BINARY, &["status", "--state-dir", STATE_DIR]);
     assert!(status.contains("history.sqlite: the disk is full"), "{status}");
+    assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None);
     let during = Timestamp::now();
 
-    host.run("rm", &[&filler]);
+    host.run("rm", &[&format!("{STATE_DIR}/filler")]);
     wait_problem(&api, None);
     let hosts = at(&api, "hosts", during).expect("the past");
     assert_eq!(lives(&hosts)["alpha"], None, "the peer has kept the changes in memory");
+}
+
+#[test]
+fn a_peer_restarts_on_a_full_disk_with_its_key_and_its_past() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    mount_small_disk(&host);
+    let mut peer = Peer::launch(&host, &FEW_SOURCES);
+    let api = peer.api();
+    let id = api.json("/api").expect("an answer")["id"].clone();
+    let before = recorded_host(&api);
+    for (epoch, signal) in [(2, Signal::TERM), (3, Signal::KILL)] {
+        peer.process().signal(signal);
+        peer.process().wait_exit(MEET_BOUND);
+        fill_disk(&host);
+        peer = Peer::launch(&host, &FEW_SOURCES);
+        assert_eq!(api.json("/api").expect("an answer")["id"], id, "{signal:?}");
+        assert_eq!(host.run("cat", &[&format!("{STATE_DIR}/epoch")]).trim(), epoch.to_string(), "{signal:?}");
+        assert!(host.run(BINARY, &["status", "--state-dir", STATE_DIR]).contains("alpha"), "{signal:?}");
+        assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None, "{signal:?}");
+    }
+}
+
+#[test]
+fn a_new_peer_starts_on_a_full_disk_with_a_temporary_key() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    mount_small_disk(&host);
+    fill_disk(&host);
+    let peer = Peer::launch(&host, &FEW_SOURCES);
+    peer.api().wait_view("hosts", |view| view.has(&["alpha"]));
+    wait_problem(&peer.api(), Some("the disk is full"));
+    assert!(peer.output().contains("this run has a temporary key"), "{}", peer.output());
+
+    host.run("rm", &[&format!("{STATE_DIR}/filler")]);
+    wait_problem(&peer.api(), None);
+    wait_for("a command that finds the peer", MAP_BOUND, || {
+        let status = peer::run(&host, "status", &[]);
+        ensure(status.status.success(), || format!("{status:?}"))
+    });
+}
+
+#[test]
+fn a_disk_that_becomes_read_only_is_reported_and_keeps_the_past() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let mount = "mkfs.ext4 -q /run/disk 100m && mount -o loop,errors=remount-ro /run/disk /var/lib";
+    host.run("sh", &["-c", mount]);
+    // Without --state-dir, the commands choose between the disk and /run.
+    let launch = || {
+        let mut command = host.namespaces().command(BINARY);
+        command.arg("launch").args(FEW_SOURCES);
+        let mut peer = Peer::start(&host, command);
+        peer.wait_serving();
+        peer
+    };
+    let mut peer = launch();
+    let api = peer.api();
+    let before = recorded_host(&api);
+
+    // This has the same effect as a real error of the disk.
+    let fail = "echo test > /sys/fs/ext4/$(basename $(findmnt --noheadings --output SOURCE /var/lib | tail -1))/trigger_fs_error";
+    host.run("sh", &["-c", fail]);
+    wait_problem(&api, Some("the disk is read-only"));
+    let status = host.run(BINARY, &["status"]);
+    assert!(status.contains("history.sqlite: the disk is read-only"), "{status}");
+    assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None);
+    assert!(host.run(BINARY, &["ports"]).contains("4040/tcp"));
+
+    peer.process().signal(Signal::TERM);
+    assert!(peer.process().wait_exit(MEET_BOUND).success());
+    let peer = launch();
+    assert!(peer.output().contains("/var/lib/scope is read-only"), "{}", peer.output());
+}
+
+fn mount_small_disk(host: &Host) {
+    host.run("mkdir", &[STATE_DIR]);
+    host.run("mount", &["-t", "tmpfs", "-o", "size=100m,mode=700", "tmpfs", STATE_DIR]);
+}
+
+fn fill_disk(host: &Host) {
+    host.run("sh", &["-c", &format!("cat /dev/zero >> {STATE_DIR}/filler || true")]);
+}
+
+/// Waits for a time at which the file has the live host `alpha`.
+#[track_caller]
+fn recorded_host(api: &Api) -> Timestamp {
+    wait_for("a recorded host", MAP_BOUND, || {
+        // A question about the past writes the changes up to that time.
+        let time = Timestamp::from_second(Timestamp::now().as_second() - 1).expect("a valid time");
+        let hosts = lives(&at(api, "hosts", time)?);
+        ensure(hosts.get("alpha") == Some(&None), || format!("{hosts:?}")).map(|()| time)
+    })
 }
 
 /// Waits until the map is accepted, and returns a time at which the history has such a map.

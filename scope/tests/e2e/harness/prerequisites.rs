@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 /// Names of the programs that the tests run.
-const PROGRAMS: [&str; 20] = [
+const PROGRAMS: [&str; 21] = [
     "bash",
     "busybox",
     "caddy",
@@ -17,6 +17,7 @@ const PROGRAMS: [&str; 20] = [
     "faketime",
     "ip",
     "iptables",
+    "mkfs.ext4",
     "named",
     "nft",
     "nginx",
