@@ -9,6 +9,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::harness::api::{Api, MAP_BOUND, View};
+use crate::harness::command::output;
 use crate::harness::dockerd::Dockerd;
 use crate::harness::host::Host;
 use crate::harness::image::IMAGE;
@@ -182,7 +183,9 @@ fn a_disk_that_becomes_read_only_is_reported_and_keeps_the_past() {
     let status = host.run(BINARY, &["status"]);
     assert!(status.contains("history.sqlite: the disk is read-only"), "{status}");
     assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None);
-    assert!(host.run(BINARY, &["ports"]).contains("4040/tcp"));
+    // The exit code depends on whether the table of relations has tried to write since the error.
+    let ports = output(host.namespaces().command(BINARY).arg("ports"));
+    assert!(String::from_utf8_lossy(&ports.stdout).contains("4040/tcp"), "{ports:?}");
 
     peer.process().signal(Signal::TERM);
     assert!(peer.process().wait_exit(MEET_BOUND).success());
