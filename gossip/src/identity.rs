@@ -84,15 +84,13 @@ impl Identity {
         state_dir.remove_temporary_files()?;
         let stored = read_key(&state_dir)?;
         let epoch = next_epoch(&state_dir, stored.is_some())?;
-        // The epoch is written before a new key. So if there is a key but no epoch, the epoch was lost.
-        let keypair = match write_epoch(&state_dir, epoch.0)
-            .and_then(|()| stored.map_or_else(|| create_key(&state_dir), Ok))
-        {
+        let keypair = match store_run(&state_dir, epoch, stored) {
+            Ok(keypair) => keypair,
             Err(error) if error.is_disk_full() => {
                 warn!(%error, "the disk is full: this run has a temporary key, and logins of other runs are invalid");
                 Keypair::generate_ed25519()
             }
-            stored => stored?,
+            Err(error) => return Err(error.into()),
         };
         let key_path = state_dir.path_of(KEY_FILE);
         let peer = PeerId::try_from(keypair.public()).map_err(|_| IdentityError::NotAKey(key_path))?;
@@ -180,6 +178,13 @@ fn read_key(state_dir: &StateDir) -> Result<Option<Keypair>, IdentityError> {
         Some(Ok(keypair)) => Ok(Some(keypair)),
         _ => Err(IdentityError::NotAKey(path)),
     }
+}
+
+/// Writes the epoch of a new run, and a new key if none is stored. Returns the key of the run.
+fn store_run(state_dir: &StateDir, epoch: Epoch, stored: Option<Keypair>) -> Result<Keypair, StateDirError> {
+    // The epoch is written before a new key. So if there is a key but no epoch, the epoch was lost.
+    write_epoch(state_dir, epoch.0)?;
+    stored.map_or_else(|| create_key(state_dir), Ok)
 }
 
 fn create_key(state_dir: &StateDir) -> Result<Keypair, StateDirError> {

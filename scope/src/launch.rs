@@ -179,7 +179,7 @@ where
                     error = format!("{error:#}"),
                     "no run file: `scope stop` and other commands cannot find this peer"
                 );
-                // The set keeps the guard that the task returns.
+                // `retry` keeps the guard that the task returns, until this function ends.
                 retry.spawn(repeat_until_written(write));
             }
         }

@@ -44,7 +44,7 @@ fn start_time(pid: i32) -> Option<u64> {
 }
 
 impl RunFile {
-    /// Writes the run file of this process, which serves the map on `http_addr`. The file counts until the guard is dropped.
+    /// Writes the run file of this process, which serves the map on `http_addr`. Commands find the peer until the guard is dropped.
     pub(crate) fn write(
         state_dir: StateDir,
         http_addr: Option<SocketAddr>,
@@ -53,7 +53,7 @@ impl RunFile {
     ) -> Result<RunFileGuard, StateDirError> {
         let pid = rustix::process::getpid().as_raw_nonzero().get();
         let run = Self { pid, start: start_time(pid).unwrap_or(0), http_addr, uses_service, arguments };
-        // A peer that was killed has left its file.
+        // A killed peer leaves its run file. That file is the spare then.
         let _ = state_dir.rename(FILE, SPARE_FILE);
         state_dir.write_or_overwrite(SPARE_FILE, &serde_json::to_vec(&run).expect("plain data"))?;
         state_dir.rename(SPARE_FILE, FILE)?;

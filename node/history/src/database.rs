@@ -18,7 +18,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, MAIN_DB, OpenFlags, Transaction};
 use tracing::{info, warn};
 
-pub(crate) use portable::PortableFile;
+pub(crate) use portable::{PortableFile, is_portable};
 
 /// A smaller size limit counts as this one.
 pub const BYTES_MIN: u64 = 1024 * 1024;
@@ -99,8 +99,8 @@ pub(crate) struct Database {
     failure: Option<String>,
     is_disk_nearly_full: bool,
     generation: u64,
-    /// See [`Self::read_only`].
-    is_read_only: bool,
+    /// See [`Self::portable`].
+    is_portable: bool,
 }
 
 impl Database {
@@ -114,7 +114,7 @@ impl Database {
             failure: None,
             is_disk_nearly_full: false,
             generation: 0,
-            is_read_only: false,
+            is_portable: false,
         }
     }
 
@@ -169,7 +169,7 @@ impl Database {
             self.generation += 1;
             return Err(io::Error::from(io::ErrorKind::NotFound).into());
         }
-        // The disk may work again.
+        // A query may have opened the file only for reading. The disk can have been repaired since then.
         self.connection.take_if(|connection| connection.is_readonly(MAIN_DB).unwrap_or(true));
         let (pages_max, delete_oldest) = (self.pages_max(), self.schema.delete_oldest);
         let file_pages_max = (self.bytes_max - 2 * self.log_bytes()) / PAGE_BYTES;
@@ -205,7 +205,7 @@ impl Database {
     fn connection(&mut self) -> Result<&mut Connection, Cause> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
-            None if self.is_read_only => self.open_read_only()?,
+            None if self.is_portable => self.open_portable()?,
             None => match self.open() {
                 Err(Cause::Damaged) => self.set_aside().map_err(Cause::Io).and_then(|()| self.open())?,
                 opened => opened?,
@@ -230,17 +230,17 @@ impl Database {
         connection.execute_batch(&format!(
             "PRAGMA locking_mode = EXCLUSIVE; PRAGMA page_size = {PAGE_BYTES}; PRAGMA auto_vacuum = INCREMENTAL;
              PRAGMA journal_mode = WAL;
-             PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = {log_pages}; PRAGMA journal_size_limit = {};
-             PRAGMA cache_size = -{CACHE_KIB}; PRAGMA temp_store = MEMORY; PRAGMA trusted_schema = OFF;",
+             PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = {log_pages}; PRAGMA journal_size_limit = {};",
             log_bytes + log_bytes / 8,
         ))?;
+        configure(&connection)?;
         self.schema.create_or_check(&mut connection)?;
         Ok(connection)
     }
 
     fn fail(&mut self, cause: Cause) -> DatabaseError {
         self.connection = None;
-        if matches!(cause, Cause::Damaged) && !self.is_read_only {
+        if matches!(cause, Cause::Damaged) && !self.is_portable {
             // If this fails too, the next transaction finds the damage again.
             let _ = self.set_aside();
         }
@@ -274,6 +274,12 @@ impl Schema {
         transaction.pragma_update(None, "user_version", self.version)?;
         Ok(transaction.commit()?)
     }
+}
+
+/// Applies the settings of every connection that runs queries.
+fn configure(connection: &Connection) -> rusqlite::Result<()> {
+    let sql = format!("PRAGMA trusted_schema = OFF; PRAGMA cache_size = -{CACHE_KIB}; PRAGMA temp_store = MEMORY;");
+    connection.execute_batch(&sql)
 }
 
 /// Returns free pages to the disk if the file has more than `pages_max`, for example after its limit was lowered. Returns whether it

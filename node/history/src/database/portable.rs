@@ -11,12 +11,12 @@ use rusqlite::config::DbConfig;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OpenFlags};
 
-use super::{CACHE_KIB, Cause, Database, DatabaseError, Schema};
+use super::{CACHE_KIB, Cause, Database, DatabaseError, Schema, configure};
 
 impl Database {
     /// A file that [`Self::create_portable`] has written. It is never changed or renamed.
-    pub(crate) fn read_only(path: PathBuf, schema: &'static Schema) -> Self {
-        Self { is_read_only: true, ..Self::new(path, 0, schema) }
+    pub(crate) fn portable(path: PathBuf, schema: &'static Schema) -> Self {
+        Self { is_portable: true, ..Self::new(path, 0, schema) }
     }
 
     /// Creates a file with the tables of `schema`. It has no size limit. The caller must remove it after an error of a later write.
@@ -30,17 +30,15 @@ impl Database {
         Ok(PortableFile { path: path.into(), connection })
     }
 
-    pub(super) fn open_read_only(&self) -> Result<Connection, Cause> {
+    pub(super) fn open_portable(&self) -> Result<Connection, Cause> {
         if !has_portable_header(&self.path, self.schema)? {
             return Err(Cause::NotPortable);
         }
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let connection = Connection::open_with_flags(&self.path, flags)?;
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
-        connection.execute_batch(&format!(
-            "PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON; PRAGMA mmap_size = 0;
-             PRAGMA cache_size = -{CACHE_KIB}; PRAGMA temp_store = MEMORY;"
-        ))?;
+        connection.execute_batch("PRAGMA cell_size_check = ON; PRAGMA mmap_size = 0;")?;
+        configure(&connection)?;
         let expected = Connection::open_in_memory()?;
         expected.execute_batch(self.schema.sql)?;
         let version: i32 = connection.pragma_query_value(None, "user_version", |row| row.get(0))?;
@@ -51,6 +49,11 @@ impl Database {
         let verdict: String = connection.query_row("PRAGMA integrity_check(1)", [], |row| row.get(0))?;
         if verdict == "ok" { Ok(connection) } else { Err(Cause::Damaged) }
     }
+}
+
+/// Whether a connection reads a portable file. Only these connections use the defensive mode of SQLite.
+pub(crate) fn is_portable(connection: &Connection) -> rusqlite::Result<bool> {
+    connection.db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE)
 }
 
 /// A portable file that is being written.

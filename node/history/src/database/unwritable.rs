@@ -5,33 +5,33 @@ use std::os::unix::ffi::OsStrExt as _;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
 
-use super::{CACHE_KIB, Cause, Database, file_bytes, with_suffix};
+use super::{Cause, Database, configure, file_bytes, with_suffix};
 
 impl Database {
     /// The current connection, or a new one. If the file cannot be opened for writing, the connection can only read.
     pub(super) fn connection_for_queries(&mut self) -> Result<&mut Connection, Cause> {
         match self.connection().map(drop) {
             Ok(()) => {}
-            Err(cause) if self.is_read_only || matches!(cause, Cause::Locked | Cause::Damaged) => return Err(cause),
+            Err(cause) if self.is_portable || matches!(cause, Cause::Locked | Cause::Damaged) => return Err(cause),
             Err(cause) => self.connection = Some(self.open_unwritable().map_err(|_| cause)?),
         }
         self.connection()
     }
 
-    /// Takes no locks, because SQLite reads a log only with a write lock or with shared memory. No other peer can use the state
-    /// directory, and this one closes the connection before it writes.
+    /// Opens a connection that only reads, and takes no locks. SQLite would need a write lock to read the log.
+    ///
+    /// This is safe, because no other peer can use the state directory, and this peer closes the connection before it writes.
     fn open_unwritable(&self) -> Result<Connection, Cause> {
         // Without `immutable`, SQLite would create a missing log. With it, SQLite would ignore an existing one. See
         // <https://sqlite.org/uri.html>.
         let option = if file_bytes(&with_suffix(&self.path, "-wal")) == 0 { "immutable=1" } else { "vfs=unix-none" };
+        // A path can contain characters that have a meaning in a URI, so all bytes are escaped.
         let path: Vec<_> = self.path.as_os_str().as_bytes().iter().map(|byte| format!("%{byte:02X}")).collect();
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let mut connection = Connection::open_with_flags(format!("file:{}?{option}", path.concat()), flags)?;
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
-        connection.execute_batch(&format!(
-            "PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_size = -{CACHE_KIB}; PRAGMA temp_store = MEMORY;
-             PRAGMA trusted_schema = OFF;"
-        ))?;
+        connection.execute_batch("PRAGMA locking_mode = EXCLUSIVE")?;
+        configure(&connection)?;
         self.schema.create_or_check(&mut connection)?;
         Ok(connection)
     }
@@ -40,7 +40,7 @@ impl Database {
 #[cfg(test)]
 mod tests {
     use crate::database::tests::{SCHEMA, add};
-    use crate::database::{BYTES_MIN, count};
+    use crate::database::{BYTES_MIN, count, is_portable};
 
     use super::*;
 
@@ -60,6 +60,7 @@ mod tests {
 
             database.connection = Some(database.open_unwritable().unwrap());
             assert_eq!(database.read(|file| count(file, "SELECT count(*) FROM rows")).unwrap(), rows);
+            assert!(!database.read(is_portable).unwrap(), "the limits for exports do not apply");
             database.connection = None;
             assert!(files() == before, "log: {keeps_log}");
         }

@@ -79,7 +79,7 @@ impl Recording {
     /// # Errors
     /// [`ImportError`]
     pub fn open_export(path: &Path) -> Result<Self, ImportError> {
-        let mut database = Database::read_only(path.into(), &SCHEMA);
+        let mut database = Database::portable(path.into(), &SCHEMA);
         let newest = database.read(Timeline::load)?.runs.pop().ok_or_else(|| ImportError::Empty(path.into()))?;
         Ok(Self { own: newest.own, store: Mutex::new(Store::new(database, None)) })
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use foldhash::HashMap;
-use rusqlite::{Connection, MAIN_DB, OptionalExtension as _};
+use rusqlite::{Connection, OptionalExtension as _};
 use topology::HostId;
 
 use super::batch::{self, Record};
@@ -12,6 +12,7 @@ use super::bytes::{PLAIN_BYTES_MAX, Unpacker};
 use super::host_source::{HostSource, Piece};
 use super::schema::{self, Position};
 use super::timeline::Run;
+use crate::database::is_portable;
 
 /// Maximum number of hosts in a moment.
 const HOSTS_MAX: usize = 8192;
@@ -131,7 +132,7 @@ impl SourceReader {
 
 fn moment_bytes_max(connection: &Connection) -> rusqlite::Result<usize> {
     let pragma = |name| connection.pragma_query_value(None, name, |row| row.get::<_, u32>(0)).map(u64::from);
-    let limit = if connection.is_readonly(MAIN_DB)? { EXPORT_LIMIT } else { OWN_LIMIT };
+    let limit = if is_portable(connection)? { EXPORT_LIMIT } else { OWN_LIMIT };
     Ok((pragma("page_count")? * pragma("page_size")? * limit.expansion).clamp(MOMENT_BYTES_MIN, limit.bytes_max)
         as usize)
 }
