@@ -187,9 +187,11 @@ impl Drop for Vm {
 fn qemu(kernel: &Path, initrd: &Path, parameters: &str) -> Command {
     let mut qemu = Command::new("qemu-system-x86_64");
     // Newer CPU models have vector instructions that are slow to emulate.
+    // With a thread for each CPU, QEMU 7.2 can keep executing the breakpoint that the kernel sets while it patches a static key. The
+    // guest then hangs without a message.
     qemu.args([
         "-accel",
-        "tcg",
+        "tcg,thread=single",
         "-cpu",
         "Nehalem",
         "-smp",
