@@ -273,7 +273,7 @@ bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR co
 	$(TARGET)/release/bench-merge $(if $(OLD),--against $(OLD)/target/release/bench-merge)
 
 .PHONY: bench-history
-# The allocator gets the settings of a peer, see scope/src/memory.rs.
+# The allocator gets the settings of a peer, see scope/src/process/memory.rs.
 bench-history: export GLIBC_TUNABLES := glibc.malloc.arena_max=2:glibc.malloc.mmap_threshold=131072:glibc.malloc.trim_threshold=131072
 bench-history: $(PAGE) ## measure the time for past maps, and the cost and size of the recording
 	cargo run --locked --release --package history --example bench-history

@@ -15,7 +15,7 @@ umask 022
 BYTES_MAX=60000000
 
 # Functions of the C library that load plugins to look up names (nsswitch.conf(5)). In a static program, they fail or
-# crash. Look-ups of hosts, ports and users are allowed, because scope/src/name_service.rs restricts them to the sources
+# crash. Look-ups of hosts, ports and users are allowed, because scope/src/process/name_service.rs restricts them to the sources
 # that are built into the C library.
 LOOK_UPS='getgr(nam|gid|ent)[a-z_]*|getgrouplist|initgroups|getsp(nam|ent)[a-z_]*|get(net|proto)by[a-z_]+'
 

@@ -20,7 +20,7 @@ mkdir "$manual"
 "$program" manual "$manual"
 install -D "$program" "$root/usr/bin/scope"
 file() { install -D --mode=644 "$1" "$root/usr/$2"; }
-file scope/src/systemd/scope.service lib/systemd/system/scope.service
+file scope/src/peer/systemd/scope.service lib/systemd/system/scope.service
 file "$manual/scope.bash" share/bash-completion/completions/scope
 file "$manual/scope.fish" share/fish/vendor_completions.d/scope.fish
 file "$manual/_scope" share/zsh/vendor-completions/_scope

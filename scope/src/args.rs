@@ -1,34 +1,30 @@
 //! The command line.
 
 mod container;
-mod control;
-mod database;
-mod given;
+pub(crate) mod hosted;
 mod key;
 mod launch;
 mod level;
 mod list;
 mod login;
 mod map;
-mod mesh;
 mod parse;
 mod questions;
 mod running_peer;
-mod serve;
-mod service;
-mod stored_history;
 mod systemd;
-mod tenant;
 mod time;
-mod web_page;
 
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 
 pub(crate) use container::{ContainerArgs, ContainerCommand, ExecArgs, LogsArgs, ReachArgs};
-pub(crate) use control::read_certificate;
-pub(crate) use given::GivenFlags;
+pub(crate) use hosted::serve::ServeArgs;
+pub(crate) use hosted::service::ServiceArgs;
+pub(crate) use hosted::tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
+pub(crate) use launch::control::read_certificate;
+pub(crate) use launch::given::GivenFlags;
+pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{EdgesArgs, Listed, PsArgs};
 pub(crate) use login::{
@@ -39,11 +35,7 @@ pub(crate) use questions::{
     AskArgs, ChangesArgs, EventsArgs, ExportArgs, PolicyArgs, PolicyFormat, PortsArgs, UnusedArgs,
 };
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
-pub(crate) use serve::ServeArgs;
-pub(crate) use service::ServiceArgs;
-pub(crate) use stored_history::ShowArgs;
 pub(crate) use systemd::{InstallArgs, UninstallArgs};
-pub(crate) use tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 pub(crate) use time::PastTime;
 
 /// A live map of your containers, processes and hosts, and of the connections between them

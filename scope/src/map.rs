@@ -1,61 +1,6 @@
-//! `scope map`: prints the map as a diagram, or compares it with a file.
+//! The commands that show the current map.
 
-use std::collections::HashSet;
-use std::fs;
-use std::path::Path;
-use std::process::ExitCode;
-
-use anyhow::{Context as _, Result, bail};
-use hyper::Method;
-use node::DIAGRAM_NODES_HEADER;
-
-use crate::args::MapArgs;
-use crate::host_answers::{note, parameter};
-use crate::local_peer::{ApiRequest, LocalPeer, block_on};
-use crate::stdout::{print_bytes, print_line};
-
-/// Exit code if the file differs. Errors have 1, so a script can tell a changed map from a peer that does not answer.
-const DIFFERS: u8 = 4;
-
-pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
-    let request = ApiRequest::new(Method::GET, path(args)?);
-    let answer = block_on(LocalPeer::find(&args.running)?.whole_answer(request))?;
-    // The peer has replaced all characters that are not printable.
-    let diagram = answer.body();
-    if let Some(file) = &args.check {
-        return check(file, &String::from_utf8_lossy(diagram));
-    }
-    // A mistake in the search must not empty a file.
-    if answer.headers().get(DIAGRAM_NODES_HEADER).is_some_and(|count| count == "0") {
-        bail!("the diagram has no nodes: check the search and --at, or add --all");
-    }
-    match args.output.as_deref().filter(|file| *file != Path::new("-")) {
-        Some(file) => fs::write(file, diagram).with_context(|| format!("cannot write {}", file.display()))?,
-        None => print_bytes(diagram)?,
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
-fn path(args: &MapArgs) -> Result<String> {
-    let options = if args.all { "&system=all&stopped=both&pseudo=show" } else { "" };
-    let search = parameter("q", (!args.words.is_empty()).then(|| args.words.join(" ")));
-    let time = parameter("timestamp", args.at);
-    Ok(format!("/api/map.{}?topology={}&group={}{options}{search}{time}", args.extension()?, args.topology, args.group))
-}
-
-/// Compares lines, because Git may have changed the line breaks.
-fn check(file: &Path, diagram: &str) -> Result<ExitCode> {
-    let name = file.display();
-    let stored = fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
-    if stored.lines().eq(diagram.lines()) {
-        return Ok(ExitCode::SUCCESS);
-    }
-    for (sign, text, other) in [('-', &*stored, diagram), ('+', diagram, &*stored)] {
-        let others: HashSet<&str> = other.lines().collect();
-        text.lines()
-            .filter(|line| !others.contains(line))
-            .try_for_each(|line| print_line(format_args!("{sign}{line}")))?;
-    }
-    note(&format!("the map (+) differs from {name} (-); to update the file, replace --check by --output"));
-    Ok(DIFFERS.into())
-}
+pub(crate) mod diagram;
+pub(crate) mod edges;
+pub(crate) mod open;
+pub(crate) mod ps;

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::stdout::print_line;
+use crate::output::stdout::print_line;
 
 /// The commit, if `make` has built this program.
 const COMMIT: Option<&str> = option_env!("SCOPE_COMMIT");

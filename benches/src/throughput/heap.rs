@@ -1,7 +1,7 @@
 //! The allocator of glibc 2.33 or newer: its settings, and its statistics. These include the allocator's own bytes for each block,
 //! and they cost no time while a benchmark runs. Other C libraries have neither.
 
-/// Makes the allocator return memory to the kernel as early as a peer does, see `scope/src/memory.rs`. This causes page faults.
+/// Makes the allocator return memory to the kernel as early as a peer does, see `scope/src/process/memory.rs`. This causes page faults.
 pub fn configure_allocator() {
     #[cfg(target_env = "gnu")]
     for setting in [libc::M_MMAP_THRESHOLD, libc::M_TRIM_THRESHOLD] {

@@ -1,5 +1,11 @@
 //! The flags of `scope launch`. Every flag except `--detach` and `--container` can also be set by an environment variable.
 
+pub(super) mod control;
+pub(super) mod given;
+pub(super) mod mesh;
+pub(super) mod stored_history;
+pub(super) mod web_page;
+
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
@@ -13,12 +19,12 @@ use node::probe::cri;
 use node::probe::docker::{self, ShownVariables};
 use node::{DEMO_CONTAINERS_MAX, ProbeConfig, services_file};
 
-use super::control::ControlArgs;
-use super::mesh::MeshArgs;
+use super::hosted::service::ServiceHostArgs;
+use super::launch::control::ControlArgs;
+use super::launch::mesh::MeshArgs;
+use super::launch::stored_history::StoredHistoryArgs;
+use super::launch::web_page::AccessArgs;
 use super::running_peer::RunningPeerArgs;
-use super::service::ServiceHostArgs;
-use super::stored_history::StoredHistoryArgs;
-use super::web_page::AccessArgs;
 use super::{Cli, CliCommand};
 
 /// Default port of the web page and its API. Weave Scope uses the same port.

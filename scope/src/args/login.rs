@@ -7,11 +7,11 @@ use access::{Level, LoginId};
 use clap::{Args, Subcommand};
 use node::discovery::PeerAddress;
 
+use super::hosted::service::{self, ServiceArgs};
 use super::key::KeyArgs;
 use super::launch::host_name;
 use super::level::level;
 use super::running_peer::RunningPeerArgs;
-use super::service::{self, ServiceArgs};
 use super::time::duration;
 
 /// Flags of `scope login`.

@@ -12,7 +12,8 @@ use clap::error::{Error, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
 
-use super::{Cli, service};
+use super::Cli;
+use super::hosted::service;
 
 /// Arguments that a token excludes, each list with the reason.
 const EXCLUDED_BY_TOKEN: [(&[&str], &str); 3] = [

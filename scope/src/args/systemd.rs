@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use node::discovery::PeerAddress;
 
-use super::service::ServiceHostArgs;
+use super::hosted::service::ServiceHostArgs;
 
 /// Flags of `scope install`.
 #[derive(Debug, Args)]

@@ -1,0 +1,6 @@
+//! The flags for the hosted service, and for the connection to it.
+
+pub(super) mod database;
+pub(super) mod serve;
+pub(super) mod service;
+pub(super) mod tenant;

@@ -1,0 +1,90 @@
+//! The flags of `scope launch` that say what people can do on this host, and how they log in.
+
+use std::path::{Path, PathBuf};
+
+use access::Level;
+use anyhow::{Context, Result};
+use clap::Args;
+use clap::builder::FalseyValueParser;
+use node::{ControlConfig, PemCertificate, ProxyLogin};
+
+use crate::args::level::level;
+
+/// Flags for controls and logins.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Controls and logins")]
+pub(crate) struct ControlArgs {
+    /// The most that anybody can do on this host, whatever their login allows
+    ///
+    /// Controls need a login: `scope login` creates a link for this host. `--controls view` switches all controls off.
+    #[arg(long, value_name = "LEVEL", env = "SCOPE_CONTROLS", default_value_t = Level::Exec, value_parser = level())]
+    pub(crate) controls: Level,
+
+    /// Show the map to everyone who can reach the web page, although the mesh has a secret
+    ///
+    /// With a secret, people need a login to see the map. Without a secret, they never do.
+    #[arg(long, env = "SCOPE_VIEW_WITHOUT_LOGIN", value_parser = FalseyValueParser::new())]
+    pub(crate) view_without_login: bool,
+
+    /// Certificate for the web page, with its chain, in PEM format [default: the peer creates one]
+    ///
+    /// The port of the web page accepts both HTTP and HTTPS. Browsers warn about the certificate that the peer creates,
+    /// because no authority has signed it. `scope login` prints its fingerprint, so that you can compare it.
+    #[arg(long, value_name = "FILE", env = "SCOPE_TLS_CERT", requires = "tls_key")]
+    pub(crate) tls_cert: Option<PathBuf>,
+
+    /// Private key of the certificate, in PEM format
+    #[arg(long, value_name = "FILE", env = "SCOPE_TLS_KEY", requires = "tls_cert")]
+    pub(crate) tls_key: Option<PathBuf>,
+
+    /// Header in which a reverse proxy names the user who has logged in there, for example X-Forwarded-User
+    ///
+    /// People who come through the proxy then need no other login. Name the proxy with --trusted-proxy. The proxy must
+    /// remove this header from the requests of its clients.
+    #[arg(long, value_name = "NAME", env = "SCOPE_PROXY_USER_HEADER", requires = "trusted_proxy", value_parser = header_name)]
+    pub(crate) proxy_user_header: Option<String>,
+
+    /// Level of the users who have logged in at the reverse proxy
+    #[arg(long, value_name = "LEVEL", env = "SCOPE_PROXY_LEVEL", default_value_t = Level::View, value_parser = level())]
+    pub(crate) proxy_level: Level,
+}
+
+impl ControlArgs {
+    /// The configuration of a peer without an operator key.
+    ///
+    /// # Errors
+    /// If the certificate or its key cannot be read.
+    pub(crate) fn config(&self) -> Result<ControlConfig> {
+        let certificate = read_certificate(self.tls_cert.as_deref(), self.tls_key.as_deref())?;
+        let proxy_login = self.proxy_user_header.clone().map(|header| ProxyLogin { header, level: self.proxy_level });
+        Ok(ControlConfig {
+            limit: self.controls,
+            view_without_login: self.view_without_login,
+            certificate,
+            proxy_login,
+            operator: None,
+        })
+    }
+}
+
+/// Reads the files of `--tls-cert` and `--tls-key`. `None` without these flags.
+pub(crate) fn read_certificate(certificate: Option<&Path>, key: Option<&Path>) -> Result<Option<PemCertificate>> {
+    let Some((certificate, key)) = certificate.zip(key) else { return Ok(None) };
+    let read = |path: &Path, flag| {
+        std::fs::read_to_string(path).with_context(|| format!("cannot read {flag} {}", path.display()))
+    };
+    Ok(Some(PemCertificate { certificate: read(certificate, "--tls-cert")?, key: read(key, "--tls-key")? }))
+}
+
+/// Longest name of a header, in bytes.
+const HEADER_BYTES_MAX: usize = 100;
+
+/// Parses the name of an HTTP header (RFC 9110, section 5.6.2).
+fn header_name(text: &str) -> std::result::Result<String, String> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
+    if (1..=HEADER_BYTES_MAX).contains(&text.len()) && text.bytes().all(is_allowed) {
+        Ok(text.to_owned())
+    } else {
+        Err("give the name of a header, as in `X-Forwarded-User`".to_owned())
+    }
+}

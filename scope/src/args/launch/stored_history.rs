@@ -1,0 +1,62 @@
+//! The flags of `scope launch` for the two files of the history, and the arguments of `scope show`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use history::database::BYTES_MIN;
+use node::HistoryConfig;
+
+use crate::output::size::parse_size;
+
+/// Flags that say how much a peer remembers.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "History")]
+pub(crate) struct StoredHistoryArgs {
+    /// Disk space for the map of past moments; 0 switches it off
+    ///
+    /// The file is history.sqlite in the state directory. It has the changes of all hosts. The oldest ones are deleted first.
+    /// `scope status` shows how far back it reaches.
+    #[arg(long, value_name = "SIZE", env = "SCOPE_HISTORY", default_value = "256MB", value_parser = file_size)]
+    history: u64,
+
+    /// Disk space for the table of this host's relations; 0 switches it off
+    ///
+    /// The file is relations.sqlite in the state directory. `scope changes`, `ports`, `unused`, `events` and `policy` need it.
+    #[arg(long, value_name = "SIZE", env = "SCOPE_RELATIONS", default_value = "64MB", value_parser = file_size)]
+    relations: u64,
+}
+
+impl StoredHistoryArgs {
+    pub(crate) fn config(&self) -> HistoryConfig {
+        HistoryConfig { relations_bytes_max: self.relations, recording_bytes_max: self.history }
+    }
+}
+
+/// Arguments of `scope show`.
+#[derive(Debug, Args)]
+pub(crate) struct ShowArgs {
+    /// A file that `scope export` has written
+    pub(crate) file: PathBuf,
+
+    /// Do not open a browser, only print the link
+    #[arg(long)]
+    pub(crate) no_browser: bool,
+}
+
+fn file_size(text: &str) -> Result<u64, &'static str> {
+    if text == "0" {
+        return Ok(0);
+    }
+    let bytes = parse_size(text)? as u64;
+    if bytes < BYTES_MIN { Err("give at least `1MB`, or `0` to switch it off") } else { Ok(bytes) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_off_or_has_at_least_a_megabyte() {
+        assert_eq!(["0", "1GiB", "256", "10KB"].map(|text| file_size(text).ok()), [Some(0), Some(1 << 30), None, None]);
+    }
+}

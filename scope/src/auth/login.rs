@@ -1,0 +1,119 @@
+//! `scope login`: creates logins for the web page and for scripts, and withdraws them.
+
+mod links;
+
+use std::io::{self, Write as _};
+use std::time::Duration;
+
+use access::{Login, LoginId, MAX_TOKEN_BYTES};
+use anyhow::{Context, Result, ensure};
+use hyper::Method;
+use jiff::Timestamp;
+use node::RevokedLogins;
+use node::secret::OperatorKey;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::args::{HTTP_PORT, LOGIN_DURATION_MAX, LoginArgs, LoginCommand, NewLoginArgs, RevokeArgs};
+use crate::client::host_requests::{login_key, new_login_id};
+use crate::client::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::output::stdout::print_line;
+
+pub(crate) use links::{LoginCode, login_links};
+
+/// The route that withdraws logins.
+const REVOKE_ROUTE: &str = "/api/logins/revoked";
+
+/// Creates or withdraws a login.
+pub(crate) fn login(args: &LoginArgs) -> Result<()> {
+    match &args.command {
+        Some(LoginCommand::Revoke(args)) => revoke(args),
+        None => new(&args.new),
+    }
+}
+
+fn new(args: &NewLoginArgs) -> Result<()> {
+    if let Some(key) = args.key.read()? {
+        return signed_by_operator(args, &key);
+    }
+    let address = args.running.find()?.http_addr.context(
+        "this host has no web page, because it reports to a hosted service: `scope tenant invite` on the service creates a link \
+         to the map, and `scope open` controls hosts",
+    )?;
+    let peer = LocalPeer::in_state_dir(&args.running.state_dir()?);
+    if args.token {
+        return token_of_this_host(args, &peer);
+    }
+    let lines = block_on(login_links(&peer, address, args.level, args.expires))?;
+    print_line("Open one of these links in a browser to log in. Each works once, within 24 hours:")?;
+    lines.iter().try_for_each(print_line)
+}
+
+/// Prints a login that the operator key signs. This needs no peer.
+fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
+    let login = Login {
+        id: new_login_id()?,
+        level: args.level,
+        expires: end_of_login(args.expires)?,
+        hosts: args.host.clone(),
+        request: None,
+    };
+    let token = login_key(key).sign(&login);
+    ensure!(token.len() <= MAX_TOKEN_BYTES, "too many hosts for one login: create several");
+    if args.token {
+        print_id(login.id);
+        return print_line(token);
+    }
+    let placeholder = ["HOST".to_owned()];
+    let hosts = if args.host.is_empty() { &placeholder } else { &args.host[..] };
+    print_line(match args.host.len() {
+        0 => "This link logs in on every host. Replace HOST by the name or address of one that you can reach:",
+        1 => "This link logs in on the host:",
+        _ => "These links log in on the hosts:",
+    })?;
+    hosts.iter().try_for_each(|host| print_line(format_args!("  https://{host}:{HTTP_PORT}/#token={token}")))?;
+    print_line(format_args!(
+        "Everyone who has the link can use the login until {:.0}, so send it only in private. To withdraw it, run this \
+         while `scope open` runs:",
+        login.expires
+    ))?;
+    print_line(format_args!("  scope login revoke {} --key FILE", login.id))
+}
+
+/// Prints a token that only this host accepts.
+fn token_of_this_host(args: &NewLoginArgs, peer: &LocalPeer) -> Result<()> {
+    #[derive(Deserialize)]
+    struct Answer {
+        token: String,
+    }
+    let (id, Answer { token }) = block_on(async {
+        let LoginCode { code, id, .. } = LoginCode::create(peer, args.level, args.expires).await?;
+        Ok((id, peer.post("/api/login", json!({ "code": code })).await?))
+    })?;
+    print_id(id);
+    print_line(token)
+}
+
+/// Prints the ID of a login to standard error, because standard output contains only the token.
+fn print_id(id: LoginId) {
+    // An error here is ignored, because the user still needs the token.
+    let _ = writeln!(io::stderr(), "Login {id}. `scope login revoke {id}` withdraws it.");
+}
+
+fn revoke(args: &RevokeArgs) -> Result<()> {
+    let key = args.key.read()?;
+    let peer = LocalPeer::find(&args.running)?;
+    // This command does not know when the login expires, so it gives the latest possible time.
+    let expires = end_of_login(LOGIN_DURATION_MAX)?;
+    let statement = key.as_ref().map(|key| login_key(key).sign(&RevokedLogins::statement(args.id, expires)));
+    let place = if statement.is_some() { "all hosts" } else { "this host" };
+    let body = json!({ "id": args.id, "expires": expires });
+    let request = ApiRequest { token: statement, body: Some(body), ..ApiRequest::new(Method::POST, REVOKE_ROUTE) };
+    block_on(peer.send(request))?;
+    print_line(format_args!("Login {} is no longer valid on {place}.", args.id))
+}
+
+/// The time at which a login ends that is valid from now on.
+pub(crate) fn end_of_login(valid: Duration) -> Result<Timestamp> {
+    Timestamp::now().checked_add(valid).context("the clock of this machine is wrong")
+}

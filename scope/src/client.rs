@@ -1,0 +1,10 @@
+//! What the commands need to talk to the peer on this host, and through it to the other hosts.
+
+pub(crate) mod host_answers;
+pub(crate) mod host_requests;
+pub(crate) mod local_peer;
+pub(crate) mod map_address;
+pub(crate) mod nodes;
+pub(crate) mod percent;
+pub(crate) mod service_connection;
+pub(crate) mod target;

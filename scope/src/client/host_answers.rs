@@ -1,0 +1,243 @@
+//! The merged answers of all hosts to a question about their history, and what the commands that print them share.
+//!
+//! Standard output has only the rows. Everything that explains them goes to standard error.
+
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use history::relations::{End, EndKind, RelationKey};
+use history::rfc3339;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use topology::Timestamp;
+
+use crate::args::{AskArgs, PastTime};
+use crate::client::local_peer::{LocalPeer, block_on};
+use crate::client::percent::encoded;
+use crate::output::age::{age, precise_age};
+use crate::output::printable::{escaped, fitted};
+use crate::output::stdout::print_line;
+use crate::output::table::aligned;
+
+/// Exit code if the output is valid, but may lack rows.
+pub(crate) const INCOMPLETE: u8 = 3;
+
+/// Maximum width of a name in a table.
+const NAME_COLUMNS_MAX: usize = 64;
+
+/// Maximum width of a longer text.
+pub(crate) const TEXT_COLUMNS_MAX: usize = 200;
+
+/// Maximum number of hosts that the notes name. The JSON document has all.
+const NAMED_HOSTS_MAX: usize = 20;
+
+/// The answer of `/api/changes`, `/api/ports` or `/api/unused`.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct HostAnswers<Row> {
+    /// The time of the answer, by the clock of the peer.
+    #[serde(with = "rfc3339")]
+    pub(crate) time: Timestamp,
+    #[serde(alias = "changes", alias = "missing", alias = "ports", alias = "unused")]
+    pub(crate) rows: Vec<Row>,
+    omitted: u64,
+    #[serde(with = "rfc3339::option")]
+    known_since: Option<Timestamp>,
+    hosts: usize,
+    silent_hosts: Vec<HostNote>,
+    problems: Vec<HostNote>,
+}
+
+#[derive(Debug, Deserialize)]
+struct HostNote {
+    name: String,
+    reason: String,
+}
+
+/// A question, and the words that explain its answer.
+#[derive(Debug)]
+pub(crate) struct Question {
+    /// The path with its query.
+    pub(crate) path: String,
+    /// The time to which the history must reach back for a full answer.
+    pub(crate) since: PastTime,
+    /// The note for an answer without rows.
+    pub(crate) if_empty: &'static str,
+}
+
+impl Question {
+    /// Asks the hosts and prints their answer. `lines` formats it.
+    pub(crate) fn print<Row: DeserializeOwned>(
+        &self,
+        args: &AskArgs,
+        lines: impl FnOnce(&HostAnswers<Row>) -> Vec<String>,
+    ) -> Result<ExitCode> {
+        let peer = LocalPeer::find(&args.running)?;
+        let path = format!("{}{}", self.path, parameter("host", args.host.as_ref()));
+        let document: Value = block_on(peer.get(&path))?;
+        let answers = HostAnswers::deserialize(&document)
+            .context("cannot read the answer: does the running peer have another version than this program?")?;
+        if args.json {
+            print_line(document)?;
+        } else {
+            lines(&answers).iter().try_for_each(print_line)?;
+        }
+        Ok(answers.explain(self))
+    }
+}
+
+impl<Row> HostAnswers<Row> {
+    /// Prints the notes about the answer, and returns the exit code.
+    pub(crate) fn explain(&self, question: &Question) -> ExitCode {
+        self.notes(question).iter().for_each(|text| note(text));
+        if self.hosts == 0 {
+            ExitCode::FAILURE
+        } else if self.is_complete() {
+            ExitCode::SUCCESS
+        } else {
+            INCOMPLETE.into()
+        }
+    }
+
+    fn is_complete(&self) -> bool {
+        self.hosts > 0 && self.omitted == 0 && self.silent_hosts.is_empty() && self.problems.is_empty()
+    }
+
+    fn notes(&self, question: &Question) -> Vec<String> {
+        let mut notes = Vec::new();
+        let needed = question.since.before(self.time);
+        if let Some(known) = self.known_since.filter(|known| *known > needed) {
+            let whose = if self.hosts > 1 { "the shortest history of a host" } else { "the history" };
+            let [known, needed] = [known, needed].map(|then| precise_age(self.time_since(then)));
+            notes.push(format!("{whose} reaches back {known}, but the question needs {needed}"));
+        }
+        if self.hosts == 0 {
+            notes.push("no host has answered".to_owned());
+        } else if self.rows.is_empty() {
+            notes.push(question.if_empty.to_owned());
+        }
+        notes.extend(host_notes(&self.silent_hosts, "no answer from"));
+        notes.extend(host_notes(&self.problems, "incomplete answer from"));
+        if self.omitted > 0 {
+            notes.push(format!(
+                "{} more rows did not fit: ask for a shorter period, or one host with --host",
+                self.omitted
+            ));
+        }
+        notes
+    }
+
+    /// The time from `then` until the answer.
+    pub(crate) fn age(&self, then: Timestamp) -> String {
+        age(self.time_since(then))
+    }
+
+    fn time_since(&self, then: Timestamp) -> Duration {
+        Duration::from_secs(then.seconds_until(self.time))
+    }
+
+    /// The table of the rows, with its header.
+    pub(crate) fn table<const CELLS: usize>(
+        &self,
+        header: [&str; CELLS],
+        row: impl Fn(&Row) -> [String; CELLS],
+    ) -> Vec<String> {
+        aligned(&[header.map(str::to_owned)].into_iter().chain(self.rows.iter().map(row)).collect::<Vec<_>>())
+    }
+}
+
+fn host_notes(hosts: &[HostNote], what: &str) -> Vec<String> {
+    let named = hosts.iter().take(NAMED_HOSTS_MAX).map(|host| format!("{what} {}: {}", name(&host.name), host.reason));
+    let more = hosts.len().saturating_sub(NAMED_HOSTS_MAX);
+    named.chain((more > 0).then(|| format!("{what} {more} more hosts"))).collect()
+}
+
+/// Prints a line to standard error. The output is still useful if this fails.
+pub(crate) fn note(text: &str) {
+    let _ = io::stderr().write_all(format!("scope: {}\n", escaped(text)).as_bytes());
+}
+
+/// A further parameter of a query. Empty if it has no value.
+pub(crate) fn parameter(name: &str, value: Option<impl ToString>) -> String {
+    value.map(|value| format!("&{name}={}", encoded(&value.to_string()))).unwrap_or_default()
+}
+
+/// A name from another host, for a table.
+pub(crate) fn name(text: &str) -> String {
+    fitted(text, NAME_COLUMNS_MAX)
+}
+
+/// An end with its host, such as `db1/shop/web`.
+pub(crate) fn end_name(end: &End) -> String {
+    if end.kind == EndKind::Host || end.host.is_empty() {
+        name(&end.to_string())
+    } else {
+        name(&format!("{}/{end}", end.host))
+    }
+}
+
+/// The port of a relation, such as `443/tcp`.
+pub(crate) fn port_name(key: &RelationKey) -> String {
+    match key.port {
+        0 => format!("many/{}", key.protocol.as_str()),
+        port => format!("{port}/{}", key.protocol.as_str()),
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// A complete answer of two hosts at 12:00.
+    pub(crate) fn answers<Row: DeserializeOwned>(field: &str, rows: &Value) -> HostAnswers<Row> {
+        let answer = json!({
+            "time": at("12:00"), field: rows, "omitted": 0, "knownSince": at("10:00"), "hosts": 2, "silentHosts": [], "problems": [],
+        });
+        serde_json::from_value(answer).expect("an answer")
+    }
+
+    pub(crate) fn at(time: &str) -> String {
+        format!("2026-11-22T{time}:00Z")
+    }
+
+    /// A service of the project `shop` on `db1`.
+    pub(crate) fn service(name: &str) -> Value {
+        json!({ "kind": "service", "project": "shop", "name": name, "host": "db1" })
+    }
+
+    fn question(seconds: u64) -> Question {
+        Question { path: String::new(), since: PastTime::Ago(Duration::from_secs(seconds)), if_empty: "nothing" }
+    }
+
+    #[test]
+    fn an_empty_answer_says_whether_the_history_is_too_short() {
+        let empty = answers::<u8>("unused", &json!([]));
+        assert_eq!(empty.notes(&question(600)), ["nothing"]);
+        let short = "the shortest history of a host reaches back 2 h, but the question needs 7 d";
+        assert_eq!(empty.notes(&question(7 * 86_400)), [short, "nothing"]);
+        assert!(empty.is_complete());
+        assert_eq!(answers::<u8>("ports", &json!([1])).notes(&question(600)), [""; 0]);
+    }
+
+    #[test]
+    fn an_answer_is_incomplete_without_a_host_or_a_row() {
+        let host = || HostNote { name: "db2".into(), reason: "why".into() };
+        let full = || answers::<u8>("changes", &json!([1]));
+        let cases = [
+            (HostAnswers { silent_hosts: vec![host()], ..full() }, "no answer from db2: why"),
+            (HostAnswers { silent_hosts: (0..23).map(|_| host()).collect(), ..full() }, "no answer from 3 more hosts"),
+            (HostAnswers { problems: vec![host()], ..full() }, "incomplete answer from db2: why"),
+            (HostAnswers { omitted: 5, ..full() }, "5 more rows did not fit"),
+            (HostAnswers { hosts: 0, rows: Vec::new(), ..full() }, "no host has answered"),
+        ];
+        for (answers, want) in cases {
+            let notes = answers.notes(&question(600));
+            assert!(!answers.is_complete() && notes.last().is_some_and(|last| last.starts_with(want)), "{notes:?}");
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! Requests that act on one host of the mesh. The socket of the peer allows everything on this host. For another host,
+//! each request is signed with the operator key. Behind a hosted service, only the peer of `scope open` signs, because it refuses to
+//! pass tokens on to hosts that the service may have invented.
+
+use access::{Issuer, Level, Login, LoginId, LoginKey, SignedRequest};
+use anyhow::{Context, Error, Result, anyhow};
+use hyper::{Method, StatusCode};
+use jiff::Timestamp;
+use node::secret::OperatorKey;
+use rand::TryRng;
+use rand::rngs::SysRng;
+use serde::Deserialize;
+
+use crate::args::ReachArgs;
+use crate::client::local_peer::{ApiRequest, LocalPeer, RefusedRequest};
+
+/// Sends requests to hosts.
+#[derive(Debug)]
+pub(crate) struct HostRequests {
+    pub(crate) peer: LocalPeer,
+    about: About,
+    uses_service: bool,
+    signer: Option<RequestSigner>,
+}
+
+/// Signs requests of one run of this program.
+#[derive(Debug)]
+struct RequestSigner {
+    key: LoginKey,
+    /// All requests have the same ID, so the audit logs of the hosts show that they belong together.
+    id: LoginId,
+}
+
+/// The peer on this host.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct About {
+    id: String,
+    /// Whether its mesh has no secret, and so no operator key.
+    open_mesh: bool,
+}
+
+#[derive(Deserialize)]
+struct Nonce {
+    nonce: String,
+}
+
+impl HostRequests {
+    /// Finds the peer on this host, and reads the operator key if one is given.
+    pub(crate) async fn new(args: &ReachArgs) -> Result<Self> {
+        let key = args.key.read()?;
+        let uses_service = args.running.find()?.uses_service;
+        let signer = key.filter(|_| !uses_service).map(|key| RequestSigner::new(&key)).transpose()?;
+        let peer = LocalPeer::in_state_dir(&args.running.state_dir()?);
+        let about = peer.get("/api").await?;
+        Ok(Self { peer, about, uses_service, signer })
+    }
+
+    /// Creates a request for `/api/hosts/{host}/{path}`. `host` is a peer ID.
+    pub(crate) async fn request(&self, method: Method, host: &str, path: &str) -> Result<ApiRequest> {
+        let path = format!("/api/hosts/{host}/{path}");
+        let token = match self.signer.as_ref().filter(|_| host != self.about.id) {
+            Some(signer) => {
+                let Nonce { nonce } = self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
+                Some(signer.sign(host, SignedRequest::new(&nonce, method.as_str(), &path)))
+            }
+            None => None,
+        };
+        Ok(ApiRequest { token, ..ApiRequest::new(method, path) })
+    }
+
+    /// Replaces the error if another host has refused a request without a login. Its text tells people to open a link in a browser,
+    /// which does not help this command.
+    pub(crate) fn explain(&self, host: &str, error: Error) -> Error {
+        let refused = error.downcast_ref::<RefusedRequest>();
+        // A host of a service explains by itself what is missing.
+        let needs_key = !self.uses_service && self.signer.is_none() && host != self.about.id;
+        if !needs_key || refused.is_none_or(|refused| refused.status != StatusCode::UNAUTHORIZED) {
+            return error;
+        }
+        if self.about.open_mesh {
+            anyhow!(
+                "a mesh without a secret has no key for controls of other hosts: run this command on the host itself"
+            )
+        } else {
+            anyhow!("controls of other hosts need the operator key: use --key FILE or $SCOPE_KEY")
+        }
+    }
+}
+
+impl RequestSigner {
+    fn new(key: &OperatorKey) -> Result<Self> {
+        Ok(Self { key: login_key(key), id: new_login_id()? })
+    }
+
+    fn sign(&self, host: &str, request: SignedRequest) -> String {
+        // The host accepts each signed request only once and for a short time. So the login needs no time of expiry,
+        // and the clocks of both hosts may differ.
+        let expires = Timestamp::MAX;
+        self.key.sign(&Login {
+            id: self.id,
+            level: Level::Host,
+            expires,
+            hosts: vec![host.to_owned()],
+            request: Some(request),
+        })
+    }
+}
+
+/// The key that signs logins for all hosts of a mesh.
+pub(crate) fn login_key(key: &OperatorKey) -> LoginKey {
+    LoginKey::new(key.seed(), Issuer::Operator { mesh: key.join_secret().cluster_label() })
+}
+
+/// A new random ID.
+pub(crate) fn new_login_id() -> Result<LoginId> {
+    SysRng.try_next_u64().map(LoginId).context("the operating system provides no random bytes")
+}

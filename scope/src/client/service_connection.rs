@@ -1,0 +1,65 @@
+//! The connection of the peer on this host to a hosted service, as the commands describe it.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use node::peers::{LocalPeerReport, MeshReport};
+use tokio::time::{Instant, sleep};
+
+use crate::client::local_peer::LocalPeer;
+use crate::output::printable::fitted;
+use crate::output::stdout::print_line;
+use crate::peer::status::TEXT_COLUMNS_MAX;
+
+/// Maximum time to wait for the result of the first attempt. If a firewall drops the packets, the attempt itself needs most of it.
+const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Interval at which the peer is asked for the result.
+const ASK_EVERY: Duration = Duration::from_millis(50);
+
+/// The state of the connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ServiceConnection {
+    /// Address of the service, ready to print.
+    pub(crate) url: String,
+    pub(crate) is_connected: bool,
+    /// The problems of the peer, ready to print. They include the cause if the last attempt has failed.
+    pub(crate) problems: Vec<String>,
+}
+
+impl ServiceConnection {
+    /// `None` if the peer uses no service.
+    pub(crate) fn of(report: &LocalPeerReport) -> Option<Self> {
+        let service = report.service.as_ref()?;
+        let printable = |text: &String| fitted(text, TEXT_COLUMNS_MAX);
+        let problems = report.problems.iter().map(printable).collect();
+        Some(Self { url: printable(&service.url), is_connected: service.connected, problems })
+    }
+
+    /// Waits until a new peer is connected or has failed to connect, but at most for [`FIRST_ATTEMPT_TIMEOUT`].
+    ///
+    /// # Errors
+    /// If the peer does not answer, or uses no service.
+    pub(crate) async fn after_first_attempt(peer: &LocalPeer) -> Result<Self> {
+        let deadline = Instant::now() + FIRST_ATTEMPT_TIMEOUT;
+        loop {
+            let connection = Self::of(&peer.get::<MeshReport>("/api/peers").await?.mesh);
+            let has_result = connection.as_ref().is_some_and(|it| it.is_connected || !it.problems.is_empty());
+            if has_result || Instant::now() > deadline {
+                return connection.context("the peer uses no service");
+            }
+            sleep(ASK_EVERY).await;
+        }
+    }
+
+    /// Prints whether the peer is connected, and its problems.
+    pub(crate) fn print(&self) -> Result<()> {
+        let url = &self.url;
+        if self.is_connected {
+            print_line(format_args!("Connected to the service at {url}."))?;
+        } else {
+            print_line(format_args!("Not connected to the service at {url}. The peer keeps trying."))?;
+        }
+        self.problems.iter().try_for_each(|problem| print_line(format_args!("  {problem}")))
+    }
+}

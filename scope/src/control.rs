@@ -1,0 +1,7 @@
+//! The commands that act on the containers and hosts of the mesh.
+
+pub(crate) mod container;
+pub(crate) mod exec;
+pub(crate) mod logs;
+pub(crate) mod raw_terminal;
+pub(crate) mod terminal_messages;

@@ -1,0 +1,243 @@
+//! `scope exec`: runs a command in a container of any host, or opens a shell on a host.
+
+use std::future::{pending, poll_fn};
+use std::io::{self, ErrorKind, IsTerminal as _};
+use std::mem::MaybeUninit;
+use std::ptr::null;
+use std::task::Poll;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use futures_util::stream::{SplitSink, SplitStream};
+use futures_util::{SinkExt as _, StreamExt as _};
+use hyper::Method;
+use hyper::body::Bytes;
+use tokio::io::{AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::sleep;
+use tokio_tungstenite::tungstenite::Message;
+
+use crate::args::ExecArgs;
+use crate::client::host_requests::HostRequests;
+use crate::client::local_peer::{PeerWebSocket, block_on};
+use crate::client::percent::encoded;
+use crate::client::target::{self, find_container, find_host};
+use crate::control::raw_terminal::{self, RawTerminal};
+use crate::control::terminal_messages::{self as messages, SessionOutput};
+
+/// Exit code if the command could not be started, or if the connection was lost. Docker uses the same code.
+pub(crate) const FAILED: u8 = 125;
+
+/// A program that was ended by signal number `n` has the exit code `SIGNAL_BASE + n`, as in a shell.
+const SIGNAL_BASE: i32 = 128;
+
+/// Columns and rows for a terminal that does not report its size.
+const USUAL_SIZE: (u16, u16) = (80, 24);
+
+/// Maximum number of bytes that are read from standard input at once.
+const INPUT_BYTES_MAX: usize = 16 << 10;
+
+/// Interval of messages that tell the host that this program still runs. After a minute without messages, the host ends
+/// the command. Answers to the host's pings are not enough: while the output is blocked, for example by a pager, this
+/// program reads no pings.
+const PONG: Duration = Duration::from_secs(20);
+
+/// How this program is connected to the command in the container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Mode {
+    /// Whether to pass on standard input.
+    interactive: bool,
+    /// Whether the command gets a terminal.
+    tty: bool,
+}
+
+/// Runs a command and returns its exit code.
+pub(crate) fn exec(args: &ExecArgs) -> Result<u8> {
+    let code = block_on(async {
+        let mode = Mode::of(args, io::stdin().is_terminal(), io::stdout().is_terminal());
+        let requests = HostRequests::new(&args.reach).await?;
+        let (host, path) = target(&requests, args, mode).await?;
+        let request = requests.request(Method::GET, &host, &path).await?;
+        let socket = requests.peer.open_websocket(request, messages::PROTOCOL).await;
+        session(socket.map_err(|error| requests.explain(&host, error))?, mode).await
+    })?;
+    // Programs on Linux have exit codes up to 255.
+    Ok(u8::try_from(code).unwrap_or(FAILED))
+}
+
+impl Mode {
+    /// By default, standard input is passed on only if the output is a terminal too. In `scope exec web -- cat log | less`, the keys
+    /// are for `less`.
+    fn of(args: &ExecArgs, stdin_is_terminal: bool, stdout_is_terminal: bool) -> Self {
+        let tty = args.tty || (stdin_is_terminal && stdout_is_terminal);
+        Self { interactive: args.interactive || (tty && stdin_is_terminal), tty }
+    }
+}
+
+/// The peer ID of the host, and the rest of the route.
+async fn target(requests: &HostRequests, args: &ExecArgs, mode: Mode) -> Result<(String, String)> {
+    let (columns, rows) = raw_terminal::size().unwrap_or(USUAL_SIZE);
+    let size = format!("columns={columns}&rows={rows}");
+    if let Some(name) = args.node.strip_suffix('/').filter(|name| !name.is_empty()) {
+        ensure!(args.command.is_empty(), "a host offers only a shell: type the command there");
+        let hosts = target::hosts(&requests.peer).await?;
+        return Ok((find_host(&hosts, name)?.id.clone(), format!("shell?{size}")));
+    }
+    let containers = target::containers(&requests.peer).await?;
+    let container = find_container(&containers, &args.node)?;
+    let command: String = args.command.iter().map(|word| format!("command={}&", encoded(word))).collect();
+    let tty = u8::from(mode.tty);
+    Ok((container.host.id.clone(), format!("containers/{}/exec?{command}tty={tty}&{size}", encoded(&container.id))))
+}
+
+/// Connects this program's input and output with the command until the command ends. Returns the exit code.
+async fn session(socket: PeerWebSocket, mode: Mode) -> Result<i32> {
+    let (to_host, from_host) = socket.split();
+    let resized = wait_for(SignalKind::window_change())?;
+    let ended = end_signal()?;
+    let terminal = (mode.tty && io::stdin().is_terminal()).then(RawTerminal::enter).transpose();
+    let terminal = terminal.context("cannot switch the terminal to raw mode")?;
+    let input = async {
+        send_input(to_host, resized, mode).await;
+        // The connection is lost. The remaining output says whether the command has ended.
+        pending().await
+    };
+    // Reading, writing and signals must not wait for each other. For example, Ctrl-C must work while the output is
+    // blocked.
+    let code = tokio::select! {
+        code = print_output(from_host) => code?,
+        code = input => code,
+        code = ended => return Ok(code),
+    };
+    if let Some(terminal) = terminal.filter(|_| !was_killed(code)) {
+        terminal.leave();
+    }
+    Ok(code)
+}
+
+/// Whether a command with this exit code was ended from outside, for example because its container was stopped.
+fn was_killed(code: i32) -> bool {
+    [libc::SIGHUP, libc::SIGKILL, libc::SIGTERM].contains(&(code - SIGNAL_BASE))
+}
+
+/// Prints what the command writes. Returns its exit code.
+async fn print_output(mut from_host: SplitStream<PeerWebSocket>) -> Result<i32> {
+    let (mut stdout, mut stderr) = (tokio::io::stdout(), tokio::io::stderr());
+    while let Some(message) = from_host.next().await {
+        let message = match message.context("the connection to the host was lost")? {
+            Message::Binary(message) => message,
+            Message::Close(_) => break,
+            _ => continue,
+        };
+        let is_open = match messages::decode(&message)? {
+            SessionOutput::Stdout(bytes) => write(&mut stdout, &bytes).await?,
+            SessionOutput::Stderr(bytes) => write(&mut stderr, &bytes).await?,
+            SessionOutput::Ended(code) => return Ok(code),
+            SessionOutput::Unknown => true,
+        };
+        if !is_open {
+            // This signal would end a local command, for example `yes` in `yes | head`.
+            return Ok(SIGNAL_BASE + libc::SIGPIPE);
+        }
+    }
+    bail!("the connection to the host was lost")
+}
+
+/// Writes bytes. Returns `false` if nobody reads them any more.
+async fn write(to: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> Result<bool> {
+    let written = async {
+        to.write_all(bytes).await?;
+        to.flush().await
+    };
+    match written.await {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
+        written => written.context("cannot write the output").map(|()| true),
+    }
+}
+
+/// Sends what people type, and changes of the terminal's size. Returns when the connection is lost.
+async fn send_input(mut to_host: SplitSink<PeerWebSocket, Message>, mut resized: Signal, mode: Mode) {
+    let mut stdin = tokio::io::stdin();
+    let mut buffer = vec![0; INPUT_BYTES_MAX];
+    let mut is_open = mode.interactive;
+    let mut next = if is_open { None } else { Some(Message::binary(messages::close_stdin())) };
+    loop {
+        if let Some(message) = next.take()
+            && to_host.send(message).await.is_err()
+        {
+            return;
+        }
+        next = tokio::select! {
+            read = stdin.read(&mut buffer), if is_open => match read {
+                // Reading fails if the terminal has been closed.
+                Ok(0) | Err(_) => {
+                    is_open = false;
+                    Some(Message::binary(messages::close_stdin()))
+                }
+                Ok(count) => Some(Message::binary(messages::stdin(&buffer[..count]))),
+            },
+            _ = resized.recv() => {
+                let size = raw_terminal::size().filter(|_| mode.tty);
+                size.map(|(columns, rows)| Message::binary(messages::resize(columns, rows)))
+            }
+            () = sleep(PONG) => Some(Message::Pong(Bytes::new())),
+        };
+    }
+}
+
+/// Waits for a signal that would end this program, so that the caller can clean up first. Returns the exit code.
+pub(crate) fn end_signal() -> Result<impl Future<Output = i32>> {
+    let numbers = [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTERM];
+    let signals = numbers.into_iter().filter(|number| !is_ignored(*number));
+    let signals = signals.map(|number| Ok((number, wait_for(SignalKind::from_raw(number))?)));
+    let mut signals: Vec<(i32, Signal)> = signals.collect::<Result<_>>()?;
+    Ok(poll_fn(move |context| {
+        let received = |(number, signal): &mut (i32, Signal)| signal.poll_recv(context).is_ready().then_some(*number);
+        signals.iter_mut().find_map(received).map_or(Poll::Pending, |number| Poll::Ready(SIGNAL_BASE + number))
+    }))
+}
+
+/// Whether this program has ignored the signal since its start. `nohup` starts programs in this way, and so do shells
+/// for programs in the background of a script.
+fn is_ignored(number: i32) -> bool {
+    let mut action = MaybeUninit::<libc::sigaction>::zeroed();
+    // SAFETY: without a new action, sigaction(2) only writes the current one to `action`. Zeros are a valid value too.
+    let action = unsafe {
+        libc::sigaction(number, null(), action.as_mut_ptr());
+        action.assume_init()
+    };
+    action.sa_sigaction == libc::SIG_IGN
+}
+
+fn wait_for(kind: SignalKind) -> Result<Signal> {
+    signal(kind).context("cannot wait for signals")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+    use crate::args::{Cli, CliCommand};
+
+    #[test]
+    fn the_command_gets_the_keys_only_if_it_also_has_a_terminal() {
+        // Columns: the flags; whether standard input and output are terminals; whether the command gets the input and a
+        // terminal.
+        let cases = [
+            ("", [true, true], [true, true]),
+            ("", [true, false], [false, false]), // as in `scope exec web -- cat log | less`
+            ("", [false, true], [false, false]),
+            ("-i", [true, false], [true, false]),
+            ("-i", [false, true], [true, false]),
+            ("-t", [true, false], [true, true]),
+            ("-t", [false, false], [false, true]),
+        ];
+        for (flags, [stdin, stdout], [interactive, tty]) in cases {
+            let arguments = ["scope", "exec"].into_iter().chain(flags.split_whitespace()).chain(["web"]);
+            let cli = Cli::try_parse_from(arguments).expect("valid flags");
+            let CliCommand::Exec(args) = cli.command else { panic!("not exec") };
+            assert_eq!(Mode::of(&args, stdin, stdout), Mode { interactive, tty }, "{flags:?} {stdin} {stdout}");
+        }
+    }
+}

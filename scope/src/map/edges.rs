@@ -1,0 +1,254 @@
+//! `scope edges`: lists connections between containers of all hosts.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::args::EdgesArgs;
+use crate::client::local_peer::{LocalPeer, block_on};
+use crate::client::nodes::{self, Node};
+use crate::client::percent::encoded;
+use crate::client::target::{Container, find_container};
+use crate::output::printable::fitted;
+use crate::output::size::size;
+use crate::output::stdout::print_line;
+use crate::output::table::aligned;
+
+/// Maximum width of a name in the table.
+const NAME_COLUMNS_MAX: usize = 64;
+
+/// Connections from one node to another. Unknown numbers are `None`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+struct Edge {
+    client: String,
+    server: String,
+    /// The port of the server. `None` if the edges of all containers are listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    port: Option<u16>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    protocol: Option<String>,
+    /// Number of open connections.
+    open: Option<u64>,
+    /// Bytes per second from the client to the server.
+    sent: Option<u64>,
+    /// Bytes per second from the server to the client.
+    received: Option<u64>,
+}
+
+/// The answer of `/api/topology/{t}/edges`.
+#[derive(Deserialize)]
+struct ViewEdges {
+    edges: Vec<ViewEdge>,
+}
+
+#[derive(Deserialize)]
+struct ViewEdge {
+    source: String,
+    target: String,
+    open: Option<u64>,
+    sent: Option<u64>,
+    received: Option<u64>,
+}
+
+/// The answer of `/api/topology/{t}/{id}`.
+#[derive(Deserialize)]
+struct Details {
+    node: NodeConnections,
+}
+
+#[derive(Deserialize)]
+struct NodeConnections {
+    #[serde(default)]
+    connections: Vec<ConnectionTable>,
+}
+
+#[derive(Deserialize)]
+struct ConnectionTable {
+    id: String,
+    connections: Vec<ConnectionRow>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ConnectionRow {
+    /// The node at the other end.
+    node_id: String,
+    label: String,
+    metadata: Vec<Cell>,
+}
+
+#[derive(Deserialize)]
+struct Cell {
+    id: String,
+    value: String,
+}
+
+/// Prints the edges of one container, or of all.
+pub(crate) fn edges(args: &EdgesArgs) -> Result<()> {
+    let peer = LocalPeer::find(&args.running)?;
+    let edges = block_on(read(&peer, args.node.as_deref()))?;
+    if args.json {
+        return print_line(json!(edges));
+    }
+    lines(&edges).iter().try_for_each(print_line)
+}
+
+async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
+    let nodes = nodes::read(peer, "containers").await?;
+    let names = nodes.iter().map(|node| (node.id().to_owned(), name(node))).collect();
+    let mut edges = if let Some(wanted) = wanted {
+        let containers: Vec<Container> = nodes.iter().filter_map(Container::of).collect();
+        let container = find_container(&containers, wanted)?;
+        let id = format!("{};<container>", container.id);
+        let details: Details = peer.get(&format!("/api/topology/containers/{}", encoded(&id))).await?;
+        of_container(&id, &details.node, &names)
+    } else {
+        let view: ViewEdges = peer.get("/api/topology/containers/edges").await?;
+        of_view(view, &names)
+    };
+    edges.sort_by(|a, b| (&a.client, &a.server, a.port).cmp(&(&b.client, &b.server, b.port)));
+    Ok(edges)
+}
+
+/// The name of a node. If the node is a container, other commands accept this name.
+fn name(node: &Node) -> String {
+    match (node.host_name(), node.minor()) {
+        ("", "") => node.name().to_owned(),
+        ("", minor) => format!("{} ({minor})", node.name()),
+        (host, _) => format!("{host}/{}", node.name()),
+    }
+}
+
+fn of_view(view: ViewEdges, names: &BTreeMap<String, String>) -> Vec<Edge> {
+    let name = |id: String| names.get(&id).cloned().unwrap_or(id);
+    let edge = |edge: ViewEdge| Edge {
+        client: name(edge.source),
+        server: name(edge.target),
+        open: edge.open,
+        sent: edge.sent,
+        received: edge.received,
+        ..Edge::default()
+    };
+    view.edges.into_iter().map(edge).collect()
+}
+
+/// The edges of the container `id`.
+fn of_container(id: &str, node: &NodeConnections, names: &BTreeMap<String, String>) -> Vec<Edge> {
+    let own = names.get(id).cloned().unwrap_or_default();
+    let rows = node.connections.iter().flat_map(|table| table.connections.iter().map(move |row| (table, row)));
+    rows.map(|(table, row)| {
+        let cell = |id: &str| row.metadata.iter().find(|cell| cell.id == id).map(|cell| cell.value.as_str());
+        let number = |id: &str| cell(id).and_then(|value| value.parse().ok());
+        // Rows for nodes outside the cluster have an address, and perhaps a DNS name.
+        let other = match cell("name").or(cell("remote")) {
+            Some(address) => format!("{} ({address})", row.label),
+            None => names.get(&row.node_id).unwrap_or(&row.label).clone(),
+        };
+        let edge = Edge {
+            port: cell("port").and_then(|port| port.parse().ok()),
+            protocol: Some(cell("protocol").unwrap_or("tcp").to_owned()),
+            open: number("open"),
+            ..Edge::default()
+        };
+        // `sent` means sent by this container, which is the server of incoming connections.
+        let (sent, received) = (number("sent"), number("received"));
+        if table.id == "incoming-connections" {
+            Edge { client: other, server: own.clone(), sent: received, received: sent, ..edge }
+        } else {
+            Edge { client: own.clone(), server: other, sent, received, ..edge }
+        }
+    })
+    .collect()
+}
+
+/// The table with its header.
+fn lines(edges: &[Edge]) -> Vec<String> {
+    let has_ports = edges.iter().any(|edge| edge.port.is_some());
+    let header = ["CLIENT", "SERVER", if has_ports { "PORT" } else { "" }, "OPEN", "SENT/S", "RECEIVED/S"];
+    let row = |edge: &Edge| {
+        let port = edge.port.map(|port| format!("{port}/{}", edge.protocol.as_deref().unwrap_or_default()));
+        [
+            fitted(&edge.client, NAME_COLUMNS_MAX),
+            fitted(&edge.server, NAME_COLUMNS_MAX),
+            fitted(&port.unwrap_or_default(), NAME_COLUMNS_MAX),
+            edge.open.map(|open| open.to_string()).unwrap_or_default(),
+            rate(edge.sent),
+            rate(edge.received),
+        ]
+    };
+    let rows: Vec<[String; 6]> = [header.map(str::to_owned)].into_iter().chain(edges.iter().map(row)).collect();
+    aligned(&rows)
+}
+
+#[expect(clippy::cast_precision_loss, reason = "people see two digits")]
+fn rate(bytes: Option<u64>) -> String {
+    bytes.map(|bytes| size(bytes as f64)).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    fn names() -> BTreeMap<String, String> {
+        [
+            ("a;<container>", "db1/web"),
+            ("b;<container>", "db2/db"),
+            ("out-theinternet", "The Internet (Outbound connections)"),
+        ]
+        .map(|(id, name)| (id.to_owned(), name.to_owned()))
+        .into()
+    }
+
+    #[test]
+    fn nodes_are_named_as_other_commands_accept_them() {
+        let node = |json: Value| serde_json::from_value::<Node>(json).expect("any JSON is a node");
+        let parents = json!([{"id": "12D3KooWa;<host>", "label": "db1", "topologyId": "hosts"}]);
+        assert_eq!(name(&node(json!({"label": "web", "labelMinor": "db1", "parents": parents}))), "db1/web");
+        assert_eq!(
+            name(&node(json!({"label": "Unknown hosts", "labelMinor": "10.0.0.0/8"}))),
+            "Unknown hosts (10.0.0.0/8)"
+        );
+        assert_eq!(name(&node(json!({"label": "S3"}))), "S3");
+    }
+
+    #[test]
+    fn the_edges_of_a_view_have_names_and_rates() {
+        let answer = json!({"edges": [
+            {"source": "a;<container>", "target": "b;<container>", "open": 3, "sent": 1200, "received": 53000},
+            {"source": "b;<container>", "target": "new\u{1b}", "confirmed": false},
+        ]});
+        let edges = of_view(serde_json::from_value(answer).expect("edges"), &names());
+        let want = [
+            "CLIENT   SERVER     OPEN  SENT/S  RECEIVED/S",
+            "db1/web  db2/db     3     1.2 KB  52 KB",
+            r"db2/db   new\u001b",
+        ];
+        assert_eq!(lines(&edges), want);
+    }
+
+    #[test]
+    fn the_edges_of_a_container_have_ports_and_count_bytes_from_the_client() {
+        let cell = |id: &str, value: &str| json!({"id": id, "value": value});
+        let answer = json!({"connections": [
+            {"id": "incoming-connections", "connections": [
+                {"nodeId": "b;<container>", "label": "db",
+                 "metadata": [cell("port", "80"), cell("count", "9"), cell("open", "2"), cell("sent", "10"), cell("received", "20")]},
+            ]},
+            {"id": "outgoing-connections", "connections": [
+                {"nodeId": "out-theinternet", "label": "The Internet",
+                 "metadata": [cell("port", "53"), cell("protocol", "udp"), cell("remote", "192.0.2.1"), cell("sent", "10")]},
+            ]},
+        ]});
+        let edges = of_container("a;<container>", &serde_json::from_value(answer).expect("a node"), &names());
+        let want = [
+            "CLIENT   SERVER                    PORT    OPEN  SENT/S  RECEIVED/S",
+            "db2/db   db1/web                   80/tcp  2     20 B    10 B",
+            "db1/web  The Internet (192.0.2.1)  53/udp        10 B",
+        ];
+        assert_eq!(lines(&edges), want);
+    }
+}

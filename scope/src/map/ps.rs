@@ -1,0 +1,187 @@
+//! `scope ps`: lists containers, hosts, processes or images of all hosts.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use serde_json::json;
+
+use crate::args::{Listed, PsArgs};
+use crate::client::local_peer::{LocalPeer, block_on};
+use crate::client::nodes::{self, Node};
+use crate::client::percent::encoded;
+use crate::client::target::{Container, SHORT_ID_CHARS};
+use crate::output::age::age;
+use crate::output::printable::fitted;
+use crate::output::size::size;
+use crate::output::stdout::print_line;
+use crate::output::table::aligned;
+
+/// Maximum width of a name in a table.
+const NAME_COLUMNS_MAX: usize = 64;
+
+/// Maximum width of a command line in a table.
+const COMMAND_COLUMNS_MAX: usize = 120;
+
+/// Prints the nodes that the words find.
+pub(crate) fn ps(args: &PsArgs) -> Result<()> {
+    let (listed, words) = args.wanted();
+    let peer = LocalPeer::find(&args.running)?;
+    let matching = format!("{}?q={}", view(listed), encoded(&words.join(" ")));
+    let mut nodes = block_on(nodes::read(&peer, &matching))?;
+    nodes.retain(|node| !node.is_pseudo() && (args.all || !is_left_out(node)));
+    if args.json {
+        return print_line(json!(nodes));
+    }
+    lines(listed, &nodes).iter().try_for_each(print_line)
+}
+
+/// Name of the view. With a search but without options, a view contains all nodes that match.
+fn view(listed: Listed) -> &'static str {
+    match listed {
+        Listed::Containers => "containers",
+        Listed::Hosts => "hosts",
+        Listed::Processes => "processes",
+        Listed::Images => "containers-by-image",
+    }
+}
+
+/// Whether the node is a container that does not run, or a service of systemd.
+fn is_left_out(node: &Node) -> bool {
+    let state = node.metadata("docker_container_state_human");
+    let has_ended = ["Created", "Exited", "Dead"].iter().any(|ended| state.starts_with(ended));
+    has_ended || node.metadata("docker_container_runtime") == "systemd"
+}
+
+/// The table with its header.
+fn lines(listed: Listed, nodes: &[Node]) -> Vec<String> {
+    match listed {
+        Listed::Containers => table(["NAME", "IMAGE", "STATE", "UP", "CPU", "MEMORY", "ID"], nodes, container),
+        Listed::Hosts => table(["NAME", "STATE", "UP", "CPU", "MEMORY", "OS", "SCOPE"], nodes, host),
+        Listed::Processes => table(["HOST", "PID", "USER", "CPU", "MEMORY", "CONTAINER", "COMMAND"], nodes, process),
+        Listed::Images => table(["IMAGE", "CONTAINERS"], nodes, |node| [name(node.name()), name(node.minor())]),
+    }
+}
+
+fn table<const CELLS: usize>(
+    header: [&str; CELLS],
+    nodes: &[Node],
+    row: impl Fn(&Node) -> [String; CELLS],
+) -> Vec<String> {
+    let rows: Vec<[String; CELLS]> = [header.map(str::to_owned)].into_iter().chain(nodes.iter().map(row)).collect();
+    aligned(&rows)
+}
+
+fn container(node: &Node) -> [String; 7] {
+    let [image, tag] = ["docker_image_name", "docker_image_tag"].map(|id| node.metadata(id));
+    let id: String = node.metadata("docker_container_id").chars().take(SHORT_ID_CHARS).collect();
+    let state = node.metadata("docker_container_state_human");
+    [
+        Container::of(node).map_or_else(|| name(node.name()), |container| container.label()),
+        name(&if tag.is_empty() { image.to_owned() } else { format!("{image}:{tag}") }),
+        if node.is_stale() { "host is silent".to_owned() } else { name(state) },
+        uptime(node.metadata("docker_container_uptime")),
+        percent(node.metric("docker_cpu_total_usage")),
+        bytes(node.metric("docker_memory_usage")),
+        name(&id),
+    ]
+}
+
+fn host(node: &Node) -> [String; 7] {
+    let full_name = node.metadata("host_name");
+    [
+        name(if full_name.is_empty() { node.name() } else { full_name }),
+        if node.is_stale() { "silent" } else { "live" }.to_owned(),
+        uptime(node.metadata("uptime")),
+        percent(node.metric("host_cpu_usage_percent")),
+        bytes(node.metric("host_mem_usage_bytes")),
+        name(node.metadata("os_release")),
+        name(node.metadata("host_scope_version")),
+    ]
+}
+
+fn process(node: &Node) -> [String; 7] {
+    let command = node.metadata("cmdline");
+    [
+        name(node.host_name()),
+        name(node.metadata("pid")),
+        name(node.metadata("user")),
+        percent(node.metric("process_cpu_usage_percent")),
+        bytes(node.metric("process_memory_usage_bytes")),
+        name(node.parent_name("containers")),
+        fitted(if command.is_empty() { node.name() } else { command }, COMMAND_COLUMNS_MAX),
+    ]
+}
+
+fn name(text: &str) -> String {
+    fitted(text, NAME_COLUMNS_MAX)
+}
+
+fn uptime(seconds: &str) -> String {
+    seconds.parse().map(|seconds| age(Duration::from_secs(seconds))).unwrap_or_default()
+}
+
+fn percent(value: Option<f64>) -> String {
+    value.map(|value| format!("{value:.1} %")).unwrap_or_default()
+}
+
+fn bytes(value: Option<f64>) -> String {
+    value.map(size).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(json: serde_json::Value) -> Node {
+        serde_json::from_value(json).expect("any JSON is a node")
+    }
+
+    fn web() -> Node {
+        node(json!({
+            "id": "4f5e6a7b8c9d0e1f4f5e6a7b8c9d0e1f;<container>", "label": "web\u{1b}[2J", "labelMinor": "db1",
+            "metadata": [
+                {"id": "docker_image_name", "value": "nginx"}, {"id": "docker_image_tag", "value": "1.27"},
+                {"id": "docker_container_state_human", "value": "Running"},
+                {"id": "docker_container_uptime", "value": "7300"},
+                {"id": "docker_container_id", "value": "4f5e6a7b8c9d0e1f4f5e6a7b8c9d0e1f"},
+            ],
+            "metrics": [
+                {"id": "docker_cpu_total_usage", "value": 12.34}, {"id": "docker_memory_usage", "value": 0, "valueEmpty": true},
+            ],
+            "parents": [{"id": "12D3KooWa;<host>", "label": "db1", "topologyId": "hosts"}],
+        }))
+    }
+
+    #[test]
+    fn a_container_has_a_line_whose_first_cell_is_a_name_for_other_commands() {
+        let want = [
+            "NAME                IMAGE       STATE    UP   CPU     MEMORY  ID",
+            r"db1/web\u001b[2J  nginx:1.27  Running  2 h  12.3 %          4f5e6a7b8c9d",
+        ];
+        let lines = lines(Listed::Containers, &[web()]);
+        assert_eq!(lines[1], want[1]);
+        assert_eq!(lines[0].split_whitespace().collect::<Vec<_>>(), want[0].split_whitespace().collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn missing_values_leave_their_cells_empty() {
+        let empty = node(json!({}));
+        for listed in [Listed::Containers, Listed::Hosts, Listed::Processes, Listed::Images] {
+            assert_eq!(lines(listed, std::slice::from_ref(&empty)).len(), 2, "{listed:?}");
+        }
+    }
+
+    #[test]
+    fn containers_that_have_ended_and_services_are_left_out() {
+        for (state, want) in
+            [("Running", false), ("Paused", false), ("Exited (1)", true), ("Created", true), ("", false)]
+        {
+            let node = node(json!({"metadata": [{"id": "docker_container_state_human", "value": state}]}));
+            assert_eq!(is_left_out(&node), want, "{state}");
+        }
+        for (runtime, want) in [("docker", false), ("systemd", true)] {
+            let node = node(json!({"metadata": [{"id": "docker_container_runtime", "value": runtime}]}));
+            assert_eq!(is_left_out(&node), want, "{runtime}");
+        }
+    }
+}

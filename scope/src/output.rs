@@ -1,0 +1,8 @@
+//! Text for terminals: tables, sizes, ages, prompts, and the escaping of untrusted text.
+
+pub(crate) mod age;
+pub(crate) mod confirm;
+pub(crate) mod printable;
+pub(crate) mod size;
+pub(crate) mod stdout;
+pub(crate) mod table;

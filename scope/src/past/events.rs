@@ -1,0 +1,185 @@
+//! `scope events`: prints the changes of all hosts in the order of time, and can follow them.
+
+use std::collections::HashSet;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use history::relations::{Change, ChangeKind, End, RelationKey};
+use http_body_util::BodyExt as _;
+use hyper::Method;
+use hyper::body::Incoming;
+use serde_json::{Value, json};
+use topology::Timestamp;
+
+use crate::args::{EventsArgs, PastTime};
+use crate::client::host_answers::{HostAnswers, name, note};
+use crate::client::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::output::stdout::print_line_if_read;
+use crate::past::changes::{changes_since, described};
+
+/// The period without `--since` and `--follow`.
+const RECENT: PastTime = PastTime::Ago(Duration::from_secs(600));
+
+/// Maximum size of an event. The peer sends at most 8 KiB.
+const EVENT_BYTES_MAX: usize = 1 << 20;
+
+/// Prints the recent events, the new ones, or both.
+pub(crate) fn events(args: &EventsArgs) -> Result<ExitCode> {
+    let peer = LocalPeer::find(&args.running)?;
+    block_on(async {
+        if !args.follow {
+            return Ok(print_recent(&peer, args.since.unwrap_or(RECENT), args.json).await?.1);
+        }
+        // The stream starts first, so that no event falls between the two requests.
+        let stream = peer.send(ApiRequest::new(Method::GET, "/api/events")).await?.into_body();
+        let recent = match args.since {
+            Some(since) => print_recent(&peer, since, args.json).await?.0,
+            None => Vec::new(),
+        };
+        follow(stream, recent.into_iter().map(ChangeId::of).collect(), args.json).await?;
+        Ok(ExitCode::SUCCESS)
+    })
+}
+
+async fn print_recent(peer: &LocalPeer, since: PastTime, json: bool) -> Result<(Vec<Change>, ExitCode)> {
+    let question = changes_since(since);
+    let answers: HostAnswers<Change> = peer.get(&question.path).await?;
+    for change in answers.rows.iter().rev() {
+        print_line_if_read(line(change, json))?;
+    }
+    let code = answers.explain(&question);
+    Ok((answers.rows, code))
+}
+
+/// Prints the stream, except the changes that were `printed` before. Returns when nobody reads the output any more.
+async fn follow(mut stream: Incoming, mut printed: HashSet<ChangeId>, json: bool) -> Result<()> {
+    let mut decoder = EventDecoder::default();
+    while let Some(frame) = stream.frame().await {
+        let Ok(bytes) = frame.context("the connection to the peer was lost")?.into_data() else { continue };
+        for event in decoder.push(&bytes)? {
+            match event {
+                Event::Change(change) if printed.remove(&ChangeId::of(Change::clone(&change))) => {}
+                Event::Change(change) => {
+                    if !print_line_if_read(line(&change, json))? {
+                        return Ok(());
+                    }
+                }
+                Event::Note(text) => note(&text),
+            }
+        }
+    }
+    bail!("the peer has ended the stream, probably because it has stopped")
+}
+
+fn line(change: &Change, json: bool) -> String {
+    if json {
+        return json!(change).to_string();
+    }
+    let [kind, what, detail] = described(change);
+    format!("{}  {kind:<14}  {what}  {detail}", Timestamp(change.at.0 / 1000 * 1000)).trim_end().to_owned()
+}
+
+/// Identifies a change. Two reports of one change have the same id.
+#[derive(Debug, PartialEq, Eq, Hash)]
+enum ChangeId {
+    /// Both of its hosts report a relation, at different times.
+    Relation(RelationKey),
+    Other(u64, ChangeKind, End, String),
+}
+
+impl ChangeId {
+    fn of(change: Change) -> Self {
+        match change.relation.filter(|_| change.detail.is_empty()) {
+            Some(seen) => Self::Relation(seen.key),
+            None => Self::Other(change.at.0, change.kind, change.subject, change.detail),
+        }
+    }
+}
+
+/// An event of `/api/events`.
+#[derive(Debug, PartialEq, Eq)]
+enum Event {
+    Change(Box<Change>),
+    /// Something about the stream itself, as text for people.
+    Note(String),
+}
+
+/// Splits the stream of server-sent events, as a peer writes it.
+#[derive(Debug, Default)]
+struct EventDecoder {
+    /// The beginning of the next event.
+    rest: Vec<u8>,
+}
+
+impl EventDecoder {
+    /// The events that these bytes complete. Comments and unknown events are left out.
+    fn push(&mut self, bytes: &[u8]) -> Result<Vec<Event>> {
+        self.rest.extend_from_slice(bytes);
+        let end = self.rest.windows(2).rposition(|pair| pair == b"\n\n").map_or(0, |start| start + 2);
+        let complete: Vec<u8> = self.rest.drain(..end).collect();
+        ensure!(self.rest.len() <= EVENT_BYTES_MAX, "the peer has sent an event that is too large");
+        Ok(String::from_utf8_lossy(&complete).split("\n\n").filter_map(Event::parse).collect())
+    }
+}
+
+impl Event {
+    fn parse(text: &str) -> Option<Self> {
+        let field = |prefix: &str| text.lines().find_map(|line| line.strip_prefix(prefix));
+        let data: Value = serde_json::from_str(field("data: ")?).ok()?;
+        let host = data["name"].as_str().map(name);
+        let text = match (field("event: ")?, host, data["reason"].as_str()) {
+            ("change", ..) => return serde_json::from_value(data).ok().map(Self::Change),
+            ("host", Some(host), Some(reason)) => format!("no answer from {host}: {reason}"),
+            ("host", Some(host), None) => format!("{host} answers again"),
+            ("gap", host, _) => {
+                let of = host.map(|host| format!(" of {host}")).unwrap_or_default();
+                format!("{} events{of} were skipped; `scope changes` lists them", data["missed"])
+            }
+            _ => return None,
+        };
+        Some(Self::Note(text))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::host_answers::tests::service;
+
+    fn change() -> Change {
+        let change = json!({ "at": "2026-11-22T11:58:00.750Z", "kind": "container-stopped", "subject": service("db"), "detail": "ä\n" });
+        serde_json::from_value(change).expect("a change")
+    }
+
+    #[test]
+    fn an_event_is_one_line() {
+        assert_eq!(line(&change(), false), r"2026-11-22T11:58:00Z  stopped         db1/shop/db  ä\u000a");
+        assert_eq!(serde_json::from_str::<Change>(&line(&change(), true)).expect("JSON"), change());
+    }
+
+    #[test]
+    fn the_stream_can_arrive_in_pieces_of_any_size() {
+        let events = [
+            ("change", json!(change())),
+            ("host", json!({ "name": "db2", "state": "silent", "reason": "why" })),
+            ("unknown", json!({})),
+            ("host", json!({ "name": "db2", "state": "answering", "reason": null })),
+            ("gap", json!({ "name": "db2", "missed": 7 })),
+        ];
+        let stream = events.map(|(name, data)| format!(":\n\nid: 1-1\nevent: {name}\ndata: {data}\n\n")).concat();
+        let notes = [
+            "no answer from db2: why",
+            "db2 answers again",
+            "7 events of db2 were skipped; `scope changes` lists them",
+        ];
+        let want: Vec<_> =
+            [Event::Change(change().into())].into_iter().chain(notes.map(|it| Event::Note(it.into()))).collect();
+        for size in [1, 7, stream.len()] {
+            let mut decoder = EventDecoder::default();
+            let pieces = stream.as_bytes().chunks(size);
+            assert_eq!(pieces.flat_map(|piece| decoder.push(piece).expect("a small event")).collect::<Vec<_>>(), want);
+        }
+        assert!(EventDecoder::default().push(&vec![b'x'; EVENT_BYTES_MAX + 1]).is_err());
+    }
+}

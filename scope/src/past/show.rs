@@ -1,0 +1,55 @@
+//! `scope show`: opens a file of `scope export` in a browser on this machine.
+
+use std::time::Duration;
+
+use access::{Issuer, Level, Login, LoginKey};
+use anyhow::{Context, Result};
+use node::ExportedHistory;
+use tokio_util::sync::CancellationToken;
+use tracing::level_filters::LevelFilter;
+
+use crate::args::{LogFormat, ShowArgs};
+use crate::auth::login::end_of_login;
+use crate::client::host_requests::new_login_id;
+use crate::client::map_address::local_url;
+use crate::map::open::{browser, listen};
+use crate::output::stdout::print_line;
+use crate::peer::launch::{block_on_peer, stop_on_signal};
+use crate::peer::status::count;
+use crate::process::log;
+
+/// Time until the link ends. It also ends with this program, because the key is stored nowhere.
+const LOGIN_DURATION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+/// Serves the page until Ctrl-C.
+pub(crate) fn show(args: &ShowArgs) -> Result<()> {
+    log::start(LogFormat::Text, LevelFilter::WARN);
+    let file = ExportedHistory::open(&args.file)?;
+    let (hosts, from, to) = (count(file.cluster.hosts().len() as u64, "host"), file.from, file.to);
+    print_line(format_args!("The file has the map of {hosts}, from {from} to {to}."))?;
+    block_on_peer(serve(file, !args.no_browser))
+}
+
+async fn serve(file: ExportedHistory, opens_browser: bool) -> Result<()> {
+    let listener = listen().await.context("cannot listen on this machine")?;
+    let url = listener.local_addr().ok().and_then(local_url).context("the page has no local address")?;
+    // Other users of this machine can reach the port too, so the page needs a login.
+    let key = LoginKey::new(&random_seed()?, Issuer::Host("file".to_owned()));
+    let expires = end_of_login(LOGIN_DURATION)?;
+    let login = Login { id: new_login_id()?, level: Level::View, expires, hosts: Vec::new(), request: None };
+    let link = format!("{url}#token={}", key.sign(&login));
+    let stop = CancellationToken::new();
+    tokio::spawn(stop_on_signal(stop.clone())?);
+    print_line("Open this link in a browser on this machine. Ctrl-C closes the map:")?;
+    print_line(format_args!("  {link}"))?;
+    if opens_browser {
+        tokio::spawn(browser::open(link));
+    }
+    file.serve(listener, key, env!("CARGO_PKG_VERSION"), stop).await.context("the HTTP server failed")
+}
+
+fn random_seed() -> Result<[u8; 32]> {
+    let mut seed = [0; 32];
+    rand::TryRng::try_fill_bytes(&mut rand::rngs::SysRng, &mut seed).context("the system has no random numbers")?;
+    Ok(seed)
+}

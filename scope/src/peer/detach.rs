@@ -1,0 +1,85 @@
+//! `scope launch --detach`: starts a peer in the background and waits until it works.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+
+use crate::args::LaunchArgs;
+use crate::client::local_peer::{LocalPeer, block_on};
+use crate::output::stdout::print_line;
+use crate::peer::announcement::Announcement;
+use crate::run_file::RunFile;
+
+/// Maximum time until the peer works.
+const READY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Interval at which the run file is checked.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+/// The log of a peer in the background.
+const LOG_FILE: &str = "scope.log";
+
+/// Maximum number of bytes of the log that are searched for its last lines.
+const TAIL_BYTES_MAX: u64 = 16 * 1024;
+
+/// Starts a peer in the background.
+pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
+    let state_dir = launch.running.create_state_dir()?;
+    let stop = launch.running.command("stop");
+    if let Ok(Some(run)) = RunFile::read(&state_dir) {
+        bail!("a peer already runs with this state directory, process {}: stop it with `{stop}`", run.pid);
+    }
+    let log_path = state_dir.path_of(LOG_FILE);
+    let mut log = state_dir.append(LOG_FILE)?;
+    // The log still contains the lines of earlier runs.
+    let log_start = log.metadata().with_context(|| format!("cannot read {}", log_path.display()))?.len();
+    let mut child = start(&log)?;
+    let deadline = Instant::now() + READY_TIMEOUT;
+    loop {
+        let pid = i32::try_from(child.id()).context("a pid above 2³¹")?;
+        if let Ok(Some(run)) = RunFile::read(&state_dir)
+            && run.pid == pid
+        {
+            let peer = LocalPeer::in_state_dir(state_dir.path());
+            block_on(Announcement::new(launch).print(&peer, run.http_addr))?;
+            return print_line(format_args!("The log is {}. Stop the peer with `{stop}`.", log_path.display()));
+        }
+        if let Some(status) = child.try_wait().context("cannot wait for the peer")? {
+            let lines =
+                last_lines(&mut log, log_start).with_context(|| format!("cannot read {}", log_path.display()))?;
+            bail!("the peer ended at once ({status}):\n{lines}");
+        }
+        if Instant::now() > deadline {
+            bail!("the peer does not work yet, or its disk is full. Its process is {pid}; see {}", log_path.display());
+        }
+        thread::sleep(LOOK_EVERY);
+    }
+}
+
+/// Runs this command again without `--detach`, in its own session, so that the peer keeps running when the terminal
+/// closes.
+fn start(log: &File) -> Result<Child> {
+    let arguments: Vec<OsString> = std::env::args_os().skip(1).filter(|it| it != "--detach").collect();
+    let mut command = Command::new(std::env::current_exe().context("cannot find this program")?);
+    command.args(arguments).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
+    // SAFETY: setsid is async-signal-safe, and the closure neither allocates memory nor takes locks.
+    unsafe { command.pre_exec(|| Ok(rustix::process::setsid().map(drop)?)) };
+    command.spawn().context("cannot start the peer")
+}
+
+/// The last five lines of a log after the byte `start`.
+fn last_lines(log: &mut File, start: u64) -> io::Result<String> {
+    let end = log.metadata()?.len();
+    log.seek(SeekFrom::Start(start.max(end.saturating_sub(TAIL_BYTES_MAX))))?;
+    let mut bytes = Vec::new();
+    log.read_to_end(&mut bytes)?;
+    let text = String::from_utf8_lossy(&bytes);
+    let lines: Vec<&str> = text.lines().collect();
+    Ok(lines[lines.len().saturating_sub(5)..].join("\n"))
+}

@@ -1,0 +1,231 @@
+//! `scope doctor`: runs the checks of [`node::doctor`], and prints a line for each.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::ExitCode;
+
+use anyhow::{Context, Result};
+use futures_util::{StreamExt as _, stream};
+use node::doctor::{self, Check, OwnPort, Verdict};
+use node::peers::MeshReport;
+use node::state_dir::StateDir;
+use rustix::fs::{Access, access};
+use serde_json::Value;
+use tracing::level_filters::LevelFilter;
+
+use crate::args::LaunchArgs;
+use crate::client::local_peer::LocalPeer;
+use crate::client::service_connection::ServiceConnection;
+use crate::output::printable::fitted;
+use crate::output::stdout::print_line;
+use crate::peer::launch::{block_on_peer, listen};
+use crate::peer::status::{TEXT_COLUMNS_MAX, count, history};
+use crate::process::log;
+use crate::run_file::RunFile;
+
+/// Maximum number of names and known peers that are checked at the same time.
+const PEERS_AT_ONCE: usize = 8;
+
+/// Runs all checks. The exit code is 1 if one has failed.
+pub(crate) fn doctor(launch: &LaunchArgs) -> Result<ExitCode> {
+    // The probes and the network would log what the checks print.
+    log::start(launch.log_format, LevelFilter::OFF);
+    let mut report = Report::default();
+    block_on_peer(run(launch, &mut report))?;
+    report.finish()
+}
+
+async fn run(launch: &LaunchArgs, report: &mut Report) -> Result<()> {
+    let state_dir = launch.running.state_dir()?;
+    let running = RunningPeer::ask(&state_dir).await;
+    print_line("This host")?;
+    match &running {
+        Some(running) => report.print(running.checks())?,
+        None => check_host(launch, &state_dir, report).await?,
+    }
+    let connection = running.as_ref().and_then(|running| ServiceConnection::of(&running.mesh.mesh));
+    match (launch.service.config()?, connection.filter(|_| launch.peers.is_empty())) {
+        (Some(service), _) => {
+            print_line("Hosted service")?;
+            report.print(doctor::check_service(service).await)
+        }
+        // The token and the proxy of the running peer are unknown here. But it tries all the time, and has reported its problems.
+        (None, Some(connection)) => {
+            print_line("Hosted service")?;
+            report.print([check_connection(&connection)])
+        }
+        (None, None) => check_mesh(launch, running.as_ref(), &state_dir, report).await,
+    }
+}
+
+/// Checks whether a peer could start.
+async fn check_host(launch: &LaunchArgs, state_dir: &Path, report: &mut Report) -> Result<()> {
+    let probes = launch.probes()?;
+    report.print([Verdict::Unused.of("peer", "does not run: `scope launch` starts it")])?;
+    report.print(probes.is_some().then(check_user))?;
+    report.print([check_state_dir(state_dir)])?;
+    if let Some(address) = launch.page() {
+        report.print([check_http_port(address).await])?;
+    }
+    if let Some(probes) = &probes {
+        report.print(doctor::check_sources(probes).await.context("cannot start the probes")?)?;
+    }
+    Ok(())
+}
+
+fn check_connection(ServiceConnection { url, is_connected, .. }: &ServiceConnection) -> Check {
+    if *is_connected {
+        Verdict::Ok.of("service", format!("the peer is connected to {url}"))
+    } else {
+        Verdict::Failed.of("service", format!("the peer is not connected to {url}"))
+    }
+}
+
+/// Checks the mesh port of this host, and the other hosts.
+async fn check_mesh(
+    launch: &LaunchArgs,
+    running: Option<&RunningPeer>,
+    state_dir: &Path,
+    report: &mut Report,
+) -> Result<()> {
+    // A running peer can have other flags and permissions than this command. The checks must be about that peer.
+    let flags = running.and_then(|running| running.flags.as_ref()).unwrap_or(launch);
+    let secret = if launch.mesh.has_secret() { launch.mesh.secret()? } else { flags.mesh.secret()? };
+    let peers = if launch.peers.is_empty() { &flags.peers } else { &launch.peers };
+    let discovery = flags.mesh.discovery(peers.clone(), "scope-doctor".to_owned())?;
+
+    let listen = running.map_or(&flags.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
+    let (own, check) = OwnPort::open(listen, secret.as_ref()).await;
+    let own = own.map(|own| own.with_settings(&flags.mesh.advertise_addr, state_dir));
+    report.print([check])?;
+
+    print_line("Other hosts")?;
+    let (checks, mut targets) = doctor::check_names(&discovery).await;
+    report.print(checks)?;
+    if let Some(running) = running.filter(|_| launch.peers.is_empty()) {
+        targets.extend(running.other_peers());
+    }
+    // Several names can have the same address.
+    let mut seen = BTreeSet::new();
+    targets.iter_mut().for_each(|addresses| addresses.retain(|address| seen.insert(*address)));
+    if seen.is_empty() && peers.is_empty() {
+        report.print([Verdict::Unused.of("peers", "no other host is known: `scope doctor HOST` checks one")])?;
+    }
+    let check = |addresses| doctor::check_addresses(addresses, secret.as_ref(), own.as_ref());
+    let mut results = stream::iter(targets.iter().map(Vec::as_slice)).map(check).buffered(PEERS_AT_ONCE);
+    while let Some(checks) = results.next().await {
+        report.print(checks)?;
+    }
+    Ok(())
+}
+
+fn check_user() -> Check {
+    if rustix::process::geteuid().is_root() {
+        Verdict::Ok.of("user", "root")
+    } else {
+        Verdict::Failed.of("user", "not root, so connections of other users' processes are missing: use `sudo scope`")
+    }
+}
+
+/// Checks that a peer could use the directory. Does not create it.
+fn check_state_dir(path: &Path) -> Check {
+    const SUBJECT: &str = "state";
+    if let Err(error) = StateDir::open(path) {
+        return Verdict::Failed.of(SUBJECT, format!("{:#}", anyhow::Error::from(error)));
+    }
+    let existing = path.ancestors().find(|part| part.exists()).unwrap_or(Path::new("."));
+    match access(existing, Access::WRITE_OK) {
+        Ok(()) => Verdict::Ok.of(SUBJECT, format!("{} can be written", path.display())),
+        Err(error) => Verdict::Failed
+            .of(SUBJECT, format!("cannot write to {}: {error}: choose another --state-dir", existing.display())),
+    }
+}
+
+async fn check_http_port(address: SocketAddr) -> Check {
+    match listen(address).await {
+        Ok(_) => Verdict::Ok.of("page port", format!("port {} is free", address.port())),
+        Err(error) => Verdict::Failed.of("page port", error.to_string()),
+    }
+}
+
+/// The reports of the peer that runs on this host.
+struct RunningPeer {
+    pid: i32,
+    flags: Option<LaunchArgs>,
+    mesh: MeshReport,
+    /// The answer of `/api/probes`.
+    probes: Value,
+    /// The answer of `/api/history`.
+    history: Value,
+}
+
+impl RunningPeer {
+    /// `None` if no peer answers.
+    async fn ask(state_dir: &Path) -> Option<RunningPeer> {
+        let (run, peer) = (RunFile::find(state_dir).ok()??, LocalPeer::in_state_dir(state_dir));
+        Some(RunningPeer {
+            pid: run.pid,
+            flags: LaunchArgs::from_arguments(&run.arguments),
+            mesh: peer.get("/api/peers").await.ok()?,
+            probes: peer.get("/api/probes").await.ok()?,
+            history: peer.get("/api/history").await.unwrap_or_default(),
+        })
+    }
+
+    fn checks(&self) -> Vec<Check> {
+        let us = self.mesh.peers.iter().find(|peer| peer.is_self).map(|peer| peer.id.as_str());
+        let own = self.probes.as_array().into_iter().flatten().filter(|probe| probe["id"].as_str() == us);
+        let sources = own.flat_map(|probe| probe["sources"].as_array()).flatten().filter_map(|source| {
+            Some(doctor::check_source(source["name"].as_str()?, &serde_json::from_value(source.clone()).ok()?))
+        });
+        let problems = self.mesh.mesh.problems.iter().map(|problem| Verdict::Failed.of("peer", problem));
+        [Verdict::Ok.of("peer", format!("runs as process {}", self.pid))]
+            .into_iter()
+            .chain(problems)
+            .chain(history::problems(&self.history).map(|problem| Verdict::Warning.of("history", problem)))
+            .chain(sources)
+            .collect()
+    }
+
+    /// For each other peer, the address at which it is probably reached.
+    fn other_peers(&self) -> Vec<Vec<SocketAddr>> {
+        let others = self.mesh.peers.iter().filter(|peer| !peer.is_self);
+        others.filter_map(crate::peer::status::mesh_address).map(|address| vec![address]).collect()
+    }
+}
+
+/// Prints checks, and counts the problems.
+#[derive(Default)]
+struct Report {
+    failures: u64,
+    warnings: u64,
+}
+
+impl Report {
+    fn print(&mut self, checks: impl IntoIterator<Item = Check>) -> Result<()> {
+        checks.into_iter().try_for_each(|Check { verdict, subject, text }| {
+            self.failures += u64::from(verdict == Verdict::Failed);
+            self.warnings += u64::from(verdict == Verdict::Warning);
+            let verdict = match verdict {
+                Verdict::Ok => "ok",
+                Verdict::Unused => "-",
+                Verdict::Warning => "warn",
+                Verdict::Failed => "FAIL",
+            };
+            print_line(format_args!("  {verdict:<4}  {subject:<11}  {}", fitted(&text, TEXT_COLUMNS_MAX)))
+        })
+    }
+
+    fn finish(self) -> Result<ExitCode> {
+        match self {
+            Report { failures: 0, warnings: 0 } => print_line("No problem found.")?,
+            _ => print_line(format_args!(
+                "{} failed, {}.",
+                count(self.failures, "check"),
+                count(self.warnings, "warning")
+            ))?,
+        }
+        Ok(if self.failures == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+}

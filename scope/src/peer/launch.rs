@@ -1,0 +1,275 @@
+//! `scope launch`: runs a peer in the foreground until a signal stops it.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use futures_util::future::OptionFuture;
+use node::Membership;
+use node::probe::host::{is_in_container, join_host_cgroups};
+use node::state_dir::StateDirError;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use tracing::level_filters::LevelFilter;
+use tracing::{info, warn};
+
+use crate::args::{GivenFlags, LaunchArgs, is_read_only};
+use crate::client::local_peer::LocalPeer;
+use crate::peer::announcement::Announcement;
+use crate::peer::host_names;
+use crate::peer::systemd;
+use crate::process::log;
+use crate::process::memory;
+use crate::run_file::{RunFile, RunFileGuard};
+
+/// Time between two attempts to write the run file.
+const RUN_FILE_RETRY: Duration = Duration::from_secs(2);
+
+/// Number of threads for HTTP. The probes, the hub and the network have their own threads.
+const WORKERS: usize = 2;
+
+/// Number of files that a peer may open. The limits of the web page and of the mesh allow about 2,000 connections. Most
+/// systems start programs with a limit of 1,024, which clients could use up.
+const FILES_MAX: u64 = 4096;
+
+/// Flags whose values can contain a secret. The run file omits them.
+const SECRET_FLAGS: [&str; 3] = ["secret", "service_token", "service_proxy"];
+
+/// Runs a peer until SIGINT or SIGTERM.
+pub(crate) fn launch(launch: LaunchArgs) -> Result<()> {
+    log::start(launch.log_format, LevelFilter::INFO);
+    join_host_cgroups(&launch.proc_root);
+    block_on_peer(run(launch))
+}
+
+/// The threads and files of a long-running command.
+#[derive(Clone, Copy)]
+pub(crate) struct Resources {
+    /// Number of threads of the runtime.
+    pub(crate) workers: usize,
+    /// Number of files that may be open.
+    pub(crate) files: u64,
+}
+
+/// Runs `work` to its end, with the threads and the limits that a peer needs.
+pub(crate) fn block_on_peer(work: impl Future<Output = Result<()>>) -> Result<()> {
+    block_on(Resources { workers: WORKERS, files: FILES_MAX }, work)
+}
+
+/// Runs `work` to its end.
+pub(crate) fn block_on(resources: Resources, work: impl Future<Output = Result<()>>) -> Result<()> {
+    memory::configure();
+    raise_file_limit(resources.files);
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(resources.workers)
+        .thread_name("scope-worker")
+        .enable_all()
+        .build()
+        .context("cannot start the runtime")?;
+    let result = runtime.block_on(work);
+    // Does not wait for threads that are blocked in a system call. They end with the process.
+    runtime.shutdown_background();
+    result
+}
+
+async fn run(launch: LaunchArgs) -> Result<()> {
+    check_container(&launch.running.state_dir()?)?;
+    let state_dir = launch.running.create_state_dir()?;
+    if launch.running.is_volatile() {
+        warn!(
+            directory = %state_dir.path().display(),
+            "the file system of /var/lib/scope is read-only: after the next boot this is a new peer, and its logins are invalid; \
+             --state-dir chooses a directory that stays"
+        );
+    }
+    let probes = launch.probes()?;
+    let listener = OptionFuture::from(launch.page().map(listen)).await.transpose()?;
+    if !launch.no_probe && !rustix::process::geteuid().is_root() {
+        warn!("not root: connections of other users' processes are missing; `sudo scope launch` shows all");
+    }
+    let hostname = launch.hostname.clone().unwrap_or_else(node::own_hostname);
+    let config = node::Config {
+        state_dir,
+        hostname: launch.hostname.clone(),
+        probes,
+        access: access(&launch, &hostname),
+        control: launch.control.config()?,
+        mesh: match launch.service.config()? {
+            Some(service) => Membership::Service(service),
+            None => Membership::Peers(mesh(&launch, &hostname)?),
+        },
+        history: launch.history.config(),
+        demo: launch.demo,
+        version: env!("CARGO_PKG_VERSION"),
+    };
+    // Only `scope doctor` reads the arguments, and it works without them too.
+    let arguments = GivenFlags::read(std::env::args_os(), &SECRET_FLAGS).unwrap_or_default().arguments;
+    let announcement = Announcement::new(&launch);
+    serve(config, listener, arguments, |peer, page| async move {
+        if let Err(error) = announcement.print(&peer, page).await {
+            warn!(error = format!("{error:#}"), "cannot print how to open the map");
+        }
+    })
+    .await
+}
+
+/// The names under which the web page answers, its proxies, and the sites that may embed it.
+fn access(launch: &LaunchArgs, hostname: &str) -> node::Access {
+    let resolv_conf = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
+    let mut names = host_names::likely(hostname, &launch.peers, &launch.mesh.dns_name().to_string(), &resolv_conf);
+    names.extend(host_names::likely(&node::own_hostname(), &[], "localhost", &resolv_conf));
+    names.extend_from_slice(&launch.access.allow_host);
+    node::Access {
+        host_names: names,
+        trusted_proxies: launch.access.trusted_proxy.clone(),
+        embed_origins: launch.access.allow_embed.clone(),
+    }
+}
+
+/// How the peer finds and accepts other peers.
+fn mesh(launch: &LaunchArgs, hostname: &str) -> Result<node::MeshConfig> {
+    let secret = launch.mesh.secret()?;
+    if secret.is_none() && !launch.mesh.mesh_addr.is_empty() {
+        info!(
+            "open mesh: everyone who can reach the mesh port can join and see everything; `scope secret new` creates a \
+             secret, --secret-file gives it to a peer"
+        );
+    }
+    Ok(node::MeshConfig {
+        listen: launch.mesh.mesh_addr.clone(),
+        advertise: launch.mesh.advertise_addr.clone(),
+        secret,
+        discovery: launch.mesh.discovery(launch.peers.clone(), format!("scope-{hostname}"))?,
+    })
+}
+
+/// Runs a peer until SIGINT or SIGTERM. When the peer works, calls `greet` with the address of its page, if it has one.
+/// `arguments` go into the [`RunFile`].
+pub(crate) async fn serve<Greeting>(
+    config: node::Config,
+    listener: Option<TcpListener>,
+    arguments: Vec<String>,
+    greet: impl FnOnce(LocalPeer, Option<SocketAddr>) -> Greeting,
+) -> Result<()>
+where
+    Greeting: Future<Output = ()> + Send + 'static,
+{
+    let address = listener.as_ref().map(TcpListener::local_addr).transpose();
+    let address = address.context("cannot read the address of the HTTP listener")?;
+    let uses_service = matches!(config.mesh, Membership::Service(_));
+    let state_dir = config.state_dir.clone();
+    let stop = CancellationToken::new();
+    tokio::spawn(stop_on_signal(stop.clone())?);
+    tokio::spawn(memory::return_freed());
+    let (mut guard, mut retry) = (None, JoinSet::new());
+    node::run(config, listener, stop, |peer| {
+        info!(%peer, address = address.map(display), "serving");
+        let local_peer = LocalPeer::in_state_dir(state_dir.path());
+        let write = move || RunFile::write(state_dir.clone(), address, uses_service, arguments.clone());
+        match write() {
+            Ok(written) => guard = Some(written),
+            Err(error) => {
+                warn!(
+                    error = format!("{error:#}"),
+                    "no run file: `scope stop` and other commands cannot find this peer"
+                );
+                // `retry` keeps the guard that the task returns, until this function ends.
+                retry.spawn(repeat_until_written(write));
+            }
+        }
+        // The greeting follows the run file, because people and scripts may run the next command as soon as they see it. The task ends
+        // with the peer at the latest.
+        drop(tokio::spawn(greet(local_peer, address)));
+        if let Err(error) = systemd::report_ready() {
+            warn!(%error, "cannot tell systemd that this peer works, so systemd will stop it");
+        }
+    })
+    .await
+    .context("the peer failed")?;
+    info!("ended");
+    Ok(())
+}
+
+/// Tries again and again to write the run file, for example until a full disk has room.
+async fn repeat_until_written(write: impl Fn() -> Result<RunFileGuard, StateDirError>) -> RunFileGuard {
+    loop {
+        sleep(RUN_FILE_RETRY).await;
+        if let Ok(guard) = write() {
+            return guard;
+        }
+    }
+}
+
+/// Allows this process to open this number of files, if the system permits it.
+fn raise_file_limit(files: u64) {
+    let limit = getrlimit(Resource::Nofile);
+    let wanted = limit.maximum.map_or(files, |maximum| maximum.min(files));
+    if limit.current.is_some_and(|current| current < wanted) {
+        // If this fails, the peer works with the old limit, but accepts fewer clients.
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit });
+    }
+}
+
+/// # Errors
+/// If the peer could not store its identity, because it runs in a read-only container. The error names the missing option.
+fn check_container(state_dir: &Path) -> Result<()> {
+    ensure!(
+        !is_in_container() || !is_read_only(state_dir),
+        "the file system of this container is read-only: start it with --volume={0}:{0}, so that the peer can store its identity",
+        state_dir.display()
+    );
+    Ok(())
+}
+
+/// Opens the port of the web page.
+///
+/// # Errors
+/// If the port cannot be opened. The error suggests a solution.
+pub(crate) async fn listen(address: SocketAddr) -> Result<TcpListener> {
+    TcpListener::bind(address).await.map_err(|error| match error.kind() {
+        io::ErrorKind::AddrInUse => anyhow!(
+            "port {} is in use, perhaps by another peer: use `scope stop`, or choose another port with --http-addr",
+            address.port()
+        ),
+        io::ErrorKind::PermissionDenied => {
+            anyhow!("no permission to listen on {address}: ports below 1024 need root; see --http-addr")
+        }
+        io::ErrorKind::AddrNotAvailable => anyhow!("this host has no address {}: see --http-addr", address.ip()),
+        _ => anyhow!("cannot listen on {address}: {error}"),
+    })
+}
+
+/// Returns a task that cancels `stop` at SIGINT or SIGTERM.
+pub(crate) fn stop_on_signal(stop: CancellationToken) -> Result<impl Future<Output = ()>> {
+    let mut interrupt = signal(SignalKind::interrupt()).context("cannot wait for SIGINT")?;
+    let mut terminate = signal(SignalKind::terminate()).context("cannot wait for SIGTERM")?;
+    Ok(async move {
+        let name = tokio::select! {
+            _ = interrupt.recv() => "SIGINT",
+            _ = terminate.recv() => "SIGTERM",
+        };
+        info!(signal = name, "ending");
+        stop.cancel();
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_may_open_more_files_than_programs_usually_may() {
+        let before = getrlimit(Resource::Nofile);
+        setrlimit(Resource::Nofile, Rlimit { current: Some(1024), ..before }).expect("everybody may lower this limit");
+        raise_file_limit(FILES_MAX);
+        let limit = getrlimit(Resource::Nofile);
+        assert_eq!(limit.current, Some(limit.maximum.unwrap_or(FILES_MAX).min(FILES_MAX)));
+        assert_eq!(limit.maximum, before.maximum);
+    }
+}

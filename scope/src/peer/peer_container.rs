@@ -1,0 +1,241 @@
+//! `scope launch --container`: runs the peer in a container of Docker or podman.
+//!
+//! - `image.rs`: the image, which contains only this program.
+//! - `options.rs`: the options of the container. `scope command` prints them.
+//! - `daemon.rs`: the daemon of the container runtime. `scope stop` uses it too.
+//! - `readiness.rs`: the test whether the new peer works.
+//! - `service.rs`: the proxy and the certificates for a hosted service.
+//! - `upgrade.rs`: the replacement of an older container.
+//!
+//! All paths are the same in the container and on the host, and the container has the pids of the host. So the other commands
+//! of scope find the peer as if it ran on the host.
+
+mod daemon;
+mod image;
+mod options;
+mod readiness;
+mod service;
+mod upgrade;
+
+use std::borrow::Cow;
+use std::fs;
+use std::io::{self, ErrorKind, Write as _};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use node::state_dir::StateDir;
+use tokio::time::{Instant, sleep};
+
+use crate::args::{GivenFlags, LaunchArgs};
+use crate::client::local_peer::{LocalPeer, block_on};
+use crate::output::printable::escaped_lines;
+use crate::output::stdout::print_line;
+use crate::peer::announcement::Announcement;
+use crate::peer::launch::listen;
+use crate::run_file::RunFile;
+use crate::secret_file::shown;
+
+use daemon::{ContainerDaemon, FoundContainer, RuntimeSocket};
+use image::PeerImage;
+use options::{ContainerOptions, RESERVED_PORTS};
+use readiness::PeerEndpoint;
+use upgrade::{ContainerUpgrade, secret_file};
+
+pub(crate) use daemon::{container_of, container_without_map};
+
+/// Name of the container. Weave Scope used the same name, and the map recognises it as a system container.
+const NAME: &str = "weavescope";
+
+/// Maximum time until the peer works.
+const READY_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Interval between two attempts to reach the peer.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+/// Flags that the container does not get, or gets with another value.
+const OMITTED: [&str; 7] = ["container", "detach", "operator", "secret", "service_proxy", "service_token", "state_dir"];
+
+/// Starts the container, and returns when its peer works.
+pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
+    ensure!(launch.http_addr.port() != 0, "a container needs a fixed port: choose one with --http-addr");
+    let socket = RuntimeSocket::find(launch.docker_host.as_deref())?;
+    let daemon = ContainerDaemon::at(&socket.path)?;
+    let image = PeerImage::of_this_program()?;
+    let state_dir = std::path::absolute(launch.running.state_dir_of_root())?;
+    let (mut flags, secret_file) = (flags(launch)?, secret_file(image.name()));
+    let secret = secret_text(launch);
+    if let Some((file_flag, _)) = secret {
+        flags.arguments.insert(0, format!("{file_flag}={}", state_dir.join(&secret_file).display()));
+    }
+    let peer = LocalPeer::in_state_dir(&state_dir);
+    let endpoint = if let Some(address) = launch.page() {
+        PeerEndpoint::Page(address)
+    } else {
+        StateDir::create(&state_dir)
+            .context("a host of a service answers only in its state directory: use `sudo scope`")?;
+        PeerEndpoint::Socket(peer.clone())
+    };
+    let options = ContainerOptions::new(launch, flags, &socket, image.name())?;
+    block_on(async {
+        daemon.refuse_rootless().await?;
+        let upgrade = ContainerUpgrade { daemon: &daemon, socket: &socket, state_dir: &state_dir, image: image.name() };
+        let old = upgrade.settle(&endpoint).await?;
+        check_not_running(launch, &image, old.as_ref()).await?;
+        let started = async {
+            prepare_state_dir(&state_dir, &secret_file, secret.map(|(_, text)| text))?;
+            if !daemon.has_image(image.name()).await? {
+                progress(&format!("Creating the image {} from this program", image.name()));
+                daemon.create_image(&image).await?;
+            }
+            if let Some(old) = &old {
+                upgrade.make_room(old).await?;
+            }
+            progress(&format!("Starting the container {NAME}"));
+            daemon.start(NAME, options.into_request()).await?;
+            wait_until_serving(&daemon, &endpoint).await
+        };
+        match started.await {
+            Ok(()) => upgrade.complete().await,
+            Err(reason) => Err(upgrade.undo(reason).await),
+        }
+    })?;
+    block_on(Announcement::new(launch).print(&peer, launch.page()))?;
+    print_line(format_args!(
+        "`{} logs {NAME}` prints the log. Stop the peer with `sudo {}`.",
+        socket.program(),
+        launch.running.command("stop")
+    ))
+}
+
+/// Prints the commands that create the image and start the container.
+pub(crate) fn print_commands(launch: &LaunchArgs) -> Result<()> {
+    if let Some((file_flag, _)) = secret_text(launch) {
+        bail!("this command prints no secrets: use {file_flag}");
+    }
+    let socket = RuntimeSocket::find(launch.docker_host.as_deref())?;
+    let image = PeerImage::of_this_program()?;
+    let options = ContainerOptions::new(launch, flags(launch)?, &socket, image.name())?;
+    ensure!(
+        !options.has_proxy_password(),
+        "this command prints no secrets: give the proxy without its password, and add the password to the printed command"
+    );
+    let program = socket.program();
+    let quoted = |words: Vec<String>| words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
+    print_line(format_args!("{} | {program} import - {}", quoted(image.tar_command()?), image.name()))?;
+    print_line(format_args!("{program} {}", quoted(options.run_arguments())))
+}
+
+/// Quotes a word for a shell, if this is necessary. The crate `shlex` would also quote each word with a `=`, which makes long
+/// commands hard to read.
+fn quoted(word: &str) -> Cow<'_, str> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:=,@%+".contains(&byte);
+    if !word.is_empty() && word.bytes().all(is_plain) {
+        return word.into();
+    }
+    format!("'{}'", word.replace('\'', r"'\''")).into()
+}
+
+/// The secret or the service token, if it is given as a text, and the flag that reads it from a file instead.
+fn secret_text(launch: &LaunchArgs) -> Option<(&'static str, &str)> {
+    let secret = launch.mesh.secret_text().map(|text| ("--secret-file", text));
+    secret.or_else(|| Some(("--service-token-file", launch.service.connection.token_text()?)))
+}
+
+/// The flags for the peer in the container.
+fn flags(launch: &LaunchArgs) -> Result<GivenFlags> {
+    let mut flags = GivenFlags::read(std::env::args_os(), &OMITTED)?;
+    // The container gets the text of the public key, so that it needs no file.
+    flags.arguments.extend(launch.service.operator()?.map(|key| format!("--operator={key}")));
+    for path in &flags.paths {
+        // A user with access to the container runtime may have no permission to see the file. Then the runtime checks it.
+        let is_missing = fs::metadata(path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
+        ensure!(!is_missing, "{} does not exist", shown(path));
+    }
+    Ok(flags)
+}
+
+/// Creates the state directory, and stores the secret of the command line there. Without a secret, removes the secret of an
+/// earlier start.
+fn prepare_state_dir(path: &Path, secret_file: &str, secret: Option<&str>) -> Result<()> {
+    // A user with access to the container runtime may have no access to the directory. In this case, the runtime creates the
+    // directory.
+    if secret.is_none() && !rustix::process::geteuid().is_root() {
+        return Ok(());
+    }
+    let state_dir = StateDir::create(path)?;
+    let Some(secret) = secret else { return Ok(state_dir.remove(secret_file)?) };
+    let stored = state_dir.write(secret_file, 0o600, secret.as_bytes());
+    stored.context("cannot store the secret for the container: use --secret-file or --service-token-file")
+}
+
+/// # Errors
+/// If a peer already runs.
+async fn check_not_running(launch: &LaunchArgs, image: &PeerImage, old: Option<&FoundContainer>) -> Result<()> {
+    if let Some(old) = old {
+        ensure!(
+            !old.is_running || old.image != image.name(),
+            "already running in the container {NAME}: to change its flags, stop it first, with `sudo {}`",
+            launch.running.command("stop")
+        );
+        if old.is_running {
+            return Ok(()); // The old peer uses the state directory and the port until it is replaced.
+        }
+    }
+    // Without permission to read the state directory, the port shows whether a peer runs.
+    if let Ok(Some(run)) = RunFile::find(&launch.running.state_dir_of_root()) {
+        bail!("already running, process {}: stop it with `sudo {}`", run.pid, launch.running.command("stop"));
+    }
+    let Some(address) = launch.page() else { return Ok(()) };
+    match listen(address).await {
+        // Only root may use this port, and the peer in the container is root.
+        Err(_) if RESERVED_PORTS.contains(&address.port()) && !rustix::process::geteuid().is_root() => Ok(()),
+        listener => listener.map(drop),
+    }
+}
+
+/// Waits until the peer answers.
+///
+/// # Errors
+/// If the peer has ended or needs too long. The error contains the end of its log.
+async fn wait_until_serving(daemon: &ContainerDaemon, endpoint: &PeerEndpoint) -> Result<()> {
+    let deadline = Instant::now() + READY_TIMEOUT;
+    loop {
+        let container = daemon.find(NAME).await?.context("somebody has removed the container")?;
+        let has_ended = !container.is_running || container.restarts > 0;
+        if !has_ended && endpoint.answers().await {
+            return Ok(());
+        }
+        if has_ended || Instant::now() > deadline {
+            let problem = if has_ended { "ended at once" } else { "does not answer" };
+            let log = daemon.last_log_lines(NAME).await.unwrap_or_else(|error| format!("{error:#}"));
+            bail!("the peer in the container {problem}:\n{}", escaped_lines(&log));
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Prints the next step to standard error, because standard output contains only the result.
+fn progress(step: &str) {
+    // If standard error is closed, nobody needs this.
+    let _ = writeln!(io::stderr(), "{}…", escaped_lines(step));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_with_special_characters_are_quoted() {
+        let cases = [
+            ("--mount=type=bind,source=/a", "--mount=type=bind,source=/a"),
+            ("", "''"),
+            ("a b", "'a b'"),
+            ("$(x)", "'$(x)'"),
+            ("it's", r"'it'\''s'"),
+        ];
+        for (word, want) in cases {
+            assert_eq!(quoted(word), want);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Tests whether the peer in the container works.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::Result;
+use http_body_util::Empty;
+use hyper::body::Bytes;
+use hyper::client::conn::http1;
+use hyper::header::HOST;
+use hyper::{Method, Request};
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::client::local_peer::{ApiRequest, LocalPeer};
+
+/// Maximum time of one attempt to reach the peer.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The route that answers if the peer works.
+const HEALTH_ROUTE: &str = "/healthz";
+
+/// The place where a peer answers.
+#[derive(Clone, Debug)]
+pub(super) enum PeerEndpoint {
+    /// The port of its web page. Every user can reach it.
+    Page(SocketAddr),
+    /// The socket in its state directory, for a peer without a page.
+    Socket(LocalPeer),
+}
+
+impl PeerEndpoint {
+    /// Whether a peer answers here, and soon.
+    pub(super) async fn answers(&self) -> bool {
+        let attempt = async {
+            match self {
+                Self::Page(address) => is_serving(*address).await.unwrap_or(false),
+                Self::Socket(peer) => peer.send(ApiRequest::new(Method::GET, HEALTH_ROUTE)).await.is_ok(),
+            }
+        };
+        timeout(ATTEMPT_TIMEOUT, attempt).await.unwrap_or(false)
+    }
+}
+
+/// Whether a peer serves the map at this address. The kernel connects an unspecified address to this machine.
+async fn is_serving(address: SocketAddr) -> Result<bool> {
+    let stream = TcpStream::connect(address).await?;
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+    // The task ends with the connection. If the connection fails, so does the request.
+    tokio::spawn(connection);
+    let request = Request::get(HEALTH_ROUTE).header(HOST, "localhost").body(Empty::<Bytes>::new())?;
+    Ok(sender.send_request(request).await?.status().is_success())
+}
