@@ -1,5 +1,6 @@
-//! The set-up of this process: its log, its allocator and its name service.
+//! The set-up of this process: its log, its allocator, its name service and its signals.
 
 pub(crate) mod log;
 pub(crate) mod memory;
 pub(crate) mod name_service;
+pub(crate) mod signals;

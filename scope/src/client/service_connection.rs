@@ -7,9 +7,8 @@ use node::peers::{LocalPeerReport, MeshReport};
 use tokio::time::{Instant, sleep};
 
 use crate::client::local_peer::LocalPeer;
-use crate::output::printable::fitted;
+use crate::output::printable::{REASON_COLUMNS_MAX, fitted};
 use crate::output::stdout::print_line;
-use crate::peer::status::TEXT_COLUMNS_MAX;
 
 /// Maximum time to wait for the result of the first attempt. If a firewall drops the packets, the attempt itself needs most of it.
 const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -31,7 +30,7 @@ impl ServiceConnection {
     /// `None` if the peer uses no service.
     pub(crate) fn of(report: &LocalPeerReport) -> Option<Self> {
         let service = report.service.as_ref()?;
-        let printable = |text: &String| fitted(text, TEXT_COLUMNS_MAX);
+        let printable = |text: &String| fitted(text, REASON_COLUMNS_MAX);
         let problems = report.problems.iter().map(printable).collect();
         Some(Self { url: printable(&service.url), is_connected: service.connected, problems })
     }

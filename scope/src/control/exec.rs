@@ -1,10 +1,7 @@
 //! `scope exec`: runs a command in a container of any host, or opens a shell on a host.
 
-use std::future::{pending, poll_fn};
+use std::future::pending;
 use std::io::{self, ErrorKind, IsTerminal as _};
-use std::mem::MaybeUninit;
-use std::ptr::null;
-use std::task::Poll;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -13,7 +10,7 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::Method;
 use hyper::body::Bytes;
 use tokio::io::{AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind};
 use tokio::time::sleep;
 use tokio_tungstenite::tungstenite::Message;
 
@@ -24,12 +21,10 @@ use crate::client::percent::encoded;
 use crate::client::target::{self, find_container, find_host};
 use crate::control::raw_terminal::{self, RawTerminal};
 use crate::control::terminal_messages::{self as messages, SessionOutput};
+use crate::process::signals::{SIGNAL_BASE, end_signal, wait_for};
 
 /// Exit code if the command could not be started, or if the connection was lost. Docker uses the same code.
 pub(crate) const FAILED: u8 = 125;
-
-/// A program that was ended by signal number `n` has the exit code `SIGNAL_BASE + n`, as in a shell.
-const SIGNAL_BASE: i32 = 128;
 
 /// Columns and rows for a terminal that does not report its size.
 const USUAL_SIZE: (u16, u16) = (80, 24);
@@ -183,34 +178,6 @@ async fn send_input(mut to_host: SplitSink<PeerWebSocket, Message>, mut resized:
             () = sleep(PONG) => Some(Message::Pong(Bytes::new())),
         };
     }
-}
-
-/// Waits for a signal that would end this program, so that the caller can clean up first. Returns the exit code.
-pub(crate) fn end_signal() -> Result<impl Future<Output = i32>> {
-    let numbers = [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTERM];
-    let signals = numbers.into_iter().filter(|number| !is_ignored(*number));
-    let signals = signals.map(|number| Ok((number, wait_for(SignalKind::from_raw(number))?)));
-    let mut signals: Vec<(i32, Signal)> = signals.collect::<Result<_>>()?;
-    Ok(poll_fn(move |context| {
-        let received = |(number, signal): &mut (i32, Signal)| signal.poll_recv(context).is_ready().then_some(*number);
-        signals.iter_mut().find_map(received).map_or(Poll::Pending, |number| Poll::Ready(SIGNAL_BASE + number))
-    }))
-}
-
-/// Whether this program has ignored the signal since its start. `nohup` starts programs in this way, and so do shells
-/// for programs in the background of a script.
-fn is_ignored(number: i32) -> bool {
-    let mut action = MaybeUninit::<libc::sigaction>::zeroed();
-    // SAFETY: without a new action, sigaction(2) only writes the current one to `action`. Zeros are a valid value too.
-    let action = unsafe {
-        libc::sigaction(number, null(), action.as_mut_ptr());
-        action.assume_init()
-    };
-    action.sa_sigaction == libc::SIG_IGN
-}
-
-fn wait_for(kind: SignalKind) -> Result<Signal> {
-    signal(kind).context("cannot wait for signals")
 }
 
 #[cfg(test)]

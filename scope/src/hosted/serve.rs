@@ -17,8 +17,9 @@ use tracing::{info, warn};
 use crate::args::{ServeArgs, read_certificate};
 use crate::client::map_address::main_address;
 use crate::output::stdout::print_line;
-use crate::peer::launch::{Resources, block_on, listen, stop_on_signal};
+use crate::peer::launch::{Resources, block_on, listen};
 use crate::peer::systemd;
+use crate::process::signals::stop_on_signal;
 use crate::process::{log, memory};
 
 /// Number of files that the service may open. Each host and each browser needs one, or two if another process owns its tenant.

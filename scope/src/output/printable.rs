@@ -3,6 +3,10 @@
 
 use unicode_width::UnicodeWidthChar;
 
+/// Maximum width of a text from another host. The longest texts are the reasons why a source does not work. They need a
+/// few hundred columns.
+pub(crate) const REASON_COLUMNS_MAX: usize = 1000;
+
 /// Escapes all characters that are invisible or change how other text looks: control characters, characters that change the
 /// direction of text, characters without a width, and unusual spaces. Combining marks are escaped too, because they have no
 /// width: a short text could contain thousands of them.

@@ -18,9 +18,9 @@ use tokio::time::timeout;
 use crate::args::ExportArgs;
 use crate::client::host_answers::{note, parameter};
 use crate::client::local_peer::{ApiRequest, LocalPeer, block_on};
-use crate::control::exec::end_signal;
 use crate::output::size::whole_size;
 use crate::output::stdout::print_line;
+use crate::process::signals::end_signal;
 
 /// Time for which the peer may send nothing. It first writes the whole file, which takes long on a slow disk.
 const SILENCE_MAX: Duration = Duration::from_secs(600);

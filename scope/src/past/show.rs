@@ -14,9 +14,10 @@ use crate::client::host_requests::new_login_id;
 use crate::client::map_address::local_url;
 use crate::map::open::{browser, listen};
 use crate::output::stdout::print_line;
-use crate::peer::launch::{block_on_peer, stop_on_signal};
+use crate::peer::launch::block_on_peer;
 use crate::peer::status::count;
 use crate::process::log;
+use crate::process::signals::stop_on_signal;
 
 /// Time until the link ends. It also ends with this program, because the key is stored nowhere.
 const LOGIN_DURATION: Duration = Duration::from_secs(30 * 24 * 60 * 60);

@@ -17,10 +17,10 @@ use tracing::level_filters::LevelFilter;
 use crate::args::LaunchArgs;
 use crate::client::local_peer::LocalPeer;
 use crate::client::service_connection::ServiceConnection;
-use crate::output::printable::fitted;
+use crate::output::printable::{REASON_COLUMNS_MAX, fitted};
 use crate::output::stdout::print_line;
 use crate::peer::launch::{block_on_peer, listen};
-use crate::peer::status::{TEXT_COLUMNS_MAX, count, history};
+use crate::peer::status::{count, history};
 use crate::process::log;
 use crate::run_file::RunFile;
 
@@ -213,7 +213,7 @@ impl Report {
                 Verdict::Warning => "warn",
                 Verdict::Failed => "FAIL",
             };
-            print_line(format_args!("  {verdict:<4}  {subject:<11}  {}", fitted(&text, TEXT_COLUMNS_MAX)))
+            print_line(format_args!("  {verdict:<4}  {subject:<11}  {}", fitted(&text, REASON_COLUMNS_MAX)))
         })
     }
 

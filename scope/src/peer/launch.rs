@@ -12,7 +12,6 @@ use node::probe::host::{is_in_container, join_host_cgroups};
 use node::state_dir::StateDirError;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -22,10 +21,9 @@ use tracing::{info, warn};
 use crate::args::{GivenFlags, LaunchArgs, is_read_only};
 use crate::client::local_peer::LocalPeer;
 use crate::peer::announcement::Announcement;
-use crate::peer::host_names;
-use crate::peer::systemd;
-use crate::process::log;
-use crate::process::memory;
+use crate::peer::{host_names, systemd};
+use crate::process::signals::stop_on_signal;
+use crate::process::{log, memory};
 use crate::run_file::{RunFile, RunFileGuard};
 
 /// Time between two attempts to write the run file.
@@ -242,20 +240,6 @@ pub(crate) async fn listen(address: SocketAddr) -> Result<TcpListener> {
         }
         io::ErrorKind::AddrNotAvailable => anyhow!("this host has no address {}: see --http-addr", address.ip()),
         _ => anyhow!("cannot listen on {address}: {error}"),
-    })
-}
-
-/// Returns a task that cancels `stop` at SIGINT or SIGTERM.
-pub(crate) fn stop_on_signal(stop: CancellationToken) -> Result<impl Future<Output = ()>> {
-    let mut interrupt = signal(SignalKind::interrupt()).context("cannot wait for SIGINT")?;
-    let mut terminate = signal(SignalKind::terminate()).context("cannot wait for SIGTERM")?;
-    Ok(async move {
-        let name = tokio::select! {
-            _ = interrupt.recv() => "SIGINT",
-            _ = terminate.recv() => "SIGTERM",
-        };
-        info!(signal = name, "ending");
-        stop.cancel();
     })
 }
 

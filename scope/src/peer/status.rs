@@ -13,12 +13,8 @@ pub(crate) use mesh::mesh_address;
 use crate::args::StatusArgs;
 use crate::client::local_peer::{LocalPeer, block_on};
 use crate::client::map_address::urls;
-use crate::output::printable::fitted;
+use crate::output::printable::{REASON_COLUMNS_MAX, fitted};
 use crate::output::stdout::print_line;
-
-/// Maximum width of a text from another host. The longest texts are the reasons why a source does not work. They need a
-/// few hundred columns.
-pub(crate) const TEXT_COLUMNS_MAX: usize = 1000;
 
 /// Maximum width of a host name and of other names in a table.
 const NAME_COLUMNS_MAX: usize = 32;
@@ -80,7 +76,7 @@ fn name(value: &Value, field: &str) -> String {
 
 /// Prepares a text that may come from another host.
 fn printable_text(text: &str) -> String {
-    fitted(text, TEXT_COLUMNS_MAX)
+    fitted(text, REASON_COLUMNS_MAX)
 }
 
 /// Prepares a name that may come from another host, for a table.

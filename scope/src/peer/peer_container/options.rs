@@ -10,10 +10,9 @@ use bollard::models::{
 };
 use node::probe::connections::ebpf;
 
-use super::NAME;
 use super::daemon::RuntimeSocket;
 use super::image::PROGRAM;
-use super::service;
+use super::{NAME, service};
 use crate::args::{GivenFlags, LaunchArgs};
 
 /// Capabilities that the sources of the map need, without the prefix `CAP_` (capabilities(7)). docs/operating.md explains each
