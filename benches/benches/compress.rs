@@ -7,8 +7,8 @@ use benches::origins;
 use benches::randomized_facts::FactRandomizer;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use gossip::{EntryChange, Version, wire};
-use topology::graph::FactChange;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::graph::FactChange;
 
 /// Maximum size of a dictionary, in bytes. If `scope` used a dictionary, the program would contain it, so it must be small.
 const DICTIONARY_BYTES: usize = 8 * 1024;

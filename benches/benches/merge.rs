@@ -12,8 +12,8 @@ use gossip::wire::{decode_payload, encode_payload};
 use gossip::{ApplyOutcome, Digest, Interval, OriginId, Replica, Version};
 use topology::HostId;
 use topology::cluster::ClusterWriter;
-use topology::graph::FactChange;
-use topology::synthetic::FACTS_PER_HOST;
+use topology::demo::synthetic::FACTS_PER_HOST;
+use topology::model::graph::FactChange;
 
 /// Number of facts in a full report. Six of them are processes that the next report no longer has.
 const FACTS_PER_REPORT: u64 = FACTS_PER_HOST as u64 + 6;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use benches::{HOSTS, views, writer};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use topology::summary::Summary;
-use topology::synthetic::{FACTS_PER_HOST, SyntheticHost};
+use topology::demo::synthetic::{FACTS_PER_HOST, SyntheticHost};
+use topology::describe::summary::Summary;
 use topology::{Timestamp, View, ViewKind, ViewOptions};
 
 fn config() -> Criterion {

@@ -6,7 +6,7 @@ pub mod throughput;
 pub mod whole_state;
 
 use topology::cluster::ClusterWriter;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
 use topology::{Timestamp, View, ViewKind, ViewOptions};
 
 /// Number of hosts in most benchmarks.

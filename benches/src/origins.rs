@@ -6,9 +6,9 @@ use gossip::{
     ReplicaAnswer, ReplicaLimits, StateHash, Version, VersionRange,
 };
 use topology::cluster::ClusterWriter;
-use topology::codec;
-use topology::graph::FactChange;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::codec;
+use topology::model::graph::FactChange;
 
 /// Number of keys of a [`PlainKeyOrigin`], as on a host with a few hundred containers.
 pub const KEYS: u32 = 3000;

@@ -1,7 +1,7 @@
 //! Synthetic facts with random ids, pids and times. The ids of a synthetic host consist mostly of zeros. With these
 //! ids, the facts would compress better than real facts.
 
-use topology::fact::{Fact, FlowOwner};
+use topology::model::fact::{Fact, FlowOwner};
 use topology::{ContainerId, ImageId, ProcessId, Timestamp};
 
 /// Scrambles a number (splitmix64).

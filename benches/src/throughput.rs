@@ -54,7 +54,7 @@ pub fn median_of(mut pass: impl FnMut() -> Measurement) -> Measurement {
 
 #[cfg(test)]
 mod tests {
-    use topology::synthetic::SyntheticHost;
+    use topology::demo::synthetic::SyntheticHost;
 
     use super::*;
 
@@ -70,7 +70,8 @@ mod tests {
 
             // The last change has started six processes.
             let facts = SyntheticHost::new(0, 3).facts();
-            let processes = facts.iter().filter(|fact| matches!(fact, topology::fact::Fact::Process(_))).count() + 6;
+            let processes =
+                facts.iter().filter(|fact| matches!(fact, topology::model::fact::Fact::Process(_))).count() + 6;
             let hosts =
                 receiver.cluster().hosts().map(|(_, host)| (host.graph.processes.len(), host.edges.iter().len() > 300));
             assert_eq!(hosts.collect::<Vec<_>>(), [(processes, true); 3], "{scenario:?}");

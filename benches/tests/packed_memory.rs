@@ -13,8 +13,8 @@ use gossip::signing::{ClusterId, Ed25519};
 use gossip::{Epoch, Interval, OriginId, PeerId, Replica, ReplicaLimits, Version};
 use libp2p_identity::Keypair;
 use topology::FactKey;
-use topology::graph::FactChange;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::graph::FactChange;
 
 /// Steps of two seconds between two collections of tombstones, as in the mesh.
 const STEPS_PER_COLLECTION: usize = 23;

@@ -33,7 +33,8 @@ use gossip::mesh::{Input, Mesh, Output, Time};
 use gossip::{EntryChange, PeerId, PublishQueue};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use topology::{Timestamp, codec};
+use topology::Timestamp;
+use topology::model::codec;
 use tracing::info;
 
 use crate::metrics::PeerMetrics;
@@ -76,7 +77,7 @@ pub(crate) struct Hub {
     member: Option<MemberEntries>,
     metrics: PeerMetrics,
     mesh_status: LocalMeshStatus,
-    remote_watch: topology::resolve::RemoteWatch,
+    remote_watch: topology::cluster::resolve::RemoteWatch,
     /// The connections probe takes these flows.
     pub(crate) flows_to_mark: probe::connections::FlowsToMark,
     pub(crate) first_facts: FirstFacts,
@@ -135,7 +136,7 @@ impl Hub {
             summaries: SummarySchedule::default(),
             member,
             metrics,
-            remote_watch: topology::resolve::RemoteWatch::default(),
+            remote_watch: topology::cluster::resolve::RemoteWatch::default(),
             flows_to_mark: probe::connections::FlowsToMark::default(),
             mesh_status: status,
             first_facts: FirstFacts::default(),

@@ -14,7 +14,7 @@ use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
-use topology::fact::SourceState;
+use topology::model::fact::SourceState;
 
 use probe::{ProbeUpdate, SourceId};
 
@@ -163,7 +163,7 @@ fn seconds(ticks: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use topology::fact::SourceStatus;
+    use topology::model::fact::SourceStatus;
 
     use super::*;
 

@@ -12,7 +12,7 @@ use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, proces
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceState, SourceStatus};
 
 use crate::Redaction;
 
@@ -32,7 +32,7 @@ pub struct ProbeConfig {
     /// Whether to find the names of remote addresses, from DNS answers on this host and by reverse lookups.
     pub names: bool,
     /// Names that the operator gave to services outside the cluster.
-    pub services: Vec<topology::services::ServiceRule>,
+    pub services: Vec<topology::model::services::ServiceRule>,
     /// The texts that are removed from the facts before the hub gets them.
     pub redaction: Redaction,
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use probe::{ProbeUpdate, UpdateSender};
 use tokio::sync::mpsc;
-use topology::fact::{Container, Fact, Image, OmittedEntries, Process};
+use topology::model::fact::{Container, Fact, Image, OmittedEntries, Process};
 
 /// The texts that must not leave this host. The default removes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -149,7 +149,8 @@ fn program_name<'a>(name: &'a str, command_line: &'a str) -> &'a str {
 #[cfg(test)]
 mod tests {
     use probe::SourceId;
-    use topology::{ContainerId, ImageId, ProcessId, codec};
+    use topology::model::codec;
+    use topology::{ContainerId, ImageId, ProcessId};
 
     use super::*;
 

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use toml::Spanned;
-use topology::services::{ICONS, REGEXES_MAX, RULES_MAX, RulePattern, ServiceRule};
+use topology::model::services::{ICONS, REGEXES_MAX, RULES_MAX, RulePattern, ServiceRule};
 
 /// Maximum size of the file. The maximum number of rules fits into it, even if each rule has the maximum length.
 const FILE_BYTES_MAX: u64 = 1024 * 1024;

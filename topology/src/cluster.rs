@@ -2,28 +2,32 @@
 //! [`Cluster`]. All copies of a cluster share the facts, so a copy is cheap. A change of one host rebuilds the entry of
 //! that host, and the edges of other hosts that depend on the changed part.
 
+pub(crate) mod claims;
 mod host_resolution;
+pub mod resolve;
+pub mod sums;
+pub(crate) mod threads;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use foldhash::HashMap;
 
-use crate::claims::{AddressClaims, ClaimDifferences};
-use crate::clock_offset::ClockOffset;
-use crate::fact::Fact;
-use crate::gauges::{GaugeHistory, GaugeSummary, Gauges, HostGauges};
-use crate::graph::{FactChange, HostGraph};
-use crate::id::{HostId, Timestamp};
-use crate::key::FactKey;
-use crate::liveness::HostLiveness;
-use crate::resolve::{
-    self, AddressIndex, DependentHosts, Edge, EdgeList, HostEdges, OutdatedEdges, Relation, Resolution,
+use crate::cluster::claims::{AddressClaims, ClaimDifferences};
+use crate::cluster::resolve::{
+    AddressIndex, DependentHosts, Edge, EdgeList, HostEdges, OutdatedEdges, Relation, Resolution,
     ResolutionDependencies, ResolvedFacts,
 };
-use crate::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
-use crate::sums::InternetAddresses;
-use crate::threads::Threads;
+use crate::cluster::sums::InternetAddresses;
+use crate::cluster::threads::Threads;
+use crate::model::clock_offset::ClockOffset;
+use crate::model::fact::Fact;
+use crate::model::gauges::{GaugeHistory, GaugeSummary, Gauges, HostGauges};
+use crate::model::graph::{FactChange, HostGraph};
+use crate::model::id::{HostId, Timestamp};
+use crate::model::key::FactKey;
+use crate::model::liveness::HostLiveness;
+use crate::model::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
 use host_resolution::HostResolution;
 
 /// Maximum number of hosts whose new edges are in memory before they replace the old ones.

@@ -7,18 +7,19 @@
 mod container;
 mod metrics;
 mod services;
+pub mod synthetic;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use crate::cluster::{Cluster, ClusterWriter};
-use crate::fact::{
+use crate::model::fact::{
     Fact, Host, Image, InterfaceAddress, Listener, ListenerKey, ProbeStatus, Process, Protocol, RemoteName,
     SourceState, SourceStatus,
 };
-use crate::graph::FactChange;
-use crate::id::{HostId, ImageId, Netns, ProcessId, Timestamp};
-use crate::liveness::HostLiveness;
+use crate::model::graph::FactChange;
+use crate::model::id::{HostId, ImageId, Netns, ProcessId, Timestamp};
+use crate::model::liveness::HostLiveness;
 use crate::view::options::image_name;
 use container::DemoContainer;
 use services::{CONTAINERS, Course, OUTSIDE};

@@ -16,11 +16,11 @@
 //!                                              └─▶ search (the nodes that match a text)
 //! ```
 //!
-//! The facts of a host ([`fact`]) arrive as changes of keys. The [`cluster::ClusterWriter`] applies them to the
-//! [`graph`] of that host. A new version of a graph shares the unchanged facts with the previous one.
+//! The facts of a host ([`model::fact`]) arrive as changes of keys. The [`cluster::ClusterWriter`] applies them to the
+//! [`model::graph`] of that host. A new version of a graph shares the unchanged facts with the previous one.
 //!
 //! The writer derives *claims* from each graph. A claim states which [`Party`], for example a process, is behind an
-//! address and port of the host. [`resolve`] finds the party at the far end of each flow. It searches the claims of the
+//! address and port of the host. [`cluster::resolve`] finds the party at the far end of each flow. It searches the claims of the
 //! flow's own host first, then those of other hosts. Lookups on other hosts are recorded. When the claims of a host
 //! change, the flows of another host are resolved again only if one of their lookups can have a different result now. Flows
 //! that a change does not concern keep their edges, also on the changed host.
@@ -31,7 +31,7 @@
 //! the same code with every host marked as changed. A property test over random histories checks that an updated view
 //! equals a view rendered from scratch (`tests/it/incremental.rs`).
 //!
-//! Metric values are in [`gauges`], outside the graph, so a new value changes no node. [`summary`] and [`detail`]
+//! Metric values are in [`model::gauges`], outside the graph, so a new value changes no node. [`describe::summary`] and [`describe::detail`]
 //! create the labels, rows and metrics of a node from its facts.
 //!
 //! A host that stopped reporting keeps its entry, and its [`HostLiveness`] shows that it is silent. A node is stale if
@@ -41,47 +41,22 @@
 //! If the far end of a flow can be one of two parties, no edge is drawn, because a false edge is worse than a missing one.
 #![forbid(unsafe_code)]
 
-mod address;
-mod claims;
-pub mod clock_offset;
 pub mod cluster;
-pub mod codec;
-pub mod condition;
 pub mod demo;
-pub mod detail;
-pub mod diagram;
-pub mod fact;
-pub mod gauges;
-pub mod graph;
-mod id;
-mod key;
-mod liveness;
-mod metadata;
-mod metric;
-mod node;
-mod proxy_urls;
-pub mod report;
-pub mod resolve;
+pub mod describe;
+pub mod export;
+pub mod model;
 pub mod search;
-pub mod services;
-pub mod sharing;
-pub mod stable_name;
-pub mod summary;
-pub mod sums;
-pub mod synthetic;
-mod threads;
-pub mod unwatched;
-pub mod usage;
 pub mod view;
 
-pub use claims::Party;
-pub use clock_offset::ClockOffset;
 pub use cluster::Cluster;
-pub use id::{ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, ProcessId, Timestamp};
-pub use key::{FactKey, InvalidFactKey};
-pub use liveness::{HostLiveness, StaleSince};
-pub use metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
-pub use metric::{MetricRow, MetricSample, MetricValue};
-pub use node::{ImageHost, Node, NodeId, NodeSubject};
-pub use threads::Threads;
+pub use cluster::claims::Party;
+pub use cluster::threads::Threads;
+pub use describe::metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
+pub use describe::metric::{MetricRow, MetricSample, MetricValue};
+pub use model::clock_offset::ClockOffset;
+pub use model::id::{ContainerId, HostId, ID_BYTES_MAX, ImageId, InvalidId, Netns, ProcessId, Timestamp};
+pub use model::key::{FactKey, InvalidFactKey};
+pub use model::liveness::{HostLiveness, StaleSince};
+pub use view::node::{ImageHost, Node, NodeId, NodeSubject};
 pub use view::{View, ViewKind, ViewOptions};

@@ -36,8 +36,8 @@ use std::sync::Arc;
 use serde::{Serialize, Serializer};
 
 use crate::cluster::Cluster;
-use crate::id::Timestamp;
-use crate::node::{Node, NodeId};
+use crate::model::id::Timestamp;
+use crate::view::node::{Node, NodeId};
 use crate::view::{View, ViewKind};
 pub use completion::{FieldCompletion, completions};
 use evaluation::SearchedView;

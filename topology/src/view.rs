@@ -14,8 +14,10 @@
 //! [`options::UnconnectedNodes::Hide`], every node must have an edge. Rendering from scratch runs the same code with every
 //! host marked as changed.
 
+pub mod condition;
 mod join;
 mod kind;
+pub(crate) mod node;
 pub mod options;
 pub(crate) mod part;
 
@@ -29,10 +31,10 @@ pub use kind::ViewKind;
 pub use options::ViewOptions;
 pub use part::{client_id, server_id};
 
-use crate::clock_offset::ClockOffset;
 use crate::cluster::Cluster;
-use crate::id::HostId;
-use crate::node::{Node, NodeId};
+use crate::model::clock_offset::ClockOffset;
+use crate::model::id::HostId;
+use crate::view::node::{Node, NodeId};
 use join::{VertexIndex, ViewJoin};
 use part::HostPart;
 

@@ -20,12 +20,12 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::handshake::server::create_response;
 use topology::cluster::HostEntry;
-use topology::detail::Detail;
-use topology::fact::SourceState;
+use topology::cluster::sums::FetchedAddresses;
+use topology::describe::detail::Detail;
+use topology::describe::sharing::Sharing;
+use topology::model::fact::SourceState;
+use topology::model::services::RejectedHostRules;
 use topology::search::Search;
-use topology::services::RejectedHostRules;
-use topology::sharing::Sharing;
-use topology::sums::FetchedAddresses;
 use topology::{HostId, NodeId, StaleSince, Timestamp, ViewKind, ViewOptions};
 use tracing::debug;
 
@@ -37,12 +37,11 @@ use crate::logins::credentials::selected_protocol;
 use crate::logins::login_end::LoginEnd;
 use crate::metrics::{CurrentCounts, MEDIA_TYPE};
 use crate::peers::MeshReport;
-use crate::questions;
 use crate::server_state::ServerState;
 use crate::shared_json::SharedJson;
 use crate::shown::{PastTime, Shown, TIMESTAMP};
 use crate::topologies::{TopologyEntry, topologies};
-use crate::{etag, gauges, past};
+use crate::{etag, gauges, past, questions};
 
 type ApiResult = Result<Response, ApiError>;
 

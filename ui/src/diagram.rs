@@ -1,11 +1,11 @@
-//! `GET /api/map.svg`, `/api/map.mmd` and `/api/map.d2`: a topology as a diagram. See [`topology::diagram`].
+//! `GET /api/map.svg`, `/api/map.mmd` and `/api/map.d2`: a topology as a diagram. See [`topology::export::diagram`].
 
 use axum::Extension;
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use topology::ViewOptions;
-use topology::diagram::{DiagramFormat, Grouping};
+use topology::export::diagram::{DiagramFormat, Grouping};
 
 use crate::api::{Params, if_changed, kind_in_query, take_search};
 use crate::error::{ApiError, bad_parameter};

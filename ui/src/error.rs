@@ -6,7 +6,7 @@ use axum::http::header::{HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE}
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use topology::ViewKind;
-use topology::diagram::DiagramTooLarge;
+use topology::export::diagram::DiagramTooLarge;
 use topology::search::SearchError;
 
 use crate::control::ControlError;

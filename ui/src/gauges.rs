@@ -21,7 +21,7 @@ mod wire;
 use std::sync::Arc;
 
 use topology::HostId;
-use topology::gauges::GaugeHistory;
+use topology::model::gauges::GaugeHistory;
 
 pub(crate) use demand::{GaugeDemand, fetch_for_answer, fetch_for_live_view, fetch_for_search, follow_demand};
 pub(crate) use screen::screen;

@@ -99,7 +99,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use tokio::sync::{mpsc, watch};
 use topology::Cluster;
-use topology::sums::SummedAddresses;
+use topology::cluster::sums::SummedAddresses;
 
 use server_state::ServerLimits;
 

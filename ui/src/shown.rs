@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use topology::cluster::sums::FetchedAddresses;
 use topology::search::Search;
-use topology::sums::FetchedAddresses;
 use topology::{Cluster, HostId, NodeId, Timestamp, ViewKind};
 
 use crate::api::query_of;

@@ -1,4 +1,4 @@
-//! Serves the addresses in the sums of this host, and fetches those of other hosts. See [`topology::sums`].
+//! Serves the addresses in the sums of this host, and fetches those of other hosts. See [`topology::cluster::sums`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::sync::{OnceCell, watch};
 use tokio::time::{Instant, timeout};
 use topology::HostId;
-use topology::sums::{FetchedAddresses, SummedAddresses};
+use topology::cluster::sums::{FetchedAddresses, SummedAddresses};
 
 use crate::peer_connection::PeerConnection;
 use crate::server_state::ServerState;

@@ -7,8 +7,8 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::Serialize;
 use topology::Cluster;
-use topology::fact::{InterfaceAddress, LocalBridge};
-use topology::unwatched::{Machine, Unwatched};
+use topology::describe::unwatched::{Machine, Unwatched};
+use topology::model::fact::{InterfaceAddress, LocalBridge};
 
 use crate::MeshReport;
 use crate::api::if_changed;

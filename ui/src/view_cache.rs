@@ -8,11 +8,11 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use topology::detail::{Detail, EdgeDetail, ViewEdges};
-use topology::diagram::{Diagram, DiagramTooLarge, Grouping};
+use topology::cluster::sums::FetchedAddresses;
+use topology::describe::detail::{Detail, EdgeDetail, ViewEdges};
+use topology::describe::summary::Summary;
+use topology::export::diagram::{Diagram, DiagramTooLarge, Grouping};
 use topology::search::{FieldCompletion, MissingMetrics, Search, SearchResult, completions};
-use topology::summary::Summary;
-use topology::sums::FetchedAddresses;
 use topology::view::ViewStats;
 use topology::{Cluster, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
@@ -165,7 +165,7 @@ impl ViewCache {
         let mut report = lock(&self.report);
         let cluster = self.cluster();
         let version = cluster.version();
-        (version, report.get(version, || SharedJson::new(&topology::report::report(cluster, now))))
+        (version, report.get(version, || SharedJson::new(&topology::export::report::report(cluster, now))))
     }
 
     /// Details of a node, even if the options hide it. `None` if the node does not exist.

@@ -239,9 +239,9 @@ pub(crate) async fn close_pipe(
 #[cfg(test)]
 mod tests {
     use topology::cluster::ClusterWriter;
-    use topology::detail::Detail;
-    use topology::fact::{Container, ContainerState, Fact, Host};
-    use topology::graph::FactChange;
+    use topology::describe::detail::Detail;
+    use topology::model::fact::{Container, ContainerState, Fact, Host};
+    use topology::model::graph::FactChange;
     use topology::{ContainerId, HostId, NodeId, Timestamp, ViewKind};
 
     use super::*;

@@ -8,7 +8,8 @@ use gossip::mesh::{Config, Input, Mesh, Output, Role, Time};
 use gossip::signing::ClusterId;
 use gossip::{EntryChange, Epoch, OriginId, PeerId, ReplicaLimits};
 use topology::cluster::ClusterWriter;
-use topology::{Cluster, HostId, codec};
+use topology::model::codec;
+use topology::{Cluster, HostId};
 use tracing::trace_span;
 
 use super::workload::{Round, key_of};

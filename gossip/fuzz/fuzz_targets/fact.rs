@@ -9,10 +9,10 @@
 use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
-use topology::codec::{VALUE_BYTES_MAX, decode, encode};
-use topology::fact::Fact;
-use topology::gauges::GaugeSummary;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::codec::{VALUE_BYTES_MAX, decode, encode};
+use topology::model::fact::Fact;
+use topology::model::gauges::GaugeSummary;
 use topology::{FactKey, Timestamp};
 
 /// One fact of each kind that a synthetic host has.

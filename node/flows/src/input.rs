@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use topology::fact::{Direction, Evidence, InterfaceAddress, Listener, Protocol};
+use topology::model::fact::{Direction, Evidence, InterfaceAddress, Listener, Protocol};
 use topology::{Netns, ProcessId};
 
 use crate::{ClockReading, ProcessTable, TcpInfo, TrafficTotals, TranslationLookup};

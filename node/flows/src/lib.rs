@@ -29,7 +29,7 @@
 //!
 //! # Many Internet addresses
 //! If a port has more than 32 remote addresses in the Internet, the further flows are published only as sums. See
-//! [`topology::sums`], and `tracker/flow_table/review.rs` for the choice of the 32 addresses.
+//! [`topology::cluster::sums`], and `tracker/flow_table/review.rs` for the choice of the 32 addresses.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod input;

@@ -16,10 +16,10 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use topology::fact::{Direction, Fact, FlowKey, FlowOwner, Namespace, Protocol};
-use topology::gauges::FlowGauges;
-use topology::sums::{SummedAddresses, is_sum};
-use topology::usage::FlowUsage;
+use topology::cluster::sums::{SummedAddresses, is_sum};
+use topology::model::fact::{Direction, Fact, FlowKey, FlowOwner, Namespace, Protocol};
+use topology::model::gauges::FlowGauges;
+use topology::model::usage::FlowUsage;
 use topology::{FactKey, Netns, Timestamp};
 
 use crate::translation::RemoteEnd;

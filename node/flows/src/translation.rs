@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use topology::fact::{Direction, Protocol};
+use topology::model::fact::{Direction, Protocol};
 
 /// The addresses that the other end of a translated connection sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

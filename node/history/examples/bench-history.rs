@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 
 use history::recording::{Direction, Moment, Recording, Replay};
 use topology::cluster::ClusterWriter;
-use topology::fact::Fact;
-use topology::gauges::{GaugeSummary, Gauges};
-use topology::graph::FactChange;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::Fact;
+use topology::model::gauges::{GaugeSummary, Gauges};
+use topology::model::graph::FactChange;
 use topology::{Timestamp, View, ViewKind, ViewOptions};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;

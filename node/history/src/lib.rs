@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Both parts read the finished [`Cluster`](topology::Cluster), and compare it with the one that they have seen before. So the hub
-//! never waits for a disk. If a disk is slow, the next comparison covers more time. Only the [usage](topology::usage) of flows arrives
+//! never waits for a disk. If a disk is slow, the next comparison covers more time. Only the [usage](topology::model::usage) of flows arrives
 //! through a queue, from the probe.
 //!
 //! Both collect changes in memory, and write them in one transaction every [`COMMIT_INTERVAL`]. A [`database`] has a size limit, and

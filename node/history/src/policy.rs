@@ -12,7 +12,7 @@ mod text;
 mod workloads;
 
 use topology::Timestamp;
-use topology::graph::HostGraph;
+use topology::model::graph::HostGraph;
 
 use crate::relations::SeenRelation;
 

@@ -21,7 +21,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::{self, AddressFamily, SocketType, bind, socket};
 use rustix::thread::{UnshareFlags, unshare_unsafe};
 use rustix::time::{ClockId, clock_gettime};
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 /// Tracks all packets, and redirects those for 10.9.9.9 to this machine.
 const RULES: &str = "

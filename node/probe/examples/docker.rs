@@ -10,7 +10,7 @@ use probe::docker::{Config, DockerProbeChannels, spawn};
 use probe::{ProbeUpdate, RuntimeContainers, SourceId};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Container, Fact};
+use topology::model::fact::{Container, Fact};
 use topology::{ContainerId, Timestamp};
 
 #[tokio::main(flavor = "current_thread")]

@@ -39,8 +39,8 @@ use flows::{EndSource, EndedConnections, FLOWS_MAX, NamespaceReport, RoundInput,
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Fact, Namespace, SourceState, SourceStatus};
-use topology::gauges::Gauges;
+use topology::model::fact::{Fact, Namespace, SourceState, SourceStatus};
+use topology::model::gauges::Gauges;
 use topology::{Netns, ProcessId};
 
 use super::host::host_path;

@@ -28,7 +28,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceState, SourceStatus};
 
 pub use self::client::{RuntimeClient, RuntimeError, RuntimeRequest};
 use self::runtime::{CONTAINERS_MAX, CriRuntime, RuntimeState};

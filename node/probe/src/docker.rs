@@ -61,7 +61,7 @@ use rustix::process::{Pid, test_kill_process};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
-use topology::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceState, SourceStatus};
 use topology::{ContainerId, Timestamp};
 
 pub use self::client::without_unknown;

@@ -12,9 +12,9 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::Netns;
-use topology::fact::{Fact, Host, SourceState, SourceStatus};
-use topology::gauges::{Gauges, HostGauges};
-use topology::services::ServiceRule;
+use topology::model::fact::{Fact, Host, SourceState, SourceStatus};
+use topology::model::gauges::{Gauges, HostGauges};
+use topology::model::services::ServiceRule;
 
 pub(crate) use own_container::{host_path, lasting_path, path_on_host};
 pub use own_container::{is_in_container, join_host_cgroups};
@@ -69,7 +69,7 @@ pub fn addresses() -> Vec<std::net::IpAddr> {
 
 /// Addresses of this machine's interfaces, with prefix length and interface name. Empty if the addresses cannot be read.
 #[must_use]
-pub fn networks() -> Vec<topology::fact::InterfaceAddress> {
+pub fn networks() -> Vec<topology::model::fact::InterfaceAddress> {
     networks::read().unwrap_or_default().listed
 }
 

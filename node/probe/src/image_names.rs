@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use topology::fact::{Container, Fact, Image};
+use topology::model::fact::{Container, Fact, Image};
 use topology::view::options::image_name;
 use topology::{FactKey, ImageId};
 

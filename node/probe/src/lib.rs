@@ -29,8 +29,8 @@ use std::fmt;
 pub use flows::{ProcessRow, ProcessTable};
 use tokio::sync::mpsc;
 use topology::FactKey;
-use topology::fact::{Fact, ProbeStatus, SourceStatus};
-use topology::gauges::Gauges;
+use topology::model::fact::{Fact, ProbeStatus, SourceStatus};
+use topology::model::gauges::Gauges;
 
 pub use runtime_containers::{ABSENT, ContainerInit, ContainerInits, RuntimeContainers};
 pub use viewers::Viewers;

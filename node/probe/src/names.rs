@@ -48,7 +48,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Fact, REMOTE_NAMES_MAX, SourceState, SourceStatus};
+use topology::model::fact::{Fact, REMOTE_NAMES_MAX, SourceState, SourceStatus};
 
 use super::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use super::{ProbeUpdate, SourceId, UpdateSender};

@@ -28,8 +28,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Container, Fact};
-use topology::gauges::Gauges;
+use topology::model::fact::{Container, Fact};
+use topology::model::gauges::Gauges;
 use topology::{ContainerId, FactKey};
 
 pub use display_name::{COMMAND_LINE_BYTES_MAX, NAME_BYTES_MAX};

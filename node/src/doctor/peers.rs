@@ -9,7 +9,7 @@ use gossip::secret::ClusterSecret;
 use gossip_net::discovery::{self, LookupOutcome, LookupStatus, dns::MeshName};
 use gossip_net::swarm::{DialError, PeerCheck, RemoteTime, check_path};
 use topology::Timestamp;
-use topology::clock_offset::ClockMeasurement;
+use topology::model::clock_offset::ClockMeasurement;
 
 use super::{Check, OwnPort, Verdict};
 

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use topology::Cluster;
-use topology::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceState, SourceStatus};
 
 use super::{Check, Verdict};
 use crate::probes::{self, ProbeChannels, ProbeConfig};

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use topology::fact::Fact;
+use topology::model::fact::Fact;
 use topology::{ClockOffset, Timestamp};
 use tracing::info;
 
@@ -111,7 +111,7 @@ fn times(fact: &mut Fact) -> impl Iterator<Item = &mut Timestamp> {
 #[cfg(test)]
 mod tests {
     use topology::ContainerId;
-    use topology::fact::{Container, Host};
+    use topology::model::fact::{Container, Host};
 
     use super::*;
 

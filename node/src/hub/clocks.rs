@@ -1,4 +1,4 @@
-//! Follows the clocks of the other hosts, and reports wrong ones. [`topology::clock_offset`] has the rules, and the web server
+//! Follows the clocks of the other hosts, and reports wrong ones. [`topology::model::clock_offset`] has the rules, and the web server
 //! does the round trips. While all clocks agree, there are no round trips.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use gossip::mesh::Time;
 use tokio::sync::mpsc;
-use topology::clock_offset::{ClockMeasurement, HostClock, WrongClock, wrong_clocks};
+use topology::model::clock_offset::{ClockMeasurement, HostClock, WrongClock, wrong_clocks};
 use topology::{ClockOffset, Cluster, HostId, Timestamp};
 use tracing::warn;
 use ui::{ClockRequests, MeshReport};

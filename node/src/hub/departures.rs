@@ -11,7 +11,7 @@ use bytes::Bytes;
 use gossip::mesh::{Input, Mesh, PeerLiveness, PeerStatus, Time};
 use gossip::{EntryChange, EntryKey, PeerId};
 use topology::Netns;
-use topology::fact::{Host, InterfaceAddress};
+use topology::model::fact::{Host, InterfaceAddress};
 use tracing::{debug, info};
 
 use super::Hub;

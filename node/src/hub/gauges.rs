@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use gossip::mesh::Time;
-use topology::gauges::{GaugeSummary, Gauges, HostGauges};
+use topology::model::gauges::{GaugeSummary, Gauges, HostGauges};
 
 use super::Hub;
 

@@ -9,9 +9,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::fact::{Fact, ProbeStatus, SourceState, SourceStatus};
-use topology::gauges::{ContainerGauges, GaugeSummary, Gauges};
-use topology::graph::FactChange;
+use topology::model::fact::{Fact, ProbeStatus, SourceState, SourceStatus};
+use topology::model::gauges::{ContainerGauges, GaugeSummary, Gauges};
+use topology::model::graph::FactChange;
 use topology::{ContainerId, FactKey, Timestamp};
 
 use super::clock_steps::{ClockSteps, has_times};
@@ -303,8 +303,8 @@ fn merge_gauges(first: ContainerGauges, second: &ContainerGauges) -> ContainerGa
 #[cfg(test)]
 mod tests {
     use topology::ProcessId;
-    use topology::fact::{Container, Process};
-    use topology::gauges::ContainerSample;
+    use topology::model::fact::{Container, Process};
+    use topology::model::gauges::ContainerSample;
 
     use super::*;
 

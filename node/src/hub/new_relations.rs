@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use gossip::mesh::Time;
 use topology::Netns;
-use topology::fact::{Direction, Flow, Protocol};
+use topology::model::fact::{Direction, Flow, Protocol};
 
 /// Number of flows of a relation that count as new within [`PERIOD`]. A new process needs two, because its first flow belongs to
 /// its network namespace. The third is for a second process.
@@ -48,7 +48,7 @@ impl NewRelations {
 #[cfg(test)]
 mod tests {
     use topology::Timestamp;
-    use topology::fact::{FlowKey, FlowOwner};
+    use topology::model::fact::{FlowKey, FlowOwner};
 
     use super::*;
 

@@ -8,9 +8,10 @@ use bytes::Bytes;
 use gossip::mesh::{Mesh, Time};
 use gossip::{Backlog, EntryKey, Priority, PublishQueue};
 use rustix::time::{ClockId, clock_gettime};
-use topology::fact::{Fact, Flow, FlowKey, FlowOwner};
-use topology::graph::FactChange;
-use topology::{FactKey, ProcessId, codec};
+use topology::model::codec;
+use topology::model::fact::{Fact, Flow, FlowKey, FlowOwner};
+use topology::model::graph::FactChange;
+use topology::{FactKey, ProcessId};
 use tracing::warn;
 
 use super::Hub;
@@ -178,7 +179,7 @@ fn start_time(process: ProcessId) -> Duration {
 mod tests {
     use gossip::ReplicaLimits;
     use topology::Netns;
-    use topology::fact::{Direction, Protocol};
+    use topology::model::fact::{Direction, Protocol};
 
     use super::*;
 

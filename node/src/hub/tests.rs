@@ -14,8 +14,8 @@ use jiff::Timestamp as LoginTime;
 use libp2p_identity::Keypair;
 use tokio::sync::watch;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Container, Fact, Host, Process, SourceState, SourceStatus};
-use topology::graph::FactChange;
+use topology::model::fact::{Container, Fact, Host, Process, SourceState, SourceStatus};
+use topology::model::graph::FactChange;
 use topology::{Cluster, ContainerId, FactKey, HostId, ProcessId};
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use gossip::peer_record::ADDRESSES_MAX;
-use topology::fact::InterfaceAddress;
+use topology::model::fact::InterfaceAddress;
 
 /// How likely an address leads other hosts to this peer. The best kind is first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,7 +2,7 @@
 
 use gossip_net::service::{ServiceUrl, UplinkStatus};
 use tokio::sync::watch;
-use topology::clock_offset::{ADVICE, ClockMeasurement};
+use topology::model::clock_offset::{ADVICE, ClockMeasurement};
 use ui::peers::ServiceReport;
 
 use crate::hub::LocalMeshStatus;

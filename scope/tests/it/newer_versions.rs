@@ -7,8 +7,8 @@ use gossip::EntryKey;
 use gossip_net::swarm::{self, NetworkCommand};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
-use topology::codec;
-use topology::fact::{Fact, Host};
+use topology::model::codec;
+use topology::model::fact::{Fact, Host};
 
 use crate::command::{launch, run, scope};
 use crate::older_versions::mesh;

@@ -23,13 +23,14 @@ use libp2p_identity::Keypair;
 use node::secret::{ClusterSecret, OperatorKey};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use topology::fact::{
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::codec;
+use topology::model::fact::{
     ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, ProbeStatus, RemoteName, SourceState, SourceStatus,
 };
-use topology::gauges::GaugeSummary;
-use topology::services::{RulePattern, ServiceRule};
-use topology::synthetic::SyntheticHost;
-use topology::{FactKey, Netns, Timestamp, codec};
+use topology::model::gauges::GaugeSummary;
+use topology::model::services::{RulePattern, ServiceRule};
+use topology::{FactKey, Netns, Timestamp};
 
 use crate::command::{launch, run, said, scope};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
 
 use crate::harness::host::{HostContent, TestHost};
 use crate::harness::process::TestTenant;

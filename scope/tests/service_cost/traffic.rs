@@ -12,7 +12,7 @@ use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
 
 use crate::harness::host::TestHost;
 use crate::harness::process::Service;

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use super::{Cluster, HostEntry};
-use crate::graph::HostGraph;
-use crate::id::HostId;
-use crate::resolve::{self, AddressIndex, ClusterLookup, OutdatedEdges, Resolution, ResolvedFacts, ReusableEdges};
+use crate::cluster::resolve::{
+    self, AddressIndex, ClusterLookup, OutdatedEdges, Resolution, ResolvedFacts, ReusableEdges,
+};
+use crate::model::graph::HostGraph;
+use crate::model::id::HostId;
 
 /// The resolution of one host, before the writer stores it.
 pub(super) struct HostResolution {

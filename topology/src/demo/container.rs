@@ -5,11 +5,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use super::services::{CONTAINERS, Course, OUTSIDE, SERVICES, Service};
 use super::{DAY_MS, Setup, digest, image_id, listener, scramble};
-use crate::fact::{
+use crate::model::fact::{
     Container, ContainerHealth, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Mount, Port, Process,
     Protocol,
 };
-use crate::id::{ContainerId, Netns, ProcessId, Timestamp};
+use crate::model::id::{ContainerId, Netns, ProcessId, Timestamp};
 use crate::view::options::image_name;
 
 /// Number of containers after which the services repeat.

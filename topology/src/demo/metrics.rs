@@ -2,10 +2,10 @@
 
 use super::container::DemoContainer;
 use super::{DemoHost, HOST_PROGRAMS, Setup, scramble};
-use crate::gauges::{
+use crate::model::gauges::{
     ByteRate, ContainerGauges, ContainerSample, FlowGauges, Gauges, HostGauges, IoRates, ProcessGauges,
 };
-use crate::id::Timestamp;
+use crate::model::id::Timestamp;
 
 /// Number of steps in which a value rises or falls.
 const WAVE: u64 = 16;

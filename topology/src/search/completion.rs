@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::evaluation::SearchedView;
 use super::fields::{FIELDS, Field, FieldKind, TextField};
 use crate::cluster::Cluster;
-use crate::id::Timestamp;
+use crate::model::id::Timestamp;
 use crate::view::View;
 
 /// Maximum number of values of a field.

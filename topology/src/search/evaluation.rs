@@ -11,13 +11,11 @@ use super::fields::{Neighbour, NumberField, TextField};
 use super::parser::Term;
 use super::values;
 use crate::cluster::Cluster;
-use crate::condition;
-use crate::id::Timestamp;
-use crate::metric::{self, SampleSelection};
-use crate::node::{Node, NodeId, NodeSubject};
-use crate::summary;
-use crate::view::part;
-use crate::view::{View, ViewKind};
+use crate::describe::metric::{self, SampleSelection};
+use crate::describe::summary;
+use crate::model::id::Timestamp;
+use crate::view::node::{Node, NodeId, NodeSubject};
+use crate::view::{View, ViewKind, condition, part};
 
 /// The selected nodes, with the reasons.
 type Selection<'a> = HashMap<&'a NodeId, Vec<String>>;

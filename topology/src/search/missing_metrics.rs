@@ -8,7 +8,7 @@ use super::fields::NumberField;
 use super::parser::Term;
 use super::units::Comparison;
 use crate::cluster::Cluster;
-use crate::metric::Measured;
+use crate::describe::metric::Measured;
 use crate::view::ViewKind;
 
 /// Why the result of a search may be incomplete. It is serialized as a sentence for people.

@@ -3,12 +3,11 @@
 use std::borrow::Cow;
 
 use super::fields::TextField;
-use crate::condition;
-use crate::fact::{Container, Host, Process};
-use crate::metadata;
-use crate::node::{Node, NodeSubject};
-use crate::proxy_urls;
-use crate::summary::{container_label, label};
+use crate::describe::summary::{container_label, label};
+use crate::describe::{metadata, proxy_urls};
+use crate::model::fact::{Container, Host, Process};
+use crate::view::condition;
+use crate::view::node::{Node, NodeSubject};
 
 /// The facts behind a subject. A process also has those of its container and its host.
 #[derive(Clone, Copy, Default)]

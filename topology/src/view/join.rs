@@ -7,9 +7,9 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 use super::options::UnconnectedNodes;
-use crate::id::HostId;
-use crate::liveness::HostLiveness;
-use crate::node::{ImageHost, Node, NodeId, NodeSubject};
+use crate::model::id::HostId;
+use crate::model::liveness::HostLiveness;
+use crate::view::node::{ImageHost, Node, NodeId, NodeSubject};
 
 /// Differences between two versions of a view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

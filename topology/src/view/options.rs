@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::ViewKind;
-use crate::fact::Container;
+use crate::model::fact::Container;
 
 /// Selects containers by their role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -210,7 +210,7 @@ pub(crate) fn image_tag(image: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::ContainerId;
+    use crate::model::id::ContainerId;
 
     fn query(text: &str) -> BTreeMap<String, String> {
         let pairs = text.split('&').filter_map(|pair| pair.split_once('='));

@@ -7,14 +7,14 @@ use foldhash::HashMap;
 use super::ViewKind;
 use super::join::{NodeShare, VertexIndex, ViewJoin};
 use super::options::{ViewOptions, image_name};
-use crate::claims::Party;
 use crate::cluster::HostEntry;
-use crate::fact::{Container, Process};
-use crate::graph::HostGraph;
-use crate::id::HostId;
-use crate::liveness::HostLiveness;
-use crate::node::{ImageHost, NodeId, NodeSubject};
-use crate::resolve::EdgeList;
+use crate::cluster::claims::Party;
+use crate::cluster::resolve::EdgeList;
+use crate::model::fact::{Container, Process};
+use crate::model::graph::HostGraph;
+use crate::model::id::HostId;
+use crate::model::liveness::HostLiveness;
+use crate::view::node::{ImageHost, NodeId, NodeSubject};
 
 /// Position of a node id in [`HostPart::ids`].
 type IdIndex = u32;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::demo::{Demo, STEP};
-use topology::fact::{Container, ContainerState};
-use topology::sharing::Sharing;
-use topology::summary::Summary;
-use topology::unwatched::Unwatched;
+use topology::describe::sharing::Sharing;
+use topology::describe::summary::Summary;
+use topology::describe::unwatched::Unwatched;
+use topology::model::fact::{Container, ContainerState};
 use topology::{Cluster, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::NOW;
@@ -35,7 +35,7 @@ fn a_demo_has_the_requested_number_of_containers_at_all_times() {
 fn equal_arguments_give_equal_demos() {
     let report = |seed| {
         let cluster = after(&mut Demo::new(50, seed, NOW), 100);
-        serde_json::to_string(&topology::report::report(cluster, NOW)).expect("plain data")
+        serde_json::to_string(&topology::export::report::report(cluster, NOW)).expect("plain data")
     };
     assert!(report(1) == report(1));
     assert!(report(1) != report(2));

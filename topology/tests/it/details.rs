@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use insta::assert_snapshot;
 use topology::cluster::ClusterWriter;
-use topology::detail::{Detail, OpenPort};
-use topology::fact::{Container, ContainerHealth, Fact, Mount};
-use topology::graph::FactChange;
+use topology::describe::detail::{Detail, OpenPort};
+use topology::model::fact::{Container, ContainerHealth, Fact, Mount};
+use topology::model::graph::FactChange;
 use topology::{Cluster, HostLiveness, NodeId, ViewKind};
 
 use crate::fixture::{NOW, cluster, container_id, peer, write};

@@ -5,9 +5,9 @@ mod picture;
 use insta::assert_snapshot;
 use topology::cluster::ClusterWriter;
 use topology::demo::Demo;
-use topology::diagram::{Diagram, DiagramFormat, DiagramTooLarge, EDGES_MAX, Grouping, NODES_MAX};
-use topology::fact::{Container, Fact};
-use topology::graph::FactChange;
+use topology::export::diagram::{Diagram, DiagramFormat, DiagramTooLarge, EDGES_MAX, Grouping, NODES_MAX};
+use topology::model::fact::{Container, Fact};
+use topology::model::graph::FactChange;
 use topology::{Cluster, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, cluster, container_id, peer};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 use topology::cluster::ClusterWriter;
-use topology::fact::Container;
+use topology::model::fact::Container;
 use topology::view::options::{ContainerStateFilter, ViewOptions, image_name};
 use topology::{Cluster, NodeId, Party, View, ViewKind};
 

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use insta::{assert_json_snapshot, assert_snapshot};
 use topology::cluster::ClusterWriter;
-use topology::detail::{Detail, EdgeDetail, ViewEdges};
-use topology::fact::{Evidence, Fact, Flow, ProbeStatus, Protocol, RemoteName, SourceState, SourceStatus};
-use topology::gauges::{FlowGauges, Gauges, HostGauges};
-use topology::graph::FactChange;
-use topology::services::{RulePattern, ServiceRule};
-use topology::sums::FetchedAddresses;
+use topology::cluster::sums::FetchedAddresses;
+use topology::describe::detail::{Detail, EdgeDetail, ViewEdges};
+use topology::model::fact::{Evidence, Fact, Flow, ProbeStatus, Protocol, RemoteName, SourceState, SourceStatus};
+use topology::model::gauges::{FlowGauges, Gauges, HostGauges};
+use topology::model::graph::FactChange;
+use topology::model::services::{RulePattern, ServiceRule};
 use topology::{Cluster, HostLiveness, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, container_id, peer, write};
@@ -101,7 +101,7 @@ fn edge(cluster: &Cluster, kind: ViewKind, source: &NodeId, target: &NodeId) -> 
 }
 
 /// Metrics as `open/opened sent/received rtt retransmits`; `-` means unknown.
-fn figures(of: &topology::detail::ConnectionMetrics) -> String {
+fn figures(of: &topology::describe::detail::ConnectionMetrics) -> String {
     fn text<V: ToString>(value: Option<V>) -> String {
         value.map_or("-".into(), |value| value.to_string())
     }
@@ -448,15 +448,15 @@ fn edges(cluster: &Cluster, kind: ViewKind, query: &str) -> String {
     let view = View::of(cluster, kind, ViewOptions::from_query(kind, &query.collect()));
     let mut labels = BTreeMap::new();
     for node in view.nodes() {
-        let summary = topology::summary::Summary::of(node, cluster, NOW);
+        let summary = topology::describe::summary::Summary::of(node, cluster, NOW);
         labels.insert(node.id.clone(), summary.label);
     }
-    let line = |edge: &topology::detail::EdgeMetrics| {
-        let of = topology::detail::ConnectionMetrics {
+    let line = |edge: &topology::describe::detail::EdgeMetrics| {
+        let of = topology::describe::detail::ConnectionMetrics {
             open: edge.open,
             sent: edge.sent,
             received: edge.received,
-            ..topology::detail::ConnectionMetrics::default()
+            ..topology::describe::detail::ConnectionMetrics::default()
         };
         let confirmed = if edge.confirmed { " confirmed" } else { "" };
         let fading = if edge.fading { " fading" } else { "" };

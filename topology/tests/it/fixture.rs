@@ -26,15 +26,15 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use topology::cluster::ClusterWriter;
-use topology::fact::{
+use topology::cluster::resolve::Relation;
+use topology::describe::summary::Summary;
+use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
     ListenerKey, Namespace, Port, Process, Protocol, RemoteName,
 };
-use topology::gauges::{FlowGauges, Gauges};
-use topology::graph::FactChange;
-use topology::resolve::Relation;
-use topology::services::{RulePattern, ServiceRule};
-use topology::summary::Summary;
+use topology::model::gauges::{FlowGauges, Gauges};
+use topology::model::graph::FactChange;
+use topology::model::services::{RulePattern, ServiceRule};
 use topology::{Cluster, ContainerId, HostId, Netns, Party, ProcessId, Timestamp, View, ViewKind, ViewOptions};
 
 /// The time at which everything is rendered.

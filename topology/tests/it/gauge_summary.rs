@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use topology::cluster::ClusterWriter;
-use topology::detail::Detail;
-use topology::fact::{Fact, Host};
-use topology::gauges::{GaugeHistory, GaugeSummary, Gauges, HostGauges};
-use topology::graph::FactChange;
+use topology::describe::detail::Detail;
+use topology::model::fact::{Fact, Host};
+use topology::model::gauges::{GaugeHistory, GaugeSummary, Gauges, HostGauges};
+use topology::model::graph::FactChange;
 use topology::{NodeId, Timestamp, ViewKind};
 
 use crate::fixture::{NOW, peer};

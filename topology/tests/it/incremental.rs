@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use topology::cluster::ClusterWriter;
-use topology::detail::ViewEdges;
-use topology::fact::{
+use topology::demo::synthetic::SyntheticHost;
+use topology::describe::detail::ViewEdges;
+use topology::describe::summary::CompactWriter;
+use topology::model::fact::{
     Direction, Fact, Flow, FlowKey, FlowOwner, InterfaceAddress, Listener, ListenerKey, Namespace, Protocol, RemoteName,
 };
-use topology::gauges::{FlowGauges, Gauges};
-use topology::graph::FactChange;
-use topology::services::{RulePattern, ServiceRule};
-use topology::summary::CompactWriter;
-use topology::synthetic::SyntheticHost;
+use topology::model::gauges::{FlowGauges, Gauges};
+use topology::model::graph::FactChange;
+use topology::model::services::{RulePattern, ServiceRule};
 use topology::view::options::{ContainerRoleFilter, ContainerStateFilter, UnconnectedNodes, ViewOptions};
 use topology::{Cluster, HostId, HostLiveness, Netns, Node, NodeId, ProcessId, Threads, Timestamp, View, ViewKind};
 

@@ -2,12 +2,12 @@
 
 use insta::assert_snapshot;
 use topology::cluster::ClusterWriter;
-use topology::detail::Detail;
-use topology::fact::{Container, ContainerState, Fact, Host};
-use topology::gauges::{ContainerGauges, Gauges, HostGauges};
-use topology::graph::FactChange;
-use topology::report::report;
-use topology::summary::Summary;
+use topology::describe::detail::Detail;
+use topology::describe::summary::Summary;
+use topology::export::report::report;
+use topology::model::fact::{Container, ContainerState, Fact, Host};
+use topology::model::gauges::{ContainerGauges, Gauges, HostGauges};
+use topology::model::graph::FactChange;
 use topology::{ClockOffset, Cluster, FactKey, HostLiveness, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, container_id, peer, write};

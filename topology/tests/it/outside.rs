@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use insta::assert_snapshot;
 use topology::cluster::ClusterWriter;
-use topology::detail::Detail;
-use topology::fact::{Fact, REMOTE_NAMES_MAX, RemoteName};
-use topology::graph::FactChange;
-use topology::services::{RulePattern, ServiceRule};
+use topology::describe::detail::Detail;
+use topology::model::fact::{Fact, REMOTE_NAMES_MAX, RemoteName};
+use topology::model::graph::FactChange;
+use topology::model::services::{RulePattern, ServiceRule};
 use topology::{Netns, NodeId, View, ViewKind, ViewOptions};
 
 use crate::edges::{SHOP, connections, know_bucket, told};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use topology::cluster::ClusterWriter;
-use topology::resolve::RemoteWatch;
+use topology::cluster::resolve::RemoteWatch;
 
 use crate::edges::amend;
 use crate::fixture::{cluster, peer, relations, write};

@@ -2,10 +2,10 @@
 
 use proptest::prelude::*;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Container, Fact};
-use topology::graph::FactChange;
+use topology::describe::summary::Summary;
+use topology::model::fact::{Container, Fact};
+use topology::model::graph::FactChange;
 use topology::search::Search;
-use topology::summary::Summary;
 use topology::{Cluster, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, container_id, peer};

@@ -2,10 +2,10 @@
 
 use insta::{assert_json_snapshot, assert_snapshot};
 use topology::cluster::ClusterWriter;
-use topology::detail::Detail;
-use topology::fact::{Evidence, Fact, InterfaceAddress, Namespace, ProbeStatus, SourceState, SourceStatus};
-use topology::gauges::{Gauges, HostGauges};
-use topology::graph::FactChange;
+use topology::describe::detail::Detail;
+use topology::model::fact::{Evidence, Fact, InterfaceAddress, Namespace, ProbeStatus, SourceState, SourceStatus};
+use topology::model::gauges::{Gauges, HostGauges};
+use topology::model::graph::FactChange;
 use topology::{HostLiveness, Netns, NodeId, ViewKind};
 
 use crate::edges::{SHOP, amend, know_bucket, told};
@@ -62,7 +62,7 @@ fn a_report_contains_everything_known_about_flows() {
         networks: vec![InterfaceAddress { interface: "eth0".into(), address: [172, 17, 0, 2].into(), prefix: 16 }],
     };
     writer.apply(&peer("a"), [FactChange::put(Fact::Namespace(namespace))]);
-    let report = topology::report::report(writer.cluster(), NOW);
+    let report = topology::export::report::report(writer.cluster(), NOW);
     let report = serde_json::to_value(report).expect("JSON");
     let rows = |topology: &str, id: &str| {
         let latest = report[topology]["nodes"][id]["latest"].as_object().unwrap_or_else(|| panic!("{id} is missing"));

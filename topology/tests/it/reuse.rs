@@ -6,12 +6,12 @@ use std::net::{IpAddr, SocketAddr};
 use proptest::prelude::*;
 use proptest::sample::select;
 use topology::cluster::ClusterWriter;
-use topology::fact::{
+use topology::model::fact::{
     Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener, ListenerKey, Namespace,
     Port, Process, Protocol, RemoteName,
 };
-use topology::graph::FactChange;
-use topology::services::{RulePattern, ServiceRule};
+use topology::model::graph::FactChange;
+use topology::model::services::{RulePattern, ServiceRule};
 use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Netns, ProcessId, Timestamp};
 
 use crate::incremental::afresh;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use topology::cluster::ClusterWriter;
-use topology::fact::{Container, ContainerHealth, ContainerState, Fact, Mount};
-use topology::gauges::{ByteRate, ContainerGauges, ContainerSample, Gauges, IoRates};
-use topology::graph::FactChange;
+use topology::describe::summary::Summary;
+use topology::model::fact::{Container, ContainerHealth, ContainerState, Fact, Mount};
+use topology::model::gauges::{ByteRate, ContainerGauges, ContainerSample, Gauges, IoRates};
+use topology::model::graph::FactChange;
 use topology::search::{Search, SearchResult, completions};
-use topology::summary::Summary;
 use topology::{Cluster, HostLiveness, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, container_id, peer, write};

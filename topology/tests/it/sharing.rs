@@ -2,9 +2,9 @@
 
 use topology::Cluster;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Container, Fact, Mount};
-use topology::graph::FactChange;
-use topology::sharing::{Group, MEMBERS_MAX, Member, Sharing};
+use topology::describe::sharing::{Group, MEMBERS_MAX, Member, Sharing};
+use topology::model::fact::{Container, Fact, Mount};
+use topology::model::graph::FactChange;
 
 use crate::fixture::{cluster, container_id, peer, write};
 

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use topology::cluster::ClusterWriter;
-use topology::detail::{Detail, EdgeDetail};
-use topology::sums::{FetchedAddresses, LISTED_PER_SUM_MAX, SumContent, SummedAddresses, SummedTraffic, is_sum};
+use topology::cluster::sums::{
+    FetchedAddresses, LISTED_PER_SUM_MAX, SumContent, SummedAddresses, SummedTraffic, is_sum,
+};
+use topology::describe::detail::{Detail, EdgeDetail};
 use topology::{Cluster, NodeId, View, ViewKind, ViewOptions};
 
 use super::fixture::{NOW, cluster, container_id, draw, peer, write};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Fact, Flow};
-use topology::graph::FactChange;
-use topology::unwatched::{MACHINES_MAX, Unwatched};
+use topology::describe::unwatched::{MACHINES_MAX, Unwatched};
+use topology::model::fact::{Fact, Flow};
+use topology::model::graph::FactChange;
 use topology::{Cluster, HostLiveness};
 
 use crate::fixture::{NOW, cluster, peer, write};

@@ -2,8 +2,8 @@
 
 use insta::assert_snapshot;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Container, Fact, Process};
-use topology::graph::FactChange;
+use topology::model::fact::{Container, Fact, Process};
+use topology::model::graph::FactChange;
 use topology::{ContainerId, ViewKind};
 
 use crate::fixture::{cluster, draw, write};

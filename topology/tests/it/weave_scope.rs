@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
-use topology::detail::Detail;
-use topology::fact::{Container, Fact, Host, Image};
-use topology::gauges::{Gauges, ProcessGauges};
-use topology::graph::FactChange;
-use topology::summary::Summary;
+use topology::describe::detail::Detail;
+use topology::describe::summary::Summary;
+use topology::model::fact::{Container, Fact, Host, Image};
+use topology::model::gauges::{Gauges, ProcessGauges};
+use topology::model::graph::FactChange;
 use topology::{Cluster, ImageId, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::edges::told;
@@ -141,7 +141,7 @@ fn the_count_of_connections_includes_those_that_ended_recently() {
 
 #[test]
 fn a_report_has_the_keys_sets_and_templates_of_weave_scope() {
-    let report = json!(topology::report::report(cluster(), NOW));
+    let report = json!(topology::export::report::report(cluster(), NOW));
     let web = format!("/Container/nodes/{}", web());
     let cases = [
         (format!("{web}/latest/host_node_id/value"), json!("peer-a;<host>")),
@@ -174,7 +174,7 @@ fn a_report_has_the_keys_sets_and_templates_of_weave_scope() {
 
 #[test]
 fn endpoints_in_a_report_lead_from_clients_to_servers() {
-    let report = json!(topology::report::report(cluster(), NOW));
+    let report = json!(topology::export::report::report(cluster(), NOW));
     let nodes = report["Endpoint"]["nodes"].as_object().expect("nodes");
     let name = |id: &str| nodes[id]["latest"]["pid"]["value"].as_str().unwrap_or(id).to_owned();
     let mut edges = Vec::new();

@@ -1,4 +1,4 @@
-//! Measures the clocks of other hosts by round trips, and answers their requests. See [`topology::clock_offset`].
+//! Measures the clocks of other hosts by round trips, and answers their requests. See [`topology::model::clock_offset`].
 
 use std::future::pending;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use axum::extract::{Request, State};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
-use topology::clock_offset::ClockMeasurement;
+use topology::model::clock_offset::ClockMeasurement;
 use topology::{HostId, Timestamp};
 
 use super::now;

@@ -10,7 +10,7 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::DropGuard;
 use topology::cluster::HostEntry;
-use topology::gauges::GaugeHistory;
+use topology::model::gauges::GaugeHistory;
 use topology::search::Search;
 use topology::{HostId, HostLiveness, NodeId, ViewKind};
 

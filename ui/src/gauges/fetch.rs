@@ -9,8 +9,9 @@ use futures_util::StreamExt as _;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
-use topology::gauges::{GaugeHistory, SAMPLES_MAX};
-use topology::{HostId, codec};
+use topology::HostId;
+use topology::model::codec;
+use topology::model::gauges::{GaugeHistory, SAMPLES_MAX};
 use tracing::debug;
 
 use super::FetchedGauges;

@@ -10,7 +10,7 @@ use futures_util::stream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use topology::HostId;
-use topology::gauges::GaugeHistory;
+use topology::model::gauges::GaugeHistory;
 
 use super::wire::GaugeEncoder;
 use crate::client::Client;

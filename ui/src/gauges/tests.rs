@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use topology::cluster::ClusterWriter;
-use topology::gauges::{Gauges, HostGauges};
+use topology::model::gauges::{Gauges, HostGauges};
 use topology::{Cluster, ViewKind, ViewOptions};
 
 use super::demand::{HOSTS_MAX, LINGER};

@@ -1,4 +1,4 @@
-//! Asks a host for its top entries, and answers such requests. See [`topology::gauges::TopGauges`].
+//! Asks a host for its top entries, and answers such requests. See [`topology::model::gauges::TopGauges`].
 //!
 //! Each request can need a new connection. So the hosts take turns, and each host is asked less often in a larger cluster.
 
@@ -10,8 +10,8 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use topology::codec;
-use topology::gauges::GaugeHistory;
+use topology::model::codec;
+use topology::model::gauges::GaugeHistory;
 
 use super::fetch::{FetchError, Fetcher};
 use super::serve::own_host;

@@ -8,8 +8,8 @@ use std::io::Write as _;
 use axum::body::Bytes;
 use flate2::write::DeflateEncoder;
 use flate2::{Compression, Decompress, FlushDecompress};
-use topology::codec::{self, VALUE_BYTES_MAX};
-use topology::gauges::Gauges;
+use topology::model::codec::{self, VALUE_BYTES_MAX};
+use topology::model::gauges::Gauges;
 use tracing::debug;
 
 use crate::deflate::take_blocks;
@@ -116,8 +116,8 @@ impl GaugeDecoder {
 #[cfg(test)]
 mod tests {
     use topology::Timestamp;
-    use topology::gauges::ProcessGauges;
-    use topology::synthetic::SyntheticHost;
+    use topology::demo::synthetic::SyntheticHost;
+    use topology::model::gauges::ProcessGauges;
 
     use super::*;
 

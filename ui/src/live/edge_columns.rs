@@ -2,7 +2,7 @@
 
 use foldhash::HashMap;
 use serde::Serialize;
-use topology::detail::{EdgeMetrics, ViewEdges};
+use topology::describe::detail::{EdgeMetrics, ViewEdges};
 use topology::{Cluster, NodeId, StaleSince, View};
 
 use super::numbered::{StreamedNode, rounded};

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
-use topology::summary::CompactWriter;
+use topology::describe::summary::CompactWriter;
 use topology::{Cluster, Node, Timestamp};
 
 /// Number of nodes whose uncompressed text is in memory at the same time. A view can have many thousands.

@@ -12,7 +12,7 @@ use std::str::FromStr;
 
 use foldhash::{HashMap, HashSet};
 use serde::{Serialize, Serializer};
-use topology::summary::Summary;
+use topology::describe::summary::Summary;
 use topology::{Cluster, HostId, MetricRow, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use super::deflated_json::DeflatedJson;

@@ -4,9 +4,9 @@ use prometheus_client::registry::Registry;
 use serde_json::Value;
 use tokio::time::{Instant, advance};
 use topology::cluster::ClusterWriter;
-use topology::fact::{Fact, Host, Process};
-use topology::gauges::{Gauges, ProcessGauges};
-use topology::graph::FactChange;
+use topology::model::fact::{Fact, Host, Process};
+use topology::model::gauges::{Gauges, ProcessGauges};
+use topology::model::graph::FactChange;
 use topology::{FactKey, HostId, ProcessId, Timestamp};
 
 use super::view_task::BACKLOG_MAX;

@@ -11,7 +11,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
-use topology::summary::Summary;
+use topology::describe::summary::Summary;
 use topology::view::ViewDiff;
 use topology::{Cluster, HostId, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
 

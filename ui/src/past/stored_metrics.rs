@@ -15,8 +15,9 @@ use history::recording::{Measured, Recording};
 use history::rfc3339;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use topology::clock_offset::ClockOffset;
-use topology::{Cluster, ContainerId, HostId, HostLiveness, NodeId, NodeSubject, Timestamp, condition};
+use topology::model::clock_offset::ClockOffset;
+use topology::view::condition;
+use topology::{Cluster, ContainerId, HostId, HostLiveness, NodeId, NodeSubject, Timestamp};
 
 use super::{PastError, Period};
 use crate::api::{Params, kind, path_parameters};

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use topology::Timestamp;
-use topology::fact::Fact;
-use topology::gauges::{Gauges, HostGauges};
-use topology::services::{RulePattern, ServiceRule};
+use topology::model::fact::Fact;
+use topology::model::gauges::{Gauges, HostGauges};
+use topology::model::services::{RulePattern, ServiceRule};
 
 use super::harness::{Served, extra, id};
 
@@ -81,7 +81,7 @@ async fn the_error_for_an_unknown_topology_lists_the_known_ones() {
 #[tokio::test]
 async fn a_renamed_host_shows_its_new_name_and_answers_under_it() {
     let mut served = Served::start().await;
-    served.put(Fact::Host(topology::fact::Host { name: "renamed".into(), ..Default::default() }));
+    served.put(Fact::Host(topology::model::fact::Host { name: "renamed".into(), ..Default::default() }));
     assert_eq!(served.ask("GET", "/api", &[("host", "renamed:4040")]).await.json()["hostname"], "renamed");
 }
 

@@ -3,8 +3,8 @@
 use axum::http::StatusCode;
 use serde_json::json;
 use topology::Timestamp;
-use topology::fact::{Fact, Process};
-use topology::gauges::{FlowGauges, Gauges};
+use topology::model::fact::{Fact, Process};
+use topology::model::gauges::{FlowGauges, Gauges};
 
 use super::harness::{Served, id};
 

@@ -19,12 +19,12 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 use tokio_util::sync::CancellationToken;
 use topology::cluster::ClusterWriter;
-use topology::fact::{
+use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, Listener, ListenerKey, ProbeStatus,
     Process, Protocol, SourceState, SourceStatus,
 };
-use topology::gauges::{Gauges, HostGauges};
-use topology::graph::FactChange;
+use topology::model::gauges::{Gauges, HostGauges};
+use topology::model::graph::FactChange;
 use topology::{Cluster, ContainerId, HostId, Netns, ProcessId, Timestamp};
 use ui::{Access, App, Controls, History, Listeners, MeshReport, PeerAbout, Registry, serve};
 

@@ -14,8 +14,8 @@ use history::relations::Relations;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio_tungstenite::tungstenite::Error;
-use topology::fact::{Container, Fact};
-use topology::graph::FactChange;
+use topology::model::fact::{Container, Fact};
+use topology::model::graph::FactChange;
 use topology::{FactKey, HostId, Timestamp};
 use ui::{History, Listeners};
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use serde_json::{Value, json};
-use topology::fact::{Fact, Host};
-use topology::graph::FactChange;
+use topology::model::fact::{Fact, Host};
+use topology::model::graph::FactChange;
 use topology::{HostId, Timestamp};
 use ui::MeshReport;
 use ui::peers::{DiscoveryNameReport, LinkDirection, LocalPeerReport, PeerLinkReport, PeerReport, ReportedLiveness};

@@ -13,8 +13,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Container, Fact, Host};
-use topology::graph::FactChange;
+use topology::model::fact::{Container, Fact, Host};
+use topology::model::graph::FactChange;
 use topology::{ClockOffset, HostId, HostLiveness, Timestamp};
 use ui::History;
 

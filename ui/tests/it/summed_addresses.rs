@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use topology::fact::{Direction, Fact, Flow, FlowKey, FlowOwner, Protocol};
-use topology::sums::sum_address;
+use topology::cluster::sums::sum_address;
+use topology::model::fact::{Direction, Fact, Flow, FlowKey, FlowOwner, Protocol};
 use topology::{Netns, ProcessId, Timestamp};
 
 use super::hosts::{HostOptions, TestHost, TestMesh};

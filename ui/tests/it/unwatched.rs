@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use topology::fact::{Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Protocol};
+use topology::model::fact::{Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Protocol};
 use topology::{HostId, Netns, ProcessId, Timestamp};
 use ui::MeshReport;
 use ui::peers::{LocalPeerReport, PeerReport, ReportedLiveness, ServiceReport};

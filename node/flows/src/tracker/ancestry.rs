@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use topology::fact::{FlowKey, FlowOwner};
+use topology::model::fact::{FlowKey, FlowOwner};
 use topology::{Netns, ProcessId};
 
 use crate::ProcessTable;

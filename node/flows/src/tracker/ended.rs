@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use topology::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
+use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
 use topology::{Netns, Timestamp};
 
 use super::ancestry::{is_forwarder, running_ancestor};

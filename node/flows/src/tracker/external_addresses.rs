@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::net::IpAddr;
 
-use topology::fact::{InterfaceAddress, LocalBridge};
+use topology::model::fact::{InterfaceAddress, LocalBridge};
 
 /// Remembers which remote addresses belong to this host.
 #[derive(Debug, Default)]

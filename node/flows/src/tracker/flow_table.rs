@@ -13,9 +13,9 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use topology::Netns;
-use topology::fact::{Direction, Evidence, Flow, FlowKey, FlowOwner, Protocol};
-use topology::gauges::FlowGauges;
-use topology::sums::is_sum;
+use topology::cluster::sums::is_sum;
+use topology::model::fact::{Direction, Evidence, Flow, FlowKey, FlowOwner, Protocol};
+use topology::model::gauges::FlowGauges;
 
 use crate::translation::RemoteEnd;
 use crate::{ClockReading, ProcessTable, TcpInfo, TrafficTotals, free_spare_room};

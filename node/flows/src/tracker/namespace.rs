@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use topology::ProcessId;
-use topology::fact::{Direction, Evidence, FlowOwner, InterfaceAddress, Listener, ListenerKey, Protocol};
+use topology::model::fact::{Direction, Evidence, FlowOwner, InterfaceAddress, Listener, ListenerKey, Protocol};
 
 use super::flow_table::CountedConnection;
 use super::old_connections::OldConnections;

@@ -1,5 +1,5 @@
 //! Old connections: the TCP connections that were open when their flow got the mark
-//! [`remote_has_left`](topology::fact::Flow::remote_has_left).
+//! [`remote_has_left`](topology::model::fact::Flow::remote_has_left).
 //!
 //! When the flow gets a new connection, it leads to the next owner of the address. So the old connections are *left out* of it
 //! from then on. The mark is only a suspicion. A connection is no longer old if it carries data, or if its remote party returns.
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
 
 use topology::Netns;
-use topology::fact::{Evidence, Protocol};
+use topology::model::fact::{Evidence, Protocol};
 
 use super::Tracker;
 use super::flow_table::FlowTable;
@@ -60,7 +60,7 @@ impl OldConnections {
 }
 
 impl Tracker {
-    /// Sets or removes the mark [`remote_has_left`](topology::fact::Flow::remote_has_left) of flows, by their serial numbers.
+    /// Sets or removes the mark [`remote_has_left`](topology::model::fact::Flow::remote_has_left) of flows, by their serial numbers.
     pub fn mark_remote_left(&mut self, marks: &BTreeMap<u32, bool>, now: ClockReading) {
         if marks.is_empty() {
             return;

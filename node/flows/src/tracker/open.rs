@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 
 use topology::Netns;
-use topology::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
+use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
 
 use super::flow_table::{CountedConnection, OwnerlessFlowKey};
 use super::namespace::{ListedConnection, NamespaceSockets, SocketKey};

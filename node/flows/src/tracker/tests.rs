@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use topology::fact::{Evidence, InterfaceAddress, Listener};
+use topology::model::fact::{Evidence, InterfaceAddress, Listener};
 use topology::{ProcessId, Timestamp};
 
 mod forwarders;
@@ -86,7 +86,7 @@ fn snapshot(netns: Netns, text: &str, table: &ProcessTable) -> SocketSnapshot {
             if protocol == Protocol::Udp {
                 snapshot.unconnected.push((bound, owner));
             }
-            let key = topology::fact::ListenerKey { netns, protocol, address: bound.ip(), port: bound.port() };
+            let key = topology::model::fact::ListenerKey { netns, protocol, address: bound.ip(), port: bound.port() };
             snapshot.listeners.push(Listener { key, v6_only: false, owners: owner.into_iter().collect() });
             continue;
         }

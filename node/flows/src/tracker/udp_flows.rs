@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 
 use topology::Netns;
-use topology::fact::{Direction, Evidence, FlowOwner};
+use topology::model::fact::{Direction, Evidence, FlowOwner};
 
 use super::flow_table::CountedConnection;
 use super::open::translation;

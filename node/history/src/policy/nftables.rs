@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use topology::fact::Protocol;
-use topology::sums::InternetAddresses;
+use topology::cluster::sums::InternetAddresses;
+use topology::model::fact::Protocol;
 
 use super::text::{PolicyText, counted, described, identifier};
 use super::workloads::{Workloads, is_container_of};

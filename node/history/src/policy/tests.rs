@@ -1,8 +1,8 @@
 use std::net::IpAddr;
 
 use topology::cluster::ClusterWriter;
-use topology::fact::{Container, ContainerState, Fact, Host, Port, Protocol};
-use topology::graph::FactChange;
+use topology::model::fact::{Container, ContainerState, Fact, Host, Port, Protocol};
+use topology::model::graph::FactChange;
 use topology::{Cluster, ContainerId, HostId, Timestamp};
 
 use super::*;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use topology::fact::Container;
-use topology::graph::HostGraph;
+use topology::model::fact::Container;
+use topology::model::graph::HostGraph;
 
 use crate::relations::{End, EndKind};
 

@@ -1,10 +1,11 @@
 //! The entries of a host as bytes. An entry is a key and a value, and an empty value removes the key. Facts have the keys and values
-//! of [`topology::codec`]. Two further keys hold the liveness and the clock offset.
+//! of [`topology::model::codec`]. Two further keys hold the liveness and the clock offset.
 
 use topology::cluster::{ClusterWriter, HostEntry};
-use topology::fact::{Fact, Host};
-use topology::graph::FactChange;
-use topology::{ClockOffset, FactKey, HostId, HostLiveness, Timestamp, codec};
+use topology::model::codec;
+use topology::model::fact::{Fact, Host};
+use topology::model::graph::FactChange;
+use topology::{ClockOffset, FactKey, HostId, HostLiveness, Timestamp};
 
 use super::bytes::{Reader, put_bytes, put_number, put_signed};
 

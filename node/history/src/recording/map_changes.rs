@@ -7,8 +7,8 @@ use std::sync::Arc;
 use foldhash::quality::RandomState;
 use foldhash::{HashMap, HashSet};
 use topology::cluster::HostEntry;
-use topology::graph::HostGraph;
-use topology::resolve::{Edge, EdgeList};
+use topology::cluster::resolve::{Edge, EdgeList};
+use topology::model::graph::HostGraph;
 use topology::view::{client_id, server_id};
 use topology::{FactKey, ViewKind};
 

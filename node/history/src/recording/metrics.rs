@@ -1,7 +1,7 @@
 //! Charts of the past, from the stored samples.
 
 use rusqlite::{Connection, OptionalExtension as _};
-use topology::gauges::GaugeHistory;
+use topology::model::gauges::GaugeHistory;
 use topology::{ContainerId, HostId, MetricValue, Timestamp};
 
 use super::Recording;

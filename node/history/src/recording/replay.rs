@@ -7,7 +7,7 @@ use std::thread::available_parallelism;
 
 use rusqlite::Connection;
 use topology::cluster::ClusterWriter;
-use topology::gauges::GaugeHistory;
+use topology::model::gauges::GaugeHistory;
 use topology::{Cluster, HostId, Threads, Timestamp};
 
 use super::host_source::HostSource;

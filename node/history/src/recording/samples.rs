@@ -5,7 +5,7 @@
 use rusqlite::{Connection, OptionalExtension as _};
 use topology::Timestamp;
 use topology::cluster::HostEntry;
-use topology::gauges::{
+use topology::model::gauges::{
     ByteRate, ContainerGauges, FlowGauges, GaugeHistory, GaugeSummary, Gauges, HostGauges, ProcessGauges,
 };
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use topology::FactKey;
 use topology::cluster::HostEntry;
-use topology::graph::HostGraph;
+use topology::model::graph::HostGraph;
 
 use super::pending::Row;
 use super::schema::Offset;

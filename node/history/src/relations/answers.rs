@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::End;
 use crate::rfc3339;

@@ -7,10 +7,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use topology::Cluster;
-use topology::fact::{Container, Listener, Process};
-use topology::graph::HostGraph;
-use topology::stable_name::StableName;
-use topology::sums::OTHER_ADDRESSES;
+use topology::cluster::sums::OTHER_ADDRESSES;
+use topology::export::stable_name::StableName;
+use topology::model::fact::{Container, Listener, Process};
+use topology::model::graph::HostGraph;
 
 /// The start of the name of [`End::several_clients`].
 const SEVERAL_CLIENTS: &str = "several clients on ";

@@ -14,8 +14,8 @@ use std::time::Duration;
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
-use topology::fact::SourceState;
-use topology::graph::HostGraph;
+use topology::model::fact::SourceState;
+use topology::model::graph::HostGraph;
 
 use super::change_log::ChangeLog;
 use super::open_ports::FoundPort;

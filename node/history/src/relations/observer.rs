@@ -28,8 +28,8 @@ use std::time::Duration;
 
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
-use topology::fact::{Direction, Protocol};
-use topology::usage::FlowUsage;
+use topology::model::fact::{Direction, Protocol};
+use topology::model::usage::FlowUsage;
 use topology::{Cluster, HostId, Timestamp};
 
 use super::{End, RelationKey};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
-use topology::fact::{Container, InterfaceAddress, Listener, ListenerKey, LocalBridge, Process, Protocol};
-use topology::graph::HostGraph;
+use topology::model::fact::{Container, InterfaceAddress, Listener, ListenerKey, LocalBridge, Process, Protocol};
+use topology::model::graph::HostGraph;
 
 use super::{End, OpenPort, Reachable};
 

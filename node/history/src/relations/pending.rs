@@ -8,7 +8,7 @@ use std::io::Read;
 use foldhash::HashMap;
 use rusqlite::{Connection, OptionalExtension};
 use serde::{Deserialize, Serialize};
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 use super::End;
 use super::observer::Sighting;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use rusqlite::{Connection, OptionalExtension as _, Params, params};
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::schema::{damaged, decode, encode, sql_time};
 use super::usage::Usage;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rusqlite::{Connection, params};
 use topology::Timestamp;
-use topology::fact::Direction;
-use topology::graph::HostGraph;
+use topology::model::fact::Direction;
+use topology::model::graph::HostGraph;
 
 use super::cache::{RelationCache, UnknownRelation};
 use super::change_log::ChangeLog;

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use topology::fact::Direction;
-use topology::graph::HostGraph;
-use topology::usage::FlowUsage;
+use topology::model::fact::Direction;
+use topology::model::graph::HostGraph;
+use topology::model::usage::FlowUsage;
 use topology::{Cluster, HostId, Timestamp};
 
 use super::observer::{Observer, Sighting};

@@ -7,11 +7,11 @@ use history::database::{BYTES_MIN, DatabaseError};
 use history::recording::{Recording, Replay};
 use history::relations::{ChangeKind, Relations};
 use topology::cluster::ClusterWriter;
-use topology::fact::{
+use topology::model::fact::{
     self, Container, Direction, Fact, Flow, FlowKey, FlowOwner, Listener, ListenerKey, Process, Protocol,
 };
-use topology::graph::FactChange;
-use topology::usage::FlowUsage;
+use topology::model::graph::FactChange;
+use topology::model::usage::FlowUsage;
 use topology::{Cluster, ContainerId, HostId, Netns, ProcessId, Timestamp};
 
 /// Time between two steps. So a run has snapshots, and the table of relations folds its journal.

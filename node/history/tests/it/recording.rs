@@ -14,9 +14,9 @@ use std::sync::Arc;
 use history::recording::{Moment, Recording, Replay};
 use tempfile::TempDir;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Container, Fact, Host};
-use topology::gauges::GaugeSummary;
-use topology::graph::{FactChange, HostGraph};
+use topology::model::fact::{Container, Fact, Host};
+use topology::model::gauges::GaugeSummary;
+use topology::model::graph::{FactChange, HostGraph};
 use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Timestamp};
 
 /// A whole minute.

@@ -27,7 +27,7 @@ mod table;
 
 use std::net::SocketAddr;
 
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 pub use filter::ConntrackEventFilter;
 pub use follower::{ConntrackFollower, ConntrackHealth, spawn};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use flows::{AddressTranslation, LikelyTranslation, NoTranslations, TranslationLookup, UdpFlow};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Direction, Protocol, SourceState, SourceStatus};
+use topology::model::fact::{Direction, Protocol, SourceState, SourceStatus};
 
 use super::conntrack::{self, ConntrackEntry, ConntrackFollower, ConntrackTable};
 use super::loss::LOSS_SHOWN;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use flows::{EndedConnections, TrafficTotals};
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 use super::loss::LOSS_SHOWN;
 use super::netns::{NetnsProcesses, NetnsScans};

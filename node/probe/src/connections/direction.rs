@@ -15,7 +15,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use flows::free_spare_room;
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 use super::sock_diag::{InetSocket, SocketState};
 
@@ -197,7 +197,7 @@ fn covered(listener: &InetSocket) -> impl Iterator<Item = SocketAddr> + use<> {
 
 #[cfg(test)]
 mod tests {
-    use topology::fact::Protocol;
+    use topology::model::fact::Protocol;
 
     use super::*;
 

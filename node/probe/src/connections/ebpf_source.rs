@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use flows::EndedConnections;
-use topology::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceState, SourceStatus};
 use topology::{Netns, ProcessId};
 
 use super::ConnectionProbeChannels;

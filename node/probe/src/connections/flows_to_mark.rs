@@ -12,7 +12,7 @@ use flows::FLOWS_MAX;
 pub struct FlowsToMark(Arc<Mutex<BTreeMap<u32, bool>>>);
 
 impl FlowsToMark {
-    /// Adds a result of [`RemoteWatch::compare`](topology::resolve::RemoteWatch::compare).
+    /// Adds a result of [`RemoteWatch::compare`](topology::cluster::resolve::RemoteWatch::compare).
     pub fn add(&self, marks: BTreeMap<u32, bool>) {
         let mut waiting = self.marks();
         waiting.extend(marks);

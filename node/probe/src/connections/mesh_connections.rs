@@ -7,7 +7,7 @@ use std::path::Path;
 
 use flows::{EndedConnections, SocketEnd};
 use topology::ProcessId;
-use topology::fact::{Direction, Protocol};
+use topology::model::fact::{Direction, Protocol};
 
 /// The mesh's TCP connections in the peer's own network namespace: all that use its port, and all that the peer opens.
 #[derive(Clone, Debug)]

@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 use std::{fmt, io};
 
 use rustix::io::Errno;
-use topology::fact::{InterfaceAddress, Protocol};
+use topology::model::fact::{InterfaceAddress, Protocol};
 use topology::{Netns, ProcessId};
 
 use super::netlink::{DumpExtent, NetlinkError};

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use flows::{SocketEnd, SocketSnapshot};
-use topology::fact::{Direction, Evidence, InterfaceAddress, Listener, ListenerKey, Protocol};
+use topology::model::fact::{Direction, Evidence, InterfaceAddress, Listener, ListenerKey, Protocol};
 use topology::{Netns, ProcessId};
 
 use super::direction::DirectionClassifier;

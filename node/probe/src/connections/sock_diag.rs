@@ -21,7 +21,7 @@ use netlink_packet_sock_diag::constants::{
     TCP_CLOSE, TCP_CLOSE_WAIT, TCP_CLOSING, TCP_ESTABLISHED, TCP_FIN_WAIT1, TCP_FIN_WAIT2, TCP_LAST_ACK, TCP_LISTEN,
     TCP_TIME_WAIT,
 };
-use topology::fact::{Direction, Protocol};
+use topology::model::fact::{Direction, Protocol};
 
 pub use message::parse;
 pub use reader::{dump, refresh};

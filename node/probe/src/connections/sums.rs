@@ -1,12 +1,12 @@
-//! Connects the tracker's sums of Internet addresses to the rest of the peer. See [`topology::sums`].
+//! Connects the tracker's sums of Internet addresses to the rest of the peer. See [`topology::cluster::sums`].
 
 use std::sync::Arc;
 
 use flows::{ClockReading, InternetTest, Tracker};
 use tokio::sync::watch;
 use topology::Cluster;
-use topology::fact::Direction;
-use topology::sums::{InternetAddresses, SummedAddresses};
+use topology::cluster::sums::{InternetAddresses, SummedAddresses};
+use topology::model::fact::Direction;
 
 use crate::names::ReceivedNames;
 
@@ -65,7 +65,7 @@ mod tests {
     use std::time::Instant;
 
     use topology::Netns;
-    use topology::fact::{FlowKey, FlowOwner, Protocol};
+    use topology::model::fact::{FlowKey, FlowOwner, Protocol};
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use topology::Netns;
-use topology::usage::FlowUsage;
+use topology::model::usage::FlowUsage;
 
 use crate::names::ReceivedNames;
 
@@ -94,7 +94,7 @@ pub(super) fn only_name(names: &ReceivedNames, address: IpAddr, now: Instant) ->
 
 #[cfg(test)]
 mod tests {
-    use topology::fact::{Direction, FlowKey, FlowOwner, Protocol};
+    use topology::model::fact::{Direction, FlowKey, FlowOwner, Protocol};
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use topology::fact::{self, ContainerState, OmittedEntries, Port, Protocol};
+use topology::model::fact::{self, ContainerState, OmittedEntries, Port, Protocol};
 use topology::{ContainerId, Timestamp};
 
 use super::Config;

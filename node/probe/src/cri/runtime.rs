@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
-use topology::fact::{self, ContainerState, Fact};
+use topology::model::fact::{self, ContainerState, Fact};
 use topology::{ContainerId, FactKey, ImageId};
 
 use super::client::{RuntimeClient, RuntimeError, RuntimeRequest};
@@ -24,9 +24,8 @@ use super::messages::{
 use super::{ANSWER_TIMEOUT, Config, POLL_INTERVAL, events};
 use crate::backoff::Backoff;
 use crate::docker::event::id_of;
-use crate::image_names;
 use crate::schedule::{ClockReading, EarlyRoundTrigger};
-use crate::{ContainerInit, ContainerInits, SourceId};
+use crate::{ContainerInit, ContainerInits, SourceId, image_names};
 
 /// Maximum number of containers, and of pods. Kubernetes runs a few hundred on a host.
 pub(super) const CONTAINERS_MAX: usize = 5_000;

@@ -13,7 +13,7 @@ use prost::Message;
 use tempfile::TempDir;
 use tokio::net::UnixListener;
 use topology::Timestamp;
-use topology::fact::{Container as ContainerFact, Fact, Port, Protocol};
+use topology::model::fact::{Container as ContainerFact, Fact, Port, Protocol};
 
 use super::messages::{
     Container, ContainerMetadata, ContainerState, ContainerStatus, ContainerStatusRequest, ContainerStatusResponse,
@@ -207,8 +207,8 @@ async fn the_containers_of_a_pod_share_the_network_of_its_sandbox() {
     assert_eq!((web.started_at, web.init_pid, web.restart_count), (Some(Timestamp(1_796_126_401_000)), Some(42), 2));
     assert_eq!((&web.env["MODE"], &web.env["DB_PASSWORD"]), (&Some("test".to_owned()), &None));
     assert!(web.mounts.iter().map(|mount| mount.target.as_str()).eq(["/etc/hosts", "/srv"]) && job.oom_killed);
-    assert_eq!(job.state, topology::fact::ContainerState::Exited(3));
-    assert_eq!((refused.state, refused.init_pid), (topology::fact::ContainerState::Running, None));
+    assert_eq!(job.state, topology::model::fact::ContainerState::Exited(3));
+    assert_eq!((refused.state, refused.init_pid), (topology::model::fact::ContainerState::Running, None));
     for container in [web, job, refused, sandbox] {
         assert_eq!(container.labels["io.kubernetes.pod.name"], "shop-7d4b9", "{}", container.name);
         assert_eq!(container.labels["io.kubernetes.pod.namespace"], "shop", "{}", container.name);

@@ -7,7 +7,7 @@ use bollard::models::{
     ContainerInspectResponse, ContainerState as InspectedState, ContainerSummary, EndpointSettings, ImageInspect,
     MountPoint,
 };
-use topology::fact::{Container, ContainerHealth, ContainerState, Image, Mount};
+use topology::model::fact::{Container, ContainerHealth, ContainerState, Image, Mount};
 use topology::{ImageId, Timestamp};
 
 use super::event::id_of;
@@ -30,7 +30,7 @@ pub(crate) const PATH_BYTES_MAX: usize = 256;
 /// Longest name or value of a label or variable, in bytes.
 const TEXT_BYTES_MAX: usize = 1024;
 /// Maximum size of all labels, or of all variables, of one container or image. A fact with two such tables stays well below
-/// [`topology::codec::VALUE_BYTES_MAX`].
+/// [`topology::model::codec::VALUE_BYTES_MAX`].
 const TABLE_BYTES_MAX: usize = 64 * 1024;
 
 /// Labels with these prefixes are kept first, because they decide how the map groups and names containers.
@@ -314,8 +314,8 @@ pub(super) fn id(text: &str) -> topology::ContainerId {
 #[cfg(test)]
 mod tests {
     use bollard::models::ContainerConfig;
-    use topology::codec;
-    use topology::fact::{Fact, OmittedEntries, Port, Protocol};
+    use topology::model::codec;
+    use topology::model::fact::{Fact, OmittedEntries, Port, Protocol};
 
     use super::*;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use bollard::models::{PortBinding, PortMap, PortSummary};
-use topology::fact::{Port, Protocol};
+use topology::model::fact::{Port, Protocol};
 
 use crate::limits::first;
 

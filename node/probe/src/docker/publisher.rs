@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use tokio::sync::watch;
-use topology::fact::{SourceState, SourceStatus};
-use topology::gauges::{ContainerGauges, Gauges};
+use topology::model::fact::{SourceState, SourceStatus};
+use topology::model::gauges::{ContainerGauges, Gauges};
 
 use super::registry::ContainerRegistry;
 use super::user_daemons::restricted;

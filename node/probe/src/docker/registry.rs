@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use topology::fact::{Container, ContainerState, Fact, Image};
+use topology::model::fact::{Container, ContainerState, Fact, Image};
 use topology::{ContainerId, FactKey, ImageId};
 
 use super::event::DockerEventAction;

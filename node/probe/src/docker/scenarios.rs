@@ -11,8 +11,8 @@ use std::time::Duration;
 use rustix::process::geteuid;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
-use topology::fact::{Container, ContainerState, Fact, Image, SourceState, SourceStatus};
-use topology::gauges::{ContainerGauges, Gauges};
+use topology::model::fact::{Container, ContainerState, Fact, Image, SourceState, SourceStatus};
+use topology::model::gauges::{ContainerGauges, Gauges};
 use topology::{ContainerId, FactKey};
 
 use super::convert::id;

@@ -16,7 +16,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use topology::fact::{Container, Image, SourceState, SourceStatus};
+use topology::model::fact::{Container, Image, SourceState, SourceStatus};
 use topology::{ContainerId, ImageId, Timestamp};
 
 use super::client::DaemonClient;

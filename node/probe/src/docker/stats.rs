@@ -9,7 +9,7 @@ use bollard::models::{ContainerBlkioStatEntry, ContainerCpuStats, ContainerStats
 use futures_util::StreamExt as _;
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
-use topology::gauges::{ContainerGauges, ContainerSample};
+use topology::model::gauges::{ContainerGauges, ContainerSample};
 use topology::{ContainerId, Timestamp};
 
 use super::client::DaemonClient;

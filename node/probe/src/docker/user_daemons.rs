@@ -9,8 +9,8 @@ use std::fs;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
-use topology::codec;
-use topology::fact::{Fact, SourceState, SourceStatus};
+use topology::model::codec;
+use topology::model::fact::{Fact, SourceState, SourceStatus};
 
 use crate::SourceId;
 use crate::host::host_path;
@@ -89,7 +89,7 @@ mod tests {
     use std::os::unix::net::UnixListener;
 
     use topology::ContainerId;
-    use topology::fact::Container;
+    use topology::model::fact::Container;
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::SockaddrStorage;
-use topology::fact::InterfaceAddress;
+use topology::model::fact::InterfaceAddress;
 
 use crate::kernel_file;
 

@@ -1,6 +1,6 @@
 //! Finds the network namespace that asked a DNS question.
 //!
-//! A name counts only for the network namespace that asked for it (see [`RemoteName`](topology::fact::RemoteName)). The
+//! A name counts only for the network namespace that asked for it (see [`RemoteName`](topology::model::fact::RemoteName)). The
 //! client's address in a packet does not show this namespace: a container can send any address, address translation replaces
 //! it, and a new container often gets the address of an old one. So a container is identified by the interface of the host
 //! through which its question arrives. After an interface is removed, the kernel does not use its index again for a long

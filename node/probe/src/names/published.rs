@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use topology::Netns;
-use topology::fact::{REMOTE_NAMES_MAX, RemoteName};
+use topology::model::fact::{REMOTE_NAMES_MAX, RemoteName};
 
 use super::askers::{Asker, AskerNamespaces};
 use super::worker_state::LearnedNames;

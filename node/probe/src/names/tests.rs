@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use topology::Netns;
-use topology::fact::RemoteName;
+use topology::model::fact::RemoteName;
 
 use askers::Asker;
 

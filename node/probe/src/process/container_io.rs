@@ -7,8 +7,8 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use topology::fact::Process;
-use topology::gauges::IoRates;
+use topology::model::fact::Process;
+use topology::model::gauges::IoRates;
 use topology::{ContainerId, Netns};
 
 use super::procfs::Procfs;

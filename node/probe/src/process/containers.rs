@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use topology::fact::Container;
-use topology::gauges::{ContainerGauges, ContainerSample};
+use topology::model::fact::Container;
+use topology::model::gauges::{ContainerGauges, ContainerSample};
 use topology::{ContainerId, ProcessId, Timestamp};
 
 use super::container_io::{ContainerIo, ProcessIoFiles};

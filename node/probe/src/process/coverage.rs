@@ -1,6 +1,6 @@
 //! How many of the host's processes a scan can read, and advice for people if some cannot be read.
 
-use topology::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceState, SourceStatus};
 
 use super::PROCESSES_MAX;
 use super::containers::CONTAINERS_MAX;

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use topology::fact::{Fact, SourceState, SourceStatus};
-use topology::gauges::{ContainerGauges, ProcessGauges};
+use topology::model::fact::{Fact, SourceState, SourceStatus};
+use topology::model::gauges::{ContainerGauges, ProcessGauges};
 use topology::{ContainerId, FactKey, Netns, ProcessId, Timestamp};
 
 use super::container_io::ProcessIoFiles;

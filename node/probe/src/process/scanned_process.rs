@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use topology::fact::Process;
+use topology::model::fact::Process;
 use topology::{ContainerId, ProcessId};
 
 use super::containers::CgroupContainers;

@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{SourceState, SourceStatus};
+use topology::model::fact::{SourceState, SourceStatus};
 
 use super::{ClockReading, ProbeSchedule, RoundScheduler, read_clocks, thread_cpu_time};
 use crate::backoff::Backoff;

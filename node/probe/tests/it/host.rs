@@ -5,8 +5,8 @@ use std::time::Duration;
 use probe::host::{Config, HostProbe};
 use probe::schedule::{ClockReading, RoundReport, read_clocks};
 use probe::{ProbeUpdate, SourceId};
-use topology::fact::{Fact, Host, SourceState};
-use topology::gauges::{Gauges, HostGauges};
+use topology::model::fact::{Fact, Host, SourceState};
+use topology::model::gauges::{Gauges, HostGauges};
 use topology::{FactKey, Netns, Timestamp};
 
 use crate::tree::{Tree, debian};

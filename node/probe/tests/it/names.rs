@@ -15,7 +15,7 @@ use probe::{self, ProbeUpdate};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Fact, RemoteName, SourceState};
+use topology::model::fact::{Fact, RemoteName, SourceState};
 use topology::{Netns, ProcessId};
 
 /// Time limit of a wait, long enough for a busy machine.

@@ -13,7 +13,7 @@ use probe::{ContainerInit, ContainerInits, ProbeUpdate, RuntimeContainers, Sourc
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Container, ContainerState, Fact, Process, SourceState};
+use topology::model::fact::{Container, ContainerState, Fact, Process, SourceState};
 use topology::{ContainerId, FactKey, Netns, ProcessId, Timestamp};
 
 use crate::tree::{Tree, debian};
@@ -479,7 +479,7 @@ fn gauges_are_rates_since_the_last_regular_scan() {
     let mut scan = scan(tree.root());
     let now = read_clocks();
     let (first, _) = scan.scan_once(now, &none()).gauges.expect("gauges");
-    let row = |gauges: &topology::gauges::ProcessGauges, pid: u32| {
+    let row = |gauges: &topology::model::gauges::ProcessGauges, pid: u32| {
         let row = gauges.pids.binary_search(&pid).expect("a row");
         (gauges.cpu[row], gauges.memory_kib[row], gauges.open_files[row])
     };
@@ -612,8 +612,8 @@ async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
     while said.len() < 4 {
         said.push(match hub.recv().await.expect("the probe runs") {
             ProbeUpdate::Facts(SourceId::Process, facts) => format!("{} facts", facts.len()),
-            ProbeUpdate::Gauges(_, topology::gauges::Gauges::Processes(_)) => "Processes".to_owned(),
-            ProbeUpdate::Gauges(_, topology::gauges::Gauges::Containers(_)) => "Containers".to_owned(),
+            ProbeUpdate::Gauges(_, topology::model::gauges::Gauges::Processes(_)) => "Processes".to_owned(),
+            ProbeUpdate::Gauges(_, topology::model::gauges::Gauges::Containers(_)) => "Containers".to_owned(),
             ProbeUpdate::Status(SourceId::Process, source) => format!("{:?}", source.state),
             other => panic!("{other:?}"),
         });

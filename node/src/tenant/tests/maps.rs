@@ -9,8 +9,8 @@ use probe::{ProbeUpdate, SourceId};
 use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
-use topology::fact::{Fact, Process};
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::{Fact, Process};
 use topology::{Cluster, HostId, ProcessId};
 
 use super::*;

@@ -9,10 +9,10 @@ use history::recording::{Measured, Recording, Replay};
 use history::relations::{ROWS_MAX, Relations};
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
-use topology::fact::Fact;
-use topology::graph::FactChange;
-use topology::synthetic::SyntheticHost;
-use topology::usage::FlowUsage;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::Fact;
+use topology::model::graph::FactChange;
+use topology::model::usage::FlowUsage;
 use topology::{HostId, Timestamp};
 
 use super::{FACTS, STATE, contains, copy_of_state, read_json, sample, versions, write_json};

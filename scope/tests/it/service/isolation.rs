@@ -10,9 +10,9 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use serde_json::Value;
 use topology::ViewKind;
-use topology::fact::{Container, Fact};
-use topology::graph::FactChange;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::{Container, Fact};
+use topology::model::graph::FactChange;
 
 use super::harness::client::{compressed, get_over, websocket};
 use super::harness::host::peer_id;

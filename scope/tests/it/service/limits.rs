@@ -3,8 +3,8 @@
 use accounts::TenantLimits;
 use serde_json::Value;
 use topology::ProcessId;
-use topology::fact::{Fact, Process};
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::{Fact, Process};
 
 use super::harness::client::{get, websocket};
 use super::harness::host::{HostContent, TestHost};

@@ -5,7 +5,7 @@ use accounts::TenantLimits;
 use gossip_net::service::{Keypair, ServiceToken, TokenId, TokenSecret, UplinkConfig, UplinkRole};
 use hyper::Request;
 use jiff::{SignedDuration, Timestamp};
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
 
 use super::harness::client::{MessageStream, get, websocket};
 use super::harness::host::TestHost;

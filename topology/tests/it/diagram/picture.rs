@@ -2,7 +2,7 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use topology::diagram::{DiagramFormat, Grouping};
+use topology::export::diagram::{DiagramFormat, Grouping};
 
 use super::{graph, text};
 

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::body::to_bytes;
 use serde_json::{Value, json};
-use topology::fact::{Container, ContainerState, Fact, Host};
-use topology::gauges::{ContainerGauges, GaugeSummary, TOP_ROWS};
-use topology::graph::FactChange;
+use topology::model::fact::{Container, ContainerState, Fact, Host};
+use topology::model::gauges::{ContainerGauges, GaugeSummary, TOP_ROWS};
+use topology::model::graph::FactChange;
 use topology::{ContainerId, Timestamp};
 
 use super::super::demand::SEARCH_WAIT;

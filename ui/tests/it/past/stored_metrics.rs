@@ -1,7 +1,7 @@
 //! `/api/history/metrics`.
 
-use topology::clock_offset::ClockOffset;
-use topology::gauges::{Gauges, ProcessGauges};
+use topology::model::clock_offset::ClockOffset;
+use topology::model::gauges::{Gauges, ProcessGauges};
 
 use super::*;
 use crate::hosts::{HostOptions, TestHost, TestMesh};

@@ -55,7 +55,7 @@ impl Intervals {
 #[cfg(test)]
 mod tests {
     use topology::Netns;
-    use topology::fact::{Direction, Protocol};
+    use topology::model::fact::{Direction, Protocol};
 
     use super::*;
 

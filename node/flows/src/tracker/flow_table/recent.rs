@@ -85,7 +85,7 @@ impl FlowEntry {
 
 #[cfg(test)]
 mod tests {
-    use topology::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
+    use topology::model::fact::{Direction, Evidence, FlowKey, FlowOwner, Protocol};
     use topology::{Netns, Timestamp};
 
     use super::super::FlowTable;

@@ -1,9 +1,9 @@
-//! Sets and removes the mark [`remote_has_left`](topology::fact::Flow::remote_has_left) of flows.
+//! Sets and removes the mark [`remote_has_left`](topology::model::fact::Flow::remote_has_left) of flows.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-use topology::fact::FlowKey;
+use topology::model::fact::FlowKey;
 
 use super::{FlowEntry, FlowTable};
 use crate::ClockReading;

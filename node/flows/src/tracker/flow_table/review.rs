@@ -12,8 +12,8 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use topology::Netns;
-use topology::fact::{Direction, FlowKey, Protocol};
-use topology::sums::is_sum;
+use topology::cluster::sums::is_sum;
+use topology::model::fact::{Direction, FlowKey, Protocol};
 
 use super::{FLOWS_MAX, FlowEntry, FlowTable, InternetTest, RATE_INTERVAL, REMOVED_AFTER};
 

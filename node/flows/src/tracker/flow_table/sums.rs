@@ -1,4 +1,4 @@
-//! Sums of flows with Internet addresses, see [`topology::sums`].
+//! Sums of flows with Internet addresses, see [`topology::cluster::sums`].
 //!
 //! A flow is either *published* or *summed*. A summed flow is in a table of its own, and each of its connections is also
 //! counted in its sum. The sum is a published flow. So the published flows count each connection exactly once, and a flow
@@ -11,8 +11,10 @@ use std::net::Ipv4Addr;
 use std::time::Instant;
 
 use topology::Timestamp;
-use topology::fact::{Flow, FlowKey};
-use topology::sums::{LISTED_MAX, LISTED_PER_SUM_MAX, SumContent, SummedAddresses, SummedTraffic, is_sum, sum_address};
+use topology::cluster::sums::{
+    LISTED_MAX, LISTED_PER_SUM_MAX, SumContent, SummedAddresses, SummedTraffic, is_sum, sum_address,
+};
+use topology::model::fact::{Flow, FlowKey};
 
 use super::recent::RecentPeriod;
 use super::{FlowEntry, FlowTable, clamped, two_digits};

@@ -1,4 +1,4 @@
-//! Collects the [usage](topology::usage) of flows: their new connections and bytes.
+//! Collects the [usage](topology::model::usage) of flows: their new connections and bytes.
 //!
 //! A new connection can still move to another flow, when its process or its address translation becomes known. So usage is
 //! *held* for [`HELD`], and moves with its connection during this time. If a connection moves later, its reported part stays
@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use topology::Netns;
-use topology::fact::FlowKey;
-use topology::sums::is_sum;
-use topology::usage::FlowUsage;
+use topology::cluster::sums::is_sum;
+use topology::model::fact::FlowKey;
+use topology::model::usage::FlowUsage;
 
 use super::{CountedConnection, FLOWS_MAX, FlowEntry, FlowTable, OwnerlessFlowKey, SUMMED_MAX, relation};
 use crate::tracker::namespace::{END_REPORT_WAIT, TRANSLATION_WAIT};

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use rusqlite::Connection;
-use topology::fact::{Container, ContainerState};
-use topology::graph::HostGraph;
+use topology::model::fact::{Container, ContainerState};
+use topology::model::graph::HostGraph;
 use topology::{ContainerId, Timestamp};
 
 use super::known_container::{KnownContainer, Phase, is_tracked, source_answers};

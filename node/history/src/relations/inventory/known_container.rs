@@ -1,8 +1,8 @@
 //! A container in the inventory, and the rules that find its restarts and its successor.
 
 use serde::{Deserialize, Serialize};
-use topology::fact::{Container, ContainerState, SourceState};
-use topology::graph::HostGraph;
+use topology::model::fact::{Container, ContainerState, SourceState};
+use topology::model::graph::HostGraph;
 use topology::{ImageId, Timestamp};
 
 use crate::relations::open_ports::is_described;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::container_changes::KnownContainers;
 use super::{BASELINE_DURATION, Comparison, START_DURATION, sees_connections};

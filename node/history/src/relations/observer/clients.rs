@@ -3,9 +3,9 @@
 
 use foldhash::HashMap;
 use topology::cluster::HostEntry;
-use topology::fact::{Direction, Flow, Protocol};
-use topology::resolve::Edge;
-use topology::usage::FlowUsage;
+use topology::cluster::resolve::Edge;
+use topology::model::fact::{Direction, Flow, Protocol};
+use topology::model::usage::FlowUsage;
 use topology::{HostId, Netns};
 
 /// An outgoing flow, and its edge to this host.

@@ -18,9 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use topology::cluster::HostEntry;
-use topology::fact::{Direction, Flow, FlowKey};
-use topology::sums::sum_address;
-use topology::usage::FlowUsage;
+use topology::cluster::sums::sum_address;
+use topology::model::fact::{Direction, Flow, FlowKey};
+use topology::model::usage::FlowUsage;
 use topology::{Cluster, HostId, Party, Timestamp};
 
 use super::clients::ClientFlows;

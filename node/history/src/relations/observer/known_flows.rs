@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use foldhash::HashMap;
 use topology::cluster::HostEntry;
-use topology::fact::{Flow, FlowKey, RemoteName};
-use topology::graph::HostGraph;
-use topology::resolve::Edge;
+use topology::cluster::resolve::Edge;
+use topology::model::fact::{Flow, FlowKey, RemoteName};
+use topology::model::graph::HostGraph;
 use topology::{Netns, Party, Timestamp};
 
 use super::End;

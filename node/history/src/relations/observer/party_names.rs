@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
-use topology::fact::{ContainerState, ListenerKey, Protocol};
-use topology::graph::HostGraph;
+use topology::model::fact::{ContainerState, ListenerKey, Protocol};
+use topology::model::graph::HostGraph;
 use topology::{Cluster, Netns, Party};
 
 use crate::relations::{End, EndKind};

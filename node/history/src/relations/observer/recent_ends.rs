@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::HashMap;
-use topology::fact::{Direction, Protocol};
+use topology::model::fact::{Direction, Protocol};
 
 use crate::relations::{End, EndKind, RelationKey};
 

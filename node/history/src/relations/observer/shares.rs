@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use foldhash::HashMap;
 use foldhash::quality::RandomState;
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 use super::{LocalRelation, RemoteEnd};
 

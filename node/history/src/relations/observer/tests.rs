@@ -4,7 +4,7 @@ mod nodes;
 mod outside;
 mod world;
 
-use topology::fact::{Fact, Process};
+use topology::model::fact::{Fact, Process};
 use topology::{FactKey, Netns, ProcessId};
 
 use super::ends::{FACTS_WAIT, NAME_WAIT, START_WAIT};
@@ -47,10 +47,13 @@ fn a_container_that_starts_at_the_address_of_an_ended_client_is_no_client() {
     let db = world.container("a", service("db", 10, "172.17.1.2"));
     let usage = world.accept(db, 5432, "172.17.1.9");
     let next = service("next", 20, "172.17.1.9");
-    world.container("a", topology::fact::Container { state: topology::fact::ContainerState::Created, ..next.clone() });
+    world.container(
+        "a",
+        topology::model::fact::Container { state: topology::model::fact::ContainerState::Created, ..next.clone() },
+    );
     assert_eq!(world.observe(vec![usage]), [""; 0]);
     let started_at = Some(Timestamp(world.now.0 + 1));
-    world.container("a", topology::fact::Container { started_at, ..next });
+    world.container("a", topology::model::fact::Container { started_at, ..next });
     assert_eq!(world.finally(Vec::new()), ["in unknown client@a > shop/db@a:5432 x1"]);
 }
 
@@ -182,8 +185,10 @@ fn an_unknown_process_in_a_pod_counts_for_its_workload() {
     let mut world = World::new();
     let labels = [("io.kubernetes.pod.namespace", "prod"), ("io.kubernetes.pod.name", "web-7d4b9c8f6d-x2x5k")];
     let labels = labels.map(|(label, value)| (label.to_owned(), value.to_owned()));
-    let [sandbox, app] = [(10, "172.17.1.2"), (11, "")]
-        .map(|(pid, address)| topology::fact::Container { labels: labels.clone().into(), ..service("", pid, address) });
+    let [sandbox, app] = [(10, "172.17.1.2"), (11, "")].map(|(pid, address)| topology::model::fact::Container {
+        labels: labels.clone().into(),
+        ..service("", pid, address)
+    });
     let pod = world.container("a", sandbox);
     let (netns, container) = (Some(pod.netns), Some(app.id.clone()));
     world.put("a", Fact::Container(app));

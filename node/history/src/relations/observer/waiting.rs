@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::HashMap;
-use topology::fact::FlowKey;
-use topology::usage::FlowUsage;
+use topology::model::fact::FlowKey;
+use topology::model::usage::FlowUsage;
 use topology::{Netns, Timestamp};
 
 use super::End;

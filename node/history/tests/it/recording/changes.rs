@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use history::recording::Direction::{Earlier, Later};
-use topology::fact::{Direction, Flow, FlowKey, FlowOwner, Process, Protocol};
+use topology::model::fact::{Direction, Flow, FlowKey, FlowOwner, Process, Protocol};
 use topology::{Netns, ProcessId, ViewKind};
 
 use super::*;

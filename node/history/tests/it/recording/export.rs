@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use history::recording::{Direction, ExportError, Measured};
 use topology::ViewKind;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
 
 use super::*;
 

@@ -1,9 +1,9 @@
 //! Stored gauges and summaries.
 
 use history::recording::{Measured, POINTS_MAX};
-use topology::gauges::{ByteRate, ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
-use topology::summary::Summary;
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::describe::summary::Summary;
+use topology::model::gauges::{ByteRate, ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
 use topology::{ClockOffset, View, ViewKind, ViewOptions};
 
 use super::*;

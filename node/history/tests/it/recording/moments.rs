@@ -31,7 +31,7 @@ fn an_unknown_host_is_a_stale_node_without_a_last_contact() {
     let moment = peer.moment(Timestamp(START.0 - 1));
     let kind = topology::ViewKind::Hosts;
     let view = topology::View::of(&moment.cluster, kind, topology::ViewOptions::defaults(kind));
-    let summary = topology::summary::Summary::of(view.nodes().next().unwrap(), &moment.cluster, moment.at);
+    let summary = topology::describe::summary::Summary::of(view.nodes().next().unwrap(), &moment.cluster, moment.at);
     let json = serde_json::to_value(summary).unwrap();
     assert_eq!((&json["label"], &json["stale"]), (&"host-a".into(), &serde_json::json!({ "state": "unknown" })));
 }

@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 use proptest::sample::Index;
-use topology::fact::{Namespace, ProbeStatus, RemoteName, SourceState, SourceStatus};
-use topology::services::{RulePattern, ServiceRule};
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::{Namespace, ProbeStatus, RemoteName, SourceState, SourceStatus};
+use topology::model::services::{RulePattern, ServiceRule};
 use topology::{ClockOffset, Netns, Node, NodeId, View, ViewKind, ViewOptions};
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Changes of containers and images.
 
 use topology::Timestamp;
-use topology::fact::{Container, ContainerState, Fact, SourceState};
+use topology::model::fact::{Container, ContainerState, Fact, SourceState};
 
 use super::peer::{DAY, HOUR, MINUTE, Peer, Program, SECOND, START, publish};
 
@@ -109,7 +109,7 @@ fn what_exists_at_the_first_start_is_not_new_even_if_docker_answers_late() {
     let mut peer = Peer::new();
     peer.set_docker(SourceState::Off);
     let sshd = peer.spawn("sshd");
-    let process = topology::fact::Process { id: topology::ProcessId { pid: 999, start: 5 }, ..sshd.process };
+    let process = topology::model::fact::Process { id: topology::ProcessId { pid: 999, start: 5 }, ..sshd.process };
     peer.put(Fact::Process(process.clone()));
     peer.listen(&Program { process, container: None }, "0.0.0.0:22");
     peer.receive_facts_slowly();

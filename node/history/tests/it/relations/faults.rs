@@ -48,7 +48,7 @@ fn a_commit_writes_a_few_pages_for_many_relations_and_none_without_news() {
     let log_pages = |peer: &Peer| fs::metadata(peer.path().with_extension("db-wal")).unwrap().len() / 4120;
     let mut pages_of_commit = |ports: std::ops::Range<u16>| {
         let before = log_pages(&peer);
-        ports.for_each(|port| drop(peer.flow(&web, topology::fact::Direction::Outgoing, db.address(), port)));
+        ports.for_each(|port| drop(peer.flow(&web, topology::model::fact::Direction::Outgoing, db.address(), port)));
         peer.pass(20 * SECOND);
         log_pages(&peer) - before
     };

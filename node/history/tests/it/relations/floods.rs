@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use history::relations::ROWS_MAX;
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 use super::peer::{HOUR, MINUTE, Peer, Program, SECOND, START};
 use super::ports::ports;

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use history::relations::{Change, ROWS_MAX, Relations, SeenRelation};
 use tempfile::TempDir;
 use topology::cluster::ClusterWriter;
-use topology::fact::{
+use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
     ListenerKey, Port, ProbeStatus, Process, Protocol, RemoteName, SourceState, SourceStatus,
 };
-use topology::graph::FactChange;
-use topology::usage::FlowUsage;
+use topology::model::graph::FactChange;
+use topology::model::usage::FlowUsage;
 use topology::{ContainerId, FactKey, HostId, Netns, ProcessId, Timestamp};
 
 pub(super) const SECOND: u64 = 1000;

@@ -1,7 +1,7 @@
 //! Connections that the tracker still holds, or that wait for their ends, when the peer crashes.
 
 use history::relations::ROWS_MAX;
-use topology::fact::Direction::Outgoing;
+use topology::model::fact::Direction::Outgoing;
 
 use super::peer::{MINUTE, Peer, Program, SECOND, START, change_text};
 

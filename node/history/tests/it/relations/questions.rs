@@ -2,8 +2,8 @@
 
 use history::relations::{ROWS_MAX, SeenRelation, merge_relations};
 use topology::Timestamp;
-use topology::fact::Direction;
-use topology::gauges::{ContainerGauges, Gauges};
+use topology::model::fact::Direction;
+use topology::model::gauges::{ContainerGauges, Gauges};
 
 use super::peer::{DAY, HOUR, MINUTE, Peer, START, change_text, own, relation_text};
 

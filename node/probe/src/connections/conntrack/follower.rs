@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
-use topology::fact::SourceState;
+use topology::model::fact::SourceState;
 
 use super::ConntrackTable;
 use super::new_udp::NewUdpRelations;
@@ -238,7 +238,7 @@ mod tests {
 
     use super::*;
     use crate::connections::conntrack::{ConntrackChange, ConntrackEntry, ConntrackTuple};
-    use topology::fact::Protocol;
+    use topology::model::fact::Protocol;
 
     fn flow() -> ConntrackChange {
         let [source, destination] = [([10, 40, 0, 2], 40_001).into(), ([10, 41, 0, 2], 53).into()];

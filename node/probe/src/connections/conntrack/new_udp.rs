@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use flows::free_spare_room;
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::ConntrackChange;
 

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use netlink_packet_core::NLA_ALIGNTO;
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::{ConntrackChange, ConntrackEntry, ConntrackTuple};
 use crate::connections::netlink::{self, DumpProgress, MalformedPayload, NetlinkError};

@@ -15,7 +15,7 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use flows::AddressTranslation;
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::{ConntrackChange, ConntrackEntry, ConntrackTuple};
 use crate::connections::netlink::DumpExtent;

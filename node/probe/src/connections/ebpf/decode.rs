@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
 use flows::{EndedConnections, SocketCookie, Task, TrafficTotals};
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 use topology::{Netns, ProcessId};
 
 /// `struct process`.

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use topology::fact::InterfaceAddress;
+use topology::model::fact::InterfaceAddress;
 
 use crate::backoff::Backoff;
 use crate::connections::sock_diag::InetSocket;
@@ -156,7 +156,7 @@ impl NetnsAddresses {
 
 #[cfg(test)]
 mod tests {
-    use topology::fact::Protocol;
+    use topology::model::fact::Protocol;
 
     use super::*;
     use crate::connections::sock_diag::SocketState;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 use topology::{Netns, ProcessId};
 
 use super::addresses::NetnsAddresses;

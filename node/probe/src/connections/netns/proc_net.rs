@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
 use rustix::io::Errno;
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use crate::connections::netlink::DumpExtent;
 use crate::connections::sock_diag::{InetSocket, SocketState, address};

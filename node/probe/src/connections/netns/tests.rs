@@ -2,7 +2,7 @@ mod needs_root;
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
 
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 use super::cache::is_settled;
 use super::*;

@@ -26,7 +26,7 @@ use std::time::Duration;
 use flows::{SocketCookie, TcpInfo};
 use rustix::io::Errno;
 use topology::Netns;
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 pub use listener::{DestroyListener, DestroyNotification};
 pub(in crate::connections) use nsid::NetnsIds;

@@ -5,7 +5,7 @@
 //! data. A socket that `accept` returns is created after the handshake, so its counter has only data. This holds for
 //! connections of any age, and needs no further request to the kernel.
 
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 use super::SocketState;
 

@@ -4,7 +4,7 @@ use flows::TcpInfo;
 use netlink_packet_core::{NLMSG_ERROR, NlasIterator, Parseable};
 use netlink_packet_sock_diag::constants::{INET_DIAG_INFO, INET_DIAG_SKV6ONLY};
 use netlink_packet_sock_diag::inet::InetResponseHeader;
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::handshake::{BYTES_ACKED_AT, SendCounters};
 use super::request::{SOCK_DIAG_BY_FAMILY, TCPDIAG_GETSOCK};

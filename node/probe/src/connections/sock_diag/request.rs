@@ -7,7 +7,7 @@ use netlink_packet_sock_diag::constants::{
     AF_INET, AF_INET6, INET_DIAG_INFO, IPPROTO_UDP, TCP_CLOSE, TCP_CLOSE_WAIT, TCP_CLOSING, TCP_ESTABLISHED,
     TCP_FIN_WAIT1, TCP_FIN_WAIT2, TCP_LAST_ACK, TCP_LISTEN, TCP_TIME_WAIT,
 };
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::InetSocket;
 use crate::connections::netlink::{HEADER_BYTES, write_header};

@@ -1,6 +1,6 @@
 use std::os::unix::fs::symlink;
 
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use super::*;
 use crate::connections::netns::{EPHEMERAL_DEFAULT, SocketDifference, SocketSource};

@@ -13,7 +13,7 @@ use probe::connections::conntrack::{
 };
 use probe::connections::netlink::DumpExtent;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 use world::{Connection, Question, TestNetwork, addr};
 
 /// Longest wait for an event.

@@ -19,7 +19,7 @@ use probe::connections::sock_diag::{self, SocketQuery};
 use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::net::sockopt::set_socket_linger;
 use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
-use topology::fact::Direction::{self, Incoming, Outgoing};
+use topology::model::fact::Direction::{self, Incoming, Outgoing};
 use topology::{Netns, ProcessId};
 
 use crate::new_netns::enter_new_netns;

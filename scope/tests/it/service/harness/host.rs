@@ -13,11 +13,12 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use topology::cluster::ClusterWriter;
-use topology::fact::{Fact, Host};
-use topology::gauges::{GaugeSummary, Gauges, SAMPLES_MAX};
-use topology::graph::FactChange;
-use topology::synthetic::SyntheticHost;
-use topology::{HostId, Timestamp, codec};
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::codec;
+use topology::model::fact::{Fact, Host};
+use topology::model::gauges::{GaugeSummary, Gauges, SAMPLES_MAX};
+use topology::model::graph::FactChange;
+use topology::{HostId, Timestamp};
 
 use super::{PATIENCE, random};
 

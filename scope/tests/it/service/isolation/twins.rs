@@ -5,8 +5,8 @@ use access::Login;
 use accounts::TenantLimits;
 use gossip::PeerId;
 use gossip_net::service::{Keypair, UplinkRole};
-use topology::fact::{Container, Fact, ProbeStatus, SourceState, SourceStatus};
-use topology::synthetic::SyntheticHost;
+use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::{Container, Fact, ProbeStatus, SourceState, SourceStatus};
 
 use crate::service::harness::host::{HostContent, TestHost};
 use crate::service::harness::process::{Service, TestTenant, view_login};

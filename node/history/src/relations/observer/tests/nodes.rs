@@ -1,6 +1,6 @@
 //! The ends of sightings lead back to the nodes of the map.
 
-use topology::fact::{Container, ContainerState};
+use topology::model::fact::{Container, ContainerState};
 use topology::{HostLiveness, NodeId, View, ViewKind, ViewOptions};
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use topology::fact::FlowKey;
+use topology::model::fact::FlowKey;
 
 use super::super::recent_ends::CLUSTER_END_KEPT;
 use super::super::shares::{CLIENTS_MAX, OTHER_PORTS_MAX, PLACE_KEPT, SERVERS_MAX};

@@ -3,10 +3,10 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use topology::cluster::ClusterWriter;
-use topology::fact::{
+use topology::model::fact::{
     Container, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener, ListenerKey, Port, Process, RemoteName,
 };
-use topology::graph::FactChange;
+use topology::model::graph::FactChange;
 use topology::{ContainerId, FactKey, Netns, ProcessId};
 
 use super::*;

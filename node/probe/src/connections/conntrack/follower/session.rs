@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
-use topology::fact::SourceState;
+use topology::model::fact::SourceState;
 
 use super::schedule::{ConntrackDumpSchedule, POLL_EVERY, REPAIR_EVERY};
 use super::{ConntrackHealth, SharedConntrackTable};

@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
 use hashbrown::HashTable;
-use topology::fact::Protocol;
+use topology::model::fact::Protocol;
 
 use crate::connections::conntrack::{ConntrackEntry, ConntrackTuple};
 

@@ -8,7 +8,7 @@ use netlink_packet_core::Parseable;
 use netlink_packet_sock_diag::inet::InetResponseHeader;
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use rustix::io::Errno;
-use topology::fact::Direction;
+use topology::model::fact::Direction;
 
 use super::{DestroyListenerError, DestroyListenerHealth};
 use crate::connections::netlink::{self, MalformedPayload, NetlinkSocket};

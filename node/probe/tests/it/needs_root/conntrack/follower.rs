@@ -9,7 +9,7 @@ use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use topology::fact::SourceState;
+use topology::model::fact::SourceState;
 
 use super::world::{TestNetns, TestNetwork};
 use super::{expected, flush, lines, traffic};

@@ -1,0 +1,248 @@
+//! Derives claims from the facts of a host.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::ops::Range;
+
+use foldhash::HashSet;
+
+use super::listening_processes::ListeningProcesses;
+use super::{
+    AcceptedFlow, AddressClaims, AddressConfidence, AddressTarget, ListenerClaim, Party, TranslatedPort, of_container,
+    party, process, published_ports,
+};
+use crate::model::address::{self, IpNetwork};
+use crate::model::fact::{Direction, Flow, FlowOwner, InterfaceAddress, Listener, LocalBridge, Namespace};
+use crate::model::graph::HostGraph;
+use crate::model::id::Netns;
+
+/// Prefix lengths, in bits, of networks that count as local. A wider network would contain much of the Internet.
+const NETWORK_V4: Range<u8> = 8..32;
+const NETWORK_V6: Range<u8> = 32..128;
+
+impl AddressClaims {
+    pub(crate) fn of(graph: &HostGraph) -> Self {
+        let mut claims = Self { netns: graph.host.netns, ..Self::default() };
+        let listening = ListeningProcesses::of(graph);
+        let own_namespace = graph.host.netns.and_then(|netns| graph.namespaces.get(&netns));
+        let further = own_namespace.into_iter().flat_map(|namespace| &namespace.networks);
+        for network in graph.host.networks.iter().chain(further.filter(|it| !address::is_link_scoped(it.address))) {
+            claims.take_host_address(network);
+        }
+        claims.local.clone_from(&claims.networks);
+        claims.reserve(graph);
+        claims.take_processes(graph);
+        claims.take_containers(graph);
+        claims.take_proxies(graph);
+        for namespace in graph.namespaces.values().filter(|it| Some(it.netns) != graph.host.netns) {
+            claims.take_namespace(namespace);
+        }
+        let with_homes = claims.nets_with_homes();
+        claims.container_networks.extend(with_homes);
+        for listener in graph.listeners.values() {
+            claims.take_listener(graph, listener);
+        }
+        for flow in graph.flows.values() {
+            claims.take_masquerade(flow);
+            match (flow.key.direction, flow.key.owner) {
+                (Direction::Incoming, _) => claims.take_accepted(graph, flow, &listening),
+                (Direction::Outgoing, FlowOwner::Process(id)) if claims.proxies.contains(&id) => {
+                    claims.take_proxied(flow);
+                }
+                (Direction::Outgoing, _) => {}
+            }
+        }
+        claims.sort_ports();
+        claims
+    }
+
+    /// Gives the larger tables their usual size, so that they seldom grow.
+    fn reserve(&mut self, graph: &HostGraph) {
+        let incoming = graph.flows.values().filter(|flow| flow.key.direction == Direction::Incoming).count();
+        self.namespace_owners.reserve(graph.containers.len() + 1);
+        self.namespace_addresses.reserve(graph.containers.len());
+        self.runtime_namespaces.reserve(graph.containers.len());
+        self.published.reserve(graph.containers.len());
+        self.offers.reserve(graph.listeners.len());
+        self.accepted.reserve(incoming);
+        self.accepted_ports.reserve(incoming);
+    }
+
+    fn sort_ports(&mut self) {
+        self.offers.sort();
+        self.accepted.sort();
+        self.accepted_ports.sort_as_sets();
+        self.published.sort();
+        self.translated.sort();
+    }
+
+    fn take_host_address(&mut self, network: &InterfaceAddress) {
+        let address = network.address.to_canonical();
+        let is_new = self.addresses.insert(address);
+        if network.is_on_loopback() {
+            self.address_confidence.extend(is_new.then_some((address, AddressConfidence::NamespaceOnly)));
+            return;
+        }
+        self.address_confidence.remove(&address);
+        self.link_addresses.extend(network.has_neighbours().then_some(address));
+        let net = address::network(address, network.prefix);
+        let least = if address.is_ipv4() { NETWORK_V4.start } else { NETWORK_V6.start };
+        if !address::is_link_scoped(address) && network.prefix >= least {
+            self.networks.insert(net);
+        }
+        if network.local_bridge() == Some(LocalBridge::Containers) {
+            self.container_networks.insert(net);
+        }
+    }
+
+    /// The smallest local network around each address in `namespace_addresses`. The cost is the number of addresses
+    /// times the number of different prefix lengths.
+    fn nets_with_homes(&self) -> BTreeSet<IpNetwork> {
+        let shapes: BTreeSet<(bool, u8)> =
+            self.local.iter().map(|(first, prefix)| (first.is_ipv4(), *prefix)).collect();
+        let around = |home: &IpAddr| {
+            let shapes = shapes.iter().rev().filter(|shape| shape.0 == home.is_ipv4());
+            shapes.map(|shape| address::network(*home, shape.1)).find(|net| self.local.contains(net))
+        };
+        self.namespace_addresses.keys().filter_map(around).collect()
+    }
+
+    /// Finds the owner of each network namespace. The host owns its own namespace. Any other namespace belongs to the
+    /// container that has processes in it. If several containers share the namespace (a pod's sandbox,
+    /// `--network container:…`), it has no owner.
+    fn take_processes(&mut self, graph: &HostGraph) {
+        let mut shared = HashSet::default();
+        for process in graph.processes.values() {
+            let (Some(netns), Some(container)) = (process.netns, graph.container_of(process)) else { continue };
+            if Some(netns) == self.netns || container.id.is_service() || shared.contains(&netns) {
+                continue;
+            }
+            let party = || of_container(&graph.peer, container);
+            let tenant = self.namespace_owners.entry(netns).or_insert_with(party);
+            if tenant.container().is_none_or(|it| it.id != container.id) {
+                shared.insert(netns);
+                self.namespace_owners.remove(&netns);
+            }
+        }
+        if let Some(netns) = self.netns {
+            self.namespace_owners.insert(netns, Party::Host(graph.peer.clone()));
+        }
+    }
+
+    fn take_containers(&mut self, graph: &HostGraph) {
+        for container in graph.containers.values().filter(|it| it.state.is_running() && !it.is_in_host_network()) {
+            let netns = container.init_pid.and_then(|pid| graph.process(pid)).and_then(|process| process.netns);
+            let party = of_container(&graph.peer, container);
+            let is_alone = netns.is_none_or(|netns| self.namespace_owners.get(&netns) == Some(&party));
+            let home = AddressTarget { party: is_alone.then_some(party), netns };
+            for address in container.networks.values().flatten().map(IpAddr::to_canonical) {
+                let is_taken = self.namespace_addresses.insert(address, home.clone()).is_some();
+                if is_taken {
+                    self.namespace_addresses.insert(address, AddressTarget::default());
+                }
+            }
+            if !container.networks.is_empty() {
+                self.runtime_namespaces.extend(netns);
+            }
+            published_ports::of_container(container).for_each(|(outside, to)| self.published.push(outside, to));
+        }
+    }
+
+    /// Reads published ports from the command lines of docker-proxies. Ports that Docker reported take precedence, because
+    /// they come first in the list.
+    fn take_proxies(&mut self, graph: &HostGraph) {
+        for process in graph.processes.values().filter(|it| party::is_docker_proxy(it, graph.host.netns)) {
+            self.proxies.insert(process.id);
+            if let Some((outside, to)) = published_ports::of_proxy(process) {
+                self.published.push(outside, to);
+            }
+        }
+    }
+
+    fn take_namespace(&mut self, namespace: &Namespace) {
+        for network in &namespace.networks {
+            let address = network.address.to_canonical();
+            // A network of one address is not added, because it contains no other machines.
+            let sizes = if address.is_ipv4() { NETWORK_V4 } else { NETWORK_V6 };
+            if sizes.contains(&network.prefix) && !network.is_on_loopback() && !address::is_link_scoped(address) {
+                self.local.insert(address::network(address, network.prefix));
+            }
+            self.take_home(address, namespace.netns);
+        }
+    }
+
+    /// Adds an address that an interface of a namespace has. If the host has this address too, or a runtime reported it
+    /// for another namespace, the address keeps its owner. The address becomes contested, because in some namespaces it
+    /// means another machine.
+    fn take_home(&mut self, address: IpAddr, netns: Netns) {
+        if self.addresses.contains(&address) {
+            self.contested.insert(address);
+            return;
+        }
+        let tenant = self.namespace_owners.get(&netns);
+        let Some(home) = self.namespace_addresses.get_mut(&address) else {
+            let is_plain = tenant.is_some() || address::is_private(address);
+            self.address_confidence
+                .insert(address, if is_plain { AddressConfidence::NamespaceOnly } else { AddressConfidence::Doubtful });
+            self.namespace_addresses.insert(address, AddressTarget { party: tenant.cloned(), netns: Some(netns) });
+            return;
+        };
+        let is_that_container = home.party.as_ref().is_some_and(|party| tenant.is_none_or(|tenant| tenant == party));
+        match home.netns {
+            Some(known) if known == netns => {}
+            None if is_that_container => home.netns = Some(netns),
+            Some(known) if self.runtime_namespaces.contains(&known) => drop(self.contested.insert(address)),
+            _ => *home = AddressTarget::default(),
+        }
+    }
+
+    fn take_listener(&mut self, graph: &HostGraph, listener: &Listener) {
+        let key = listener.key;
+        let party = match listener.owners.iter().find_map(|id| process(graph, *id)) {
+            Some(party) => party,
+            None => match self.namespace_owners.get(&key.netns) {
+                Some(party) => party.clone(),
+                None => return,
+            },
+        };
+        let offer = ListenerClaim { address: key.address.to_canonical(), v6_only: listener.v6_only, party };
+        self.offers.push((key.netns, key.protocol, key.port), offer);
+    }
+
+    fn take_masquerade(&mut self, flow: &Flow) {
+        if let Some(mask) = flow.masquerade.map(|address| address.to_canonical())
+            && self.is_of_no_interface(mask)
+        {
+            self.masquerade_addresses.insert(mask);
+        }
+    }
+
+    /// Adds an outgoing flow of a docker-proxy.
+    fn take_proxied(&mut self, flow: &Flow) {
+        self.proxied.extend(self.door(flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port));
+    }
+
+    fn take_accepted(&mut self, graph: &HostGraph, flow: &Flow, listening: &ListeningProcesses) {
+        let key = flow.key;
+        if let Some(party) = self.owner(graph, flow) {
+            let door = (flow.netns, key.protocol, key.port);
+            for port in [Some(key.port), flow.via.map(|via| via.port())].into_iter().flatten() {
+                self.accepted_ports.push((key.protocol, port), door);
+            }
+            let holder = listening.holder(graph, door, &party);
+            let accepted = AcceptedFlow { remote: key.remote.to_canonical(), via: flow.via, party, holder };
+            self.accepted.push(door, accepted);
+        }
+        if let Some(via) = flow.via {
+            let translation = TranslatedPort::of(flow, via, self.namespace_owners.get(&flow.netns).cloned());
+            if self.is_of_no_interface(translation.address) {
+                self.translated_addresses.insert(translation.address);
+            }
+            self.translated.push((key.protocol, via.port()), translation);
+        }
+    }
+
+    fn is_of_no_interface(&self, address: IpAddr) -> bool {
+        !address.is_loopback() && !self.has(address)
+    }
+}

@@ -1,0 +1,467 @@
+//! Resolution: turns flows into edges.
+//!
+//! A client's flow has the address and port of the server. The server is searched in these places, in this order:
+//! - on the client's own host: loopback addresses in the client's network namespace, addresses of containers, published
+//!   ports, ports of the host itself
+//! - on the other hosts of the cluster
+//! - outside the cluster: a known service (by DNS name or network), an unknown machine in a known or private network,
+//!   or the Internet
+//!
+//! A [sum](crate::cluster::sums) of flows always leads to the Internet.
+//!
+//! A server's flow has the address of the client. If the client's host reports the connections too, there are two edges
+//! for the same connections. A [`Relation`] joins them.
+//!
+//! Address translation is undone on the host where it happened. So a flow has the real address of the far end, if the
+//! flow's own host knows this address. If not, published ports and accepted connections show which party is at the far
+//! end.
+//!
+//! A missing edge is better than a false one. If two parties are possible, there is no edge. Examples are two hosts
+//! with the same address, or two containers in one namespace. There is one exception: if several hosts have an address
+//! but only one of them still reports, that host is used. This happens when a peer loses its key and returns as a new
+//! peer, because its old entry stays on the map for a while.
+//!
+//! A flow does not lead to a party that got the address after the connections were opened, see [`owner_changes`].
+//!
+//! Limits:
+//! - An address leads to a host only if the host has it, or reports it as its masquerade address. If a router or a
+//!   cloud gateway translates addresses, client and server see addresses that no host has. Then there is one edge from
+//!   the client to the Internet, and one from the Internet to the server.
+//! - If a client connects to a load balancer (IPVS, VRRP), the client's edge leads to the host that has the balancer's
+//!   address. No socket on that host shows where the balancer forwards the connections. If the balancer keeps the
+//!   client's address, the server's report adds an edge from the client to the real server. Each of these two edges is
+//!   reported by one end only. If the client's own host is the balancer (a service of Kubernetes or Swarm), the
+//!   client's flow has the address of the real server, and the edge is correct.
+//! - Some addresses exist only in the address translation of a host, and no interface has them. Such an address can
+//!   lead to a different server for each client, so there is no edge to it.
+//! - In a network of containers or namespaces, an address without an owner belongs to a container that is starting or
+//!   was removed. There is no edge to this address, because otherwise each restart of a container would add an edge to
+//!   an unknown host. In a network that has only hosts, an address without an owner belongs to a machine that runs no
+//!   peer, or whose facts have not arrived yet. The edge leads to an unknown host, and moves when a host reports the
+//!   address. A private address outside all known networks is an unknown host in its private address block. Such an
+//!   address never counts as the Internet.
+//! - If several servers behind one port see several clients at the same address, it is unknown which client uses which
+//!   server. Then the edges lead to the servers' host.
+
+mod address_index;
+mod confirmations;
+mod dependencies;
+mod edge_list;
+mod flow_parties;
+mod owner_changes;
+mod relation;
+mod reuse;
+
+use std::cell::OnceCell;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use foldhash::HashMap;
+
+pub(crate) use address_index::{AddressIndex, NetworkCounts};
+pub(crate) use dependencies::{DependentHosts, ResolutionDependencies};
+pub use edge_list::EdgeList;
+pub use owner_changes::RemoteWatch;
+pub use relation::{FlowRef, Relation};
+pub(crate) use relation::{HostEdges, relations};
+pub(crate) use reuse::{OutdatedEdges, ResolvedFacts, ReusableEdges};
+
+use crate::cluster::claims::{AddressClaims, ClientAddressFilter, Party, ResolvedServer};
+use crate::cluster::sums;
+use crate::model::address;
+use crate::model::fact::{Direction, Flow, InterfaceAddress, Protocol};
+use crate::model::graph::HostGraph;
+use crate::model::id::{ContainerId, HostId, Netns, ProcessId};
+use crate::model::services::ServiceCatalog;
+use address_index::AddressHolder;
+use edge_list::NextEdge;
+use owner_changes::may_be_older;
+
+/// An edge between two parties, as one flow reports it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Edge {
+    /// The party that opens the connections.
+    pub client: Party,
+    /// The party that accepts the connections.
+    pub server: Party,
+    /// Protocol of the connections.
+    pub protocol: Protocol,
+    /// Port of the server, from the flow's key.
+    pub port: u16,
+    /// Remote address, from the flow's key.
+    pub remote: IpAddr,
+    /// Direction of the flow: outgoing if the client's host reported it.
+    pub seen_from: Direction,
+    /// Serial number of the flow at its origin. It identifies the flow's gauges.
+    pub serial: u32,
+    /// Where connections end on the server's host: the network namespace, if known, and the port. For a published port,
+    /// this is the port inside the container, if known.
+    pub server_socket: (Option<Netns>, u16),
+    /// The parties inside `server` that accepted connections of this client, if `server` is a container or a host.
+    /// Empty if these parties are unknown.
+    pub servers: Box<[Party]>,
+}
+
+impl Edge {
+    fn of(flow: &Flow, client: Party, server: Party, server_socket: (Option<Netns>, u16)) -> Self {
+        let key = flow.key;
+        Self {
+            client,
+            server,
+            protocol: key.protocol,
+            port: key.port,
+            remote: key.remote,
+            seen_from: key.direction,
+            serial: flow.serial,
+            server_socket,
+            servers: Box::default(),
+        }
+    }
+
+    /// The party at the local end of the flow.
+    #[must_use]
+    pub fn local_party(&self) -> &Party {
+        match self.seen_from {
+            Direction::Outgoing => &self.client,
+            Direction::Incoming => &self.server,
+        }
+    }
+
+    /// The party at the remote end of the flow.
+    #[must_use]
+    pub fn remote_party(&self) -> &Party {
+        match self.seen_from {
+            Direction::Outgoing => &self.server,
+            Direction::Incoming => &self.client,
+        }
+    }
+
+    /// Whether this edge was created from `flow`.
+    pub(crate) fn is_of(&self, flow: &Flow) -> bool {
+        let key = flow.key;
+        self.serial == flow.serial
+            && (self.seen_from, self.protocol, self.remote, self.port)
+                == (key.direction, key.protocol, key.remote, key.port)
+    }
+}
+
+/// Data of all hosts for lookups.
+pub(crate) struct ClusterLookup<'a> {
+    pub(crate) index: &'a AddressIndex,
+    pub(crate) services: &'a ServiceCatalog,
+    pub(crate) claims_of: &'a dyn Fn(&HostId) -> Option<&'a AddressClaims>,
+}
+
+/// The result for the flows of one host. Both lists are in the order of the flows.
+pub(crate) struct Resolution {
+    pub(crate) edges: EdgeList,
+    /// Edges of flows that may be older than their remote party. They are not drawn. Those of incoming flows can confirm a
+    /// client's report.
+    pub(crate) confirming_edges: Vec<Edge>,
+    /// The lookups on other hosts that the edges depend on, without those of reused edges.
+    pub(crate) dependencies: ResolutionDependencies,
+    /// For each flow, whether it has an edge in `edges`. `None` if an edge depends on other flows of the host. Then the next
+    /// resolution must not reuse any edge.
+    pub(crate) has_edge: Option<Vec<bool>>,
+}
+
+/// Resolves the flows of one host, except those that have an edge in `reusable`. `old_edges` is the previous result.
+pub(crate) fn resolve<'a>(
+    (graph, own): (&'a HostGraph, &'a AddressClaims),
+    around: &'a ClusterLookup<'a>,
+    old_edges: &EdgeList,
+    mut reusable: Option<ReusableEdges<'a>>,
+) -> Resolution {
+    let (clients, agreeing, asked) = Default::default();
+    let mut resolver = FlowResolver { graph, own, around, clients, agreeing, asked, lists_reports: false };
+    let mut resolved = Vec::with_capacity(graph.flows.values().len());
+    for flow in graph.flows.values() {
+        if let Some(edge) = reusable.as_mut().and_then(|reusable| reusable.edge_of(flow)) {
+            resolved.push((flow, false, edge));
+        } else if let Some((is_doubtful, edge)) = resolver.edge_of(flow) {
+            resolved.push((flow, is_doubtful, NextEdge::Single(Arc::new(edge))));
+        }
+    }
+    resolver.doubt_explained(&mut resolved);
+    let doubtful = resolved.extract_if(.., |(_, is_doubtful, _)| *is_doubtful);
+    let confirming_edges = doubtful.map(|(.., edge)| edge.into_owned()).collect();
+    let mut with_edge = resolved.iter().map(|(flow, ..)| *flow).peekable();
+    let has_edge = graph.flows.values().map(|flow| with_edge.next_if(|it| std::ptr::eq(*it, flow)).is_some());
+    let has_edge = resolver.clients.get().is_none().then(|| has_edge.collect());
+    let edges = old_edges.next(resolved.into_iter().map(|(.., edge)| edge).collect());
+    Resolution { edges, confirming_edges, dependencies: resolver.asked, has_edge }
+}
+
+struct FlowResolver<'a> {
+    graph: &'a HostGraph,
+    own: &'a AddressClaims,
+    around: &'a ClusterLookup<'a>,
+    /// The client of each target, or `None` if the target has several clients. Computed on first use, because few hosts
+    /// need it.
+    clients: OnceCell<HashMap<FlowTarget, Option<ClientIdentity>>>,
+    /// A cache, because many flows have the same remote address. For each address, the claims of its host. `None` if the address
+    /// means another machine there, see [`AddressClaims::agrees_on`].
+    agreeing: HashMap<IpAddr, Option<&'a AddressClaims>>,
+    asked: ResolutionDependencies,
+    /// Whether [`FoundServer::reported_at`] is filled. Only hosts with marked flows need it.
+    lists_reports: bool,
+}
+
+/// The server of an outgoing flow.
+struct FoundServer {
+    place: ResolvedServer,
+    /// The value for [`Edge::servers`].
+    servers: Box<[Party]>,
+    /// Whether the flow may be older than this server, and the server reports no connections of the client.
+    is_doubtful: bool,
+    /// The addresses at which the server reports the client, see [`confirmations`].
+    reported_at: Vec<IpAddr>,
+}
+
+impl FoundServer {
+    fn outside(party: Party, port: u16) -> Self {
+        let place = ResolvedServer { party, netns: None, port };
+        Self { place, servers: Box::default(), is_doubtful: false, reported_at: Vec::new() }
+    }
+}
+
+/// Protocol, remote address and port of a flow.
+type FlowTarget = (Protocol, IpAddr, u16);
+
+fn target(flow: &Flow) -> FlowTarget {
+    (flow.key.protocol, flow.key.remote.to_canonical(), flow.key.port)
+}
+
+/// The container of a client, or the client's process if it runs in no container. Both fields are `None` if the client
+/// is unknown.
+type ClientIdentity = (Option<ContainerId>, Option<ProcessId>);
+
+fn runs_in(client: &Party) -> ClientIdentity {
+    match (client.container(), client) {
+        (Some(container), _) => (Some(container.id.clone()), None),
+        (None, Party::Process { process, .. }) => (None, Some(process.id)),
+        (None, _) => (None, None),
+    }
+}
+
+fn clients(graph: &HostGraph, own: &AddressClaims) -> HashMap<FlowTarget, Option<ClientIdentity>> {
+    let mut clients = HashMap::default();
+    for flow in graph.flows.values().filter(|flow| flow.key.direction == Direction::Outgoing) {
+        let Some(client) = own.owner(graph, flow).map(|client| runs_in(&client)) else { continue };
+        let known = clients.entry(target(flow)).or_insert_with(|| Some(client.clone()));
+        if known.as_ref() != Some(&client) {
+            *known = None;
+        }
+    }
+    clients
+}
+
+impl<'a> FlowResolver<'a> {
+    /// Returns whether the flow may be older than its remote party, and the edge.
+    fn edge_of(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
+        match flow.key.direction {
+            Direction::Outgoing => self.outgoing(flow),
+            Direction::Incoming => {
+                self.incoming(flow).map(|edge| (may_be_older(flow, &self.graph.peer, &edge.client), edge))
+            }
+        }
+    }
+
+    /// Returns [`FoundServer::is_doubtful`] and the edge.
+    fn outgoing(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
+        let client = self.own.owner(self.graph, flow)?;
+        if self.own.is_docker_proxy(&client) {
+            return None; // The edge comes from the client's connection to the published port.
+        }
+        let FoundServer { place, servers, is_doubtful, .. } = self.server(flow, &client)?;
+        Some((is_doubtful, Edge { servers, ..Edge::of(flow, client, place.party, (place.netns, place.port)) }))
+    }
+
+    fn server(&mut self, flow: &Flow, client: &Party) -> Option<FoundServer> {
+        let (to, protocol, port) = (flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port);
+        if sums::is_sum(to) {
+            return Some(FoundServer::outside(Party::Internet, port));
+        }
+        let own = self.own;
+        if !own.is_host_netns(flow.netns) && self.is_loopback_in(flow.netns, to) {
+            let from = |remote: IpAddr| remote.is_loopback() || remote == to;
+            let party = own.server_at_port((flow.netns, protocol, port), to, &from)?;
+            let place = ResolvedServer { party, netns: Some(flow.netns), port };
+            return Some(self.inside(flow, own, (place, Box::default()), &from));
+        }
+        if to.is_loopback() || own.has(to) {
+            let from = |remote| own.is_from(flow, client, remote);
+            let place = own.knows_for(flow.netns, to).then(|| own.server_at_address(protocol, to, port, &from))??;
+            // A connection to a published port of the client's own host can be masqueraded (hairpin NAT).
+            let is_turned = own.addresses.contains(&to);
+            let from = |remote| from(remote) || (is_turned && own.may_be_from(flow, client, remote));
+            let servers = self.servers_of(own, Some(&place), flow, client, &from);
+            return Some(self.inside(flow, own, (place, servers), &from));
+        }
+        let party = match self.holder_of_socket(to, protocol, port) {
+            AddressHolder::One(peer) => {
+                let claims = self.claims_that_agree(peer, flow.netns, to)?;
+                // Connections from an address of the server's own host do not come from this client.
+                let from = |remote| !claims.has(remote) && own.may_be_from(flow, client, remote);
+                let place = claims.server_at_address(protocol, to, port, &from);
+                let servers = self.servers_of(claims, place.as_ref(), flow, client, &from);
+                let on_host = || ResolvedServer { party: Party::Host(peer.clone()), netns: None, port };
+                return Some(self.inside(flow, claims, (place.unwrap_or_else(on_host), servers), &from));
+            }
+            AddressHolder::Several => return None,
+            AddressHolder::Nobody => self.outside(to, Some(flow.netns))?,
+        };
+        Some(FoundServer::outside(party, port))
+    }
+
+    /// Whether connections to `address` stay in the namespace `netns`, even if other namespaces have the address too.
+    fn is_loopback_in(&self, netns: Netns, address: IpAddr) -> bool {
+        let namespace = || self.graph.namespaces.get(&netns).filter(|_| !self.own.is_host_netns(netns));
+        let is_it = |network: &InterfaceAddress| network.address == address && network.is_on_loopback();
+        address.is_loopback() || namespace().is_some_and(|namespace| namespace.networks.iter().any(is_it))
+    }
+
+    /// A server in the cluster. `claims` are those of its host.
+    fn inside(
+        &self,
+        flow: &Flow,
+        claims: &AddressClaims,
+        (place, servers): (ResolvedServer, Box<[Party]>),
+        from: &ClientAddressFilter<'_>,
+    ) -> FoundServer {
+        let accepted = || claims.accepted_from((place.netns, place.port), flow.key.protocol).filter(|it| from(*it));
+        let may_be_older = may_be_older(flow, &self.graph.peer, &place.party);
+        let is_doubtful = may_be_older && servers.is_empty() && accepted().next().is_none();
+        let mut reported_at = Vec::new();
+        if self.lists_reports && may_be_older == flow.remote_has_left {
+            reported_at.extend(accepted());
+            if reported_at.is_empty() && !servers.is_empty() {
+                // The server's socket is unknown. All clients with the same masquerade address count as one.
+                reported_at.push(flow.masquerade.unwrap_or(flow.key.remote));
+            }
+        }
+        FoundServer { place, servers, is_doubtful, reported_at }
+    }
+
+    /// The value for [`Edge::servers`]. Empty if it is unknown which client uses which server. This is the case if the
+    /// servers are in several containers and the target has other clients on this host.
+    fn servers_of(
+        &self,
+        claims: &AddressClaims,
+        place: Option<&ResolvedServer>,
+        flow: &Flow,
+        client: &Party,
+        from: &ClientAddressFilter<'_>,
+    ) -> Box<[Party]> {
+        let servers = claims.servers(place, flow, from);
+        let is_one_place = place.is_some() || servers.windows(2).all(|two| runs_in(&two[0]) == runs_in(&two[1]));
+        if is_one_place {
+            return servers;
+        }
+        let clients = self.clients.get_or_init(|| clients(self.graph, self.own));
+        let is_alone = clients.get(&target(flow)).is_none_or(|known| *known == Some(runs_in(client)));
+        if is_alone { servers } else { Box::default() }
+    }
+
+    fn incoming(&mut self, flow: &Flow) -> Option<Edge> {
+        let server = self.own.owner(self.graph, flow)?;
+        let from = flow.key.remote.to_canonical();
+        if self.is_loopback_in(flow.netns, from) {
+            return None; // The client is in the same namespace, and the edge comes from its own flow.
+        }
+        let client = self.client_at_address(flow.netns, from)?;
+        if !self.own.is_docker_proxy(&server) {
+            let door = (flow.netns, flow.key.protocol, flow.key.port);
+            if client == Party::Host(self.graph.peer.clone()) && self.own.proxied.contains(&door) {
+                // A docker-proxy forwarded these connections. The edge comes from the proxy's incoming flow or from the
+                // client's flow.
+                return None;
+            }
+            return Some(Edge::of(flow, client, server, (Some(flow.netns), flow.key.port)));
+        }
+        // It is unknown on which address of this host the proxy accepted the connection. If the port does not lead to
+        // the same place on all addresses, there is no edge.
+        let (protocol, port) = (flow.key.protocol, flow.key.port);
+        let mut behind =
+            self.own.addresses.iter().filter_map(|to| self.own.server_at_address(protocol, *to, port, &|_| false));
+        let first = behind.next()?;
+        let behind = behind.all(|other| other == first).then_some(first)?;
+        Some(Edge::of(flow, client, behind.party, (behind.netns, behind.port)))
+    }
+
+    /// The party that connects to the namespace `netns` of this host from the address `from`.
+    fn client_at_address(&mut self, netns: Netns, from: IpAddr) -> Option<Party> {
+        if sums::is_sum(from) {
+            return Some(Party::Internet);
+        }
+        if self.own.has(from) {
+            if !self.own.knows_for(netns, from) {
+                return None;
+            }
+            let container = self.own.container(from).cloned();
+            return Some(container.unwrap_or_else(|| Party::Host(self.graph.peer.clone())));
+        }
+        if address::is_link_scoped(from) {
+            return self.outside(from, None);
+        }
+        self.asked.ask(from);
+        match self.around.index.origin(from) {
+            AddressHolder::One(peer) => {
+                let claims = self.claims_that_agree(peer, netns, from)?;
+                Some(claims.container(from).cloned().unwrap_or_else(|| Party::Host(peer.clone())))
+            }
+            AddressHolder::Several => None,
+            AddressHolder::Nobody => self.outside(from, None),
+        }
+    }
+
+    /// The host that has an address. For a link-local address, the result is `Nobody`, because many hosts can have it.
+    fn holder_of_socket(&mut self, to: IpAddr, protocol: Protocol, port: u16) -> AddressHolder<'a> {
+        if address::is_link_scoped(to) {
+            return AddressHolder::Nobody;
+        }
+        self.asked.ask_socket(to, protocol, port);
+        self.around.index.holder(to)
+    }
+
+    /// The claims of another host, if `address` means the same machine there as in the namespace `netns` of this host.
+    fn claims_that_agree(&mut self, peer: &HostId, netns: Netns, address: IpAddr) -> Option<&'a AddressClaims> {
+        let find = || (self.around.claims_of)(peer).filter(|claims| self.own.agrees_on(address, claims));
+        let claims = (*self.agreeing.entry(address).or_insert_with(find))?;
+        let inside = self.graph.namespaces.get(&netns);
+        for network in inside.iter().flat_map(|namespace| &namespace.networks) {
+            if !(network.contains(address) && network.has_neighbours()) {
+                continue;
+            }
+            // If the other host also has the namespace's own address, the two hosts have separate networks with the
+            // same range.
+            let own = network.address.to_canonical();
+            self.asked.ask(own);
+            if claims.has(own) {
+                return None;
+            }
+        }
+        Some(claims)
+    }
+
+    /// The party at an address that no host has. If the party is a server, `client` is the network namespace of its
+    /// client. If the party is a client, `client` is `None`. DNS names are used only for servers, because a client
+    /// looks up the server's name before it connects. A name that only another namespace received is not used, because
+    /// a container can run a DNS server that returns false names.
+    fn outside(&self, address: IpAddr, client: Option<Netns>) -> Option<Party> {
+        let known = client.and_then(|netns| Some((netns, self.graph.names.get(&address)?)));
+        let received = known.into_iter().flat_map(|(netns, known)| known.received_by(netns));
+        let reverse = known.and_then(|(_, known)| known.reverse.as_deref());
+        if let Some(service) = self.around.services.find_unambiguous(address, received, reverse) {
+            return Some(Party::Service(service));
+        }
+        let index = self.around.index;
+        if client.is_some() && index.is_translation_address(address) {
+            return None;
+        }
+        if let Some((network, prefix)) = index.unknown_network(&self.own.networks, address) {
+            return Some(Party::Unknown { network, prefix });
+        }
+        (!index.is_local(address)).then_some(Party::Internet)
+    }
+}

@@ -1,0 +1,125 @@
+//! Addresses and ports that change their owner. A flow can outlive the party at its remote end: a client keeps idle
+//! connections, or the flow fades. Such a flow must not lead to the next owner of the address.
+//!
+//! A flow *may be older* than its remote party in two cases. Neither compares the clocks of two hosts.
+//! - The remote party is a container of the same host, and it started after the flow.
+//! - The flow has the mark [`Flow::remote_has_left`]. Each host watches the edges of its own flows, and marks a flow when the
+//!   remote party disappears or is replaced ([`RemoteWatch`]). The next connection removes the mark. The mark is also
+//!   removed if the same party returns, because a peer that restarts publishes its facts one after the other. The mark is a
+//!   part of the fact, so all peers draw the same map, even those that start later.
+//!
+//! Both cases are only suspicions. For example, a client can connect to the next owner before its host learns of the change.
+//! So such a flow still counts if the other end reports the connections too, and no newer flow explains that report
+//! (see [`confirmations`](super::confirmations)).
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
+
+use super::{Edge, EdgeList};
+use crate::cluster::claims::{AddressClaims, Party};
+use crate::cluster::{Cluster, HostEntry};
+use crate::model::fact::{Direction, Flow, Protocol};
+use crate::model::id::HostId;
+
+/// Whether the connections of a flow of `host` may be older than the party that has the remote address now.
+pub(super) fn may_be_older(flow: &Flow, host: &HostId, remote: &Party) -> bool {
+    // The next datagram of a socket reaches the next owner.
+    let is_sending = flow.open && (flow.key.protocol, flow.key.direction) == (Protocol::Udp, Direction::Outgoing);
+    let Some(remote_host) = remote.peer().filter(|_| !is_sending) else { return false };
+    let started_at = remote.container().filter(|_| remote_host == host).and_then(|container| container.started_at);
+    flow.remote_has_left || started_at.is_some_and(|started_at| flow.first_seen.0 > 0 && started_at > flow.first_seen)
+}
+
+/// Decides which flows of one host have the mark [`Flow::remote_has_left`].
+#[derive(Debug, Default)]
+pub struct RemoteWatch {
+    /// The parties that have left, by the serial number of the flow. An entry ends with its flow.
+    left: HashMap<u32, Party>,
+}
+
+impl RemoteWatch {
+    /// Compares the edges of `host` in two consecutive versions of the cluster. Returns the new marks by serial number.
+    pub fn compare(&mut self, host: &HostId, before: &Cluster, now: &Cluster) -> BTreeMap<u32, bool> {
+        let mut marks = BTreeMap::new();
+        let entries = before.host(host).zip(now.host(host));
+        let Some((old, new)) = entries.filter(|(old, new)| !Arc::ptr_eq(&old.edges, &new.edges)) else { return marks };
+        for edge in new.edges.iter().chain(new.confirming_edges.iter()) {
+            if self.left.get(&edge.serial).is_some_and(|left| has_returned(left, edge.remote_party())) {
+                marks.insert(edge.serial, false);
+            }
+        }
+        if !self.left.is_empty() {
+            let serials: HashSet<u32> = new.graph.flows.values().map(|flow| flow.serial).collect();
+            self.left.retain(|serial, _| serials.contains(serial) && !marks.contains_key(serial));
+        }
+        for (serial, party) in parties_that_left(&old.edges, new, now) {
+            if *marks.entry(serial).or_insert(true) {
+                self.left.insert(serial, party.clone());
+            }
+        }
+        marks
+    }
+}
+
+/// The remote parties of the edges `before` that are no longer those of the host's flows, with the serial numbers of the flows.
+fn parties_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Cluster) -> Vec<(u32, &'a Party)> {
+    let before: HashMap<u32, &Edge> = before.iter().map(|edge| (edge.serial, edge)).collect();
+    let mut edges = host.edges.iter().peekable();
+    let left = |flow: &Flow| {
+        let new = edges.next_if(|edge| edge.is_of(flow));
+        let old = before.get(&flow.serial).copied()?.remote_party();
+        if flow.remote_has_left || old.peer().is_none() {
+            return None;
+        }
+        let has_left = match new {
+            // An edge also disappears for a moment when the local process ends.
+            None => host.claims.owner(&host.graph, flow).is_some(),
+            Some(new) => {
+                let server_host = || cluster.host(new.server.peer()?);
+                !includes(old, new.remote_party())
+                    && !server_host().is_some_and(|it| is_handed_over(flow, old, new, &host.claims, it))
+            }
+        };
+        has_left.then_some((flow.serial, old))
+    };
+    host.graph.flows.values().filter_map(left).collect()
+}
+
+/// Whether `new` is the party that has `left`, and has not restarted. A container keeps its id when it restarts.
+fn has_returned(left: &Party, new: &Party) -> bool {
+    let started_at = |party: &Party| party.container().and_then(|container| container.started_at);
+    includes(left, new) && (!matches!(left, Party::Container { .. }) || started_at(left) == started_at(new))
+}
+
+/// Whether `new` is the same party as `old`, or a part of it.
+fn includes(old: &Party, new: &Party) -> bool {
+    old.peer() == new.peer()
+        && match (old, new) {
+            (Party::Process { process: old, .. }, Party::Process { process: new, .. }) => old.id == new.id,
+            (Party::Container { .. }, _) => is_in_same_container(old, new),
+            (old, _) => matches!(old, Party::Host(_)),
+        }
+}
+
+fn is_in_same_container(a: &Party, b: &Party) -> bool {
+    a.container().zip(b.container()).is_some_and(|(a, b)| a.id == b.id)
+}
+
+/// Whether the new server of an outgoing flow has its connections, for example as another worker. A mark would change
+/// nothing then, and would only cause messages. `server` is the server's host.
+fn is_handed_over(flow: &Flow, old: &Party, new: &Edge, own: &AddressClaims, server: &HostEntry) -> bool {
+    let from = |remote: IpAddr| {
+        is_in_same_container(old, &new.server)
+            || (remote.is_loopback() && new.remote.to_canonical().is_loopback())
+            || own.may_be_from(flow, &new.client, remote)
+    };
+    // The flows of an ended process pass to an ancestor, which need not serve the port.
+    let has_ended = matches!(old, Party::Process { process, .. } if !server.graph.processes.contains_key(&process.id));
+    let has_accepted = if has_ended { AddressClaims::has_server_accepted } else { AddressClaims::has_accepted };
+    new.seen_from == Direction::Outgoing
+        && old.peer() == new.server.peer()
+        && has_accepted(&server.claims, new.server_socket, new.protocol, &from)
+}

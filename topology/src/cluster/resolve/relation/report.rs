@@ -1,0 +1,268 @@
+//! The reports of both ends, and the test whether two of them match.
+
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use foldhash::HashMap;
+
+use super::party_numbering::{NumberedParty, PartyNumber, PartyNumbering, RelationKey};
+use crate::cluster::claims::{AddressClaims, Party};
+use crate::cluster::resolve::{Edge, EdgeList};
+use crate::model::fact::{Direction, Flow, Protocol};
+use crate::model::graph::HostGraph;
+use crate::model::id::{HostId, Netns};
+
+/// The data that one host contributes to the relations.
+#[derive(Clone, Copy)]
+pub(crate) struct HostEdges<'a> {
+    pub(crate) graph: &'a HostGraph,
+    pub(crate) claims: &'a AddressClaims,
+    /// Edges of the graph's flows, in the order of the flows.
+    pub(crate) edges: &'a EdgeList,
+    /// Edges of further flows, in the same order. Only those of incoming flows count, if they match a client's report.
+    pub(crate) confirming_edges: &'a [Edge],
+}
+
+/// Identifies a flow and its gauges.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct FlowRef {
+    /// Peer that reports the flow.
+    pub peer: HostId,
+    /// Serial number of the flow at that peer.
+    pub serial: u32,
+}
+
+/// A flow that has an edge.
+pub(super) struct FlowReport<'a> {
+    /// Index of the host that reports it.
+    pub(super) host: usize,
+    pub(super) edge: &'a Edge,
+    pub(super) flow: &'a Flow,
+    pub(super) client: NumberedParty,
+    pub(super) server: NumberedParty,
+}
+
+impl<'a> FlowReport<'a> {
+    /// The port that the client connected to, as far as this end knows.
+    pub(super) fn named(&self) -> u16 {
+        match (self.edge.seen_from, self.flow.via) {
+            (Direction::Incoming, Some(via)) => via.port(),
+            _ => self.edge.port,
+        }
+    }
+
+    /// Whether the client's connections had this destination port, before or after the address translation of the
+    /// client's host.
+    fn names(&self, port: u16) -> bool {
+        self.edge.port == port || self.flow.via.is_some_and(|via| via.port() == port)
+    }
+
+    pub(super) fn bond(&self) -> RelationKey {
+        let is_outside = self.client.host.is_none() || self.server.host.is_none();
+        RelationKey {
+            client: self.client.ident,
+            server: self.server.ident,
+            protocol: self.edge.protocol,
+            port: self.named(),
+            remote: is_outside.then_some(self.edge.remote.to_canonical()),
+        }
+    }
+
+    /// The server of this client report, as precisely as one of both ends knows it. For example, the client's end knows
+    /// only a host, and the server's end (`heard`) knows a process on that host. Then the result is the process.
+    pub(super) fn server_as(&self, heard: &ServerReport<'a>) -> (NumberedParty, &'a Party) {
+        match heard.server {
+            Some(server) if self.server.has(server.0) => server,
+            _ => (self.server, &self.edge.server),
+        }
+    }
+}
+
+/// A report of a server's end.
+pub(super) struct ServerReport<'a> {
+    /// Index of the host that reports it.
+    pub(super) host: usize,
+    pub(super) flow: &'a Flow,
+    /// The flow with its edge. `None` for connections over loopback, which have no edge at this end.
+    pub(super) report: Option<FlowReport<'a>>,
+    server: Option<(NumberedParty, &'a Party)>,
+    /// Indexes of the client reports that this server report can match.
+    pub(super) candidates: Rc<[usize]>,
+    /// Whether the report matches one relation only.
+    pub(super) is_of_one: bool,
+    /// Whether the report counts only if it matches a client's report.
+    pub(super) only_confirms: bool,
+}
+
+impl<'a> ServerReport<'a> {
+    fn new(
+        host: usize,
+        flow: &'a Flow,
+        report: Option<FlowReport<'a>>,
+        server: Option<(NumberedParty, &'a Party)>,
+    ) -> Self {
+        Self { host, flow, report, server, candidates: Rc::default(), is_of_one: false, only_confirms: false }
+    }
+}
+
+/// Key for client reports: where the connections end, and what the server's end can know about the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct ReportMatchKey {
+    pub(super) server: usize,
+    pub(super) netns: Option<Netns>,
+    pub(super) protocol: Protocol,
+    pub(super) port: u16,
+    pub(super) from: ClientOrigin,
+}
+
+/// The client as the server's end sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum ClientOrigin {
+    Container(usize),
+    Host(usize),
+    Loopback,
+}
+
+/// All reports of all hosts.
+pub(super) struct FlowReports<'a> {
+    sources: Vec<HostEdges<'a>>,
+    /// Reports of clients' ends.
+    pub(super) client_reports: Vec<FlowReport<'a>>,
+    /// Reports of servers' ends.
+    pub(super) server_reports: Vec<ServerReport<'a>>,
+}
+
+impl<'a> FlowReports<'a> {
+    pub(super) fn of(sources: Vec<HostEdges<'a>>) -> Self {
+        let mut numbers = PartyNumbering::default();
+        for source in &sources {
+            numbers.peer(&source.graph.peer);
+        }
+        let flows = || sources.iter().flat_map(|source| source.graph.flows.values());
+        let count = |direction| flows().filter(|flow| flow.key.direction == direction).count();
+        let mut reports = Self {
+            sources: Vec::new(),
+            client_reports: Vec::with_capacity(count(Direction::Outgoing)),
+            server_reports: Vec::with_capacity(count(Direction::Incoming)),
+        };
+        for (host, source) in sources.iter().enumerate() {
+            reports.read(host, source, &mut numbers);
+        }
+        Self { sources, ..reports }
+    }
+
+    fn read(&mut self, host: usize, source: &HostEdges<'a>, numbers: &mut PartyNumbering<'a>) {
+        let mut edges = source.edges.iter().peekable();
+        let mut confirming_edges = source.confirming_edges.iter().peekable();
+        // Flows and edges are sorted by owner, so the local end is often the same as in the previous edge.
+        let mut last: Option<(&Party, NumberedParty)> = None;
+        let mut own_end = |party: &'a Party, numbers: &mut PartyNumbering<'a>| match last {
+            Some((same, end)) if same == party => end,
+            _ => last.insert((party, numbers.end(party))).1,
+        };
+        for flow in source.graph.flows.values() {
+            let confirming =
+                confirming_edges.next_if(|edge| edge.is_of(flow)).filter(|edge| edge.seen_from == Direction::Incoming);
+            let Some(edge) = confirming.or_else(|| edges.next_if(|edge| edge.is_of(flow))) else {
+                let key = flow.key;
+                if key.direction == Direction::Incoming && key.remote.to_canonical().is_loopback() {
+                    self.server_reports.push(ServerReport::new(host, flow, None, None));
+                }
+                continue;
+            };
+            let (client, server) = match edge.seen_from {
+                Direction::Outgoing => (own_end(&edge.client, numbers), numbers.end(&edge.server)),
+                Direction::Incoming => (numbers.end(&edge.client), own_end(&edge.server, numbers)),
+            };
+            let report = FlowReport { host, edge, flow, client, server };
+            match edge.seen_from {
+                Direction::Outgoing => self.client_reports.push(report),
+                Direction::Incoming => {
+                    let server = Some((server, &edge.server));
+                    let report = ServerReport::new(host, flow, Some(report), server);
+                    self.server_reports.push(ServerReport { only_confirms: confirming.is_some(), ..report });
+                }
+            }
+        }
+    }
+
+    /// The client reports by key, as indexes in `client_reports`.
+    pub(super) fn slots(&self) -> HashMap<ReportMatchKey, Vec<usize>> {
+        let mut slots: HashMap<ReportMatchKey, Vec<usize>> = HashMap::default();
+        slots.reserve(self.client_reports.len());
+        for (number, FlowReport { edge, flow, client, server, .. }) in self.client_reports.iter().enumerate() {
+            let (Some(server), Some(client_host)) = (server.host, client.host) else { continue };
+            let (netns, port) = edge.server_socket;
+            let slot = |from| ReportMatchKey { server, netns, protocol: edge.protocol, port, from };
+            let mut enter = |slot| slots.entry(slot).or_default().push(number);
+            if edge.remote.to_canonical().is_loopback() {
+                enter(ReportMatchKey { netns: Some(flow.netns), port: edge.port, ..slot(ClientOrigin::Loopback) });
+                continue;
+            }
+            enter(slot(ClientOrigin::Host(client_host)));
+            if let Some(container) = client.container {
+                enter(slot(ClientOrigin::Container(container)));
+            }
+        }
+        slots
+    }
+
+    /// Whether a client's and a server's report can be about the same connections. The caller has already compared their
+    /// [`ReportMatchKey`]s.
+    pub(super) fn may_match(&self, told: &FlowReport<'a>, heard: &FlowReport<'a>) -> bool {
+        let is_place = match (told.edge.server_socket.0, told.server.ident) {
+            (Some(_), _) => heard.flow.via.is_none_or(|via| told.names(via.port())),
+            (None, PartyNumber::Host(_)) => {
+                let is_named = |via: IpAddr| via.to_canonical() == told.edge.remote.to_canonical();
+                let is_hosts = || self.sources[heard.host].claims.is_host_netns(heard.flow.netns);
+                heard.named() == told.edge.port && heard.flow.via.map_or_else(is_hosts, |via| is_named(via.ip()))
+            }
+            (None, _) => told.server.container == heard.server.container,
+        };
+        is_place
+            && (matches!(heard.client.ident, PartyNumber::Container(_)) || self.looks_like(told, heard.edge.remote))
+    }
+
+    /// Whether the server's end can see the client of `told` at the address `remote`. Used if the server's end knows
+    /// only the client's host.
+    fn looks_like(&self, told: &FlowReport<'a>, remote: IpAddr) -> bool {
+        let Some(source) = self.sources.get(told.host) else { return false };
+        let (claims, client, remote) = (source.claims, &told.edge.client, remote.to_canonical());
+        if told.server.host != told.client.host {
+            return claims.may_be_from(told.flow, client, remote);
+        }
+        // Within one host, only connections to published ports can be masqueraded (hairpin NAT).
+        let is_turned = || claims.addresses.contains(&told.edge.remote.to_canonical());
+        claims.is_from(told.flow, client, remote) || (is_turned() && claims.may_be_from(told.flow, client, remote))
+    }
+
+    /// Whether a client report names only a host as the server, but these server reports come from several containers
+    /// or processes on that host.
+    pub(super) fn leads_to_several(&self, told: &FlowReport<'a>, heard: &[usize]) -> bool {
+        let mut servers = heard.iter().map(|number| told.server_as(&self.server_reports[*number]).0.runs_in());
+        let first = servers.next();
+        matches!(told.server.ident, PartyNumber::Host(_)) && servers.any(|server| Some(server) != first)
+    }
+
+    /// Whether all client reports that match a server's report have the same client. A container counts as one client.
+    pub(super) fn is_of_one_client(&self, heard: &ServerReport<'a>) -> bool {
+        let mut clients = heard.candidates.iter().map(|told| self.client_reports[*told].client.runs_in());
+        let first = clients.next();
+        clients.all(|client| Some(client) == first)
+    }
+
+    /// Whether a server's report matches one relation only.
+    pub(super) fn is_of_one(&self, heard: &ServerReport<'a>) -> bool {
+        let mut bonds = heard.candidates.iter().map(|told| {
+            let told = &self.client_reports[*told];
+            RelationKey { server: told.server_as(heard).0.ident, ..told.bond() }
+        });
+        let first = bonds.next();
+        bonds.all(|bond| Some(bond) == first)
+    }
+
+    /// Identifies a flow of a host.
+    pub(super) fn flow_ref(&self, host: usize, flow: &Flow) -> FlowRef {
+        FlowRef { peer: self.sources[host].graph.peer.clone(), serial: flow.serial }
+    }
+}

@@ -1,0 +1,9 @@
+//! Describes nodes, edges and networks for people and API clients. The descriptions are created on request.
+
+pub mod detail;
+pub(crate) mod metadata;
+pub(crate) mod metric;
+pub(crate) mod proxy_urls;
+pub mod sharing;
+pub mod summary;
+pub mod unwatched;

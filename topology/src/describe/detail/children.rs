@@ -1,0 +1,107 @@
+//! The children of a node: the nodes of other views that it contains.
+
+use std::collections::BTreeMap;
+
+use super::{ChildTable, TableColumn, column};
+use crate::cluster::{Cluster, HostEntry};
+use crate::describe::summary::Summary;
+use crate::model::id::{HostId, Timestamp};
+use crate::model::liveness::HostLiveness;
+use crate::view::node::{Node, NodeId, NodeSubject};
+use crate::view::options::image_name;
+use crate::view::{ViewKind, part};
+
+const NUMBER: &str = "number";
+
+const OF_CONTAINERS: [TableColumn; 2] =
+    [column("docker_cpu_total_usage", "CPU", true, NUMBER), column("docker_memory_usage", "Memory", false, NUMBER)];
+
+const OF_PROCESSES: [TableColumn; 3] = [
+    column("pid", "PID", false, NUMBER),
+    column("process_cpu_usage_percent", "CPU", true, NUMBER),
+    column("process_memory_usage_bytes", "Memory", false, NUMBER),
+];
+
+const OF_IMAGES: [TableColumn; 1] = [column("container", "# Containers", true, NUMBER)];
+
+/// The containers, processes and images of a node.
+#[derive(Default)]
+struct Members {
+    containers: Vec<Node>,
+    processes: Vec<Node>,
+    /// By image name: the number of containers, and the liveness of their host.
+    images: BTreeMap<String, (usize, HostLiveness)>,
+}
+
+/// The children of a node, grouped by view. Views without children are left out.
+pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId, now: Timestamp) -> Vec<ChildTable> {
+    if id.is_outside() || matches!(id, NodeId::Process(..)) {
+        return Vec::new();
+    }
+    let mut members = Members::default();
+    for (peer, entry) in cluster.hosts() {
+        members.take_processes(kind, id, peer, entry);
+        if !matches!(id, NodeId::Container(_)) {
+            members.take_containers(kind, id, peer, entry);
+        }
+    }
+    let image = |(name, (members, life)): (String, _)| {
+        node(NodeId::ImageName(name.into()), NodeSubject::Group { members, hosts: Vec::new() }, life)
+    };
+    let images = members.images.into_iter().map(image).collect();
+    let group = |id, label, topology_id, columns: &[TableColumn], nodes: Vec<Node>| ChildTable {
+        id,
+        label,
+        nodes: summaries(&nodes, cluster, now),
+        topology_id,
+        columns: columns.to_vec(),
+    };
+    let groups = [
+        group("containers", "Containers", ViewKind::Containers.id(), &OF_CONTAINERS, members.containers),
+        group("processes", "Processes", ViewKind::Processes.id(), &OF_PROCESSES, members.processes),
+        group("container_images", "Container images", ViewKind::ContainersByImage.id(), &OF_IMAGES, images),
+    ];
+    groups.into_iter().filter(|group| !group.nodes.is_empty()).collect()
+}
+
+impl Members {
+    fn take_processes(&mut self, kind: ViewKind, id: &NodeId, peer: &HostId, entry: &HostEntry) {
+        let graph = &entry.graph;
+        for process in graph.processes.values() {
+            let container = graph.container_of(process).cloned();
+            if part::is_process_of(kind, peer, process, container.as_deref(), id) {
+                let id = NodeId::Process(peer.clone(), process.id.pid);
+                let (peer, host, process) = (peer.clone(), graph.host.clone(), process.clone());
+                let subject = NodeSubject::Process { peer, host, process, container };
+                self.processes.push(node(id, subject, entry.life));
+            }
+        }
+    }
+
+    /// Adds a host's containers that belong to the node, without the services of systemd. If the node is the host itself, also adds
+    /// their images.
+    fn take_containers(&mut self, kind: ViewKind, id: &NodeId, peer: &HostId, entry: &HostEntry) {
+        let graph = &entry.graph;
+        let containers = graph.containers.values().filter(|container| !container.id.is_service());
+        for container in containers.filter(|container| part::is_container_of(kind, peer, container, id)) {
+            let image = image_name(&container.image);
+            if matches!(id, NodeId::Host(_)) && !image.is_empty() {
+                self.images.entry(image.to_owned()).or_insert((0, entry.life)).0 += 1;
+            }
+            let (peer, host, container) = (peer.clone(), graph.host.clone(), container.clone());
+            let id = NodeId::Container(container.id.clone());
+            self.containers.push(node(id, NodeSubject::Container { peer, host, container }, entry.life));
+        }
+    }
+}
+
+fn node(id: NodeId, subject: NodeSubject, life: HostLiveness) -> Node {
+    Node { id, subject, adjacency: Vec::new(), life }
+}
+
+/// Summaries of the nodes, ordered by label.
+fn summaries(nodes: &[Node], cluster: &Cluster, now: Timestamp) -> Vec<Summary> {
+    let mut summaries: Vec<Summary> = nodes.iter().map(|node| Summary::of(node, cluster, now)).collect();
+    summaries.sort_by(|a, b| (&a.label, &a.id).cmp(&(&b.label, &b.id)));
+    summaries
+}

@@ -1,0 +1,193 @@
+//! The connections of a node, with one row for each port and node at the other end. If the node itself or the node at
+//! the other end is outside the cluster, each remote address has its own row.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use super::connection_metrics::{ConnectionMetrics, FlowIndex, RelationParts, TrafficAggregate};
+use super::{ConnectionRow, ConnectionTable, TableCell, TableColumn, column};
+use crate::cluster::Cluster;
+use crate::cluster::resolve::Relation;
+use crate::cluster::sums::{self, FetchedAddresses};
+use crate::describe::summary;
+use crate::model::fact::Protocol;
+use crate::model::id::HostId;
+use crate::view::node::NodeId;
+use crate::view::{View, ViewKind, part};
+
+/// Maximum number of rows in a table. If there are more rows, the rows with the most connections are kept.
+pub(super) const ROWS_MAX: usize = 1000;
+
+/// All possible columns. Port and count are always shown. Any other column is shown only if at least one row has a value for
+/// it. Columns with long values come last, because a panel has room for only the first few columns.
+const COLUMNS: [TableColumn; 15] = [
+    column("port", "Port", false, "number"),
+    column("count", "Count", true, "number"),
+    column("open", "Open now", false, "number"),
+    column("protocol", "Protocol", false, ""),
+    column("opened", "Opened", false, "number"),
+    column("sent", "Sent/s", false, "filesize"),
+    column("received", "Received/s", false, "filesize"),
+    column("rtt", "RTT (ms)", false, "number"),
+    column("retransmits", "Retransmits", false, "number"),
+    column("remote", "Remote", false, ""),
+    column("name", "DNS name", false, ""),
+    column("confirmed", "Reported by", false, ""),
+    column("first_seen", "First seen", false, "datetime"),
+    column("last_seen", "Last seen", false, "datetime"),
+    column("seen_by", "Seen by", false, ""),
+];
+
+/// Identifies a row by the node at the other end, the port and the protocol. If the node itself or the node at the
+/// other end is outside the cluster, the remote address is part of the key too.
+type ConnectionRowKey = (NodeId, u16, Protocol, Option<IpAddr>);
+
+/// The content of a row before it is formatted.
+#[derive(Default)]
+struct Row {
+    tally: TrafficAggregate,
+    /// DNS name of the remote address, if the address is part of the key.
+    name: Option<String>,
+}
+
+/// Rows of one direction.
+#[derive(Default)]
+struct Rows {
+    rows: BTreeMap<ConnectionRowKey, Row>,
+    /// Number of addresses in sums that have no row of their own.
+    unlisted: usize,
+    summing_hosts: BTreeSet<HostId>,
+}
+
+/// The tables of a node's connections, from the reports of all hosts. Also returns the hosts that report sums among them.
+pub(super) fn of(
+    cluster: &Cluster,
+    kind: ViewKind,
+    id: &NodeId,
+    drawn: &View,
+    fetched: &FetchedAddresses,
+) -> (Vec<ConnectionTable>, BTreeSet<HostId>) {
+    let relations = cluster.relations();
+    let tellers = FlowIndex::new(cluster, &relations);
+    let (mut inbound, mut outbound) = (Rows::default(), Rows::default());
+    for relation in relations.iter() {
+        let ends = (part::client_id(kind, &relation.client), part::server_id(kind, &relation.server));
+        let (Some(client), Some(server)) = ends else { continue };
+        let by_address = client.is_outside() || server.is_outside();
+        if server == *id {
+            inbound.take(&client, by_address, relation, &tellers, fetched);
+        }
+        if client == *id {
+            outbound.take(&server, by_address, relation, &tellers, fetched);
+        }
+    }
+    let summing_hosts = &inbound.summing_hosts | &outbound.summing_hosts;
+    let tables = [
+        inbound.table("incoming-connections", "Inbound", id, drawn, ConnectionMetrics::mirrored),
+        outbound.table("outgoing-connections", "Outbound", id, drawn, |figures| figures),
+    ];
+    (tables.into_iter().filter(|table| !table.connections.is_empty()).collect(), summing_hosts)
+}
+
+impl Rows {
+    fn take(
+        &mut self,
+        other: &NodeId,
+        by_address: bool,
+        relation: &Relation,
+        tellers: &FlowIndex<'_>,
+        fetched: &FetchedAddresses,
+    ) {
+        let mut divided = RelationParts::default();
+        divided.take(relation, tellers, fetched);
+        self.unlisted = self.unlisted.saturating_add(divided.unlisted);
+        self.summing_hosts.extend(divided.summing_hosts);
+        for part in &divided.parts {
+            let address = by_address.then_some(part.remote);
+            let row = self.rows.entry((other.clone(), relation.port, relation.protocol, address)).or_default();
+            row.tally.take_part(part, tellers);
+            if by_address && row.name.is_none() {
+                row.name = part.name(tellers);
+            }
+        }
+    }
+
+    /// Formats the rows for the node `own`. `turned` converts metrics from the client's side to the node's side.
+    fn table(
+        self,
+        id: &'static str,
+        label: &'static str,
+        own: &NodeId,
+        drawn: &View,
+        turned: impl Fn(ConnectionMetrics) -> ConnectionMetrics,
+    ) -> ConnectionTable {
+        let mut rows: Vec<(ConnectionRowKey, Row)> = self.rows.into_iter().collect();
+        let more = rows.len().saturating_sub(ROWS_MAX);
+        if more > 0 {
+            rows.sort_by_cached_key(|(_, row)| Reverse(row.tally.figures().weight()));
+            rows.truncate(ROWS_MAX);
+        }
+        let with_protocol = rows.iter().any(|((_, _, protocol, _), _)| *protocol != Protocol::Tcp);
+        let connection = |(key, row): (ConnectionRowKey, Row)| {
+            let metadata = cells(&key, &row, with_protocol, &turned);
+            connection(drawn, own, key, metadata)
+        };
+        let connections: Vec<ConnectionRow> = rows.into_iter().map(connection).collect();
+        let more = more.saturating_add(self.unlisted);
+        ConnectionTable { id, topology_id: drawn.kind().id(), label, columns: columns(&connections), connections, more }
+    }
+}
+
+fn columns(rows: &[ConnectionRow]) -> Vec<TableColumn> {
+    let has = |id| rows.iter().any(|row| row.metadata.iter().any(|cell| cell.id == id));
+    COLUMNS.into_iter().filter(|column| matches!(column.id, "port" | "count") || has(column.id)).collect()
+}
+
+fn cells(
+    key: &ConnectionRowKey,
+    row: &Row,
+    with_protocol: bool,
+    turned: impl Fn(ConnectionMetrics) -> ConnectionMetrics,
+) -> Vec<TableCell> {
+    let (_, port, protocol, address) = key;
+    let traffic = row.tally.traffic();
+    let figures = turned(traffic.figures);
+    let ends = if traffic.confirmed { "both ends" } else { "one end" };
+    let values = [
+        ("port", Some(port.to_string())),
+        ("count", figures.recent.map(|recent| recent.to_string())),
+        ("open", figures.open.map(|open| open.to_string())),
+        ("protocol", with_protocol.then(|| protocol.as_str().to_owned())),
+        ("opened", figures.opened.map(|opened| opened.to_string())),
+        ("sent", figures.sent.map(|bytes| bytes.to_string())),
+        ("received", figures.received.map(|bytes| bytes.to_string())),
+        ("rtt", figures.rtt_micros.map(|micros| (f64::from(micros) / 1000.0).to_string())),
+        ("retransmits", figures.retransmits.map(|count| count.to_string())),
+        ("remote", address.filter(|address| !sums::is_sum(*address)).map(|address| address.to_string())),
+        ("name", row.name.clone()),
+        ("confirmed", Some(ends.to_owned())),
+        ("first_seen", traffic.first_seen.map(|at| at.to_string())),
+        ("last_seen", traffic.last_seen.map(|at| at.to_string())),
+        ("seen_by", Some(traffic.seen_by.join(", ")).filter(|sources| !sources.is_empty())),
+    ];
+    values.into_iter().filter_map(|(id, value)| Some(TableCell { id, value: value? })).collect()
+}
+
+fn connection(
+    drawn: &View,
+    own: &NodeId,
+    (other, port, protocol, address): ConnectionRowKey,
+    metadata: Vec<TableCell>,
+) -> ConnectionRow {
+    let (label, label_minor) =
+        drawn.node(&other).map_or_else(|| (other.to_string(), String::new()), |node| summary::label(node));
+    let mut id = format!("{own}-{other}-{port}");
+    if let Some(address) = address {
+        id = format!("{id}-{address}");
+    }
+    if protocol != Protocol::Tcp {
+        id = format!("{id}-{}", protocol.as_str());
+    }
+    ConnectionRow { id, node_id: other, label, label_minor, metadata }
+}

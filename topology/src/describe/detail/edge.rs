@@ -1,0 +1,241 @@
+//! Details of one edge of a view: its ends, the metrics of all its connections, and each relation that it consists of.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+
+use serde::Serialize;
+
+use super::connection_metrics::{ConnectionTraffic, FlowIndex, RelationPart, RelationParts, TrafficAggregate};
+use super::connections::ROWS_MAX;
+use super::is_zero;
+use crate::cluster::Cluster;
+use crate::cluster::claims::Party;
+use crate::cluster::resolve::Relation;
+use crate::cluster::sums::{self, FetchedAddresses};
+use crate::describe::summary;
+use crate::model::fact::Direction;
+use crate::model::graph::HostGraph;
+use crate::model::id::HostId;
+use crate::view::node::NodeId;
+use crate::view::{View, ViewKind, part};
+
+/// Everything the page shows about one edge.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct EdgeDetail {
+    /// The view that contains the edge.
+    pub topology: &'static str,
+    /// The client's node.
+    pub source: EdgeNode,
+    /// The server's node.
+    pub target: EdgeNode,
+    /// Metrics of all its connections together.
+    #[serde(flatten)]
+    pub traffic: ConnectionTraffic,
+    /// The relations that the edge consists of, ordered by the labels of their ends. At most 1,000.
+    pub relations: Vec<RelationDetail>,
+    /// Number of relations that were left out. These are the relations with the fewest connections, and the
+    /// addresses in the rest of a sum.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub more: usize,
+    /// The live hosts that report [sums](crate::cluster::sums) among its relations. They know the single addresses.
+    #[serde(skip)]
+    pub summing_hosts: BTreeSet<HostId>,
+}
+
+/// A node at an end of an edge.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct EdgeNode {
+    /// Its id in its view.
+    #[serde(serialize_with = "summary::text")]
+    pub id: NodeId,
+    /// First line of its label.
+    pub label: String,
+    /// Second line of its label.
+    pub label_minor: String,
+}
+
+/// Connections between one client and one server on one port.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RelationDetail {
+    /// `tcp`, `udp`, …
+    pub protocol: &'static str,
+    /// The server's port, see [`Relation::port`].
+    pub port: u16,
+    /// The client.
+    pub client: RelationEnd,
+    /// The server.
+    pub server: RelationEnd,
+    /// The server's address as the client's host sees it. If only the server's host reports the relation, this is the
+    /// client's address as the server sees it. `None` for a sum of several addresses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address: Option<IpAddr>,
+    /// The address and port that the client connected to, if address translation replaced them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub via: Option<SocketAddr>,
+    /// The client's address as the server sees it, if the client's host translates it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub masquerade: Option<IpAddr>,
+    /// DNS name of `address`. For a sum, the text `other addresses`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Metrics of the connections.
+    #[serde(flatten)]
+    pub traffic: ConnectionTraffic,
+    /// Names of the hosts that report the relation. The client's host comes first.
+    pub told_by: Vec<String>,
+}
+
+/// The party at one end of a relation.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct RelationEnd {
+    /// Name that people see.
+    pub label: String,
+    /// Name of the party's host, if the party is in the cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// Its node.
+    #[serde(serialize_with = "summary::text")]
+    pub node: NodeId,
+    /// The view that contains the node.
+    pub topology: &'static str,
+}
+
+impl EdgeDetail {
+    /// The details of an edge in a view of the cluster. `None` if the view has no such edge. The addresses
+    /// in `fetched` are relations of their own.
+    #[must_use]
+    pub fn of_view(
+        drawn: &View,
+        cluster: &Cluster,
+        source: &NodeId,
+        target: &NodeId,
+        fetched: &FetchedAddresses,
+    ) -> Option<Self> {
+        let kind = drawn.kind();
+        let (from, to) = (vertex(drawn, source)?, vertex(drawn, target)?);
+        let all = cluster.relations();
+        let tellers = FlowIndex::new(cluster, &all);
+        let is_of_edge = |relation: &Relation| {
+            part::client_id(kind, &relation.client).as_ref() == Some(source)
+                && part::server_id(kind, &relation.server).as_ref() == Some(target)
+        };
+        let relations: Vec<&Relation> = all.iter().filter(|relation| is_of_edge(relation)).collect();
+        if relations.is_empty() {
+            return None;
+        }
+        let mut total = TrafficAggregate::default();
+        let mut divided = RelationParts::default();
+        for relation in relations {
+            total.take(relation, &tellers);
+            divided.take(relation, &tellers, fetched);
+        }
+        let RelationParts { parts, unlisted, summing_hosts } = divided;
+        let more = parts.len().saturating_sub(ROWS_MAX).saturating_add(unlisted);
+        let relations = links(&parts, cluster, kind, &tellers);
+        Some(Self {
+            topology: kind.id(),
+            source: from,
+            target: to,
+            traffic: total.traffic(),
+            relations,
+            more,
+            summing_hosts,
+        })
+    }
+}
+
+fn vertex(drawn: &View, id: &NodeId) -> Option<EdgeNode> {
+    let (label, label_minor) = summary::label(drawn.node(id)?);
+    Some(EdgeNode { id: id.clone(), label, label_minor })
+}
+
+/// The relations with the most connections, ordered by their ends.
+fn links(
+    parts: &[RelationPart<'_>],
+    cluster: &Cluster,
+    kind: ViewKind,
+    tellers: &FlowIndex<'_>,
+) -> Vec<RelationDetail> {
+    let tally = |part| {
+        let mut tally = TrafficAggregate::default();
+        tally.take_part(part, tellers);
+        (part, tally)
+    };
+    let mut tallied: Vec<(&RelationPart<'_>, TrafficAggregate)> = parts.iter().map(tally).collect();
+    if tallied.len() > ROWS_MAX {
+        tallied.sort_by_cached_key(|(_, tally)| Reverse(tally.figures().weight()));
+        tallied.truncate(ROWS_MAX);
+    }
+    let link = |(part, tally): (&RelationPart<'_>, TrafficAggregate)| {
+        RelationDetail::of(part, tally.traffic(), cluster, kind, tellers)
+    };
+    let mut links: Vec<RelationDetail> = tallied.into_iter().map(link).collect();
+    links.sort_by(|a, b| a.order().cmp(&b.order()));
+    links
+}
+
+impl RelationDetail {
+    fn of(
+        part: &RelationPart<'_>,
+        traffic: ConnectionTraffic,
+        cluster: &Cluster,
+        kind: ViewKind,
+        tellers: &FlowIndex<'_>,
+    ) -> Self {
+        let relation = part.relation;
+        let accounts = tellers.in_order(relation);
+        let flows = || accounts.iter().map(|account| account.flow);
+        let mut hosts: Vec<&HostGraph> = Vec::new();
+        for graph in accounts.iter().map(|account| &*account.entry.graph) {
+            if hosts.iter().all(|met| met.peer != graph.peer) {
+                hosts.push(graph);
+            }
+        }
+        Self {
+            protocol: relation.protocol.as_str(),
+            port: relation.port,
+            client: RelationEnd::of(&relation.client, NodeId::InternetIn, cluster, kind),
+            server: RelationEnd::of(&relation.server, NodeId::InternetOut, cluster, kind),
+            address: Some(part.remote).filter(|remote| !sums::is_sum(*remote)),
+            via: flows().find_map(|flow| flow.via),
+            masquerade: flows()
+                .filter(|flow| flow.key.direction == Direction::Outgoing)
+                .find_map(|flow| flow.masquerade),
+            name: part.name(tellers),
+            traffic,
+            told_by: hosts.into_iter().map(|graph| graph.name().to_owned()).collect(),
+        }
+    }
+
+    fn order(&self) -> impl Ord + '_ {
+        (&self.client, &self.server, self.protocol, self.port, self.address)
+    }
+}
+
+impl RelationEnd {
+    fn of(party: &Party, internet: NodeId, cluster: &Cluster, kind: ViewKind) -> Self {
+        let name = |peer: &HostId| cluster.host(peer).map_or(peer.as_str(), |entry| entry.graph.name()).to_owned();
+        let (label, peer, node, kind) = match party {
+            Party::Process { peer, process, .. } => {
+                let pid = process.id.pid;
+                let name = &process.name;
+                let label = if name.is_empty() { pid.to_string() } else { format!("{name} ({pid})") };
+                (label, Some(peer), NodeId::Process(peer.clone(), pid), ViewKind::Processes)
+            }
+            Party::Container { peer, container } => {
+                let label = summary::container_label(container).to_owned();
+                (label, Some(peer), NodeId::Container(container.id.clone()), ViewKind::Containers)
+            }
+            Party::Host(peer) => (name(peer), Some(peer), NodeId::Host(peer.clone()), ViewKind::Hosts),
+            Party::Service(service) => (service.name.to_string(), None, NodeId::Service(service.name.clone()), kind),
+            Party::Unknown { network, prefix } => {
+                (format!("{network}/{prefix}"), None, NodeId::Unknown(*network, *prefix), kind)
+            }
+            Party::Internet => ("The Internet".to_owned(), None, internet, kind),
+        };
+        Self { label, host: peer.map(name), node, topology: kind.id() }
+    }
+}

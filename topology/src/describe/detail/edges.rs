@@ -1,0 +1,96 @@
+//! The edges of a view, with the metrics that the page needs to draw them.
+
+use serde::Serialize;
+
+use super::connection_metrics::{FlowIndex, TrafficAggregate};
+use crate::cluster::Cluster;
+use crate::cluster::resolve::Relation;
+use crate::describe::summary;
+use crate::model::liveness::StaleSince;
+use crate::view::node::NodeId;
+use crate::view::{View, part};
+
+/// Maximum number of ports that an edge lists. Its details have all of them.
+const PORTS_MAX: usize = 8;
+
+/// The edges of a view.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct ViewEdges {
+    /// Ordered by source and target.
+    pub edges: Vec<EdgeMetrics>,
+}
+
+/// Metrics of one edge.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct EdgeMetrics {
+    /// The client's node.
+    #[serde(serialize_with = "summary::text")]
+    pub source: NodeId,
+    /// The server's node.
+    #[serde(serialize_with = "summary::text")]
+    pub target: NodeId,
+    /// The ports of the server in ascending order, at most eight.
+    pub ports: Vec<u16>,
+    /// Number of open connections, if a live host reports it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open: Option<u32>,
+    /// Bytes per second from source to target.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sent: Option<u64>,
+    /// Bytes per second from target to source.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub received: Option<u64>,
+    /// Whether both ends report the edge.
+    pub confirmed: bool,
+    /// Whether the edge fades out. This happens if no live host has reported a connection in the last few seconds.
+    pub fading: bool,
+    /// Set if all hosts that report the edge are silent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stale: Option<StaleSince>,
+}
+
+impl ViewEdges {
+    /// The edges of a view of the cluster. Costs one pass over all relations and their flows.
+    #[must_use]
+    pub fn of_view(drawn: &View, cluster: &Cluster) -> Self {
+        let relations = cluster.relations();
+        let tellers = FlowIndex::new(cluster, &relations);
+        let kind = drawn.kind();
+        let ends = |relation: &Relation| {
+            Some((part::client_id(kind, &relation.client)?, part::server_id(kind, &relation.server)?))
+        };
+        let mut sorted: Vec<_> = relations.iter().filter_map(|it| Some((ends(it)?, it))).collect();
+        sorted.sort_by(|(a, _), (b, _)| a.cmp(b));
+        let measure = |of_edge: &[((NodeId, NodeId), &Relation)]| {
+            let ((source, target), _) =
+                of_edge.first().filter(|((source, target), _)| drawn.has_edge(source, target))?;
+            let mut tally = TrafficAggregate::default();
+            of_edge.iter().for_each(|(_, relation)| tally.take(relation, &tellers));
+            let ports = of_edge.iter().map(|(_, relation)| relation.port).collect();
+            Some(EdgeMetrics::of((source.clone(), target.clone()), &tally, ports))
+        };
+        let by_edge = sorted.chunk_by(|(a, _), (b, _)| a == b).collect();
+        Self { edges: cluster.threads().map(by_edge, measure).flatten().collect() }
+    }
+}
+
+impl EdgeMetrics {
+    fn of((source, target): (NodeId, NodeId), tally: &TrafficAggregate, mut ports: Vec<u16>) -> Self {
+        ports.sort_unstable();
+        ports.dedup();
+        ports.truncate(PORTS_MAX);
+        ports.shrink_to_fit();
+        let figures = tally.figures();
+        Self {
+            source,
+            target,
+            ports,
+            open: figures.open,
+            sent: figures.sent,
+            received: figures.received,
+            confirmed: tally.is_confirmed(),
+            fading: tally.is_fading(),
+            stale: tally.stale(),
+        }
+    }
+}

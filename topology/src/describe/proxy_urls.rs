@@ -1,0 +1,134 @@
+//! The addresses at which a reverse proxy serves a container. Traefik, caddy-docker-proxy and nginx-proxy read them from the labels and
+//! environment variables of the container, and so does this module.
+//!
+//! Anybody who builds an image can set these texts, and the page shows the result as links. So each URL is built from checked parts.
+
+mod traefik;
+mod traefik_rule;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::ops::Bound;
+
+use crate::model::fact::Container;
+
+/// Maximum number of URLs of one container.
+const URLS_MAX: usize = 8;
+
+/// Limits of DNS (RFC 1035, 2.3.4), in bytes.
+const HOST_BYTES_MAX: usize = 253;
+const HOST_PART_BYTES_MAX: usize = 63;
+
+/// Longest path of a URL, in bytes.
+const PATH_BYTES_MAX: usize = 128;
+
+/// The first [`URLS_MAX`] URLs of a container. If a proxy serves a place with HTTP and with HTTPS, only HTTPS is listed.
+pub(crate) fn of(container: &Container) -> Vec<String> {
+    let mut urls: Vec<Url> = Vec::new();
+    for url in traefik::urls(&container.labels).chain(of_caddy(&container.labels)).chain(of_nginx_proxy(container)) {
+        let has_room = urls.len() < URLS_MAX;
+        match urls.iter_mut().find(|known| known.place == url.place) {
+            Some(known) => known.is_https |= url.is_https,
+            None if has_room => urls.push(url),
+            None => {}
+        }
+    }
+    urls.iter().map(Url::to_string).collect()
+}
+
+/// A URL that is safe as the target of a link.
+struct Url {
+    is_https: bool,
+    /// Host, port and path.
+    place: String,
+}
+
+impl Url {
+    /// `None` unless `authority` is a host name or an IPv4 address, with an optional port. A path that is a pattern is left out.
+    fn new(is_https: bool, authority: &str, path: &str) -> Option<Self> {
+        let usual_port = if is_https { 443 } else { 80 };
+        let (host, port) = match authority.split_once(':') {
+            Some((host, port)) => (host, port.parse::<u16>().ok().filter(|port| *port > 0)?),
+            None => (authority, usual_port),
+        };
+        let host = is_host(host).then(|| host.to_ascii_lowercase())?;
+        let port = if port == usual_port { String::new() } else { format!(":{port}") };
+        let path = if is_plain_path(path) && path != "/" { path } else { "" };
+        Some(Self { is_https, place: format!("{host}{port}{path}") })
+    }
+}
+
+impl fmt::Display for Url {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}://{}", if self.is_https { "https" } else { "http" }, self.place)
+    }
+}
+
+fn is_host(host: &str) -> bool {
+    let is_part = |part: &str| {
+        (1..=HOST_PART_BYTES_MAX).contains(&part.len())
+            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+            && !part.starts_with('-')
+            && !part.ends_with('-')
+    };
+    // A browser reads a host such as `0x7f.1` as an address. Only the usual form of an address shows where the link leads.
+    let ends_with_number = host.rsplit('.').next().is_some_and(|last| last.starts_with(|it: char| it.is_ascii_digit()));
+    if ends_with_number {
+        return host.parse::<Ipv4Addr>().is_ok();
+    }
+    host.len() <= HOST_BYTES_MAX && host.split('.').all(is_part)
+}
+
+fn is_plain_path(path: &str) -> bool {
+    path.starts_with('/')
+        && path.len() <= PATH_BYTES_MAX
+        && path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte))
+}
+
+/// The labels whose names begin with `prefix`, each with the rest of its name.
+fn labels_below<'a>(labels: &'a BTreeMap<String, String>, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let from_prefix = labels.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+    from_prefix.map_while(move |(name, value)| Some((name.strip_prefix(prefix)?, value.as_str())))
+}
+
+/// The entries of a list that is separated by commas or spaces.
+fn entries(list: &str) -> impl Iterator<Item = &str> {
+    list.split([',', ' ', '\t', '\n']).filter(|entry| !entry.is_empty())
+}
+
+/// The labels `caddy`, `caddy_0`, `caddy_1` and so on each list the addresses of a site.
+fn of_caddy(labels: &BTreeMap<String, String>) -> impl Iterator<Item = Url> {
+    let is_number = |text: &str| text.parse::<u32>().is_ok();
+    labels_below(labels, "caddy")
+        .filter(move |(rest, _)| rest.is_empty() || rest.strip_prefix('_').is_some_and(is_number))
+        // A snippet or a template.
+        .filter(|(_, addresses)| !addresses.contains(['(', '{']))
+        .flat_map(|(_, addresses)| entries(addresses))
+        .filter_map(caddy_address)
+}
+
+/// Parses `[SCHEME://]HOST[:PORT][/PATH]`. Without a scheme, Caddy uses HTTPS on all ports except 80.
+fn caddy_address(address: &str) -> Option<Url> {
+    let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let is_https = match scheme {
+        "" => !authority.ends_with(":80"),
+        "http" => false,
+        "https" => true,
+        _ => return None,
+    };
+    Url::new(is_https, authority, path.strip_suffix('*').unwrap_or(path))
+}
+
+/// `VIRTUAL_HOST` lists the names. A name has a certificate if `LETSENCRYPT_HOST` lists it too, or if `CERT_NAME` is set.
+fn of_nginx_proxy(container: &Container) -> impl Iterator<Item = Url> {
+    let setting = |name: &str| {
+        let variable = container.env.get(name).and_then(Option::as_ref);
+        variable.or_else(|| container.labels.get(name)).map_or("", String::as_str)
+    };
+    entries(setting("VIRTUAL_HOST")).take(URLS_MAX).filter_map(move |host| {
+        let is_certified = entries(setting("LETSENCRYPT_HOST")).any(|name| name.eq_ignore_ascii_case(host));
+        Url::new(is_certified || !setting("CERT_NAME").is_empty(), host, setting("VIRTUAL_PATH"))
+    })
+}

@@ -1,0 +1,5 @@
+//! The map as a document: diagrams and the JSON report.
+
+pub mod diagram;
+pub mod report;
+pub mod stable_name;

@@ -1,0 +1,206 @@
+//! The facts of one host, without gauges. A new version of the graph shares its unchanged maps and facts with the previous
+//! one.
+
+mod differences;
+mod flow_table;
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use crate::model::fact::{
+    Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName,
+};
+use crate::model::id::{ContainerId, HostId, ImageId, Netns, ProcessId};
+use crate::model::key::FactKey;
+use crate::model::services::ServiceRule;
+
+use flow_table::FlowChange;
+pub use flow_table::FlowTable;
+
+/// A change of one key of an origin.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FactChange {
+    /// The key has this value now.
+    Put(Box<Fact>),
+    /// The key was removed.
+    Remove(FactKey),
+}
+
+/// Most changes are flows, so room for them is reserved, up to this number.
+const RESERVED_FLOWS_MAX: usize = 512;
+
+/// The facts of one kind, by their keys.
+pub type FactMap<K, V> = Arc<BTreeMap<K, Arc<V>>>;
+
+/// The facts of one host.
+#[derive(Clone, Debug)]
+pub struct HostGraph {
+    /// The peer that reports these facts.
+    pub peer: HostId,
+    /// The machine. Has default values until its fact arrives.
+    pub host: Arc<Host>,
+    /// Containers.
+    pub containers: FactMap<ContainerId, Container>,
+    /// Images.
+    pub images: FactMap<ImageId, Image>,
+    /// Processes by pid and start time.
+    pub processes: FactMap<ProcessId, Process>,
+    /// Listening sockets.
+    pub listeners: FactMap<ListenerKey, Listener>,
+    /// Flows.
+    pub flows: FlowTable,
+    /// Network namespaces, except the host's own.
+    pub namespaces: FactMap<Netns, Namespace>,
+    /// DNS names of the addresses that the host's flows lead to.
+    pub names: FactMap<IpAddr, RemoteName>,
+    /// Rules by which the host's operator names services outside the cluster.
+    pub services: Arc<Vec<ServiceRule>>,
+    /// State of the probe's sources.
+    pub status: Arc<ProbeStatus>,
+}
+
+/// Stores a value under `key`. Returns whether it differs from the previous value.
+fn put<K: Ord + Clone, V: PartialEq>(map: &mut FactMap<K, V>, key: K, value: V) -> bool {
+    if map.get(&key).is_some_and(|old| **old == value) {
+        return false;
+    }
+    Arc::make_mut(map).insert(key, Arc::new(value));
+    true
+}
+
+/// Removes the value under `key`. Returns whether there was one.
+fn remove<K: Ord + Clone, V>(map: &mut FactMap<K, V>, key: &K) -> bool {
+    map.contains_key(key) && Arc::make_mut(map).remove(key).is_some()
+}
+
+fn set<V: PartialEq>(slot: &mut Arc<V>, value: V) -> bool {
+    let differs = **slot != value;
+    if differs {
+        *slot = Arc::new(value);
+    }
+    differs
+}
+
+impl FactChange {
+    /// The change that stores `fact`.
+    #[must_use]
+    pub fn put(fact: Fact) -> Self {
+        Self::Put(Box::new(fact))
+    }
+}
+
+impl HostGraph {
+    /// A graph without facts.
+    #[must_use]
+    pub fn new(peer: HostId) -> Self {
+        Self {
+            peer,
+            host: Arc::default(),
+            containers: Arc::default(),
+            images: Arc::default(),
+            processes: Arc::default(),
+            listeners: Arc::default(),
+            flows: FlowTable::default(),
+            namespaces: Arc::default(),
+            names: Arc::default(),
+            services: Arc::default(),
+            status: Arc::default(),
+        }
+    }
+
+    /// Applies changes. Returns whether they can change claims, edges or views. The summary is ignored, because it is not part
+    /// of the graph.
+    pub(crate) fn apply(&mut self, changes: impl IntoIterator<Item = FactChange>) -> bool {
+        let changes = changes.into_iter();
+        let (mut differs, mut flows) =
+            (false, Vec::with_capacity(changes.size_hint().1.unwrap_or(0).min(RESERVED_FLOWS_MAX)));
+        for change in changes {
+            differs |= match change {
+                FactChange::Put(fact) => self.put(*fact, &mut flows),
+                FactChange::Remove(key) => self.remove(&key, &mut flows),
+            };
+        }
+        self.flows.apply(flows) || differs
+    }
+
+    /// Stores a fact, and returns whether this can change claims, edges or views. A flow is only added to `flows`.
+    fn put(&mut self, fact: Fact, flows: &mut Vec<FlowChange>) -> bool {
+        match fact {
+            Fact::Host(host) => set(&mut self.host, host),
+            Fact::Status(status) => {
+                set(&mut self.status, status);
+                false
+            }
+            Fact::Container(it) => put(&mut self.containers, it.id.clone(), it),
+            Fact::Image(it) => put(&mut self.images, it.id.clone(), it),
+            Fact::Process(it) => put(&mut self.processes, it.id, it),
+            Fact::Listener(it) => put(&mut self.listeners, it.key, it),
+            Fact::Flow(it) => {
+                flows.push((it.key, Some(it)));
+                false
+            }
+            Fact::Namespace(it) => put(&mut self.namespaces, it.netns, it),
+            Fact::RemoteName(it) => put(&mut self.names, it.address, it.bounded()),
+            Fact::Services(rules) => set(&mut self.services, rules),
+            Fact::Summary(_) => false,
+        }
+    }
+
+    /// Like [`Self::put`], for a removal.
+    fn remove(&mut self, key: &FactKey, flows: &mut Vec<FlowChange>) -> bool {
+        match key {
+            FactKey::Host => set(&mut self.host, Host::default()),
+            FactKey::Status => {
+                self.status = Arc::default();
+                false
+            }
+            FactKey::Container(id) => remove(&mut self.containers, id),
+            FactKey::Image(id) => remove(&mut self.images, id),
+            FactKey::Process(id) => remove(&mut self.processes, id),
+            FactKey::Listener(key) => remove(&mut self.listeners, key),
+            FactKey::Flow(key) => {
+                flows.push((*key, None));
+                false
+            }
+            FactKey::Namespace(netns) => remove(&mut self.namespaces, netns),
+            FactKey::RemoteName(address) => remove(&mut self.names, address),
+            FactKey::Services => set(&mut self.services, Vec::new()),
+            FactKey::Summary => false,
+        }
+    }
+
+    /// The process with this `pid`. The kernel reuses pids, so the graph can have several such processes. The process
+    /// that started last is returned.
+    #[must_use]
+    pub fn process(&self, pid: u32) -> Option<&Arc<Process>> {
+        let [from, to] = [0, u64::MAX].map(|start| ProcessId { pid, start });
+        self.processes.range(from..=to).next_back().map(|(_, process)| process)
+    }
+
+    /// The container that a process runs in. `None` if it runs in no container, or if the container's fact is missing.
+    #[must_use]
+    pub fn container_of(&self, process: &Process) -> Option<&Arc<Container>> {
+        process.container.as_ref().and_then(|id| self.containers.get(id))
+    }
+
+    /// The image of a container. `None` if the image's fact is missing.
+    #[must_use]
+    pub fn image_of(&self, container: &Container) -> Option<&Arc<Image>> {
+        container.image_id.as_ref().and_then(|id| self.images.get(id))
+    }
+
+    /// All listeners, with each process that owns them and its container.
+    pub(crate) fn listening_processes(&self) -> impl Iterator<Item = (&ListenerKey, &Process, Option<&Container>)> {
+        self.listeners.values().flat_map(move |listener| {
+            let owners = listener.owners.iter().filter_map(|owner| self.processes.get(owner));
+            owners.map(move |process| (&listener.key, &**process, self.container_of(process).map(AsRef::as_ref)))
+        })
+    }
+
+    /// Name of the host for people: its host name, or its peer id until the name is known.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        if self.host.name.is_empty() { self.peer.as_str() } else { &self.host.name }
+    }
+}

@@ -1,0 +1,42 @@
+//! Whether a host, container or process is in trouble, and how old it is. The search and the live stream both use this.
+
+use crate::cluster::Cluster;
+use crate::model::fact::{ContainerHealth, ContainerState};
+use crate::model::id::Timestamp;
+use crate::view::node::NodeSubject;
+
+/// Length of a clock tick in milliseconds. The kernel reports start times in hundredths of a second (`USER_HZ`, time(7)).
+const TICK_MS: u64 = 10;
+
+/// The reasons why a container needs attention. A process has the reasons of its container.
+pub fn troubles(subject: &NodeSubject) -> impl Iterator<Item = &'static str> {
+    let container = match subject {
+        NodeSubject::Container { container, .. } => Some(container),
+        NodeSubject::Process { container, .. } => container.as_ref(),
+        _ => None,
+    };
+    let troubles = container.into_iter().flat_map(|container| {
+        [
+            (container.state == ContainerState::Restarting).then_some("restarting"),
+            (container.health == Some(ContainerHealth::Unhealthy)).then_some("unhealthy"),
+            container.oom_killed.then_some("out of memory"),
+        ]
+    });
+    troubles.flatten()
+}
+
+/// When a container was created, or a host or process was started, by this peer's clock. `None` if this is unknown.
+#[must_use]
+pub fn created_at(subject: &NodeSubject, cluster: &Cluster) -> Option<Timestamp> {
+    let known = |at: Timestamp| (at.0 > 0).then_some(at);
+    let at = match subject {
+        NodeSubject::Host { host, .. } => known(host.booted_at)?,
+        NodeSubject::Process { host, process, .. } => {
+            let since_boot = process.id.start.saturating_mul(TICK_MS);
+            Timestamp(known(host.booted_at)?.0.saturating_add(since_boot))
+        }
+        NodeSubject::Container { container, .. } => known(container.created_at)?,
+        NodeSubject::Group { .. } | NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => return None,
+    };
+    Some(cluster.host(subject.peer()?)?.clock.ours(at))
+}
