@@ -195,10 +195,10 @@ fuzz: setup ## fuzz the decoders of messages from other peers, for FUZZ_SECONDS 
 
 .PHONY: simulate
 simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB of memory
-	cargo run --locked --release --package gossip --example simulate -- --peers 100 \
-		--check gossip/tests/it/sim_baseline_100.txt
-	cargo run --locked --release --package gossip --example simulate -- --peers 1000 \
-		--scenario "join storm,at rest,a tenth busy,all busy" --check gossip/tests/it/sim_baseline_1000.txt
+	cargo run --locked --release --package gossip-sim -- --peers 100 \
+		--check gossip/sim/baselines/100.txt
+	cargo run --locked --release --package gossip-sim -- --peers 1000 \
+		--scenario "join storm,at rest,a tenth busy,all busy" --check gossip/sim/baselines/1000.txt
 
 .PHONY: page-e2e
 page-e2e: setup $(PAGE) ## test the web page in a browser, with synthetic hosts

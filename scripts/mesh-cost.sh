@@ -6,7 +6,7 @@
 #                                           clients-300, quiet, containers, short-5, short-50, idle-250
 #   scripts/mesh-cost.sh rest-1+rest-10     measures loads at the same time
 #   scripts/mesh-cost.sh waits              measures how soon another host shows containers, edges, metrics and a killed peer
-#   scripts/mesh-cost.sh record             records the changes of real hosts for the simulator, in gossip/src/sim/recordings
+#   scripts/mesh-cost.sh record             records the changes of real hosts for the simulator, in gossip/sim/recordings
 # Environment variables and their defaults:
 #   OLD           absolute path of an older build of scope, which is measured too
 #   DURATION=300  seconds for which each load is measured

@@ -42,8 +42,8 @@
 //! Therefore a state can be cached by its version, compared by its [`StateHash`], and signed by its origin.
 //!
 //! The module [`mesh`] contains the protocol: which peer sends what, and when. It does no IO and reads no clock, so
-//! [`sim`] can run a thousand peers in one process. The crate `gossip-net` connects it with the network. Only [`Identity`], [`secret`]
-//! and [`state_dir`] do IO: they store files of this peer. This crate does not interpret the values.
+//! the crate `gossip-sim` can run a thousand peers in one process. The crate `gossip-net` connects it with the network.
+//! Only [`identity`] does IO: it stores the files of this peer. This crate does not interpret the values.
 //!
 //! Two ideas are from Scuttlebutt (van Renesse et al., 2008,
 //! <https://www.cs.cornell.edu/home/rvr/papers/flowgossip.pdf>): peers compare digests, and the changes of an origin
@@ -86,9 +86,7 @@ pub mod wire;
 // Pauses between attempts to connect, to look up a name or to register one.
 pub mod backoff;
 
-// The protocol and its simulator.
 pub mod mesh;
-pub mod sim;
 
 // The local peer's files and identity, and the secret of a closed mesh.
 mod identity;

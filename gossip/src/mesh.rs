@@ -1,5 +1,5 @@
 //! The protocol between peers. It does no IO and reads no clock: the caller passes [`Input`]s and carries out
-//! [`Output`]s. The crate `gossip-net` connects the protocol to libp2p, and [`sim`](crate::sim) runs a thousand peers
+//! [`Output`]s. The crate `gossip-net` connects the protocol to libp2p, and `gossip-sim` runs a thousand peers
 //! in virtual time.
 //!
 //! # The protocol

@@ -98,7 +98,7 @@ impl PublishQueue {
     }
 
     /// The same queue on a host that has used up its whole budget at `now`.
-    pub(crate) fn with_used_budget(self, now: Time) -> PublishQueue {
+    pub fn with_used_budget(self, now: Time) -> PublishQueue {
         PublishQueue { budget: Budget::used(now), ..self }
     }
 

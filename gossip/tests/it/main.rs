@@ -10,7 +10,6 @@ mod replica;
 mod replica_cluster;
 mod service;
 mod signed;
-mod sim;
 mod strangers;
 mod wire;
 mod wire_hostile;

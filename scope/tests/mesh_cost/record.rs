@@ -1,4 +1,4 @@
-//! Records the changes of real hosts for the simulator. `gossip/src/sim/recording.rs` explains the files.
+//! Records the changes of real hosts for the simulator. `gossip/sim/src/recording.rs` explains the files.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use crate::harness::peer;
 use crate::load::{self, MeshLoad};
 use crate::{at_once, warm_up};
 
-const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../gossip/src/sim/recordings");
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../gossip/sim/recordings");
 
 /// A multiple of the periods of all loads, so that the simulator can repeat a recording.
 const LENGTH: Duration = Duration::from_secs(60);

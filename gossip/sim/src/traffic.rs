@@ -1,13 +1,13 @@
 //! Measures the traffic of all hosts between two points in time.
 
-use super::host::MeshTrafficTotals;
-use super::network::FRAME_OVERHEAD_BYTES;
-use super::simulation::Simulation;
-use crate::mesh::Time;
+use crate::host::MeshTrafficTotals;
+use crate::network::FRAME_OVERHEAD_BYTES;
+use crate::simulation::Simulation;
+use gossip::mesh::Time;
 
 /// Counters of all hosts at one point in time.
 #[derive(Debug)]
-pub(super) struct TrafficSnapshot {
+pub(crate) struct TrafficSnapshot {
     at: Time,
     tally: MeshTrafficTotals,
     /// Bytes sent and received by each host.
@@ -19,20 +19,20 @@ pub(super) struct TrafficSnapshot {
 
 /// Traffic between two snapshots.
 #[derive(Debug)]
-pub(super) struct TrafficUsage {
-    pub(super) tally: MeshTrafficTotals,
-    pub(super) sent_bytes: u64,
-    pub(super) frames: u64,
+pub(crate) struct TrafficUsage {
+    pub(crate) tally: MeshTrafficTotals,
+    pub(crate) sent_bytes: u64,
+    pub(crate) frames: u64,
     /// The part of `sent_bytes` that TCP and IP headers, acknowledgements and pings take.
-    pub(super) transport_bytes: u64,
+    pub(crate) transport_bytes: u64,
     /// Bytes per second of each host, sent and received, in rising order.
-    pub(super) rates: Vec<f64>,
-    pub(super) seconds: f64,
+    pub(crate) rates: Vec<f64>,
+    pub(crate) seconds: f64,
 }
 
 impl TrafficUsage {
     /// Sent bytes that are not payload, by purpose. The names must not change, because the baseline file contains them.
-    pub(super) fn classes(&self) -> [(&'static str, f64); 5] {
+    pub(crate) fn classes(&self) -> [(&'static str, f64); 5] {
         [
             ("of it heads", self.tally.heads as f64),
             ("of it control", self.tally.control as f64),
@@ -44,7 +44,7 @@ impl TrafficUsage {
 }
 
 impl Simulation {
-    pub(super) fn read_meters(&self) -> TrafficSnapshot {
+    pub(crate) fn read_meters(&self) -> TrafficSnapshot {
         let mut tally = MeshTrafficTotals::default();
         for host in &self.hosts {
             tally += host.past;
@@ -63,7 +63,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn used_since(&self, before: &TrafficSnapshot) -> TrafficUsage {
+    pub(crate) fn used_since(&self, before: &TrafficSnapshot) -> TrafficUsage {
         let now = self.read_meters();
         let seconds = (now.at - before.at).as_secs_f64();
         let bytes = now.bytes.iter().zip(&before.bytes);

@@ -1,16 +1,17 @@
 //! Simulator: runs the real mesh code for up to a thousand peers, in virtual time and without a network.
 //!
 //! A simulation has hosts, links and one event queue. All randomness comes from one seed, so the same seed gives exactly the
-//! same run. Each host runs a real [`Mesh`](crate::mesh::Mesh) and has its own clock. No two clocks show the same time. A
+//! same run. Each host runs a real [`Mesh`](gossip::mesh::Mesh) and has its own clock. No two clocks show the same time. A
 //! [`NetworkModel`] describes the network. A [`Scenario`] selects the faults and the load. The results are
 //! [`ScenarioMeasurement`]s.
 //!
 //! Invariants are checked during the run:
 //! - A host holds only states that their origin published, and never goes back to an older version of an origin.
 //! - All hosts that hold the same version of an origin hold the same facts of that origin.
-//! - No host sends a frame on a link whose send window is full ([`WINDOW_BYTES_MAX`](crate::mesh::WINDOW_BYTES_MAX)).
+//! - No host sends a frame on a link whose send window is full ([`WINDOW_BYTES_MAX`](gossip::mesh::WINDOW_BYTES_MAX)).
 //!
 //! At the end of each scenario, all running hosts must hold the same state.
+#![forbid(unsafe_code)]
 
 mod event_queue;
 mod faults;

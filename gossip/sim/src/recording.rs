@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use crate::Priority;
+use gossip::Priority;
 
 /// The load of a host while its changes were recorded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum RecordedLoad {
+pub(crate) enum RecordedLoad {
     /// Nothing.
     Rest,
     /// Five short processes a second connect to another host.
@@ -26,33 +26,33 @@ pub(super) enum RecordedLoad {
 
 /// The parsed changes of a [`RecordedLoad`].
 #[derive(Debug)]
-pub(super) struct Recording {
-    pub(super) length: Duration,
+pub(crate) struct Recording {
+    pub(crate) length: Duration,
     /// In the order of time. There is at least one.
-    pub(super) changes: Vec<RecordedChange>,
+    pub(crate) changes: Vec<RecordedChange>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct RecordedChange {
-    pub(super) at: Duration,
-    pub(super) key: u32,
-    pub(super) priority: Priority,
+pub(crate) struct RecordedChange {
+    pub(crate) at: Duration,
+    pub(crate) key: u32,
+    pub(crate) priority: Priority,
     /// `None` for a removal.
-    pub(super) bytes: Option<usize>,
+    pub(crate) bytes: Option<usize>,
 }
 
 impl RecordedLoad {
-    pub(super) const ALL: [RecordedLoad; 6] =
+    pub(crate) const ALL: [RecordedLoad; 6] =
         [Self::Rest, Self::ShortProcesses, Self::Containers, Self::Deployment, Self::Restarts, Self::Clients];
 
-    pub(super) fn recording(self) -> Recording {
+    pub(crate) fn recording(self) -> Recording {
         let text = match self {
-            Self::Rest => include_str!("recordings/rest.txt"),
-            Self::ShortProcesses => include_str!("recordings/short-processes.txt"),
-            Self::Containers => include_str!("recordings/containers.txt"),
-            Self::Deployment => include_str!("recordings/deployment.txt"),
-            Self::Restarts => include_str!("recordings/restarts.txt"),
-            Self::Clients => include_str!("recordings/clients.txt"),
+            Self::Rest => include_str!("../recordings/rest.txt"),
+            Self::ShortProcesses => include_str!("../recordings/short-processes.txt"),
+            Self::Containers => include_str!("../recordings/containers.txt"),
+            Self::Deployment => include_str!("../recordings/deployment.txt"),
+            Self::Restarts => include_str!("../recordings/restarts.txt"),
+            Self::Clients => include_str!("../recordings/clients.txt"),
         };
         parse(text).expect("a script has written the recording")
     }

@@ -3,30 +3,30 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::mesh::{PeerLiveness, ProtocolViolation, Time};
+use gossip::mesh::{PeerLiveness, ProtocolViolation, Time};
 
 /// Liveness reports of all hosts, compared with what really happened.
 #[derive(Debug)]
-pub(super) struct LivenessMonitor {
+pub(crate) struct LivenessMonitor {
     hosts: usize,
     /// When each host stopped, in scenarios that measure how fast the other hosts notice it. Empty in all other scenarios.
     deaths: BTreeMap<u32, Time>,
     /// (observer, stopped host) → time from the stop until the observer noticed it.
     noticed: BTreeMap<(u32, u32), Duration>,
     /// Number of times that a running, reachable host was suspected.
-    pub(super) false_alarms: u64,
+    pub(crate) false_alarms: u64,
     /// (observer, forgotten host) → when the observer first forgot the host.
-    pub(super) forgotten: BTreeMap<(u32, u32), Time>,
-    pub(super) forgotten_alive: u64,
+    pub(crate) forgotten: BTreeMap<(u32, u32), Time>,
+    pub(crate) forgotten_alive: u64,
     /// (accused host, violation) → number of disconnects for this reason.
-    pub(super) accusations: BTreeMap<(u32, ProtocolViolation), u64>,
-    pub(super) accusers: BTreeMap<u32, Vec<u32>>,
+    pub(crate) accusations: BTreeMap<(u32, ProtocolViolation), u64>,
+    pub(crate) accusers: BTreeMap<u32, Vec<u32>>,
     /// The highest number of links that any host had at one time.
-    pub(super) degree_max: usize,
+    pub(crate) degree_max: usize,
 }
 
 impl LivenessMonitor {
-    pub(super) fn new(hosts: usize) -> LivenessMonitor {
+    pub(crate) fn new(hosts: usize) -> LivenessMonitor {
         LivenessMonitor {
             hosts,
             deaths: BTreeMap::new(),
@@ -41,11 +41,11 @@ impl LivenessMonitor {
     }
 
     /// Records the death of a host, to measure when the other hosts notice it.
-    pub(super) fn died(&mut self, host: u32, now: Time) {
+    pub(crate) fn died(&mut self, host: u32, now: Time) {
         self.deaths.insert(host, now);
     }
 
-    pub(super) fn life(&mut self, at: u32, of: u32, life: PeerLiveness, well: bool, now: Time) {
+    pub(crate) fn life(&mut self, at: u32, of: u32, life: PeerLiveness, well: bool, now: Time) {
         if life == PeerLiveness::Live {
             return;
         }
@@ -58,21 +58,21 @@ impl LivenessMonitor {
 
     /// For each host in `live` and each measured death, the time until the host noticed the death, in rising order. `None`
     /// if the host has not noticed it.
-    pub(super) fn noticed_after(&self, live: &[u32]) -> Vec<Option<Duration>> {
+    pub(crate) fn noticed_after(&self, live: &[u32]) -> Vec<Option<Duration>> {
         let pairs = live.iter().flat_map(|&at| self.deaths.keys().map(move |&of| (at, of)));
         let mut noticed: Vec<_> = pairs.map(|pair| self.noticed.get(&pair).copied()).collect();
         noticed.sort_by_key(|after| after.unwrap_or(Duration::MAX));
         noticed
     }
 
-    pub(super) fn forgotten(&mut self, at: u32, of: u32, alive: bool, now: Time) {
+    pub(crate) fn forgotten(&mut self, at: u32, of: u32, alive: bool, now: Time) {
         self.forgotten.entry((at, of)).or_insert(now);
         if alive {
             self.forgotten_alive += 1;
         }
     }
 
-    pub(super) fn accused(&mut self, by: u32, host: u32, offence: ProtocolViolation) {
+    pub(crate) fn accused(&mut self, by: u32, host: u32, offence: ProtocolViolation) {
         *self.accusations.entry((host, offence)).or_default() += 1;
         let accusers = self.accusers.entry(host).or_default();
         if !accusers.contains(&by) && accusers.len() < self.hosts {
@@ -80,7 +80,7 @@ impl LivenessMonitor {
         }
     }
 
-    pub(super) fn linked(&mut self, _host: u32, links: usize) {
+    pub(crate) fn linked(&mut self, _host: u32, links: usize) {
         self.degree_max = self.degree_max.max(links);
     }
 }

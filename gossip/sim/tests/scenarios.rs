@@ -1,14 +1,15 @@
 //! Runs the simulator's scenarios. All invariants must hold, and no result may be worse than the baseline.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use gossip::sim::{self, RelayMisbehaviour, Scenario, ScenarioOutcome};
+use gossip_sim::{self as sim, RelayMisbehaviour, Scenario, ScenarioOutcome};
 
 const SEED: u64 = 1;
 
 /// The accepted results.
-const BASELINE: &str = include_str!("sim_baseline.txt");
+const BASELINE: &str = include_str!("../baselines/tests.txt");
 
 /// If this environment variable is set, the test writes its results to the baseline file.
 const ACCEPT: &str = "SCOPE_SIM_ACCEPT";
@@ -40,13 +41,13 @@ fn all_scenarios_keep_the_invariants_and_are_not_worse_than_the_baseline() {
     }
     assert!(broken.is_empty(), "with seed {SEED}:\n{}", broken.join("\n"));
     if std::env::var_os(ACCEPT).is_some() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/sim_baseline.txt");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/baselines/tests.txt");
         return std::fs::write(path, sim::baseline(&figures)).unwrap();
     }
     let worse = sim::worse_than(BASELINE, &figures);
     assert!(
         worse.is_empty(),
-        "{}\nworse than before:\n{}\nIf this is intended, run: {ACCEPT}=1 cargo test --workspace --test it sim",
+        "{}\nworse than before:\n{}\nIf this is intended, run: {ACCEPT}=1 make check P=gossip-sim",
         sim::table(&figures),
         worse.join("\n"),
     );

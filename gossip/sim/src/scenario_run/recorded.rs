@@ -4,8 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::{MINUTE, SECOND, ScenarioRun, percentile_ms};
-use crate::sim::recording::{RecordedLoad, Recording};
-use crate::sim::scenario::LoadMix;
+use crate::recording::{RecordedLoad, Recording};
+use crate::scenario::LoadMix;
 
 /// Maximum time in which the queues must become empty after the last change.
 const DRAIN_PATIENCE: Duration = Duration::from_secs(3600);

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::message::{Message, OriginHandle};
-use crate::{Version, wire};
+use gossip::message::{Message, OriginHandle};
+use gossip::{Version, wire};
 
 /// The handle that each mesh uses for its own origin.
 const OWN: OriginHandle = OriginHandle(0);
@@ -27,26 +27,26 @@ pub enum RelayMisbehaviour {
 
 impl RelayMisbehaviour {
     /// Whether honest neighbours must detect this misbehaviour.
-    pub(super) fn is_provable(self) -> bool {
+    pub(crate) fn is_provable(self) -> bool {
         matches!(self, RelayMisbehaviour::Corrupt | RelayMisbehaviour::Forge)
     }
 }
 
 /// Changes the frames of one misbehaving host. Pushes of its own origin stay unchanged.
 #[derive(Debug)]
-pub(super) struct MisbehavingRelay {
+pub(crate) struct MisbehavingRelay {
     misdeed: RelayMisbehaviour,
     /// The first push of each origin, for replays.
     first: BTreeMap<OriginHandle, Message>,
 }
 
 impl MisbehavingRelay {
-    pub(super) fn new(misdeed: RelayMisbehaviour) -> MisbehavingRelay {
+    pub(crate) fn new(misdeed: RelayMisbehaviour) -> MisbehavingRelay {
         MisbehavingRelay { misdeed, first: BTreeMap::new() }
     }
 
     /// Returns the frame to send instead of `frame`. `None` if no message is left.
-    pub(super) fn pass_on(&mut self, frame: Bytes) -> Option<Bytes> {
+    pub(crate) fn pass_on(&mut self, frame: Bytes) -> Option<Bytes> {
         let mut changed = Vec::with_capacity(frame.len());
         for message in wire::decode(frame) {
             let message = message.expect("the mesh encodes valid messages");

@@ -5,9 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use rand::{Rng as _, RngExt as _};
 
-use super::event_queue::SimulatedEvent;
-use super::simulation::Simulation;
-use crate::EntryKey;
+use crate::event_queue::SimulatedEvent;
+use crate::simulation::Simulation;
+use gossip::EntryKey;
 
 /// Size of the facts of each host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub enum PublishSchedule {
 
 /// The current schedule and the facts to publish.
 #[derive(Debug)]
-pub(super) struct Workload {
+pub(crate) struct Workload {
     facts: WorkloadFacts,
     pace: PublishSchedule,
     /// Number of the current schedule. Events with the number of an earlier schedule are ignored.
@@ -44,7 +44,7 @@ pub(super) struct Workload {
 }
 
 impl Workload {
-    pub(super) fn new(facts: WorkloadFacts, hosts: usize) -> Workload {
+    pub(crate) fn new(facts: WorkloadFacts, hosts: usize) -> Workload {
         let hosts = u32::try_from(hosts).expect("the number of hosts came from a u32");
         Workload { facts, pace: PublishSchedule::Idle, number: 0, hosts }
     }
@@ -52,7 +52,7 @@ impl Workload {
 
 impl Simulation {
     /// Replaces the schedule.
-    pub(super) fn set_pace(&mut self, pace: PublishSchedule) {
+    pub(crate) fn set_pace(&mut self, pace: PublishSchedule) {
         self.workload.pace = pace;
         self.workload.number += 1;
         let workload = self.workload.number;
@@ -69,7 +69,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn workload_due(&mut self, host: u32, workload: u32) {
+    pub(crate) fn workload_due(&mut self, host: u32, workload: u32) {
         if workload != self.workload.number {
             return;
         }
@@ -87,7 +87,7 @@ impl Simulation {
     }
 
     /// Publishes all facts of a host. Called when the host starts.
-    pub(super) fn publish_all_facts(&mut self, host: u32) {
+    pub(crate) fn publish_all_facts(&mut self, host: u32) {
         self.publish(host, 0..self.workload.facts.keys);
     }
 

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::event_queue::{SimulatedDialOutcome, SimulatedEvent};
-use super::host::HostRun;
-use super::network::{
+use crate::event_queue::{SimulatedDialOutcome, SimulatedEvent};
+use crate::host::HostRun;
+use crate::network::{
     BUFFER_BYTES, DETECT_AFTER, DIAL_TIMEOUT, FRAME_OVERHEAD_BYTES, LINKS_MAX, LinkEndId, Packets, SimulatedLink,
     address, host_at, transmission,
 };
-use super::replication_monitor::host_of;
-use super::simulation::Simulation;
-use crate::PeerId;
-use crate::mesh::{self, Input, Time};
+use crate::replication_monitor::host_of;
+use crate::simulation::Simulation;
+use gossip::PeerId;
+use gossip::mesh::{self, Input, Time};
 
 /// Interval at which a host measures the round trip time to each neighbour. The pings do not detect silent links: hosts notice
 /// a silent link after [`DETECT_AFTER`].
@@ -34,7 +34,7 @@ struct FrameTiming {
 impl Simulation {
     // Frames
 
-    pub(super) fn arrive(&mut self, at: LinkEndId, departed: Time, frame: Bytes) {
+    pub(crate) fn arrive(&mut self, at: LinkEndId, departed: Time, frame: Bytes) {
         let link = &self.links[at.link as usize];
         if !link.delivers(at.end, departed, self.now) {
             return;
@@ -79,7 +79,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn process(&mut self, at: LinkEndId, frame: Bytes) {
+    pub(crate) fn process(&mut self, at: LinkEndId, frame: Bytes) {
         let link = &self.links[at.link as usize];
         if link.ends[usize::from(at.end)].open {
             let from = self.hosts[link.host(1 - at.end) as usize].peer;
@@ -87,7 +87,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn left(&mut self, from: LinkEndId, bytes: u32) {
+    pub(crate) fn left(&mut self, from: LinkEndId, bytes: u32) {
         let link = &mut self.links[from.link as usize];
         let bytes = bytes as usize;
         let end = link.end(from.end);
@@ -104,7 +104,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn send(&mut self, from: u32, to: PeerId, frame: Bytes) {
+    pub(crate) fn send(&mut self, from: u32, to: PeerId, frame: Bytes) {
         let host = &mut self.hosts[from as usize];
         let Some(&at) = host.links.get(&host_of(to)) else {
             self.ledger.broken(|| format!("host {from} sends to {to} without a link"));
@@ -158,7 +158,7 @@ impl Simulation {
 
     // Links
 
-    pub(super) fn dial(&mut self, by: u32, peer: Option<PeerId>, addresses: Vec<SocketAddr>) {
+    pub(crate) fn dial(&mut self, by: u32, peer: Option<PeerId>, addresses: Vec<SocketAddr>) {
         let run = self.run_of(by);
         let found = addresses.iter().find_map(|&address| {
             let host = host_at(address, self.hosts.len())?;
@@ -184,7 +184,7 @@ impl Simulation {
     }
 
     /// Whether packets from one machine reach another.
-    pub(super) fn reaches(&self, from: u32, to: u32) -> bool {
+    pub(crate) fn reaches(&self, from: u32, to: u32) -> bool {
         let (a, b) = (&self.hosts[from as usize], &self.hosts[to as usize]);
         a.side == b.side && b.powered && b.frozen_since.is_none()
     }
@@ -193,7 +193,7 @@ impl Simulation {
         self.settings.model.latency_between(self.settings.seed, a, b)
     }
 
-    pub(super) fn dialled(
+    pub(crate) fn dialled(
         &mut self,
         by: HostRun,
         peer: Option<PeerId>,
@@ -247,7 +247,7 @@ impl Simulation {
         self.handle_input(listener, Input::Up { peer: names[0], address: from, dialed: false });
     }
 
-    pub(super) fn pong(&mut self, at: LinkEndId) {
+    pub(crate) fn pong(&mut self, at: LinkEndId) {
         let link = &self.links[at.link as usize];
         if link.ends[usize::from(at.end)].open && link.silent_since.is_none() {
             let (host, other) = (link.host(at.end), link.host(1 - at.end));
@@ -268,7 +268,7 @@ impl Simulation {
 
     /// Closes one side of a link. The other side first receives the frames that were completely transmitted, and then
     /// notices the end of the link.
-    pub(super) fn close(&mut self, at: LinkEndId) {
+    pub(crate) fn close(&mut self, at: LinkEndId) {
         let link = &mut self.links[at.link as usize];
         if !link.end(at.end).open {
             return;
@@ -285,7 +285,7 @@ impl Simulation {
     }
 
     /// Makes a link fall silent: no frame arrives any more, and both sides notice only after [`DETECT_AFTER`].
-    pub(super) fn silence(&mut self, link: u32) {
+    pub(crate) fn silence(&mut self, link: u32) {
         let now = self.now;
         let silenced = &mut self.links[link as usize];
         if silenced.silent_since.is_none() {
@@ -296,7 +296,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn end_down(&mut self, at: LinkEndId) {
+    pub(crate) fn end_down(&mut self, at: LinkEndId) {
         let link = &self.links[at.link as usize];
         let (host, other) = (link.host(at.end), link.host(1 - at.end));
         if !link.ends[usize::from(at.end)].open || self.hosts[host as usize].frozen_since.is_some() {

@@ -7,7 +7,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use crate::mesh::Time;
+use gossip::mesh::Time;
 
 /// Bytes on the wire for each frame besides its content: a length prefix (4), a Yamux header (12), and the length and tag
 /// of a Noise message (18).
@@ -21,16 +21,16 @@ const SEGMENT_BYTES: usize = 1448;
 
 /// The packets that carry one write to a TCP connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Packets {
+pub(crate) struct Packets {
     /// Bytes of the headers of all data packets.
-    pub(super) header_bytes: usize,
+    pub(crate) header_bytes: usize,
     /// Bytes of the acknowledgements in the other direction: one for every two packets. Real hosts sometimes save an
     /// acknowledgement, because it travels with other data.
-    pub(super) ack_bytes: usize,
+    pub(crate) ack_bytes: usize,
 }
 
 impl Packets {
-    pub(super) fn carrying(bytes: usize) -> Packets {
+    pub(crate) fn carrying(bytes: usize) -> Packets {
         let count = bytes.div_ceil(SEGMENT_BYTES);
         Packets { header_bytes: count * PACKET_HEADER_BYTES, ack_bytes: count.div_ceil(2) * PACKET_HEADER_BYTES }
     }
@@ -76,7 +76,7 @@ impl NetworkModel {
     }
 
     /// One-way latency between two hosts. It is the same for every connection between them.
-    pub(super) fn latency_between(&self, seed: u64, a: u32, b: u32) -> Duration {
+    pub(crate) fn latency_between(&self, seed: u64, a: u32, b: u32) -> Duration {
         let (low, high) = self.latency;
         let pair = u64::from(a.min(b)) << 32 | u64::from(a.max(b));
         let fraction = scramble(seed ^ scramble(pair)) >> 32;
@@ -94,51 +94,51 @@ fn scramble(x: u64) -> u64 {
 }
 
 /// Transmission time of this many bytes.
-pub(super) fn transmission(bytes: usize, bits_per_second: u64) -> Duration {
+pub(crate) fn transmission(bytes: usize, bits_per_second: u64) -> Duration {
     Duration::from_nanos(bytes as u64 * 8 * 1_000_000_000 / bits_per_second)
 }
 
 /// One of the two ends of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct LinkEndId {
-    pub(super) link: u32,
+pub(crate) struct LinkEndId {
+    pub(crate) link: u32,
     /// 0 or 1.
-    pub(super) end: u8,
+    pub(crate) end: u8,
 }
 
 impl LinkEndId {
-    pub(super) fn other(self) -> LinkEndId {
+    pub(crate) fn other(self) -> LinkEndId {
         LinkEndId { link: self.link, end: 1 - self.end }
     }
 }
 
 /// One TCP connection.
 #[derive(Debug)]
-pub(super) struct SimulatedLink {
-    pub(super) ends: [SimulatedLinkEnd; 2],
-    pub(super) latency: Duration,
+pub(crate) struct SimulatedLink {
+    pub(crate) ends: [SimulatedLinkEnd; 2],
+    pub(crate) latency: Duration,
     /// When the link fell silent or was reset. From this time on, no frame arrives. `None` if neither has happened.
-    pub(super) silent_since: Option<Time>,
+    pub(crate) silent_since: Option<Time>,
 }
 
 /// The state of a link at one of its ends.
 #[derive(Debug)]
-pub(super) struct SimulatedLinkEnd {
-    pub(super) host: u32,
+pub(crate) struct SimulatedLinkEnd {
+    pub(crate) host: u32,
     /// Whether this side still has the link open. The other side may have closed it already.
-    pub(super) open: bool,
+    pub(crate) open: bool,
     /// When this side closed the link. Frames from this side that were not completely transmitted by then are lost.
-    pub(super) closed_at: Option<Time>,
+    pub(crate) closed_at: Option<Time>,
     /// Time at which all frames that this side has sent so far are transmitted.
-    pub(super) busy_until: Time,
+    pub(crate) busy_until: Time,
     /// Total length of the frames that this side has sent, but that its buffers have not accepted yet.
-    pub(super) unsent_bytes: usize,
+    pub(crate) unsent_bytes: usize,
     /// Bytes that the buffers have accepted, but that the mesh does not know of yet.
-    pub(super) unreported_bytes: usize,
+    pub(crate) unreported_bytes: usize,
 }
 
 impl SimulatedLink {
-    pub(super) fn between(a: u32, b: u32, latency: Duration) -> SimulatedLink {
+    pub(crate) fn between(a: u32, b: u32, latency: Duration) -> SimulatedLink {
         let end = |host| SimulatedLinkEnd {
             host,
             open: true,
@@ -150,16 +150,16 @@ impl SimulatedLink {
         SimulatedLink { ends: [end(a), end(b)], latency, silent_since: None }
     }
 
-    pub(super) fn end(&mut self, end: u8) -> &mut SimulatedLinkEnd {
+    pub(crate) fn end(&mut self, end: u8) -> &mut SimulatedLinkEnd {
         &mut self.ends[usize::from(end)]
     }
 
-    pub(super) fn host(&self, end: u8) -> u32 {
+    pub(crate) fn host(&self, end: u8) -> u32 {
         self.ends[usize::from(end)].host
     }
 
     /// Whether a frame whose transmission ended at `departed` is delivered to the end `to` at `now`.
-    pub(super) fn delivers(&self, to: u8, departed: Time, now: Time) -> bool {
+    pub(crate) fn delivers(&self, to: u8, departed: Time, now: Time) -> bool {
         let receiver = &self.ends[usize::from(to)];
         let sender = &self.ends[usize::from(1 - to)];
         receiver.open
@@ -169,13 +169,13 @@ impl SimulatedLink {
 }
 
 /// Listen address of a host.
-pub(super) fn address(host: u32) -> SocketAddr {
+pub(crate) fn address(host: u32) -> SocketAddr {
     let [_, b, c, d] = host.to_be_bytes();
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, b, c, d)), 4030)
 }
 
 /// The host that listens at this address. `None` if it is not one of the first `hosts` hosts.
-pub(super) fn host_at(address: SocketAddr, hosts: usize) -> Option<u32> {
+pub(crate) fn host_at(address: SocketAddr, hosts: usize) -> Option<u32> {
     let IpAddr::V4(ip) = address.ip() else { return None };
     let [net, b, c, d] = ip.octets();
     let host = u32::from_be_bytes([0, b, c, d]);

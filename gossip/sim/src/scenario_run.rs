@@ -5,14 +5,14 @@ mod recorded;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::measurement::ScenarioMeasurement;
-use super::misbehaving_relay::RelayMisbehaviour;
-use super::network::address;
-use super::replication_monitor::PropagationStats;
-use super::scenario::{Scenario, ScenarioOutcome};
-use super::simulation::Simulation;
-use super::traffic::{TrafficSnapshot, TrafficUsage};
-use super::workload::{PublishSchedule, WorkloadFacts};
+use crate::measurement::ScenarioMeasurement;
+use crate::misbehaving_relay::RelayMisbehaviour;
+use crate::network::address;
+use crate::replication_monitor::PropagationStats;
+use crate::scenario::{Scenario, ScenarioOutcome};
+use crate::simulation::Simulation;
+use crate::traffic::{TrafficSnapshot, TrafficUsage};
+use crate::workload::{PublishSchedule, WorkloadFacts};
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);

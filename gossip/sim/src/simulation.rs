@@ -8,17 +8,17 @@ use std::time::Duration;
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng as _, RngExt as _, SeedableRng as _};
 
-use super::event_queue::{EventQueue, SimulatedEvent};
-use super::host::{HostRun, MeshTrafficTotals, SimulatedHost};
-use super::liveness_monitor::LivenessMonitor;
-use super::misbehaving_relay::{MisbehavingRelay, RelayMisbehaviour};
-use super::network::{LinkEndId, NetworkModel, SimulatedLink, address};
-use super::replication_monitor::{ReplicationMonitor, host_of, origin_id, peer_id};
-use super::signatures::SimulatedSignatures;
-use super::workload::Workload;
-use crate::mesh::{self, DisconnectReason, Input, Mesh, Output, PeerLiveness, Time};
-use crate::signing::ClusterId;
-use crate::{OriginPosition, PeerId, ReplicaAnswer, ReplicaLimits, wire};
+use crate::event_queue::{EventQueue, SimulatedEvent};
+use crate::host::{HostRun, MeshTrafficTotals, SimulatedHost};
+use crate::liveness_monitor::LivenessMonitor;
+use crate::misbehaving_relay::{MisbehavingRelay, RelayMisbehaviour};
+use crate::network::{LinkEndId, NetworkModel, SimulatedLink, address};
+use crate::replication_monitor::{ReplicationMonitor, host_of, origin_id, peer_id};
+use crate::signatures::SimulatedSignatures;
+use crate::workload::Workload;
+use gossip::mesh::{self, DisconnectReason, Input, Mesh, Output, PeerLiveness, Time};
+use gossip::signing::ClusterId;
+use gossip::{OriginPosition, PeerId, ReplicaAnswer, ReplicaLimits, wire};
 
 /// Interval at which a host looks up its configured DNS names again.
 const LOOKUP_EVERY: Duration = Duration::from_secs(60);
@@ -42,22 +42,22 @@ pub struct SimulationSettings {
 }
 
 /// The complete state of a simulation.
-pub(super) struct Simulation {
-    pub(super) settings: SimulationSettings,
-    pub(super) now: Time,
-    pub(super) rng: ChaCha8Rng,
-    pub(super) queue: EventQueue,
-    pub(super) hosts: Vec<SimulatedHost>,
-    pub(super) links: Vec<SimulatedLink>,
-    pub(super) ledger: ReplicationMonitor,
-    pub(super) witness: LivenessMonitor,
-    pub(super) workload: Workload,
+pub(crate) struct Simulation {
+    pub(crate) settings: SimulationSettings,
+    pub(crate) now: Time,
+    pub(crate) rng: ChaCha8Rng,
+    pub(crate) queue: EventQueue,
+    pub(crate) hosts: Vec<SimulatedHost>,
+    pub(crate) links: Vec<SimulatedLink>,
+    pub(crate) ledger: ReplicationMonitor,
+    pub(crate) witness: LivenessMonitor,
+    pub(crate) workload: Workload,
     secret: [u8; 32],
 }
 
 impl Simulation {
     /// Creates the hosts. None of them runs yet.
-    pub(super) fn new(settings: SimulationSettings) -> Simulation {
+    pub(crate) fn new(settings: SimulationSettings) -> Simulation {
         let mut rng = ChaCha8Rng::seed_from_u64(settings.seed);
         let mut secret = [0; 32];
         rng.fill_bytes(&mut secret);
@@ -82,52 +82,52 @@ impl Simulation {
         }
     }
 
-    pub(super) fn host(&mut self, host: u32) -> &mut SimulatedHost {
+    pub(crate) fn host(&mut self, host: u32) -> &mut SimulatedHost {
         &mut self.hosts[host as usize]
     }
 
     /// The numbers of all live hosts, in rising order.
-    pub(super) fn live(&self) -> Vec<u32> {
+    pub(crate) fn live(&self) -> Vec<u32> {
         (0..self.settings.hosts).filter(|&host| self.hosts[host as usize].is_live()).collect()
     }
 
     /// Makes a host misbehave from now on.
-    pub(super) fn corrupt(&mut self, host: u32, misdeed: RelayMisbehaviour) {
+    pub(crate) fn corrupt(&mut self, host: u32, misdeed: RelayMisbehaviour) {
         self.host(host).relay = Some(MisbehavingRelay::new(misdeed));
     }
 
     /// Whether host `at` holds any facts of host `of`.
-    pub(super) fn holds(&self, at: u32, of: u32) -> bool {
+    pub(crate) fn holds(&self, at: u32, of: u32) -> bool {
         let peer = self.hosts[of as usize].peer;
         self.hosts[at as usize].mesh.as_ref().is_some_and(|mesh| mesh.replica().origin(peer).is_some())
     }
 
     /// Number of links that work.
-    pub(super) fn standing_links(&self) -> usize {
+    pub(crate) fn standing_links(&self) -> usize {
         let stands = |link: &&SimulatedLink| link.silent_since.is_none() && link.ends.iter().all(|end| end.open);
         self.links.iter().filter(stands).count()
     }
 
     /// Handles all events up to the time `end`.
-    pub(super) fn run_until(&mut self, end: Time) {
+    pub(crate) fn run_until(&mut self, end: Time) {
         self.run_while(end, |_| true);
     }
 
     /// Handles all events of the next `duration`.
-    pub(super) fn run_for(&mut self, duration: Duration) {
+    pub(crate) fn run_for(&mut self, duration: Duration) {
         self.run_until(self.now + duration);
     }
 
     /// Runs until each live host holds everything that the live hosts have published so far. Returns how long this took, or
     /// `None` if it takes longer than `longest`.
-    pub(super) fn run_until_equal(&mut self, longest: Duration) -> Option<Duration> {
+    pub(crate) fn run_until_equal(&mut self, longest: Duration) -> Option<Duration> {
         let live = self.live();
         self.ledger.set_goal(&live, self.now);
         self.run_while(self.now + longest, |world| world.ledger.goal_reached_after().is_none());
         self.ledger.goal_reached_after()
     }
 
-    pub(super) fn run_while(&mut self, end: Time, go_on: impl Fn(&Simulation) -> bool) {
+    pub(crate) fn run_while(&mut self, end: Time, go_on: impl Fn(&Simulation) -> bool) {
         while go_on(self) {
             if self.queue.next_time().is_none_or(|next| next > end) {
                 self.now = end;
@@ -155,17 +155,17 @@ impl Simulation {
         }
     }
 
-    pub(super) fn run_of(&self, host: u32) -> HostRun {
+    pub(crate) fn run_of(&self, host: u32) -> HostRun {
         HostRun { host, number: self.hosts[host as usize].runs }
     }
 
-    pub(super) fn is_current(&self, run: HostRun) -> bool {
+    pub(crate) fn is_current(&self, run: HostRun) -> bool {
         let host = &self.hosts[run.host as usize];
         host.runs == run.number && host.is_live()
     }
 
     /// Starts the program on a host, in a new epoch.
-    pub(super) fn start(&mut self, host: u32, names: Vec<SocketAddr>) {
+    pub(crate) fn start(&mut self, host: u32, names: Vec<SocketAddr>) {
         let seed = self.rng.random();
         let now = self.now;
         let forget_after = self.settings.forget_after;
@@ -195,7 +195,7 @@ impl Simulation {
     }
 
     /// Kills the program on a host, as `kill -9` does. The kernel closes its connections.
-    pub(super) fn kill(&mut self, host: u32) {
+    pub(crate) fn kill(&mut self, host: u32) {
         let killed = self.host(host);
         if let Some(mesh) = killed.mesh.take() {
             killed.past += MeshTrafficTotals::from(mesh.counters());
@@ -208,7 +208,7 @@ impl Simulation {
     }
 
     /// Cuts the power of a host. Its connections are not closed, so the other hosts notice the loss only later.
-    pub(super) fn cut_power(&mut self, host: u32) {
+    pub(crate) fn cut_power(&mut self, host: u32) {
         let links: Vec<LinkEndId> = self.hosts[host as usize].links.values().copied().collect();
         for at in links {
             self.silence(at.link);
@@ -243,7 +243,7 @@ impl Simulation {
     }
 
     /// Schedules a timer event for the next timeout of the mesh.
-    pub(super) fn arm(&mut self, host: u32) {
+    pub(crate) fn arm(&mut self, host: u32) {
         let of = self.run_of(host);
         let now = self.now;
         let armed = self.host(host);
@@ -256,7 +256,7 @@ impl Simulation {
     }
 
     /// Passes an input to the mesh of a host and carries out its outputs.
-    pub(super) fn handle_input(&mut self, host: u32, input: Input) {
+    pub(crate) fn handle_input(&mut self, host: u32, input: Input) {
         let now = self.now;
         let fed = self.host(host);
         if fed.frozen_since.is_some() {
@@ -270,7 +270,7 @@ impl Simulation {
     }
 
     /// Records what a host has published, and then carries out the outputs of its mesh.
-    pub(super) fn perform_outputs(&mut self, host: u32) {
+    pub(crate) fn perform_outputs(&mut self, host: u32) {
         self.note_written(host);
         for _ in 0..OUTPUTS_PER_EVENT_MAX {
             match self.host(host).mesh.as_mut().and_then(Mesh::poll_output) {
@@ -327,7 +327,7 @@ impl Simulation {
         let Some(said) = self.ledger.hash_of(of, held) else { return };
         let peer = self.hosts[of as usize].peer;
         let mesh = self.hosts[at as usize].mesh.as_ref();
-        let holds = mesh.and_then(|mesh| mesh.replica().origin(peer)).map(crate::OriginState::state_hash);
+        let holds = mesh.and_then(|mesh| mesh.replica().origin(peer)).map(gossip::OriginState::state_hash);
         if holds != Some(said) {
             self.ledger.broken(|| format!("host {at} holds {held:?} of host {of} with a wrong state hash"));
         }
@@ -356,7 +356,7 @@ impl Simulation {
     }
 
     /// Compares the replicas of all live hosts. Returns the number of origins that are not the same on all of them.
-    pub(super) fn unequal_origins(&self) -> usize {
+    pub(crate) fn unequal_origins(&self) -> usize {
         let mut states: BTreeMap<PeerId, Vec<_>> = BTreeMap::new();
         let live = self.live();
         for &host in &live {
@@ -371,7 +371,7 @@ impl Simulation {
     }
 
     /// The highest and the mean number of links that a live host has.
-    pub(super) fn degrees(&self) -> (usize, f64) {
+    pub(crate) fn degrees(&self) -> (usize, f64) {
         let live = self.live();
         let degrees = live.iter().map(|&host| self.hosts[host as usize].links.len());
         let sum: usize = degrees.clone().sum();

@@ -3,21 +3,21 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::PeerId;
-use crate::signing::SignatureScheme;
+use gossip::PeerId;
+use gossip::signing::SignatureScheme;
 
 /// Signatures of one simulated peer.
 ///
 /// A signature is the SHA-256 hash of three parts: a secret of the simulation, the signer's peer ID, and the message. The
 /// mesh code does not know the secret, so it cannot forge a signature.
 #[derive(Debug)]
-pub(super) struct SimulatedSignatures {
+pub(crate) struct SimulatedSignatures {
     secret: [u8; 32],
     peer: PeerId,
 }
 
 impl SimulatedSignatures {
-    pub(super) fn new(secret: [u8; 32], peer: PeerId) -> SimulatedSignatures {
+    pub(crate) fn new(secret: [u8; 32], peer: PeerId) -> SimulatedSignatures {
         SimulatedSignatures { secret, peer }
     }
 

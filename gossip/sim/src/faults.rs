@@ -5,10 +5,10 @@ use std::time::Duration;
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 
-use super::event_queue::SimulatedEvent;
-use super::network::{DETECT_AFTER, LinkEndId, address};
-use super::simulation::Simulation;
-use crate::mesh::Input;
+use crate::event_queue::SimulatedEvent;
+use crate::network::{DETECT_AFTER, LinkEndId, address};
+use crate::simulation::Simulation;
+use gossip::mesh::Input;
 
 /// Number of hosts whose addresses are in DNS. When a host starts, it knows the addresses of these hosts.
 const NAMED_HOSTS: u32 = 3;
@@ -16,7 +16,7 @@ const NAMED_HOSTS: u32 = 3;
 impl Simulation {
     /// Starts all hosts within a second. Each host knows the addresses of the first [`NAMED_HOSTS`] hosts. Returns how long
     /// it takes after the last start until all hosts hold the same facts, or `None` if that takes longer than `longest`.
-    pub(super) fn gather(&mut self, longest: Duration) -> Option<Duration> {
+    pub(crate) fn gather(&mut self, longest: Duration) -> Option<Duration> {
         let hosts = self.settings.hosts;
         for host in 0..hosts {
             let names = (0..NAMED_HOSTS.min(hosts)).filter(|named| *named != host).map(address);
@@ -27,14 +27,14 @@ impl Simulation {
     }
 
     /// Starts the program again on a host where it ran before.
-    pub(super) fn restart(&mut self, host: u32) {
+    pub(crate) fn restart(&mut self, host: u32) {
         let names = self.hosts[host as usize].names.clone();
         self.start(host, names);
     }
 
     /// Up to `count` random live hosts. Never returns the first [`NAMED_HOSTS`] hosts, because a host that starts must be
     /// able to reach them.
-    pub(super) fn some_hosts(&mut self, count: usize) -> Vec<u32> {
+    pub(crate) fn some_hosts(&mut self, count: usize) -> Vec<u32> {
         let mut hosts: Vec<u32> = self.live().into_iter().filter(|host| *host >= NAMED_HOSTS).collect();
         hosts.shuffle(&mut self.rng);
         hosts.truncate(count);
@@ -42,7 +42,7 @@ impl Simulation {
     }
 
     /// Moves hosts to the given side of a partition. No packet gets from one side to the other.
-    pub(super) fn part(&mut self, hosts: &[u32], side: u8) {
+    pub(crate) fn part(&mut self, hosts: &[u32], side: u8) {
         for &host in hosts {
             self.host(host).side = side;
         }
@@ -56,12 +56,12 @@ impl Simulation {
     }
 
     /// Ends all partitions. Connections that a partition has broken stay broken.
-    pub(super) fn heal(&mut self) {
+    pub(crate) fn heal(&mut self) {
         self.hosts.iter_mut().for_each(|host| host.side = 0);
     }
 
     /// Up to `count` random links that work.
-    pub(super) fn some_links(&mut self, count: usize) -> Vec<u32> {
+    pub(crate) fn some_links(&mut self, count: usize) -> Vec<u32> {
         let stands = |(_, link): &(usize, &super::network::SimulatedLink)| {
             link.silent_since.is_none() && link.ends.iter().all(|end| end.open)
         };
@@ -75,7 +75,7 @@ impl Simulation {
 
     /// Resets a connection, as a firewall can do. Both sides notice this without delay. Frames that have not arrived
     /// yet are lost.
-    pub(super) fn reset(&mut self, link: u32) {
+    pub(crate) fn reset(&mut self, link: u32) {
         self.links[link as usize].silent_since = Some(self.now);
         for end in 0..2 {
             self.queue.add(self.now, SimulatedEvent::Down { at: LinkEndId { link, end } });
@@ -83,7 +83,7 @@ impl Simulation {
     }
 
     /// Suspends a host, like a laptop that sleeps. The host does nothing, and its clock stands still.
-    pub(super) fn freeze(&mut self, host: u32) {
+    pub(crate) fn freeze(&mut self, host: u32) {
         let now = self.now;
         let links: Vec<LinkEndId> = self.hosts[host as usize].links.values().copied().collect();
         for at in links {
@@ -93,7 +93,7 @@ impl Simulation {
     }
 
     /// Wakes a suspended host. Its connections broke while it was suspended.
-    pub(super) fn thaw(&mut self, host: u32) {
+    pub(crate) fn thaw(&mut self, host: u32) {
         let now = self.now;
         let by = self.run_of(host);
         let thawed = self.host(host);
@@ -110,13 +110,13 @@ impl Simulation {
     }
 
     /// Limits the bandwidth of one host.
-    pub(super) fn narrow(&mut self, host: u32, bits_per_second: u64) {
+    pub(crate) fn narrow(&mut self, host: u32, bits_per_second: u64) {
         self.host(host).bits_per_second = Some(bits_per_second);
     }
 
     /// Runs the simulation for `duration`, and breaks random links meanwhile. Some links are reset, others fall silent. In
     /// each period of length `every`, about one link per host breaks.
-    pub(super) fn flap(&mut self, every: Duration, duration: Duration) {
+    pub(crate) fn flap(&mut self, every: Duration, duration: Duration) {
         let step = Duration::from_millis(100);
         let share = step.as_secs_f64() / every.as_secs_f64() * f64::from(self.settings.hosts);
         let end = self.now + duration;
@@ -136,7 +136,7 @@ impl Simulation {
 
     /// Runs the simulation for `duration`, and kills and restarts random hosts meanwhile. Each host restarts about once in
     /// each period of length `every`. A killed host is down for `away`, or for `every / hosts` if that is shorter.
-    pub(super) fn churn(&mut self, every: Duration, away: Duration, duration: Duration) {
+    pub(crate) fn churn(&mut self, every: Duration, away: Duration, duration: Duration) {
         let step = every / self.settings.hosts;
         let end = self.now + duration;
         while self.now < end {

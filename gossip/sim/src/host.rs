@@ -5,80 +5,80 @@ use std::net::SocketAddr;
 use std::ops::{AddAssign, Sub};
 use std::time::Duration;
 
-use super::misbehaving_relay::MisbehavingRelay;
-use super::network::LinkEndId;
-use super::replay::Replay;
-use crate::PeerId;
-use crate::mesh::{Mesh, MeshCounters, Time};
+use crate::misbehaving_relay::MisbehavingRelay;
+use crate::network::LinkEndId;
+use crate::replay::Replay;
+use gossip::PeerId;
+use gossip::mesh::{Mesh, MeshCounters, Time};
 
 /// A simulated host. It keeps its peer ID and clock when the program restarts.
 #[derive(Debug)]
-pub(super) struct SimulatedHost {
-    pub(super) peer: PeerId,
-    pub(super) epoch: u64,
+pub(crate) struct SimulatedHost {
+    pub(crate) peer: PeerId,
+    pub(crate) epoch: u64,
     /// `None` while the process does not run.
-    pub(super) mesh: Option<Mesh>,
+    pub(crate) mesh: Option<Mesh>,
     /// Number of starts. Events for an earlier run are ignored.
-    pub(super) runs: u32,
+    pub(crate) runs: u32,
     /// `false` after a power loss. The host then does not answer at all, so dials to it time out instead of being refused.
-    pub(super) powered: bool,
+    pub(crate) powered: bool,
     /// Reading of this host's clock at virtual time zero. It is random, so no two clocks agree.
-    pub(super) clock: Time,
+    pub(crate) clock: Time,
     /// When the host was suspended, like a laptop that sleeps. `None` if it is awake. The clock of a suspended host stands
     /// still.
-    pub(super) frozen_since: Option<Time>,
+    pub(crate) frozen_since: Option<Time>,
     /// Side of a partition. A host can reach only hosts on its own side.
-    pub(super) side: u8,
+    pub(crate) side: u8,
     /// Links by the number of the other host.
-    pub(super) links: BTreeMap<u32, LinkEndId>,
+    pub(crate) links: BTreeMap<u32, LinkEndId>,
     /// Time at which the host has processed all frames that it has received so far.
-    pub(super) busy_until: Time,
+    pub(crate) busy_until: Time,
     /// Time at which the host's line has transmitted all frames that the host has sent so far.
-    pub(super) uplink_busy_until: Time,
+    pub(crate) uplink_busy_until: Time,
     /// Time at which the host's line has transmitted all frames that others have sent to the host so far. Used only if
     /// `bits_per_second` is set.
-    pub(super) downlink_busy_until: Time,
+    pub(crate) downlink_busy_until: Time,
     /// Bandwidth of this host, if it differs from [`NetworkModel::bits_per_second`](super::NetworkModel::bits_per_second).
-    pub(super) bits_per_second: Option<u64>,
+    pub(crate) bits_per_second: Option<u64>,
     /// Time of the earliest scheduled timer event.
-    pub(super) timer: Option<Time>,
+    pub(crate) timer: Option<Time>,
     /// Addresses to which the configured DNS names resolve.
-    pub(super) names: Vec<SocketAddr>,
+    pub(crate) names: Vec<SocketAddr>,
     /// Changes the messages that the host sends. `None` if the host behaves correctly.
-    pub(super) relay: Option<MisbehavingRelay>,
+    pub(crate) relay: Option<MisbehavingRelay>,
     /// `None` if the host replays no recording.
-    pub(super) replay: Option<Replay>,
-    pub(super) traffic: HostTraffic,
+    pub(crate) replay: Option<Replay>,
+    pub(crate) traffic: HostTraffic,
     /// Counters of earlier runs.
-    pub(super) past: MeshTrafficTotals,
+    pub(crate) past: MeshTrafficTotals,
 }
 
 /// One run of the program on a host. Events for an earlier run are ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct HostRun {
-    pub(super) host: u32,
-    pub(super) number: u32,
+pub(crate) struct HostRun {
+    pub(crate) host: u32,
+    pub(crate) number: u32,
 }
 
 /// Bytes that a host sent and received, with all headers, acknowledgements and pings.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct HostTraffic {
-    pub(super) sent_bytes: u64,
-    pub(super) received_bytes: u64,
-    pub(super) frames: u64,
+pub(crate) struct HostTraffic {
+    pub(crate) sent_bytes: u64,
+    pub(crate) received_bytes: u64,
+    pub(crate) frames: u64,
     /// The part of `sent_bytes` that TCP and IP headers, acknowledgements and pings take.
-    pub(super) transport_bytes: u64,
+    pub(crate) transport_bytes: u64,
 }
 
 /// Counters of a host's mesh, summed over all runs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct MeshTrafficTotals {
-    pub(super) payload: u64,
-    pub(super) heads: u64,
-    pub(super) control: u64,
-    pub(super) beats: u64,
-    pub(super) payload_received: u64,
-    pub(super) duplicates: u64,
+pub(crate) struct MeshTrafficTotals {
+    pub(crate) payload: u64,
+    pub(crate) heads: u64,
+    pub(crate) control: u64,
+    pub(crate) beats: u64,
+    pub(crate) payload_received: u64,
+    pub(crate) duplicates: u64,
 }
 
 impl From<&MeshCounters> for MeshTrafficTotals {
@@ -122,7 +122,7 @@ impl Sub for MeshTrafficTotals {
 }
 
 impl SimulatedHost {
-    pub(super) fn new(peer: PeerId, clock: Time) -> SimulatedHost {
+    pub(crate) fn new(peer: PeerId, clock: Time) -> SimulatedHost {
         SimulatedHost {
             peer,
             epoch: 0,
@@ -147,22 +147,22 @@ impl SimulatedHost {
     }
 
     /// Whether the program runs and the host is not suspended.
-    pub(super) fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         self.mesh.is_some() && self.frozen_since.is_none()
     }
 
     /// Converts virtual time to this host's clock.
-    pub(super) fn local_time(&self, now: Time) -> Time {
+    pub(crate) fn local_time(&self, now: Time) -> Time {
         now + self.clock
     }
 
     /// Converts a time of this host's clock to virtual time.
-    pub(super) fn world_time(&self, local: Time) -> Time {
+    pub(crate) fn world_time(&self, local: Time) -> Time {
         local.saturating_sub(self.clock)
     }
 
     /// Sets the clock back by `lost`, the time for which it stood still.
-    pub(super) fn lose_time(&mut self, lost: Duration) {
+    pub(crate) fn lose_time(&mut self, lost: Duration) {
         // This cannot underflow, because each clock starts at one hour or more, and no host is suspended for that long.
         self.clock -= lost;
     }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::measurement::ScenarioMeasurement;
-use super::misbehaving_relay::RelayMisbehaviour;
-use super::network::NetworkModel;
-use super::simulation::SimulationSettings;
-use super::workload::WorkloadFacts;
+use crate::measurement::ScenarioMeasurement;
+use crate::misbehaving_relay::RelayMisbehaviour;
+use crate::network::NetworkModel;
+use crate::simulation::SimulationSettings;
+use crate::workload::WorkloadFacts;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -8,16 +8,16 @@ use bytes::Bytes;
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng as _, RngExt as _};
 
-use super::event_queue::SimulatedEvent;
-use super::host::HostRun;
-use super::recording::{RecordedChange, Recording};
-use super::simulation::Simulation;
-use crate::mesh::{Mesh, Time};
-use crate::{EntryKey, Priority, PublishQueue};
+use crate::event_queue::SimulatedEvent;
+use crate::host::HostRun;
+use crate::recording::{RecordedChange, Recording};
+use crate::simulation::Simulation;
+use gossip::mesh::{Mesh, Time};
+use gossip::{EntryKey, Priority, PublishQueue};
 
 /// The probes of a simulated host. All times are by the clock of this host.
 #[derive(Debug)]
-pub(super) struct Replay {
+pub(crate) struct Replay {
     recording: Rc<Recording>,
     /// When the current repetition of the recording began.
     began: Time,
@@ -58,7 +58,7 @@ impl Replay {
 
 impl Simulation {
     /// Makes a running host repeat a recording from a random position. With `is_overloaded`, it has already used up its budget.
-    pub(super) fn start_replay(&mut self, host: u32, recording: Rc<Recording>, is_overloaded: bool) {
+    pub(crate) fn start_replay(&mut self, host: u32, recording: Rc<Recording>, is_overloaded: bool) {
         let position = recording.length.mul_f64(self.rng.random());
         let of = self.run_of(host);
         let now = self.hosts[host as usize].local_time(self.now);
@@ -75,7 +75,7 @@ impl Simulation {
     }
 
     /// Continues the replay after the program has started again. Its probes find all current facts.
-    pub(super) fn resume_replay(&mut self, host: u32) {
+    pub(crate) fn resume_replay(&mut self, host: u32) {
         let of = self.run_of(host);
         let started = &mut self.hosts[host as usize];
         let now = started.local_time(self.now);
@@ -87,7 +87,7 @@ impl Simulation {
         self.replay_due(of);
     }
 
-    pub(super) fn replay_due(&mut self, of: HostRun) {
+    pub(crate) fn replay_due(&mut self, of: HostRun) {
         if !self.is_current(of) {
             return;
         }
@@ -101,19 +101,19 @@ impl Simulation {
     }
 
     /// The probes of all hosts find no more changes. Changes that wait are still published.
-    pub(super) fn stop_replays(&mut self) {
+    pub(crate) fn stop_replays(&mut self) {
         self.hosts.iter_mut().filter_map(|host| host.replay.as_mut()).for_each(|replay| replay.next = None);
     }
 
     /// The longest time for which a change has waited in the queue of a live host. `None` if no change waits.
-    pub(super) fn longest_delay(&self) -> Option<Duration> {
+    pub(crate) fn longest_delay(&self) -> Option<Duration> {
         let live = self.hosts.iter().filter(|host| host.is_live());
         let backlogs = live.filter_map(|host| Some(host.replay.as_ref()?.queue.backlog(host.local_time(self.now))));
         backlogs.filter(|backlog| backlog.delayed > 0).map(|backlog| backlog.delay).max()
     }
 
     /// Number of replayed facts of live hosts that host `at` does not hold with their current value.
-    pub(super) fn outdated_facts(&self, at: u32) -> usize {
+    pub(crate) fn outdated_facts(&self, at: u32) -> usize {
         let Some(mesh) = &self.hosts[at as usize].mesh else { return 0 };
         let of_host = |host: &super::host::SimulatedHost| {
             let origin = mesh.replica().origin(host.peer);

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use crate::mesh::Time;
-use crate::{Epoch, Interval, OriginId, PeerId, StateHash, Version};
+use gossip::mesh::Time;
+use gossip::{Epoch, Interval, OriginId, PeerId, StateHash, Version};
 
 /// Maximum number of broken invariants that are described. Further broken invariants are only counted.
 const BROKEN_KEPT: usize = 10;
@@ -14,18 +14,18 @@ const BROKEN_KEPT: usize = 10;
 /// Epoch and version of an origin in 8 bytes. The size matters, because a simulation of a thousand hosts stores a million of
 /// them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct CompactVersion {
+pub(crate) struct CompactVersion {
     epoch: u32,
     version: u32,
 }
 
 impl CompactVersion {
-    pub(super) fn new(epoch: Epoch, version: Version) -> CompactVersion {
+    pub(crate) fn new(epoch: Epoch, version: Version) -> CompactVersion {
         let narrow = |number: u64| u32::try_from(number).expect("simulations have fewer than 2^32 epochs and versions");
         CompactVersion { epoch: narrow(epoch.0), version: narrow(version.0) }
     }
 
-    pub(super) fn version(self) -> Version {
+    pub(crate) fn version(self) -> Version {
         Version(self.version.into())
     }
 }
@@ -44,7 +44,7 @@ struct Publication {
 
 /// The recorded publications, what each host holds, and broken invariants.
 #[derive(Debug)]
-pub(super) struct ReplicationMonitor {
+pub(crate) struct ReplicationMonitor {
     hosts: usize,
     /// Publications of each host, oldest first.
     publications: Vec<Vec<Publication>>,
@@ -79,18 +79,18 @@ struct ConvergenceGoal {
 
 /// Results of one measurement.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct PropagationStats {
+pub(crate) struct PropagationStats {
     /// Microseconds from a publication to its arrival at a host, one value for each publication and receiving host, in
     /// rising order.
-    pub(super) delays_us: Vec<u32>,
+    pub(crate) delays_us: Vec<u32>,
     /// Microseconds from a publication to its arrival at the last host, one value for each publication, in rising order.
-    pub(super) full_us: Vec<u32>,
+    pub(crate) full_us: Vec<u32>,
     /// Payload bytes that all hosts together would receive if each got every payload exactly once.
-    pub(super) due_bytes: u64,
+    pub(crate) due_bytes: u64,
 }
 
 impl ReplicationMonitor {
-    pub(super) fn new(hosts: usize) -> ReplicationMonitor {
+    pub(crate) fn new(hosts: usize) -> ReplicationMonitor {
         ReplicationMonitor {
             hosts,
             publications: (0..hosts).map(|_| Vec::new()).collect(),
@@ -109,7 +109,7 @@ impl ReplicationMonitor {
     }
 
     /// Records that the program starts on a host. The host holds nothing yet.
-    pub(super) fn started(&mut self, host: u32, member_since: Time) {
+    pub(crate) fn started(&mut self, host: u32, member_since: Time) {
         let row = host as usize * self.hosts;
         self.held[row..row + self.hosts].fill(CompactVersion::default());
         self.publications[host as usize].clear();
@@ -117,17 +117,17 @@ impl ReplicationMonitor {
     }
 
     /// Records that the program has ended on a host.
-    pub(super) fn stopped(&mut self, host: u32) {
+    pub(crate) fn stopped(&mut self, host: u32) {
         self.member_since[host as usize] = None;
     }
 
     /// Excludes a host from the measurement of delays, as sender and as receiver.
-    pub(super) fn leave_out(&mut self, host: u32) {
+    pub(crate) fn leave_out(&mut self, host: u32) {
         self.watched[host as usize] = false;
     }
 
     /// Records a publication.
-    pub(super) fn published(
+    pub(crate) fn published(
         &mut self,
         host: u32,
         interval: &Interval,
@@ -149,7 +149,7 @@ impl ReplicationMonitor {
     }
 
     /// Records that host `at` applied `interval` of host `of`. Before that, host `at` held version `held`.
-    pub(super) fn changed(&mut self, at: u32, of: u32, interval: &Interval, held: Version, now: Time) {
+    pub(crate) fn changed(&mut self, at: u32, of: u32, interval: &Interval, held: Version, now: Time) {
         let slot = at as usize * self.hosts + of as usize;
         let (before, after) = (self.held[slot], CompactVersion::new(interval.origin().epoch, interval.span().until));
         if after <= before {
@@ -183,29 +183,29 @@ impl ReplicationMonitor {
     }
 
     /// Records that host `at` has forgotten host `of`.
-    pub(super) fn forgotten(&mut self, at: u32, of: u32) {
+    pub(crate) fn forgotten(&mut self, at: u32, of: u32) {
         self.held[at as usize * self.hosts + of as usize] = CompactVersion::default();
     }
 
     /// The version of host `of` that host `at` holds.
-    pub(super) fn held(&self, at: u32, of: u32) -> CompactVersion {
+    pub(crate) fn held(&self, at: u32, of: u32) -> CompactVersion {
         self.held[at as usize * self.hosts + of as usize]
     }
 
     /// The state hash of a published version. `None` if the version belongs to an earlier run.
-    pub(super) fn hash_of(&self, of: u32, held: CompactVersion) -> Option<StateHash> {
+    pub(crate) fn hash_of(&self, of: u32, held: CompactVersion) -> Option<StateHash> {
         let published = &self.publications[of as usize];
         let found = published.binary_search_by_key(&held, |publication| publication.until).ok()?;
         Some(published[found].hash)
     }
 
     /// Starts or stops the measurement of publications.
-    pub(super) fn measure(&mut self, on: bool) {
+    pub(crate) fn measure(&mut self, on: bool) {
         self.measuring = on;
     }
 
     /// Returns the results since the last call and resets them.
-    pub(super) fn take_spread(&mut self) -> PropagationStats {
+    pub(crate) fn take_spread(&mut self) -> PropagationStats {
         let mut delays_us = std::mem::take(&mut self.delays_us);
         delays_us.sort_unstable();
         let mut full_us = Vec::new();
@@ -218,7 +218,7 @@ impl ReplicationMonitor {
     }
 
     /// Sets a new goal: each host in `hosts` must hold everything that the hosts in `hosts` have published so far.
-    pub(super) fn set_goal(&mut self, hosts: &[u32], now: Time) {
+    pub(crate) fn set_goal(&mut self, hosts: &[u32], now: Time) {
         let mut of = vec![CompactVersion::default(); self.hosts];
         let mut by = vec![false; self.hosts];
         for &host in hosts {
@@ -234,18 +234,18 @@ impl ReplicationMonitor {
     }
 
     /// Time from setting the goal to reaching it. `None` if it is not reached yet.
-    pub(super) fn goal_reached_after(&self) -> Option<Duration> {
+    pub(crate) fn goal_reached_after(&self) -> Option<Duration> {
         let goal = self.goal.as_ref()?;
         Some(goal.reached_at? - goal.set_at)
     }
 
     /// Number of pairs (receiver, origin) in which the receiver does not yet hold the version of the goal.
-    pub(super) fn missing(&self) -> usize {
+    pub(crate) fn missing(&self) -> usize {
         self.goal.as_ref().map_or(0, |goal| goal.missing)
     }
 
     /// Records a broken invariant.
-    pub(super) fn broken(&mut self, what: impl FnOnce() -> String) {
+    pub(crate) fn broken(&mut self, what: impl FnOnce() -> String) {
         self.broken_count += 1;
         if self.broken.len() < BROKEN_KEPT {
             self.broken.push(what());
@@ -253,7 +253,7 @@ impl ReplicationMonitor {
     }
 
     /// Number of broken invariants, and descriptions of the first few.
-    pub(super) fn violations(&self) -> (usize, &[String]) {
+    pub(crate) fn violations(&self) -> (usize, &[String]) {
         (self.broken_count, &self.broken)
     }
 }
@@ -272,18 +272,18 @@ impl ConvergenceGoal {
 }
 
 /// The number of the host to which a peer ID belongs, see [`peer_id`].
-pub(super) fn host_of(peer: PeerId) -> u32 {
+pub(crate) fn host_of(peer: PeerId) -> u32 {
     let bytes = peer.as_bytes();
     u32::from_le_bytes([bytes[28], bytes[29], bytes[30], bytes[31]])
 }
 
 /// A random peer ID that ends with the number of its host.
-pub(super) fn peer_id(mut random: [u8; 32], host: u32) -> PeerId {
+pub(crate) fn peer_id(mut random: [u8; 32], host: u32) -> PeerId {
     random[28..].copy_from_slice(&host.to_le_bytes());
     PeerId::from_bytes(random)
 }
 
 /// The origin of one run of a host.
-pub(super) fn origin_id(peer: PeerId, epoch: u64) -> OriginId {
+pub(crate) fn origin_id(peer: PeerId, epoch: u64) -> OriginId {
     OriginId { peer, epoch: Epoch(epoch) }
 }

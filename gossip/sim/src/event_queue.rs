@@ -6,14 +6,14 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 
-use super::host::HostRun;
-use super::network::LinkEndId;
-use crate::PeerId;
-use crate::mesh::Time;
+use crate::host::HostRun;
+use crate::network::LinkEndId;
+use gossip::PeerId;
+use gossip::mesh::Time;
 
 /// An event at a point in virtual time.
 #[derive(Debug)]
-pub(super) enum SimulatedEvent {
+pub(crate) enum SimulatedEvent {
     /// A complete frame reached the host at one end of a link. The frame waits until the host has time to process it.
     Arrive { at: LinkEndId, departed: Time, frame: Bytes },
     /// The host at one end of a link processes a frame.
@@ -39,7 +39,7 @@ pub(super) enum SimulatedEvent {
 
 /// Result of a dial at the network level.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum SimulatedDialOutcome {
+pub(crate) enum SimulatedDialOutcome {
     /// A host listens at this address.
     Reached { host: u32, address: SocketAddr },
     /// No answer, or the connection was refused.
@@ -49,7 +49,7 @@ pub(super) enum SimulatedDialOutcome {
 /// Future events. Events with the same time happen in the order in which they were added. So two runs with the same seed are
 /// the same.
 #[derive(Debug, Default)]
-pub(super) struct EventQueue {
+pub(crate) struct EventQueue {
     events: BinaryHeap<Entry>,
     added: u64,
 }
@@ -62,23 +62,23 @@ struct Entry {
 }
 
 impl EventQueue {
-    pub(super) fn add(&mut self, time: Time, event: SimulatedEvent) {
+    pub(crate) fn add(&mut self, time: Time, event: SimulatedEvent) {
         self.added += 1;
         self.events.push(Entry { time, number: self.added, event });
     }
 
     /// Time of the next event.
-    pub(super) fn next_time(&self) -> Option<Time> {
+    pub(crate) fn next_time(&self) -> Option<Time> {
         self.events.peek().map(|entry| entry.time)
     }
 
     /// Removes and returns the next event.
-    pub(super) fn next(&mut self) -> Option<(Time, SimulatedEvent)> {
+    pub(crate) fn next(&mut self) -> Option<(Time, SimulatedEvent)> {
         self.events.pop().map(|entry| (entry.time, entry.event))
     }
 
     /// Number of events added so far.
-    pub(super) fn added(&self) -> u64 {
+    pub(crate) fn added(&self) -> u64 {
         self.added
     }
 }
