@@ -7,7 +7,7 @@ use benches::origins::{self, HostOrigin, KEYS, PlainKeyOrigin};
 use benches::{HOSTS, whole_state};
 use bytes::Bytes;
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
-use gossip::signing::{ClusterId, Ed25519, SignedStateHash};
+use gossip::wire::signing::{ClusterId, Ed25519, SignedStateHash};
 use gossip::wire::{decode_payload, encode_payload};
 use gossip::{ApplyOutcome, Digest, Interval, OriginId, Replica, Version};
 use topology::HostId;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use benches::origins::{HostOrigin, encode, reader};
 use benches::randomized_facts::FactRandomizer;
 use gossip::mesh::{Config, Input, Mesh, Output, Role, Time};
-use gossip::signing::{ClusterId, Ed25519};
+use gossip::wire::signing::{ClusterId, Ed25519};
 use gossip::{Epoch, Interval, OriginId, PeerId, Replica, ReplicaLimits, Version};
 use libp2p_identity::Keypair;
 use topology::FactKey;

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::{env, fs, io};
 
 use bytes::Bytes;
-use gossip::message::{Message, OriginHandle, ResumePosition};
-use gossip::peer_record::{PEER_RECORD_KEY, PeerRecord};
-use gossip::signing::{Heartbeat, HeartbeatChain, SIGNATURE_BYTES, SignedStateHash};
+use gossip::wire::message::{Message, OriginHandle, ResumePosition};
+use gossip::wire::peer_record::{PEER_RECORD_KEY, PeerRecord};
+use gossip::wire::signing::{Heartbeat, HeartbeatChain, SIGNATURE_BYTES, SignedStateHash};
 use gossip::wire::{encode, encode_payload};
 use gossip::{
     EntryChange, EntryKey, Epoch, Interval, OriginId, PeerId, Replica, ReplicaLimits, StateHash, Version, VersionRange,

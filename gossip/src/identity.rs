@@ -1,5 +1,9 @@
 //! The identity of the local peer: its key and its epoch. Both values are stored in the state directory.
 
+pub mod key_conflict;
+pub mod secret;
+pub mod state_dir;
+
 use std::fs::{File, TryLockError};
 use std::path::PathBuf;
 
@@ -7,7 +11,7 @@ use libp2p_identity::Keypair;
 use sha2::{Digest as _, Sha256};
 use tracing::warn;
 
-use crate::state_dir::{StateDir, StateDirError, StoredFile};
+use crate::identity::state_dir::{StateDir, StateDirError, StoredFile};
 use crate::{Epoch, OriginId, PeerId};
 
 /// The ed25519 key pair in libp2p's protobuf encoding. Mode 0600.

@@ -53,57 +53,25 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
-// Identifiers, counters and limits.
-mod key;
-mod limits;
+pub mod backoff;
+pub mod identity;
+pub mod mesh;
 pub mod network;
-mod peer_id;
-mod version;
-
-// Writes, and the origin of the local peer.
-mod interval;
-mod local_origin;
-mod publish_queue;
-
-// Stored origins.
 mod origin;
-mod packed_origin;
+mod publish_queue;
 mod replica;
-mod state_hash;
-mod stored_origin;
-
-// Comparison of replicas, and large intervals.
-mod digest;
-mod partial_interval;
-
-// Messages between neighbours, signatures and the encoding.
-pub mod message;
-pub mod peer_record;
-pub mod signing;
-
 pub mod wire;
 
-// Pauses between attempts to connect, to look up a name or to register one.
-pub mod backoff;
-
-pub mod mesh;
-
-// The local peer's files and identity, and the secret of a closed mesh.
-mod identity;
-pub mod key_conflict;
-pub mod secret;
-pub mod state_dir;
-
-pub use digest::{Digest, DigestDifference, DigestError, OriginPosition};
 pub use identity::{Identity, IdentityError};
-pub use interval::{EntryChange, Interval, IntervalError, VALUE_BYTES_MAX, VersionRange};
-pub use key::{EntryKey, KEY_BYTES_MAX, KeyTooLong};
-pub use limits::{Footprint, LimitError, ReplicaLimits};
-pub use local_origin::{LocalOrigin, PublishError};
 pub use origin::OriginState;
-pub use partial_interval::{PartialInterval, PartialIntervalError};
-pub use peer_id::{PeerId, PeerIdError};
+pub use origin::digest::{Digest, DigestDifference, DigestError, OriginPosition};
+pub use origin::interval::{EntryChange, Interval, IntervalError, VALUE_BYTES_MAX, VersionRange};
+pub use origin::key::{EntryKey, KEY_BYTES_MAX, KeyTooLong};
+pub use origin::limits::{Footprint, LimitError, ReplicaLimits};
+pub use origin::local::{LocalOrigin, PublishError};
+pub use origin::peer_id::{PeerId, PeerIdError};
+pub use origin::state_hash::StateHash;
+pub use origin::version::{Epoch, OriginId, Version};
 pub use publish_queue::{Backlog, Priority, PublishQueue};
+pub use replica::partial_interval::{PartialInterval, PartialIntervalError};
 pub use replica::{ApplyError, ApplyOutcome, Replica, ReplicaAnswer};
-pub use state_hash::StateHash;
-pub use version::{Epoch, OriginId, Version};

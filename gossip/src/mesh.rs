@@ -49,7 +49,7 @@
 //!   large frames. The *have* of a lazy change causes no frame: it waits for the next one.
 //! - **Liveness.** Each peer sends keep-alives to one neighbour. If they stop or a link breaks, the neighbour reports the peer
 //!   as lost to all peers. A living peer answers with a **heartbeat**: the next element of a hash chain
-//!   ([`Heartbeat`](crate::signing::Heartbeat)). `mesh/liveness.rs` has the details. A peer that does not answer becomes
+//!   ([`Heartbeat`](crate::wire::signing::Heartbeat)). `mesh/liveness.rs` has the details. A peer that does not answer becomes
 //!   [`PeerLiveness::Suspect`], then [`PeerLiveness::Gone`], and is finally forgotten. Only the number of its last version
 //!   stays stored. If a neighbour that still knows the peer announces this version, the peer stays forgotten. The clocks of two
 //!   peers are never compared.
@@ -136,15 +136,7 @@ mod routing;
 mod star;
 
 // State that the parts share.
-mod context;
-mod links;
-mod neighbour_link;
-mod origin_queue;
-mod peer_index;
-mod peer_table;
-mod reached_limits;
-mod sender_budget;
-mod timers;
+mod state;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -152,22 +144,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::peer_record::PEER_RECORD_KEY;
-use crate::signing::SignatureScheme;
+use crate::wire::peer_record::PEER_RECORD_KEY;
+use crate::wire::signing::SignatureScheme;
 use crate::{EntryChange, EntryKey, Interval, OriginId, PeerId, PublishError, Replica, ReplicaLimits};
 
 pub use interface::{Config, DisconnectReason, Input, Output, ProtocolViolation};
 pub use liveness::PeerLiveness;
-pub use reached_limits::ReachedLimit;
 pub use roles::Role;
+pub use state::reached_limits::ReachedLimit;
 pub use status::{LinkStatus, MeshCounters, MessageByteCounts, PeerStatus};
 
-use context::Context;
 use liveness::Liveness;
 use neighbours::Neighbours;
-use peer_index::{LOCAL_PEER, PeerIndex};
 use replication::Replication;
 use roles::Counterpart;
+use state::context::Context;
+use state::peer_index::{LOCAL_PEER, PeerIndex};
 use trees::Trees;
 
 /// Time since an arbitrary start. All calls must use the same start.

@@ -1,13 +1,21 @@
 //! The state of one origin: its entries, and the order in which they were written.
 
+pub(crate) mod digest;
+pub(crate) mod interval;
+pub(crate) mod key;
+pub(crate) mod limits;
+pub(crate) mod local;
+pub(crate) mod peer_id;
+pub(crate) mod state_hash;
+pub(crate) mod version;
 mod write_log;
 
 use bytes::BytesMut;
 use crdts::{CvRDT, LWWReg};
 use foldhash::HashMap;
 
-use crate::limits::{Footprint, ReplicaLimits};
-use crate::state_hash::EntryHash;
+use crate::origin::limits::{Footprint, ReplicaLimits};
+use crate::origin::state_hash::EntryHash;
 use crate::{EntryChange, EntryKey, Interval, OriginId, StateHash, Version, VersionRange};
 
 use write_log::{CurrentWrite, WriteLog};

@@ -1,13 +1,17 @@
 //! The replica: the state of all origins that a peer holds.
 
+pub(crate) mod packed_origin;
+pub(crate) mod partial_interval;
+pub(crate) mod stored_origin;
+
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::digest::{Digest, DigestDifference, OriginPosition};
-use crate::limits::{Footprint, LimitError, ReplicaLimits};
 use crate::origin::HashedChanges;
-use crate::stored_origin::StoredOrigin;
+use crate::origin::digest::{Digest, DigestDifference, OriginPosition};
+use crate::origin::limits::{Footprint, LimitError, ReplicaLimits};
+use crate::replica::stored_origin::StoredOrigin;
 use crate::{EntryChange, EntryKey, Interval, OriginId, OriginState, PeerId, StateHash, Version};
 
 /// The newest known state of each origin.
@@ -205,7 +209,7 @@ impl Replica {
     }
 
     /// Like [`Replica::apply`], but refuses an interval that does not lead to `state`. If the origin has signed `state`
-    /// (see [`SignedStateHash`](crate::signing::SignedStateHash)), relays cannot change the interval unnoticed.
+    /// (see [`SignedStateHash`](crate::wire::signing::SignedStateHash)), relays cannot change the interval unnoticed.
     ///
     /// A newer snapshot replaces the held state even if the two states have different values for the same key and version.
     /// In this case, the origin has signed both states, so two machines probably use the same private key.

@@ -18,7 +18,10 @@
 //! forward it unchanged. Only [`decode_payload`] allocates memory for the changes.
 
 mod fields;
+pub mod message;
 mod payload;
+pub mod peer_record;
+pub mod signing;
 
 use std::convert::Infallible;
 use std::ops::AddAssign;
@@ -27,8 +30,8 @@ use bytes::Bytes;
 use minicbor::Decoder;
 use minicbor::encode::{self, Encoder, Write};
 
-use crate::message::{Message, OriginHandle, ResumePosition as Place};
-use crate::signing::{Heartbeat, SignedStateHash};
+use crate::wire::message::{Message, OriginHandle, ResumePosition as Place};
+use crate::wire::signing::{Heartbeat, SignedStateHash};
 use crate::{Epoch, KeyTooLong, OriginId, PeerId, StateHash, VALUE_BYTES_MAX, Version, VersionRange};
 
 pub(crate) use fields::{CborFields, MalformedCbor};

@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use gossip::state_dir::StateDir;
+use gossip::identity::state_dir::StateDir;
 use probe::{RuntimeContainers, SourceId};
 use tokio::sync::watch;
 use topology::{ContainerId, ProcessId};

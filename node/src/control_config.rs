@@ -1,7 +1,7 @@
 //! Configuration of controls and logins.
 
 use access::Level;
-use gossip::secret::OperatorKey;
+use gossip::identity::secret::OperatorKey;
 
 /// The limits of what people can do on this host, and the ways to log in.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::{Issuer, LoginKey, LoginVerifier, TokenError};
 use gossip::Identity;
-use gossip::state_dir::{StateDir, StateDirError};
+use gossip::identity::state_dir::{StateDir, StateDirError};
 use gossip_net::service::UplinkRole;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};

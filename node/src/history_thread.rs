@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use gossip::state_dir::{StateDir, StateDirError};
+use gossip::identity::state_dir::{StateDir, StateDirError};
 use history::COMMIT_INTERVAL;
 use history::recording::Recording;
 use history::relations::Relations;

@@ -14,7 +14,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::thread;
 
-use gossip::key_conflict::KeyConflict;
+use gossip::identity::key_conflict::KeyConflict;
 use gossip::mesh::{Input, Output, PeerStatus};
 use gossip_net::swarm::{NetworkCommand, NetworkEvent};
 use tokio::runtime::{self, Handle};
@@ -174,7 +174,7 @@ impl Route {
 mod tests {
     use std::time::Duration;
 
-    use gossip::key_conflict::RunAge;
+    use gossip::identity::key_conflict::RunAge;
     use gossip_net::service::UplinkStatus;
     use tokio::sync::{mpsc, watch};
 

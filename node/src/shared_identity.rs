@@ -4,9 +4,9 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use gossip::key_conflict::RunStatements;
-use gossip::signing::Ed25519;
-use gossip::state_dir::StateDir;
+use gossip::identity::key_conflict::RunStatements;
+use gossip::identity::state_dir::StateDir;
+use gossip::wire::signing::Ed25519;
 use gossip::{Identity, IdentityError, PeerId};
 use tracing::warn;
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gossip::mesh::{Mesh, Role};
-use gossip::signing::Ed25519;
+use gossip::wire::signing::Ed25519;
 use gossip::{Epoch, OriginId, PeerId, ReplicaLimits};
 use gossip_net::service::{
     Keypair, StreamOpener, TenantAcceptor, TenantId, TenantNetwork, TenantNetworkConfig, start_tenant,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gossip::mesh::{Config, Input, Mesh, Output, Role, Time};
-use gossip::signing::ClusterId;
+use gossip::wire::signing::ClusterId;
 use gossip::{EntryChange, Epoch, OriginId, PeerId, ReplicaLimits};
 use topology::cluster::ClusterWriter;
 use topology::model::codec;

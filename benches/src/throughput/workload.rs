@@ -1,9 +1,9 @@
 //! The frames that a neighbour sends in each scenario. They are encoded, compressed and signed before the measurement.
 
 use bytes::Bytes;
-use gossip::message::{Message, OriginHandle};
-use gossip::peer_record::{PEER_RECORD_KEY, PeerRecord};
-use gossip::signing::{ClusterId, Ed25519, SignedStateHash};
+use gossip::wire::message::{Message, OriginHandle};
+use gossip::wire::peer_record::{PEER_RECORD_KEY, PeerRecord};
+use gossip::wire::signing::{ClusterId, Ed25519, SignedStateHash};
 use gossip::{EntryKey, Epoch, Interval, OriginId, PeerId, wire};
 use libp2p_identity::Keypair;
 

@@ -3,7 +3,7 @@
 #![no_main]
 
 use bytes::Bytes;
-use gossip::message::Message;
+use gossip::wire::message::Message;
 use gossip::wire::{MessageByteCounts, decode, encode};
 use libfuzzer_sys::fuzz_target;
 

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gossip::mesh::{Config, Input, Mesh, Output, Role, Time, WINDOW_BYTES_MAX};
-use gossip::message::{Message, OriginHandle};
-use gossip::signing::{ClusterId, SIGNATURE_BYTES, SignatureScheme};
+use gossip::wire::message::{Message, OriginHandle};
+use gossip::wire::signing::{ClusterId, SIGNATURE_BYTES, SignatureScheme};
 use gossip::wire::{FRAME_BYTES_MAX, decode, encode};
 use gossip::{Epoch, OriginId, PeerId, ReplicaLimits, Version};
 use libfuzzer_sys::fuzz_target;

@@ -1,7 +1,7 @@
 //! Decodes any bytes as a peer record. The result must be a record within its limits, or an error.
 #![no_main]
 
-use gossip::peer_record::{ADDRESSES_MAX, AGENT_BYTES_MAX, PeerRecord};
+use gossip::wire::peer_record::{ADDRESSES_MAX, AGENT_BYTES_MAX, PeerRecord};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|entry: &[u8]| {

@@ -66,8 +66,8 @@ pub use requests::{
 
 use requests::{RequestParts, RequestService};
 
+use gossip::identity::secret::ClusterSecret;
 use gossip::mesh::{LINK_IDLE_MAX, UNREPORTED_BYTES_MAX};
-use gossip::secret::ClusterSecret;
 use gossip::{PeerId, PeerIdError};
 
 /// Maximum size of a frame. A longer frame is never sent. A neighbour that announces a longer frame is disconnected
@@ -244,7 +244,7 @@ pub enum NetworkEvent {
         /// Address of the other run.
         address: SocketAddr,
         /// The ages of both runs.
-        conflict: gossip::key_conflict::KeyConflict,
+        conflict: gossip::identity::key_conflict::KeyConflict,
     },
     /// A remote host has the right secret, but runs a version of `scope` that cannot exchange data with this version.
     /// Reported at most once a minute for each address.

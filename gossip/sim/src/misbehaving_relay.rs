@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use gossip::message::{Message, OriginHandle};
+use gossip::wire::message::{Message, OriginHandle};
 use gossip::{Version, wire};
 
 /// The handle that each mesh uses for its own origin.

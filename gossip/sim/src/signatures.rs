@@ -4,7 +4,7 @@
 use sha2::{Digest as _, Sha256};
 
 use gossip::PeerId;
-use gossip::signing::SignatureScheme;
+use gossip::wire::signing::SignatureScheme;
 
 /// Signatures of one simulated peer.
 ///

@@ -17,7 +17,7 @@ use crate::replication_monitor::{ReplicationMonitor, host_of, origin_id, peer_id
 use crate::signatures::SimulatedSignatures;
 use crate::workload::Workload;
 use gossip::mesh::{self, DisconnectReason, Input, Mesh, Output, PeerLiveness, Time};
-use gossip::signing::ClusterId;
+use gossip::wire::signing::ClusterId;
 use gossip::{OriginPosition, PeerId, ReplicaAnswer, ReplicaLimits, wire};
 
 /// Interval at which a host looks up its configured DNS names again.

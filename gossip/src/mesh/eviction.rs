@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::Role;
-use super::context::Context;
 use super::liveness::{Liveness, PeerLiveness};
-use super::peer_index::PeerIndex;
-use super::reached_limits::ReachedLimit;
 use super::replication::Replication;
+use super::state::context::Context;
+use super::state::peer_index::PeerIndex;
+use super::state::reached_limits::ReachedLimit;
 use crate::ReplicaLimits;
 
 /// Where a new peer was learned from.

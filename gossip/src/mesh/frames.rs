@@ -1,15 +1,15 @@
 //! Builds the frames for a neighbour. Changes are read from the replica only when a frame is built, so a frame contains
 //! the newest versions.
 
-use super::context::Context;
 use super::liveness::Liveness;
-use super::neighbour_link::NeighbourLink;
-use super::peer_index::PeerIndex;
-use super::peer_table::PeerTable;
 use super::replication::Replication;
 use super::roles::Counterpart;
+use super::state::context::Context;
+use super::state::neighbour_link::NeighbourLink;
+use super::state::peer_index::PeerIndex;
+use super::state::peer_table::PeerTable;
 use super::{MeshCounters, Output, Time};
-use crate::message::{Message, OriginHandle, ResumePosition};
+use crate::wire::message::{Message, OriginHandle, ResumePosition};
 use crate::{OriginId, Version, wire};
 
 /// No more messages are added to a frame that has reached this length.

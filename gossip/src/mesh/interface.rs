@@ -8,7 +8,7 @@ use bytes::Bytes;
 #[cfg(doc)]
 use super::{Mesh, UNREPORTED_BYTES_MAX};
 use super::{PeerLiveness, Role};
-use crate::signing::ClusterId;
+use crate::wire::signing::ClusterId;
 use crate::{EntryChange, Interval, PeerId, ReplicaLimits, Version};
 
 /// Configuration of a [`Mesh`].
@@ -141,7 +141,7 @@ pub enum Output {
     Superseded {
         /// Epoch of the other run.
         epoch: crate::Epoch,
-        /// Its [run statement](crate::key_conflict), if it has published one. It is not verified.
+        /// Its [run statement](crate::identity::key_conflict), if it has published one. It is not verified.
         statement: Option<Bytes>,
     },
 }

@@ -6,7 +6,7 @@
 //! 1. **Keep-alives.** Each peer sends a frame every two seconds to one neighbour, its **watcher**. The watcher is the next
 //!    peer on the first ring. So each side of a partition contains a watcher that misses its keep-alives.
 //! 2. **Reports.** If a keep-alive is late or a link breaks, the neighbour reports the peer as **lost** to all peers. A
-//!    peer that is alive answers with a new [`Heartbeat`](crate::signing::Heartbeat), which only this peer can create.
+//!    peer that is alive answers with a new [`Heartbeat`](crate::wire::signing::Heartbeat), which only this peer can create.
 //!    Without an answer, the peer is suspect after a second.
 //! 3. **Roll call.** A peer that does not answer may not be the only one: its own watcher may have failed too, or the network
 //!    may be split. So all peers send a heartbeat, and each peer reports those whose heartbeat it misses. It does so only if it
@@ -32,13 +32,13 @@ mod verdicts;
 
 use std::time::Duration;
 
-use super::context::Context;
-use super::neighbour_link::NeighbourLink;
-use super::peer_index::{LOCAL_PEER, PeerIndex};
+use super::state::context::Context;
+use super::state::neighbour_link::NeighbourLink;
+use super::state::peer_index::{LOCAL_PEER, PeerIndex};
 use super::{Role, Time};
 use crate::OriginId;
-use crate::peer_record::PeerRecord;
-use crate::signing::Heartbeat;
+use crate::wire::peer_record::PeerRecord;
+use crate::wire::signing::Heartbeat;
 
 pub(super) use keep_alive::{KEEP_ALIVE_EVERY, KeepAlive};
 pub(super) use messages::{Evidence, choose_watchers, send_keep_alives};

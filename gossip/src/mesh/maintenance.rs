@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::liveness::{self, KEEP_ALIVE_EVERY};
-use super::timers::{Timer, next_multiple};
+use super::state::timers::{Timer, next_multiple};
 use super::trees::Trees;
 use super::{DisconnectReason, Mesh, PeerLiveness, Role, neighbours};
 

@@ -3,14 +3,14 @@
 use std::net::{IpAddr, SocketAddr};
 
 use super::eviction::{Droppable, Eviction, PeerSource, Room};
-use super::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
-use super::peer_index::{LOCAL_PEER, PeerIndex};
-use super::peer_table::PeerEntry;
 use super::roles::Counterpart;
+use super::state::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
+use super::state::peer_index::{LOCAL_PEER, PeerIndex};
+use super::state::peer_table::PeerEntry;
 use super::trees::Delivery;
 use super::{DisconnectReason, Mesh, Output, ProtocolViolation, ReachedLimit, Role, Time};
-use crate::message::{Message, OriginHandle};
 use crate::network::network;
+use crate::wire::message::{Message, OriginHandle};
 use crate::{OriginId, PeerId};
 
 /// Announced peers must wait if there is no room for them. Each second, at most this number of them is added for each

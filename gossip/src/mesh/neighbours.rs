@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use rand::seq::IteratorRandom as _;
 
-use super::context::Context;
-use super::neighbour_link::NeighbourLink;
-use super::peer_index::{LOCAL_PEER, PeerIndex, Rows};
-use super::timers::Timer;
+use super::state::context::Context;
+use super::state::neighbour_link::NeighbourLink;
+use super::state::peer_index::{LOCAL_PEER, PeerIndex, Rows};
+use super::state::timers::Timer;
 use super::{Output, PeerLiveness, Time};
 use crate::PeerId;
-use crate::message::Message;
+use crate::wire::message::Message;
 
 use dialler::Dialler;
 use hints::{HintFailure, Hints};

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::context::Context;
-use super::neighbour_link::USELESS_STEP;
-use super::peer_index::{LOCAL_PEER, PeerIndex, Rows};
-use super::peer_table::{OriginVersion, PeerTable};
+use super::state::context::Context;
+use super::state::neighbour_link::USELESS_STEP;
+use super::state::peer_index::{LOCAL_PEER, PeerIndex, Rows};
+use super::state::peer_table::{OriginVersion, PeerTable};
 use super::{Config, Role, Time};
-use crate::message::{Message, ResumePosition};
-use crate::peer_record::PEER_RECORD_KEY;
-use crate::signing::{ClusterId, SignatureScheme, SignedStateHash};
+use crate::wire::message::{Message, ResumePosition};
+use crate::wire::peer_record::PEER_RECORD_KEY;
+use crate::wire::signing::{ClusterId, SignatureScheme, SignedStateHash};
 use crate::{
     Digest, EntryKey, Epoch, Interval, LocalOrigin, OriginId, OriginPosition, PeerId, PublishError, Replica,
     ReplicaAnswer, ReplicaLimits, Version, VersionRange, wire,

@@ -1,6 +1,6 @@
 //! The roles of peers, and what travels on the links between them. The [module `mesh`](super#roles) explains the star.
 
-use crate::message::Message;
+use crate::wire::message::Message;
 
 /// The part that a peer plays in its mesh. A mesh has either only members, or one service with publishers and viewers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

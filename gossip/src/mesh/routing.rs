@@ -2,18 +2,18 @@
 
 use bytes::Bytes;
 
-use super::context::Context;
 use super::eviction::Droppable;
 use super::liveness::{Evidence, Liveness, LivenessEvent};
-use super::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
-use super::peer_index::PeerIndex;
-use super::peer_table::OriginVersion;
 use super::replication::{Attempt, CompleteInterval, Push, Reception};
 use super::roles::Counterpart;
+use super::state::context::Context;
+use super::state::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
+use super::state::peer_index::PeerIndex;
+use super::state::peer_table::OriginVersion;
 use super::trees::{self, Delivery, Request, TreeEvent, Trees};
 use super::{Mesh, Output, ProtocolViolation, Role, Time, Urgency, frames};
-use crate::message::Message;
-use crate::peer_record::{PEER_RECORD_KEY, PeerRecord};
+use crate::wire::message::Message;
+use crate::wire::peer_record::{PEER_RECORD_KEY, PeerRecord};
 use crate::{Epoch, Interval, wire};
 
 impl Mesh {

@@ -2,12 +2,12 @@
 //! accept, and `liveness/verdicts.rs` how they decide who is alive.
 
 use super::Mesh;
-use super::neighbour_link::{AnnouncedPeer, HandleTarget};
-use super::peer_index::PeerIndex;
-use super::peer_table::OriginVersion;
 use super::roles::Counterpart;
+use super::state::neighbour_link::{AnnouncedPeer, HandleTarget};
+use super::state::peer_index::PeerIndex;
+use super::state::peer_table::OriginVersion;
 use crate::Version;
-use crate::message::OriginHandle;
+use crate::wire::message::OriginHandle;
 
 /// Between a service and a viewer, handles below this number are always accepted. The tables of the two sides can differ in
 /// size, so the size of the local table is no limit for the handles of the other side.

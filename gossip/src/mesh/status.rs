@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::liveness::PeerLiveness;
-use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::roles::Counterpart;
+use super::state::peer_index::{LOCAL_PEER, PeerIndex};
 use super::{Mesh, ProtocolViolation, ReachedLimit, Role, Time};
 use crate::{OriginId, Version};
 
@@ -138,7 +138,7 @@ impl Mesh {
     #[must_use]
     pub fn peers(&self, now: Time) -> Vec<PeerStatus> {
         let me = (LOCAL_PEER, &self.cx.peers[LOCAL_PEER]);
-        let status = |(ix, peer): (PeerIndex, &super::peer_table::PeerEntry)| {
+        let status = |(ix, peer): (PeerIndex, &super::state::peer_table::PeerEntry)| {
             let sources = self.cx.links.carrying(ix).filter(|(_, link)| link.counterpart != Counterpart::Viewer);
             let of = sources.map(|(_, link)| link.origin_state(ix).held_version).max().unwrap_or_default();
             let is_ahead = ix != LOCAL_PEER && of > peer.held_version;

@@ -9,11 +9,11 @@ mod pulls;
 use std::collections::{BTreeSet, VecDeque};
 
 use super::Time;
-use super::context::Context;
-use super::neighbour_link::{FAULTS_STEP, NeighbourLink};
-use super::peer_index::{LOCAL_PEER, PeerIndex, Rows};
-use super::peer_table::OriginVersion;
-use super::timers::Timer;
+use super::state::context::Context;
+use super::state::neighbour_link::{FAULTS_STEP, NeighbourLink};
+use super::state::peer_index::{LOCAL_PEER, PeerIndex, Rows};
+use super::state::peer_table::OriginVersion;
+use super::state::timers::Timer;
 use crate::Version;
 
 pub(super) use children::{announce_version, on_prune, on_want};
@@ -31,7 +31,7 @@ pub(super) enum TreeEvent {
     Mute(PeerIndex),
 }
 
-/// The kind of a [`Message`](crate::message::Message). Other parts know its content.
+/// The kind of a [`Message`](crate::wire::message::Message). Other parts know its content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Request {
     Graft,

@@ -17,8 +17,8 @@ use std::ops::Range;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
-use crate::limits::Footprint;
-use crate::state_hash::EntryHash;
+use crate::origin::limits::Footprint;
+use crate::origin::state_hash::EntryHash;
 use crate::{EntryChange, Version};
 
 /// When a buffer is resized, it gets one spare element for this many used ones. The spare room takes new writes, so that the stale

@@ -18,7 +18,7 @@ use zstd::zstd_safe::DCtx;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall;
 
 use super::{CborFields, MalformedCbor, WireError};
-use crate::limits::change_bytes;
+use crate::origin::limits::change_bytes;
 use crate::{EntryChange, EntryKey, VALUE_BYTES_MAX, Version};
 
 /// Maximum length of a decompressed payload.

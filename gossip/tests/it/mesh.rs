@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip::mesh::{Config, DisconnectReason, Input, LAZY_TICK, Mesh, Output, PeerLiveness, ProtocolViolation, Time};
-use gossip::message::{Message, OriginHandle};
-use gossip::signing::{ClusterId, Ed25519};
+use gossip::wire::message::{Message, OriginHandle};
+use gossip::wire::signing::{ClusterId, Ed25519};
 use gossip::{EntryKey, Epoch, OriginId, PeerId, ReplicaLimits, wire};
 use libp2p_identity::Keypair;
 

@@ -76,7 +76,7 @@ impl Host {
     fn published(&self) -> Vec<(String, Bytes)> {
         let origin = self.mesh().replica().origin(self.mesh().origin().peer).unwrap();
         let mut entries: Vec<_> =
-            origin.iter().filter(|(key, ..)| *key != gossip::peer_record::PEER_RECORD_KEY).collect();
+            origin.iter().filter(|(key, ..)| *key != gossip::wire::peer_record::PEER_RECORD_KEY).collect();
         entries.sort_by_key(|(_, version, _)| *version);
         entries
             .into_iter()

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip::mesh::{Input, ReachedLimit};
-use gossip::message::{Message, OriginHandle};
-use gossip::signing::{ClusterId, Ed25519, SignedStateHash};
+use gossip::wire::message::{Message, OriginHandle};
+use gossip::wire::signing::{ClusterId, Ed25519, SignedStateHash};
 use gossip::{
     EntryChange, EntryKey, Epoch, Interval, LocalOrigin, OriginId, PeerId, Replica, ReplicaLimits, Version,
     VersionRange, wire,

@@ -1,8 +1,8 @@
 //! Tests of the wire format: messages survive encoding and decoding, and frequent messages are short.
 
 use bytes::Bytes;
-use gossip::message::{Message, OriginHandle, ResumePosition};
-use gossip::signing::{Heartbeat, SignedStateHash};
+use gossip::wire::message::{Message, OriginHandle, ResumePosition};
+use gossip::wire::signing::{Heartbeat, SignedStateHash};
 use gossip::wire::{FRAME_BYTES_MAX, MessageByteCounts, WireError, decode, encode};
 use gossip::{Epoch, OriginId, PeerId, StateHash, Version, VersionRange};
 use proptest::prelude::*;

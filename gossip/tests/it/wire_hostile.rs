@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use gossip::Version;
-use gossip::message::{Message, OriginHandle};
-use gossip::peer_record::PeerRecord;
+use gossip::wire::message::{Message, OriginHandle};
+use gossip::wire::peer_record::PeerRecord;
 use gossip::wire::{WireError, decode_payload, encode_payload};
 use proptest::prelude::*;
 use proptest::sample::Index;

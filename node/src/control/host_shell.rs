@@ -197,7 +197,7 @@ mod tests {
     use std::time::Duration;
 
     use futures_util::StreamExt as _;
-    use gossip::state_dir::StateDir;
+    use gossip::identity::state_dir::StateDir;
     use tokio::io::AsyncWriteExt as _;
     use tokio::time::timeout;
     use ui::control::OutputStream;

@@ -4,8 +4,8 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
-use gossip::secret::ClusterSecret;
-use gossip::state_dir::StateDir;
+use gossip::identity::secret::ClusterSecret;
+use gossip::identity::state_dir::StateDir;
 use gossip::{Identity, PeerId};
 use gossip_net::swarm::{self, DialError, PeerCheck, SwarmHandle, SwarmStartError};
 use tokio_util::sync::CancellationToken;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
-use gossip::secret::ClusterSecret;
+use gossip::identity::secret::ClusterSecret;
 use gossip_net::discovery::{self, LookupOutcome, LookupStatus, dns::MeshName};
 use gossip_net::swarm::{DialError, PeerCheck, RemoteTime, check_path};
 use topology::Timestamp;

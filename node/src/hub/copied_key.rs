@@ -1,4 +1,4 @@
-//! Handles other runs that use the key of this peer. [`gossip::key_conflict`] explains how they are found.
+//! Handles other runs that use the key of this peer. [`gossip::identity::key_conflict`] explains how they are found.
 //!
 //! | the other run | this peer |
 //! | --- | --- |
@@ -9,7 +9,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use gossip::key_conflict::{KeyConflict, NEW_KEY_AGE_MAX, RUN_STATEMENT_KEY, RunStatements};
+use gossip::identity::key_conflict::{KeyConflict, NEW_KEY_AGE_MAX, RUN_STATEMENT_KEY, RunStatements};
 use gossip::mesh::Time;
 use gossip::{EntryKey, Epoch, IdentityError};
 use gossip_net::swarm::NetworkCommand;

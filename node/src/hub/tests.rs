@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Issuer, LoginId, LoginKey, LoginVerifier};
-use gossip::key_conflict::RunStatements;
+use gossip::identity::key_conflict::RunStatements;
 use gossip::mesh::{PeerLiveness, PeerStatus};
-use gossip::message::{Message, OriginHandle};
-use gossip::signing::Ed25519;
+use gossip::wire::message::{Message, OriginHandle};
+use gossip::wire::signing::Ed25519;
 use gossip::{Epoch, OriginId, PeerId as Origin, ReplicaLimits, Version, wire};
 use jiff::Timestamp as LoginTime;
 use libp2p_identity::Keypair;
@@ -33,7 +33,7 @@ pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hu
     let addresses = vec!["192.0.2.7:4030".parse().expect("an address")];
     let config = gossip::mesh::Config {
         role: gossip::mesh::Role::Member,
-        cluster: gossip::signing::ClusterId::OPEN,
+        cluster: gossip::wire::signing::ClusterId::OPEN,
         agent: "scope/test".to_owned(),
         addresses,
         limits,

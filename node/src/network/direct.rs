@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use gossip::identity::state_dir::StateDir;
 use gossip::mesh::{PeerLiveness, PeerStatus};
-use gossip::state_dir::StateDir;
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
 use gossip_net::swarm::{DialError, NetworkCommand, NetworkEvent, Paths};
 use tokio::sync::{mpsc, watch};

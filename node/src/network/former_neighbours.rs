@@ -6,8 +6,8 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use gossip::identity::state_dir::StateDir;
 use gossip::mesh::PeerStatus;
-use gossip::state_dir::StateDir;
 use gossip::{PeerId, backoff};
 use gossip_net::discovery;
 use tracing::debug;

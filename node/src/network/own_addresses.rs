@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use gossip::peer_record::ADDRESSES_MAX;
+use gossip::wire::peer_record::ADDRESSES_MAX;
 use topology::model::fact::InterfaceAddress;
 
 /// How likely an address leads other hosts to this peer. The best kind is first.

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use access::{Issuer, Level, LoginKey, LoginVerifier};
 use gossip::mesh::{Config, Input, Mesh, Output, Time};
-use gossip::signing::{ClusterId, Ed25519};
+use gossip::wire::signing::{ClusterId, Ed25519};
 use gossip::{EntryChange, EntryKey, Epoch, OriginId, PeerId, ReplicaLimits};
 use libp2p_identity::Keypair;
 use node::secret::{ClusterSecret, OperatorKey};

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use gossip::secret::OperatorKey;
+use gossip::identity::secret::OperatorKey;
 use node::service::{ServiceToken, TenantId, TokenId, TokenSecret};
 use serde_json::{Value, json};
 use tempfile::TempDir;

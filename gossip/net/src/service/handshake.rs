@@ -16,7 +16,7 @@ use std::{fmt, io};
 
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use gossip::PeerId;
-use gossip::key_conflict::RunAge;
+use gossip::identity::key_conflict::RunAge;
 use libp2p_identity::Keypair;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;

@@ -7,9 +7,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
-use gossip::secret::TextFormError;
-use gossip::secret::text_form;
-use gossip::signing::ClusterId;
+use gossip::identity::secret::{TextFormError, text_form};
+use gossip::wire::signing::ClusterId;
 use hkdf::Hkdf;
 use sha2::{Digest as _, Sha256};
 

@@ -12,7 +12,7 @@ mod tls;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip::key_conflict::KeyConflict;
+use gossip::identity::key_conflict::KeyConflict;
 use libp2p_identity::Keypair;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;

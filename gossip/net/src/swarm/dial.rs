@@ -9,7 +9,7 @@ use libp2p::{TransportError, memory_connection_limits, swarm};
 
 use super::transport::{TransportFailure, is_closed};
 use gossip::PeerId;
-use gossip::key_conflict::KeyConflict;
+use gossip::identity::key_conflict::KeyConflict;
 
 /// Why a dial failed. The variants are ordered by how far the connection got, so the greatest of several errors is the most
 /// useful one.

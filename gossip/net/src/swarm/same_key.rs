@@ -7,7 +7,7 @@ use std::time::Instant;
 use futures::future::BoxFuture;
 use futures::io::{AsyncRead, AsyncWrite};
 use futures::{AsyncReadExt as _, AsyncWriteExt as _, FutureExt as _};
-use gossip::key_conflict::{KeyConflict, RunAge};
+use gossip::identity::key_conflict::{KeyConflict, RunAge};
 use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade, UpgradeInfo};
 use libp2p_identity::Keypair;
 

@@ -19,8 +19,8 @@ use super::path::{PathTransport, Paths};
 use super::requests::{ConnectionAcceptor, HandedOver};
 use super::same_key::LocalRun;
 use super::secret_check::SecretCheck;
-use gossip::key_conflict::KeyConflict;
-use gossip::secret::{ClusterSecret, OPEN_PROLOGUE};
+use gossip::identity::key_conflict::KeyConflict;
+use gossip::identity::secret::{ClusterSecret, OPEN_PROLOGUE};
 
 /// Timeout for one step of setting up a connection, such as the TCP connection with its size test. While a host is unreachable, TCP
 /// repeats the first packet after 1, 3 and 7 s. This timeout ends the dial before the long pause, and a new dial starts with

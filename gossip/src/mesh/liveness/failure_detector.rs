@@ -8,10 +8,10 @@ use super::roll_calls::RollCalls;
 use super::{BEAT_EVERY, KEEP_ALIVE_EVERY, PeerLiveness};
 use crate::OriginId;
 use crate::mesh::Time;
-use crate::mesh::peer_index::PeerIndex;
-use crate::mesh::timers::next_multiple;
-use crate::peer_record::PeerRecord;
-use crate::signing::{ForgedHeartbeat, Heartbeat, HeartbeatVerdict, HeartbeatVerifier};
+use crate::mesh::state::peer_index::PeerIndex;
+use crate::mesh::state::timers::next_multiple;
+use crate::wire::peer_record::PeerRecord;
+use crate::wire::signing::{ForgedHeartbeat, Heartbeat, HeartbeatVerdict, HeartbeatVerifier};
 
 /// Longest time that a version or a regular heartbeat needs to reach all peers.
 const TRANSIT_MAX: Duration = Duration::from_secs(5);

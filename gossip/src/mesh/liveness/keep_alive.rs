@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::mesh::peer_index::PeerIndex;
 use crate::mesh::roles::Counterpart;
+use crate::mesh::state::peer_index::PeerIndex;
 use crate::mesh::{LINK_IDLE_MAX, Time};
 
 /// Interval of the keep-alives to the watcher.

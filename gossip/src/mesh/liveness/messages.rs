@@ -6,14 +6,14 @@ use rand::RngExt as _;
 
 use super::Liveness;
 use super::failure_detector::{HeartbeatOutcome, ReportOutcome};
-use crate::mesh::context::Context;
-use crate::mesh::neighbour_link::{FAULTS_STEP, USELESS_STEP};
-use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
 use crate::mesh::roles::Counterpart;
-use crate::mesh::timers::Timer;
+use crate::mesh::state::context::Context;
+use crate::mesh::state::neighbour_link::{FAULTS_STEP, USELESS_STEP};
+use crate::mesh::state::peer_index::{LOCAL_PEER, PeerIndex};
+use crate::mesh::state::timers::Timer;
 use crate::mesh::{ProtocolViolation, Time};
-use crate::message::{Message, OriginHandle};
-use crate::signing::Heartbeat;
+use crate::wire::message::{Message, OriginHandle};
+use crate::wire::signing::Heartbeat;
 use crate::{Epoch, OriginId};
 
 /// Each hop delays a report, or a heartbeat that peers wait for, by up to this time. So several can be sent together.

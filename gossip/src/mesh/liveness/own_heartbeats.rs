@@ -7,7 +7,7 @@ use rand::rngs::ChaCha8Rng;
 
 use crate::OriginId;
 use crate::mesh::Time;
-use crate::signing::{Heartbeat, HeartbeatChain};
+use crate::wire::signing::{Heartbeat, HeartbeatChain};
 
 /// Minimum time between two heartbeats. It limits how fast other peers can use up the chain with reports.
 const PAUSE_MIN: Duration = Duration::from_millis(200);

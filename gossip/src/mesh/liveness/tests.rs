@@ -1,8 +1,8 @@
 use super::*;
 use crate::Epoch;
 use crate::mesh::ProtocolViolation;
-use crate::message::Message;
-use crate::signing::HeartbeatChain;
+use crate::wire::message::Message;
+use crate::wire::signing::HeartbeatChain;
 
 const A: PeerIndex = PeerIndex(1);
 const B: PeerIndex = PeerIndex(2);

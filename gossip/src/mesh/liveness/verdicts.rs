@@ -8,11 +8,11 @@
 use super::Liveness;
 use super::messages::{queue_heartbeat, report};
 use crate::mesh::Role;
-use crate::mesh::context::Context;
-use crate::mesh::neighbour_link::USELESS_STEP;
-use crate::mesh::peer_index::PeerIndex;
-use crate::message::{Message, OriginHandle};
-use crate::signing::Heartbeat;
+use crate::mesh::state::context::Context;
+use crate::mesh::state::neighbour_link::USELESS_STEP;
+use crate::mesh::state::peer_index::PeerIndex;
+use crate::wire::message::{Message, OriginHandle};
+use crate::wire::signing::Heartbeat;
 
 /// Stands in a verdict if the service knows no heartbeat.
 const NO_HEARTBEAT: Heartbeat = Heartbeat { chain: 0, count: 0, proof: [0; 8] };

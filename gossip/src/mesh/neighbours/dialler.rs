@@ -9,7 +9,7 @@ use rand::RngExt as _;
 use rand::rngs::ChaCha8Rng;
 
 use crate::backoff;
-use crate::mesh::peer_index::PeerIndex;
+use crate::mesh::state::peer_index::PeerIndex;
 use crate::mesh::{PeerLiveness, Time};
 
 /// Time for which connections to a peer are refused after it violated the protocol.

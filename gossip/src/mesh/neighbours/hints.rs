@@ -13,7 +13,7 @@ use rand::seq::SliceRandom as _;
 use super::dialler::{Attempts, DIALS_MAX, PAUSE_MIN};
 use crate::backoff;
 use crate::mesh::Time;
-use crate::mesh::peer_index::PeerIndex;
+use crate::mesh::state::peer_index::PeerIndex;
 
 /// `HINTS_MAX` is the maximum number of addresses. It is enough for two DNS answers of the largest size. `HINT_FOR` is the time
 /// for which an address is kept after it was last found.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sha2::{Digest as _, Sha256};
 
 use crate::PeerId;
-use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
+use crate::mesh::state::peer_index::{LOCAL_PEER, PeerIndex};
 
 /// In a mesh with at most this number of living peers, all peers are neighbours.
 pub(super) const FULL_MESH_MAX: usize = 6;

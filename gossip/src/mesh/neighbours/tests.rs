@@ -1,5 +1,5 @@
 use super::*;
-use crate::peer_record::PeerRecord;
+use crate::wire::peer_record::PeerRecord;
 
 /// All peers are live. Each has published an address whose port is its row.
 fn neighbours(cx: &mut Context) -> Neighbours {

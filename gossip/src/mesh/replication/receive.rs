@@ -6,22 +6,22 @@ use bytes::Bytes;
 
 use super::transfer::{EncodedInterval, ReceivedParts};
 use super::{FORWARD_BYTES_MAX, Replication};
-use crate::key_conflict::RUN_STATEMENT_KEY;
-use crate::limits::change_bytes;
-use crate::mesh::context::Context;
+use crate::identity::key_conflict::RUN_STATEMENT_KEY;
 use crate::mesh::eviction::host_bytes_max;
-use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
-use crate::mesh::peer_table::OriginVersion;
+use crate::mesh::state::context::Context;
+use crate::mesh::state::peer_index::{LOCAL_PEER, PeerIndex};
+use crate::mesh::state::peer_table::OriginVersion;
 use crate::mesh::trees::Delivery;
 use crate::mesh::{Output, ProtocolViolation, ReachedLimit};
-use crate::signing::SignedStateHash;
+use crate::origin::limits::change_bytes;
+use crate::wire::signing::SignedStateHash;
 use crate::wire::{self, WireError};
 use crate::{
     ApplyError, ApplyOutcome, EntryChange, Epoch, Interval, LimitError, OriginId, PartialInterval,
     PartialIntervalError, ReplicaLimits, Version, VersionRange,
 };
 
-/// A [`Message::Push`](crate::message::Message::Push) from the neighbour `via` with changes of the origin `ix`.
+/// A [`Message::Push`](crate::wire::message::Message::Push) from the neighbour `via` with changes of the origin `ix`.
 pub(in crate::mesh) struct Push {
     pub(in crate::mesh) via: PeerIndex,
     pub(in crate::mesh) ix: PeerIndex,

@@ -1,8 +1,8 @@
 use super::*;
 use crate::mesh::ProtocolViolation;
-use crate::mesh::peer_table::PeerEntry;
+use crate::mesh::state::peer_table::PeerEntry;
 use crate::mesh::trees::Delivery;
-use crate::signing::Ed25519;
+use crate::wire::signing::Ed25519;
 
 const RELAY: PeerIndex = PeerIndex(1);
 const WRITER: PeerIndex = PeerIndex(2);

@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use bytes::Bytes;
 
 use crate::mesh::Time;
-use crate::mesh::peer_index::PeerIndex;
-use crate::mesh::peer_table::OriginVersion;
-use crate::message::ResumePosition;
-use crate::signing::SignedStateHash;
+use crate::mesh::state::peer_index::PeerIndex;
+use crate::mesh::state::peer_table::OriginVersion;
+use crate::wire::message::ResumePosition;
+use crate::wire::signing::SignedStateHash;
 use crate::{Interval, PartialInterval, PartialIntervalError, Version, VersionRange};
 
 /// Time for which an encoded interval is kept, to send it to further children.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::Trees;
 use crate::mesh::Urgency;
-use crate::mesh::context::Context;
-use crate::mesh::peer_index::PeerIndex;
-use crate::mesh::peer_table::OriginVersion;
-use crate::mesh::timers::Timer;
-use crate::message::ResumePosition;
+use crate::mesh::state::context::Context;
+use crate::mesh::state::peer_index::PeerIndex;
+use crate::mesh::state::peer_table::OriginVersion;
+use crate::mesh::state::timers::Timer;
+use crate::wire::message::ResumePosition;
 
 /// The *have* of an urgent change is delayed by up to this time, so that several can be sent together.
 const HAVE_DELAY: Duration = Duration::from_millis(20);

@@ -2,9 +2,9 @@
 
 use super::{Request, Trees, announce_version};
 use crate::mesh::Time;
-use crate::mesh::context::Context;
-use crate::mesh::neighbour_link::{FAULTS_STEP, NeighbourLink, USELESS_STEP};
-use crate::mesh::peer_index::PeerIndex;
+use crate::mesh::state::context::Context;
+use crate::mesh::state::neighbour_link::{FAULTS_STEP, NeighbourLink, USELESS_STEP};
+use crate::mesh::state::peer_index::PeerIndex;
 
 /// Pause before an origin that exceeded a limit is requested again.
 const REFUSED_FOR: Time = Time::from_secs(10);

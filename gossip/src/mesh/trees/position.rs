@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::mesh::peer_index::PeerIndex;
+use crate::mesh::state::peer_index::PeerIndex;
 use crate::mesh::{PARENT_DELAY_MAX, Time, Urgency};
 
 /// Like [`PARENT_DELAY_MAX`], but for a lazy change.

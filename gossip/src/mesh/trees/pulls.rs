@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use super::{Request, TreeEvent, Trees};
 use crate::mesh::Time;
-use crate::mesh::context::Context;
-use crate::mesh::neighbour_link::{FAULTS_STEP, NeighbourLink};
-use crate::mesh::peer_index::{LOCAL_PEER, PeerIndex};
 use crate::mesh::roles::Counterpart;
+use crate::mesh::state::context::Context;
+use crate::mesh::state::neighbour_link::{FAULTS_STEP, NeighbourLink};
+use crate::mesh::state::peer_index::{LOCAL_PEER, PeerIndex};
 
 /// The time limit for the response to a request is this time plus [`PULL_RTTS`] round trip times. On a slow connection, the
 /// limit is longer, because the measured round trip time includes the wait behind other data.

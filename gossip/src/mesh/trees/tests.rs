@@ -2,7 +2,7 @@ use super::Request::{Graft, Prune, Want};
 use super::*;
 use crate::Epoch;
 use crate::mesh::PARENT_DELAY_MAX;
-use crate::message::ResumePosition;
+use crate::wire::message::ResumePosition;
 
 const A: PeerIndex = PeerIndex(1);
 const B: PeerIndex = PeerIndex(2);

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use gossip::mesh::{Output, Role};
-use gossip::message::{Message, OriginHandle, ResumePosition};
-use gossip::signing::Heartbeat;
+use gossip::wire::message::{Message, OriginHandle, ResumePosition};
+use gossip::wire::signing::Heartbeat;
 use gossip::{Epoch, Version};
 
 use super::small_star;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip::mesh::{Config, Input, Mesh, Output, PeerLiveness, Role, Time};
-use gossip::message::Message;
-use gossip::signing::{ClusterId, Ed25519};
+use gossip::wire::message::Message;
+use gossip::wire::signing::{ClusterId, Ed25519};
 use gossip::{EntryKey, Epoch, OriginId, PeerId, ReplicaLimits, wire};
 use libp2p_identity::Keypair;
 

@@ -99,8 +99,8 @@ fn secrets_are_masked_and_everything_else_stays_visible() {
 
 #[test]
 fn mesh_secrets_are_masked_everywhere_in_a_word() {
-    let without_operator = gossip::secret::ClusterSecret::generate().expect("random bytes").reveal();
-    let operator = gossip::secret::OperatorKey::generate().expect("random bytes");
+    let without_operator = gossip::identity::secret::ClusterSecret::generate().expect("random bytes").reveal();
+    let operator = gossip::identity::secret::OperatorKey::generate().expect("random bytes");
     let secrets = [
         ("scope1-", without_operator),
         ("scope2-", operator.join_secret().reveal()),

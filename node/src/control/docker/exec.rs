@@ -285,7 +285,7 @@ impl TerminalSession for ExecSession {
 mod tests {
     use std::sync::Arc;
 
-    use gossip::state_dir::StateDir;
+    use gossip::identity::state_dir::StateDir;
 
     use super::*;
     use crate::control::processes::HostProcesses;

@@ -1,8 +1,8 @@
 //! Tests of the controls of hosts that use a service. The peers are complete, but have no probes.
 
 use access::{Issuer, Level, Login, LoginId, LoginKey};
-use gossip::secret::OperatorKey;
-use gossip::state_dir::StateDir;
+use gossip::identity::secret::OperatorKey;
+use gossip::identity::state_dir::StateDir;
 use http_body_util::{BodyExt as _, Full};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;

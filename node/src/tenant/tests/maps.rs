@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use access::{Issuer, LoginKey, LoginVerifier};
 use gossip::Identity;
-use gossip::state_dir::StateDir;
+use gossip::identity::state_dir::StateDir;
 use probe::{ProbeUpdate, SourceId};
 use tempfile::TempDir;
 use tokio::sync::watch;

@@ -2,9 +2,9 @@
 //!
 //! A new connection of a peer usually replaces the old one, which may be dead. But if a state directory was copied, two
 //! machines have the same key, and would replace each other for ever. So the service refuses the younger of two runs as soon
-//! as it knows that both are alive. That run then acts as described in [`gossip::key_conflict`].
+//! as it knows that both are alive. That run then acts as described in [`gossip::identity::key_conflict`].
 
-use gossip::key_conflict::KeyConflict;
+use gossip::identity::key_conflict::KeyConflict;
 
 use super::TenantNetworkConfig;
 use crate::service::UplinkRole;

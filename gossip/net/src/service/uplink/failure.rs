@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use gossip::key_conflict::RunAge;
+use gossip::identity::key_conflict::RunAge;
 use hyper::StatusCode;
 
 use super::dialer::STEP_MAX;

@@ -25,7 +25,7 @@ use crate::swarm::dial::DialError;
 use crate::swarm::path;
 use crate::swarm::transport::{self, HANDSHAKE_MAX};
 use gossip::PeerId;
-use gossip::secret::ClusterSecret;
+use gossip::identity::secret::ClusterSecret;
 
 const ASK_TIME: u8 = 1;
 const ASK_DIAL: u8 = 2;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip::PeerId;
-use gossip::secret::ClusterSecret;
+use gossip::identity::secret::ClusterSecret;
 use gossip_net::swarm::{self, Config, DialError, NetworkCommand, NetworkEvent, SwarmStartError};
 use libp2p_identity::Keypair;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip::PeerId;
-use gossip::secret::ClusterSecret;
+use gossip::identity::secret::ClusterSecret;
 use gossip_net::swarm::{
     Config, DialError, IncomingRequestStream, NetworkCommand, NetworkEvent, RequestStream, RequestStreamError,
 };

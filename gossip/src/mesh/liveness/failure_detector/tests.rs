@@ -1,7 +1,7 @@
 use super::DetectorEvent::{Changed, Lost, RollCallNeeded};
 use super::PeerLiveness::{Gone, Live, Suspect};
 use super::*;
-use crate::signing::HeartbeatChain;
+use crate::wire::signing::HeartbeatChain;
 use crate::{Epoch, PeerId};
 
 const A: PeerIndex = PeerIndex(1);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gossip::mesh::{self, Input, Mesh, Output, Role, Time};
-use gossip::signing::Ed25519;
+use gossip::wire::signing::Ed25519;
 use gossip::{EntryKey, Epoch, OriginId, PeerId, ReplicaLimits};
 use gossip_net::service::{IncomingStream, Keypair, Uplink, UplinkConfig, UplinkStatus, start_uplink};
 use gossip_net::swarm::{NetworkCommand, NetworkEvent};

@@ -1,6 +1,6 @@
 //! Collects the parts of an interval that is too large for one message.
 
-use crate::limits::change_bytes;
+use crate::origin::limits::change_bytes;
 use crate::{EntryChange, Interval, OriginId, OriginPosition, Version, VersionRange};
 
 /// The received parts of an interval. The interval must be applied only when it is complete, so that a replica holds only

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use crate::signing::{Heartbeat, SignedStateHash};
+use crate::wire::signing::{Heartbeat, SignedStateHash};
 use crate::{OriginId, OriginPosition, Version, VersionRange};
 
 /// A short number that stands for an origin in the messages on one link. The sender assigns it with [`Message::Name`].

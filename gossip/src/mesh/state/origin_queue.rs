@@ -6,7 +6,7 @@ use super::peer_index::PeerIndex;
 
 /// Origins in the order in which they were added. The queue is never longer than the peer table.
 #[derive(Debug)]
-pub(super) struct OriginQueue {
+pub(in crate::mesh) struct OriginQueue {
     order: VecDeque<PeerIndex>,
     /// The lowest row that can be queued.
     first: PeerIndex,
@@ -16,12 +16,12 @@ pub(super) struct OriginQueue {
 
 impl OriginQueue {
     /// Creates a queue for the rows from `first` on.
-    pub(super) fn new(first: PeerIndex) -> OriginQueue {
+    pub(in crate::mesh) fn new(first: PeerIndex) -> OriginQueue {
         OriginQueue { order: VecDeque::new(), first, is_queued: Vec::new() }
     }
 
     /// Adds an origin, unless the queue already contains it.
-    pub(super) fn push(&mut self, ix: PeerIndex) {
+    pub(in crate::mesh) fn push(&mut self, ix: PeerIndex) {
         let row = (ix.0 - self.first.0) as usize;
         if row >= self.is_queued.len() {
             self.is_queued.resize(row + 1, false);
@@ -31,11 +31,11 @@ impl OriginQueue {
         }
     }
 
-    pub(super) fn pop(&mut self) -> Option<PeerIndex> {
+    pub(in crate::mesh) fn pop(&mut self) -> Option<PeerIndex> {
         self.order.pop_front().inspect(|ix| self.is_queued[(ix.0 - self.first.0) as usize] = false)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(in crate::mesh) fn is_empty(&self) -> bool {
         self.order.is_empty()
     }
 }

@@ -32,7 +32,7 @@ pub struct PeerRecord {
     pub agent: String,
     /// Addresses at which the peer listens. The address that is most likely to work is first.
     pub addresses: Vec<SocketAddr>,
-    /// Number of the current heartbeat chain, see [`HeartbeatChain`](crate::signing::HeartbeatChain).
+    /// Number of the current heartbeat chain, see [`HeartbeatChain`](crate::wire::signing::HeartbeatChain).
     pub chain: u32,
     /// The first element of this chain, the anchor. Other peers verify the heartbeats with it.
     pub anchor: [u8; 8],

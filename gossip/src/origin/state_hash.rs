@@ -20,7 +20,7 @@ const ENTRY_HASH_BYTES: usize = 23;
 ///
 /// Tombstones are not hashed, because peers with the same state drop their tombstones at different times. The hash alone
 /// does not prove that the origin had this state. Therefore the origin signs the hash, see
-/// [`SignedStateHash`](crate::signing::SignedStateHash).
+/// [`SignedStateHash`](crate::wire::signing::SignedStateHash).
 ///
 /// Each entry is stored with its hash, and each new state hash is computed from the hashes of all entries. It would be
 /// faster to store the sum of these hashes and to update it with each change. But an attacker who can choose the

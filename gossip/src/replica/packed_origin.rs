@@ -19,7 +19,7 @@ use std::hash::RandomState;
 use bytes::Bytes;
 use foldhash::HashMap;
 
-use crate::limits::{Footprint, ReplicaLimits};
+use crate::origin::limits::{Footprint, ReplicaLimits};
 use crate::origin::{HashedChanges, interval_of};
 use crate::{EntryChange, EntryKey, Interval, OriginId, OriginState, StateHash, Version};
 

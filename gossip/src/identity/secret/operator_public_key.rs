@@ -63,7 +63,7 @@ impl fmt::Display for OperatorPublicKey {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::secret::{ClusterSecret, OperatorKey, OperatorKeyError};
+    use crate::identity::secret::{ClusterSecret, OperatorKey, OperatorKeyError};
 
     #[test]
     fn only_the_public_half_is_accepted_and_it_is_no_private_key() {

@@ -3,29 +3,29 @@
 use std::ops::{Index, IndexMut};
 
 /// Row number of a peer in the peer table. In the messages to neighbours, this number is also the handle of the peer's
-/// origin, see [`OriginHandle`](crate::message::OriginHandle).
+/// origin, see [`OriginHandle`](crate::wire::message::OriginHandle).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct PeerIndex(pub(super) u32);
+pub(in crate::mesh) struct PeerIndex(pub(in crate::mesh) u32);
 
 /// Row of the local peer.
-pub(super) const LOCAL_PEER: PeerIndex = PeerIndex(0);
+pub(in crate::mesh) const LOCAL_PEER: PeerIndex = PeerIndex(0);
 
 /// The state that one part keeps for each row of the peer table.
 #[derive(Debug)]
-pub(super) struct Rows<T>(Vec<T>);
+pub(in crate::mesh) struct Rows<T>(Vec<T>);
 
 impl<T: Default> Rows<T> {
     /// Gives a row to a new peer.
-    pub(super) fn assign(&mut self, ix: PeerIndex) {
+    pub(in crate::mesh) fn assign(&mut self, ix: PeerIndex) {
         self.0.resize_with(self.0.len().max(ix.0 as usize + 1), T::default);
         self[ix] = T::default();
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (PeerIndex, &T)> {
+    pub(in crate::mesh) fn iter(&self) -> impl Iterator<Item = (PeerIndex, &T)> {
         (0..).map(PeerIndex).zip(&self.0)
     }
 
-    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+    pub(in crate::mesh) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.0.iter_mut()
     }
 }

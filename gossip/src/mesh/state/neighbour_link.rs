@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use super::liveness::KeepAlive;
 use super::origin_queue::OriginQueue;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::peer_table::OriginVersion;
-use super::roles::Counterpart;
 use super::timers::next_multiple;
-use super::{LAZY_TICK, Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN};
-use crate::message::{Message, OriginHandle, ResumePosition};
+use crate::mesh::liveness::KeepAlive;
+use crate::mesh::roles::Counterpart;
+use crate::mesh::{LAZY_TICK, Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN};
 use crate::network::network;
+use crate::wire::message::{Message, OriginHandle, ResumePosition};
 use crate::{Epoch, PeerId};
 
 /// On a slow connection, the send window is the amount of data that the connection transmits in this time. So
@@ -22,11 +22,11 @@ const WINDOW_FOR: Duration = Duration::from_millis(250);
 /// Neighbours with few faults are preferred. To ignore small differences, the number of faults is divided by this constant
 /// before the comparison. An unanswered request counts as one fault. A late version, and data that could not be verified,
 /// each count as this number of faults. The number of faults decreases by one each second.
-pub(super) const FAULTS_STEP: u32 = 4;
+pub(in crate::mesh) const FAULTS_STEP: u32 = 4;
 
 /// A neighbour that sends too many useless messages is disconnected. A useless message that is expensive to process
 /// counts as this number of messages.
-pub(super) const USELESS_STEP: u32 = 100;
+pub(in crate::mesh) const USELESS_STEP: u32 = 100;
 
 /// Maximum number of useless messages per second from a neighbour, for example announcements of known versions. Even a
 /// busy mesh causes fewer.
@@ -37,21 +37,21 @@ const CONTROL_MAX: usize = 16 * 1024;
 
 /// The link to a neighbour.
 #[derive(Debug)]
-pub(super) struct NeighbourLink {
-    pub(super) counterpart: Counterpart,
-    pub(super) address: SocketAddr,
+pub(in crate::mesh) struct NeighbourLink {
+    pub(in crate::mesh) counterpart: Counterpart,
+    pub(in crate::mesh) address: SocketAddr,
     /// The [`network`] of the address. Limits apply to all neighbours in this network together.
-    pub(super) host: IpAddr,
-    pub(super) dialed: bool,
-    pub(super) since: Time,
+    pub(in crate::mesh) host: IpAddr,
+    pub(in crate::mesh) dialed: bool,
+    pub(in crate::mesh) since: Time,
     /// Run of the neighbour. `None` until its hello arrives.
-    pub(super) greeted: Option<Epoch>,
-    pub(super) keep_ours: bool,
-    pub(super) keep_theirs: bool,
-    pub(super) unwanted_since: Option<Time>,
-    pub(super) keep_alive: KeepAlive,
+    pub(in crate::mesh) greeted: Option<Epoch>,
+    pub(in crate::mesh) keep_ours: bool,
+    pub(in crate::mesh) keep_theirs: bool,
+    pub(in crate::mesh) unwanted_since: Option<Time>,
+    pub(in crate::mesh) keep_alive: KeepAlive,
     /// Urgency of the changes in the frame that is being read, see [`Message::Lazy`].
-    pub(super) incoming_urgency: Urgency,
+    pub(in crate::mesh) incoming_urgency: Urgency,
 
     /// The row that has handle 0 in the messages of this side. On the link to a publisher, this is the row of the publisher.
     /// So neither the size of this link nor its messages depend on the number of other peers.
@@ -61,20 +61,20 @@ pub(super) struct NeighbourLink {
     /// The origin that each [`OriginHandle`] of the neighbour stands for, indexed by handle.
     named: Vec<Option<HandleTarget>>,
     /// Announced peers that have no row in the peer table, because a limit was reached. They are added when there is room.
-    pub(super) waiting: BTreeMap<OriginHandle, AnnouncedPeer>,
+    pub(in crate::mesh) waiting: BTreeMap<OriginHandle, AnnouncedPeer>,
 
     /// Messages that are sent before everything else.
-    pub(super) control: Vec<Message>,
+    pub(in crate::mesh) control: Vec<Message>,
     /// Origins with changes to send (`pushes`), with a version to announce (`haves`) and with a heartbeat to forward
     /// (`beats`).
-    pub(super) pushes: OriginQueue,
-    pub(super) haves: OriginQueue,
-    pub(super) beats: OriginQueue,
+    pub(in crate::mesh) pushes: OriginQueue,
+    pub(in crate::mesh) haves: OriginQueue,
+    pub(in crate::mesh) beats: OriginQueue,
     /// Like `pushes` and `haves`, but for lazy changes.
-    pub(super) lazy_pushes: OriginQueue,
-    pub(super) lazy_haves: OriginQueue,
+    pub(in crate::mesh) lazy_pushes: OriginQueue,
+    pub(in crate::mesh) lazy_haves: OriginQueue,
     /// When `haves`, `beats` and `lazy_pushes` must be sent.
-    pub(super) due: Option<Time>,
+    pub(in crate::mesh) due: Option<Time>,
 
     /// Number of bytes that were handed to the driver but not yet written to the network.
     in_flight: usize,
@@ -84,65 +84,65 @@ pub(super) struct NeighbourLink {
     /// `None` while nothing is in flight.
     busy: Option<(Time, usize)>,
     /// Number of open requests to this neighbour.
-    pub(super) pulls: usize,
+    pub(in crate::mesh) pulls: usize,
     /// Origins that are not requested from this neighbour now, each with the end of its pause.
     paused: BTreeMap<PeerIndex, Time>,
     /// Number of intervals and parts with new changes from this neighbour.
-    pub(super) useful: u64,
+    pub(in crate::mesh) useful: u64,
     /// Origins for which the neighbour sent forged heartbeats. Their number is limited.
-    pub(super) forged: BTreeSet<PeerIndex>,
+    pub(in crate::mesh) forged: BTreeSet<PeerIndex>,
     /// When the neighbour's digest was last compared with ours.
-    pub(super) compared: Time,
+    pub(in crate::mesh) compared: Time,
     /// When the latest answered request was sent. The neighbour answers requests in order. So if an older request is
     /// still open, the neighbour has skipped it.
-    pub(super) answered: Time,
+    pub(in crate::mesh) answered: Time,
     /// Time of the first request timeout since the neighbour last sent new changes.
-    pub(super) mute_since: Option<Time>,
+    pub(in crate::mesh) mute_since: Option<Time>,
     /// Recent faults: unanswered requests, late versions, and changes or heartbeats that could not be verified.
-    pub(super) faults: u32,
+    pub(in crate::mesh) faults: u32,
     /// Number of useless messages in this second. A message that is expensive to process counts as several.
-    pub(super) useless: u32,
+    pub(in crate::mesh) useless: u32,
 
-    pub(super) rtt: Option<Duration>,
-    pub(super) bytes_in: u64,
-    pub(super) bytes_out: u64,
+    pub(in crate::mesh) rtt: Option<Duration>,
+    pub(in crate::mesh) bytes_in: u64,
+    pub(in crate::mesh) bytes_out: u64,
 }
 
 /// State of one origin on the link to a neighbour.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct LinkOriginState {
+pub(in crate::mesh) struct LinkOriginState {
     /// The newest version that the neighbour holds, according to the messages that were sent and received on this link.
-    pub(super) held_version: OriginVersion,
+    pub(in crate::mesh) held_version: OriginVersion,
     /// The position of the neighbour's last request, until the request is answered.
-    pub(super) wants: Option<ResumePosition>,
+    pub(in crate::mesh) wants: Option<ResumePosition>,
     /// Whether the neighbour gets new changes as soon as they arrive.
-    pub(super) is_child: bool,
+    pub(in crate::mesh) is_child: bool,
     /// The run in the last [`Message::Name`] that this side sent for the peer. `None` if this side must send a name before
     /// its next message about the peer.
-    pub(super) named_epoch: Option<Epoch>,
+    pub(in crate::mesh) named_epoch: Option<Epoch>,
     /// Whether the last push was only a part. The neighbour then requests the next part.
-    pub(super) is_cut: bool,
+    pub(in crate::mesh) is_cut: bool,
     /// Whether to announce the version even if the neighbour already holds it according to `held_version`.
-    pub(super) must_tell: bool,
+    pub(in crate::mesh) must_tell: bool,
     /// Whether the neighbour waits for the next heartbeat.
-    pub(super) awaits_heartbeat: bool,
+    pub(in crate::mesh) awaits_heartbeat: bool,
     /// Urgency with which the neighbour announced `held_version`.
-    pub(super) urgency: Urgency,
+    pub(in crate::mesh) urgency: Urgency,
 }
 
 /// A peer that a neighbour has announced.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct AnnouncedPeer {
-    pub(super) id: PeerId,
+pub(in crate::mesh) struct AnnouncedPeer {
+    pub(in crate::mesh) id: PeerId,
     /// The version that the neighbour holds.
-    pub(super) version: OriginVersion,
+    pub(in crate::mesh) version: OriginVersion,
     /// Time of the peer's last sign of life, according to the neighbour.
-    pub(super) heard: Time,
+    pub(in crate::mesh) heard: Time,
 }
 
 /// The meaning of a neighbour's handle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum HandleTarget {
+pub(in crate::mesh) enum HandleTarget {
     /// A row of the peer table, and a run of that peer.
     Row(PeerIndex, Epoch),
     /// The peer table has no row for the peer.
@@ -151,7 +151,7 @@ pub(super) enum HandleTarget {
 
 impl NeighbourLink {
     /// Creates the link to the peer in row `to`.
-    pub(super) fn new(
+    pub(in crate::mesh) fn new(
         to: PeerIndex,
         counterpart: Counterpart,
         address: SocketAddr,
@@ -201,7 +201,7 @@ impl NeighbourLink {
     }
 
     /// Whether messages about an origin travel on this link, in any direction. Only these origins have a state here.
-    pub(super) fn carries(&self, ix: PeerIndex) -> bool {
+    pub(in crate::mesh) fn carries(&self, ix: PeerIndex) -> bool {
         if self.counterpart.has_one_origin() {
             ix == self.first_row
         } else {
@@ -210,53 +210,53 @@ impl NeighbourLink {
     }
 
     /// The handle of a carried origin in the messages that this side sends.
-    pub(super) fn handle(&self, ix: PeerIndex) -> OriginHandle {
+    pub(in crate::mesh) fn handle(&self, ix: PeerIndex) -> OriginHandle {
         OriginHandle(ix.0.checked_sub(self.first_row.0).expect("the link carries the origin"))
     }
 
     /// Whether the neighbour sends more useless messages than an ordinary error can cause.
-    pub(super) fn is_flooded(&self) -> bool {
+    pub(in crate::mesh) fn is_flooded(&self) -> bool {
         self.useless > USELESS_MAX || self.control.len() > CONTROL_MAX
     }
 
     /// Called in each round of maintenance.
-    pub(super) fn forgive(&mut self) {
+    pub(in crate::mesh) fn forgive(&mut self) {
         self.faults = self.faults.saturating_sub(1);
         self.useless = 0;
     }
 
     /// Records that the neighbour holds at least this version of an origin.
-    pub(super) fn holds(&mut self, ix: PeerIndex, version: OriginVersion) {
+    pub(in crate::mesh) fn holds(&mut self, ix: PeerIndex, version: OriginVersion) {
         let of = self.origin_state_mut(ix);
         of.held_version = of.held_version.max(version);
     }
 
-    pub(super) fn was_useful(&mut self) {
+    pub(in crate::mesh) fn was_useful(&mut self) {
         self.useful += 1;
         self.mute_since = None;
     }
 
     /// Pauses the requests for an origin to this neighbour.
-    pub(super) fn pause(&mut self, ix: PeerIndex, until: Time) {
+    pub(in crate::mesh) fn pause(&mut self, ix: PeerIndex, until: Time) {
         self.paused.insert(ix, until);
     }
 
-    pub(super) fn is_paused(&self, now: Time, ix: PeerIndex) -> bool {
+    pub(in crate::mesh) fn is_paused(&self, now: Time, ix: PeerIndex) -> bool {
         self.paused.get(&ix).is_some_and(|until| *until > now)
     }
 
     /// Removes the pauses that have ended, and returns their origins.
-    pub(super) fn end_pauses(&mut self, now: Time) -> Vec<PeerIndex> {
+    pub(in crate::mesh) fn end_pauses(&mut self, now: Time) -> Vec<PeerIndex> {
         let ended = self.paused.iter().filter(|(_, until)| **until <= now).map(|(ix, _)| *ix).collect();
         self.paused.retain(|_, until| *until > now);
         ended
     }
 
-    pub(super) fn has_credit(&self) -> bool {
+    pub(in crate::mesh) fn has_credit(&self) -> bool {
         self.in_flight < self.window_bytes
     }
 
-    pub(super) fn hand_over(&mut self, now: Time, bytes: usize) {
+    pub(in crate::mesh) fn hand_over(&mut self, now: Time, bytes: usize) {
         self.keep_alive.on_frame_sent(now);
         self.in_flight += bytes;
         self.bytes_out += bytes as u64;
@@ -265,7 +265,7 @@ impl NeighbourLink {
 
     /// Called when the driver has written bytes to the network. Sets the send window to the amount of data that the
     /// connection transmits in [`WINDOW_FOR`].
-    pub(super) fn on_bytes_written(&mut self, now: Time, bytes: usize) {
+    pub(in crate::mesh) fn on_bytes_written(&mut self, now: Time, bytes: usize) {
         self.in_flight = self.in_flight.saturating_sub(bytes);
         let Some((since, before)) = self.busy else { return };
         let (time, total) = (now.saturating_sub(since), before + bytes);
@@ -284,11 +284,11 @@ impl NeighbourLink {
         }
     }
 
-    pub(super) fn origin_state(&self, ix: PeerIndex) -> LinkOriginState {
+    pub(in crate::mesh) fn origin_state(&self, ix: PeerIndex) -> LinkOriginState {
         ix.0.checked_sub(self.first_row.0).and_then(|row| self.of.get(row as usize)).copied().unwrap_or_default()
     }
 
-    pub(super) fn origin_state_mut(&mut self, ix: PeerIndex) -> &mut LinkOriginState {
+    pub(in crate::mesh) fn origin_state_mut(&mut self, ix: PeerIndex) -> &mut LinkOriginState {
         let row = self.handle(ix).0 as usize;
         if row >= self.of.len() {
             self.of.resize(row + 1, LinkOriginState::default());
@@ -297,12 +297,17 @@ impl NeighbourLink {
     }
 
     /// The meaning of a neighbour's handle. `None` if the neighbour has not assigned it.
-    pub(super) fn resolve_handle(&self, handle: OriginHandle) -> Option<HandleTarget> {
+    pub(in crate::mesh) fn resolve_handle(&self, handle: OriginHandle) -> Option<HandleTarget> {
         self.named.get(handle.0 as usize).copied().flatten()
     }
 
     /// Stores the meaning of a handle. Returns `false` if the handle is `handles_max` or higher.
-    pub(super) fn assign_handle(&mut self, handle: OriginHandle, named: HandleTarget, handles_max: usize) -> bool {
+    pub(in crate::mesh) fn assign_handle(
+        &mut self,
+        handle: OriginHandle,
+        named: HandleTarget,
+        handles_max: usize,
+    ) -> bool {
         let row = handle.0 as usize;
         if row >= handles_max {
             return false;
@@ -317,7 +322,7 @@ impl NeighbourLink {
 
     /// Resets the state of an origin on this link, because another peer now uses its row in the peer table. The previous peer
     /// of the row, `id`, must wait until there is room again. `heard` is the time of its last sign of life.
-    pub(super) fn forget(&mut self, ix: PeerIndex, id: PeerId, heard: Time) {
+    pub(in crate::mesh) fn forget(&mut self, ix: PeerIndex, id: PeerId, heard: Time) {
         let version = std::mem::take(self.origin_state_mut(ix)).held_version;
         self.paused.remove(&ix);
         for (handle, named) in (0..).map(OriginHandle).zip(&mut self.named) {
@@ -332,13 +337,13 @@ impl NeighbourLink {
     }
 
     /// When lazy messages may be sent: at the first tick after the last frame. On a quiet link, this is now.
-    pub(super) fn lazy_due(&self, now: Time) -> Time {
+    pub(in crate::mesh) fn lazy_due(&self, now: Time) -> Time {
         next_multiple(self.keep_alive.sent_at(), LAZY_TICK).max(now)
     }
 
     /// Sends the queued messages at `due`, or earlier. If `due` is earlier than the previous due time of the link, returns
     /// `true`, and the caller must schedule a timer.
-    pub(super) fn send_by(&mut self, due: Time) -> bool {
+    pub(in crate::mesh) fn send_by(&mut self, due: Time) -> bool {
         let is_sooner = self.due.is_none_or(|before| due < before);
         if is_sooner {
             self.due = Some(due);
@@ -347,7 +352,7 @@ impl NeighbourLink {
     }
 
     /// Whether there is something to send now.
-    pub(super) fn is_urgent(&self, now: Time) -> bool {
+    pub(in crate::mesh) fn is_urgent(&self, now: Time) -> bool {
         !self.control.is_empty() || !self.pushes.is_empty() || self.due.is_some_and(|due| due <= now)
     }
 }

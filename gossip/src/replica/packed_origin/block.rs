@@ -2,8 +2,8 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
-use crate::limits::{ENTRY_OVERHEAD_BYTES, Footprint};
-use crate::state_hash::EntryHash;
+use crate::origin::limits::{ENTRY_OVERHEAD_BYTES, Footprint};
+use crate::origin::state_hash::EntryHash;
 use crate::{EntryChange, Version, wire};
 
 /// Maximum weight of a block. It limits the time to read one key. A typical host fits into one block, which compresses best.

@@ -4,9 +4,9 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 
-use crate::limits::{Footprint, ReplicaLimits};
 use crate::origin::HashedChanges;
-use crate::packed_origin::PackedOrigin;
+use crate::origin::limits::{Footprint, ReplicaLimits};
+use crate::replica::packed_origin::PackedOrigin;
 use crate::{EntryChange, Interval, OriginId, OriginState, StateHash, Version};
 
 /// The state of one origin. The methods are documented at [`OriginState`].

@@ -20,7 +20,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::PeerId;
-use crate::signing::{SIGNATURE_BYTES, SignatureScheme};
+use crate::wire::signing::{SIGNATURE_BYTES, SignatureScheme};
 
 /// Key of the run statement. It sorts before all other keys, so a restart writes it first, and the first part of a snapshot
 /// contains it. The state hash cannot verify a part, so the statement has its own signature.
@@ -190,7 +190,7 @@ mod tests {
     use libp2p_identity::Keypair;
 
     use super::*;
-    use crate::signing::Ed25519;
+    use crate::wire::signing::Ed25519;
 
     const AGE: Duration = Duration::from_secs(1);
 

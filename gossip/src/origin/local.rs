@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::interval::VALUE_BYTES_MAX;
-use crate::limits::Footprint;
+use crate::origin::interval::VALUE_BYTES_MAX;
+use crate::origin::limits::Footprint;
 use crate::{EntryChange, EntryKey, Interval, LimitError, OriginId, ReplicaLimits, Version, VersionRange};
 
 /// The current entries of the local peer. [`LocalOrigin::publish`] turns changes into intervals. This type keeps no history,

@@ -12,30 +12,30 @@ use super::peer_table::PeerTable;
 use super::reached_limits::ReachedLimits;
 use super::sender_budget::SenderBudgets;
 use super::timers::Timers;
-use super::{MeshCounters, Output, Role, Time};
 use crate::PeerId;
-use crate::message::Message;
+use crate::mesh::{MeshCounters, Output, Role, Time};
+use crate::wire::message::Message;
 
 /// The known peers, the links, and what a part needs to act: the time, timers and random numbers. It contains no part, so a
 /// part cannot reach another part through it.
-pub(super) struct Context {
+pub(in crate::mesh) struct Context {
     /// The time of the input that is being handled.
-    pub(super) now: Time,
-    pub(super) role: Role,
-    pub(super) peers: PeerTable,
-    pub(super) links: Links,
+    pub(in crate::mesh) now: Time,
+    pub(in crate::mesh) role: Role,
+    pub(in crate::mesh) peers: PeerTable,
+    pub(in crate::mesh) links: Links,
     /// Links that may have something to send now.
-    pub(super) ready: BTreeSet<PeerIndex>,
-    pub(super) timers: Timers,
-    pub(super) rng: ChaCha8Rng,
-    pub(super) budgets: SenderBudgets,
-    pub(super) reached_limits: ReachedLimits,
-    pub(super) counters: MeshCounters,
-    pub(super) outputs: VecDeque<Output>,
+    pub(in crate::mesh) ready: BTreeSet<PeerIndex>,
+    pub(in crate::mesh) timers: Timers,
+    pub(in crate::mesh) rng: ChaCha8Rng,
+    pub(in crate::mesh) budgets: SenderBudgets,
+    pub(in crate::mesh) reached_limits: ReachedLimits,
+    pub(in crate::mesh) counters: MeshCounters,
+    pub(in crate::mesh) outputs: VecDeque<Output>,
 }
 
 impl Context {
-    pub(super) fn new(now: Time, role: Role, local: PeerId, peers_max: usize, seed: [u8; 32]) -> Context {
+    pub(in crate::mesh) fn new(now: Time, role: Role, local: PeerId, peers_max: usize, seed: [u8; 32]) -> Context {
         Context {
             now,
             role,
@@ -52,20 +52,20 @@ impl Context {
     }
 
     /// The link of the neighbour whose message is being handled.
-    pub(super) fn link(&mut self, via: PeerIndex) -> &mut NeighbourLink {
+    pub(in crate::mesh) fn link(&mut self, via: PeerIndex) -> &mut NeighbourLink {
         self.links.get_mut(&via).expect("the link is checked before each message")
     }
 
-    pub(super) fn neighbours(&self) -> Vec<PeerIndex> {
+    pub(in crate::mesh) fn neighbours(&self) -> Vec<PeerIndex> {
         self.links.keys().copied().collect()
     }
 
     /// The neighbours whose links carry an origin.
-    pub(super) fn neighbours_for(&self, origin: PeerIndex) -> Vec<PeerIndex> {
+    pub(in crate::mesh) fn neighbours_for(&self, origin: PeerIndex) -> Vec<PeerIndex> {
         self.links.carrying(origin).map(|(ix, _)| *ix).collect()
     }
 
-    pub(super) fn queue_message(&mut self, link: PeerIndex, message: Message) {
+    pub(in crate::mesh) fn queue_message(&mut self, link: PeerIndex, message: Message) {
         if let Some(to) = self.links.get_mut(&link) {
             to.control.push(message);
             self.ready.insert(link);
@@ -76,7 +76,7 @@ impl Context {
 #[cfg(test)]
 impl Context {
     /// A context with `others` further peers in the rows 1, 2 and so on. The first `linked` of them are neighbours.
-    pub(super) fn for_test(others: u8, linked: u8) -> Context {
+    pub(in crate::mesh) fn for_test(others: u8, linked: u8) -> Context {
         let mut cx = Context::new(Time::ZERO, Role::Member, PeerId::from_bytes([0; 32]), 64, [0; 32]);
         for number in 1..=others {
             let address = std::net::SocketAddr::from(([192, 0, 2, number], 4030));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::Time;
+use crate::mesh::Time;
 use crate::wire::PAYLOAD_BYTES_MAX;
 
 /// Without a pause, a host can announce new peers until they fill a fourth of the peer table. A mesh of a thousand
@@ -45,7 +45,7 @@ const BUDGETS_MAX: usize = 4096;
 
 /// The remaining budget of each host that has used a part of its budget.
 #[derive(Debug)]
-pub(super) struct SenderBudgets {
+pub(in crate::mesh) struct SenderBudgets {
     /// The key is the [`network`](crate::network::network) of the host.
     used: BTreeMap<IpAddr, SenderBudget>,
     peers: BucketSize,
@@ -65,31 +65,31 @@ const EXTRA: BucketSize = BucketSize { tokens: EXTRA_BYTES, per_second: EXTRA_BY
 
 impl SenderBudgets {
     /// `peers_max` is the size of the peer table.
-    pub(super) fn new(peers_max: usize) -> SenderBudgets {
+    pub(in crate::mesh) fn new(peers_max: usize) -> SenderBudgets {
         let peers = BucketSize { tokens: (peers_max / ANNOUNCED_PART).max(1), per_second: ANNOUNCED_PER_SECOND };
         SenderBudgets { used: BTreeMap::new(), peers }
     }
 
     /// Uses the budget for one new peer. Returns whether the host may announce it now.
-    pub(super) fn take_peer(&mut self, now: Time, host: IpAddr) -> bool {
+    pub(in crate::mesh) fn take_peer(&mut self, now: Time, host: IpAddr) -> bool {
         let size = self.peers;
         self.of(host).peers.try_take(now, 1, size)
     }
 
     /// Uses the budget for one needless roll call. Returns whether the host may send it now.
-    pub(super) fn take_roll_call(&mut self, now: Time, host: IpAddr) -> bool {
+    pub(in crate::mesh) fn take_roll_call(&mut self, now: Time, host: IpAddr) -> bool {
         self.of(host).roll_calls.try_take(now, ROLL_CALL_TOKENS, ROLL_CALLS)
     }
 
     /// Memory that a payload of this length may take now.
-    pub(super) fn memory_of_payload(&mut self, now: Time, host: IpAddr, payload_bytes: usize) -> usize {
+    pub(in crate::mesh) fn memory_of_payload(&mut self, now: Time, host: IpAddr, payload_bytes: usize) -> usize {
         let budget = self.of(host);
         let expanded = payload_bytes * MEMORY_PER_RECEIVED_BYTE + budget.extra_bytes.tokens(now, EXTRA);
         expanded.min(budget.data_bytes.tokens(now, DATA))
     }
 
     /// Uses the budget for the memory of a decoded payload.
-    pub(super) fn take_memory(&mut self, now: Time, host: IpAddr, payload_bytes: usize, memory_bytes: usize) {
+    pub(in crate::mesh) fn take_memory(&mut self, now: Time, host: IpAddr, payload_bytes: usize, memory_bytes: usize) {
         let budget = self.of(host);
         budget.data_bytes.take(now, memory_bytes, DATA);
         let extra = memory_bytes.saturating_sub(payload_bytes * MEMORY_PER_RECEIVED_BYTE);
@@ -101,12 +101,12 @@ impl SenderBudgets {
     /// Uses the budget for a payload whose decoding was stopped, because it took more than the allowed memory. The
     /// budget `extra_bytes` stays unchanged. Otherwise, repeated attempts would use it up, and the payload would never
     /// be accepted.
-    pub(super) fn take_stopped(&mut self, now: Time, host: IpAddr, memory_max: usize) {
+    pub(in crate::mesh) fn take_stopped(&mut self, now: Time, host: IpAddr, memory_max: usize) {
         self.of(host).data_bytes.take(now, memory_max.min(PAYLOAD_BYTES_MAX), DATA);
     }
 
     /// Drops the budgets that are full again.
-    pub(super) fn drop_unused(&mut self, now: Time) {
+    pub(in crate::mesh) fn drop_unused(&mut self, now: Time) {
         self.used.retain(|_, budget| budget.full_at() > now);
     }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::Time;
 use crate::PeerId;
+use crate::mesh::Time;
 
 /// Time for which a limit is reported after it was last reached.
 const REPORTED_FOR: Duration = Duration::from_secs(300);
@@ -71,11 +71,11 @@ pub enum ReachedLimit {
 
 /// The limits that were reached, with the time of the last occurrence.
 #[derive(Debug, Default)]
-pub(super) struct ReachedLimits(BTreeMap<ReachedLimit, Time>);
+pub(in crate::mesh) struct ReachedLimits(BTreeMap<ReachedLimit, Time>);
 
 impl ReachedLimits {
     /// Records a limit that was reached now. Logs the limit only if it is not reported yet.
-    pub(super) fn record(&mut self, now: Time, limit: ReachedLimit) {
+    pub(in crate::mesh) fn record(&mut self, now: Time, limit: ReachedLimit) {
         if let Some(at) = self.0.get_mut(&limit) {
             *at = now;
             return;
@@ -90,11 +90,11 @@ impl ReachedLimits {
         }
     }
 
-    pub(super) fn drop_old(&mut self, now: Time) {
+    pub(in crate::mesh) fn drop_old(&mut self, now: Time) {
         self.0.retain(|_, at| *at + REPORTED_FOR > now);
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = ReachedLimit> {
+    pub(in crate::mesh) fn iter(&self) -> impl Iterator<Item = ReachedLimit> {
         self.0.keys().copied()
     }
 }
