@@ -1,10 +1,11 @@
 //! Metrics of the peer for `/metrics`: its process, its sources and the mesh.
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use gossip::mesh::{MeshCounters, MessageByteCounts, PeerStatus, ProtocolViolation};
+use parking_lot::Mutex;
 use procfs::WithCurrentSystemInfo;
 use procfs::process::Process;
 use prometheus_client::collector::Collector;
@@ -54,7 +55,7 @@ impl PeerMetrics {
     pub(crate) fn observe_mesh(&self, peers: &[PeerStatus], counters: &MeshCounters) {
         self.links.set(signed(peers.iter().filter(|peer| peer.link.is_some()).count() as u64));
         self.lag.set(signed(peers.iter().fold(0, |sum, peer| sum.saturating_add(peer.lag))));
-        *self.mesh.0.lock().unwrap_or_else(PoisonError::into_inner) = counters.clone();
+        *self.mesh.0.lock() = counters.clone();
     }
 
     /// Updates the metrics of the source that sent `update`.
@@ -100,7 +101,7 @@ struct OffenceLabels {
 
 impl Collector for MeshCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let sums = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let sums = self.0.lock().clone();
         let plain = [
             ("scope_mesh_frames_sent", "Frames sent to neighbours.", sums.frames_sent),
             ("scope_mesh_frames_received", "Frames received from neighbours.", sums.frames_received),

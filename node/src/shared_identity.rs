@@ -1,13 +1,14 @@
 //! The identity of a running peer. The hub raises its epoch, and [`run`](crate::run) replaces its key.
 
 use std::hash::{BuildHasher as _, RandomState};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 use gossip::identity::key_conflict::RunStatements;
 use gossip::identity::state_dir::StateDir;
 use gossip::wire::signing::Ed25519;
 use gossip::{Identity, IdentityError, PeerId};
+use parking_lot::{Mutex, MutexGuard};
 use tracing::warn;
 
 use crate::control_setup::remove_certificate;
@@ -27,7 +28,7 @@ impl SharedIdentity {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Identity> {
-        self.identity.lock().unwrap_or_else(PoisonError::into_inner)
+        self.identity.lock()
     }
 
     /// Whether this process has replaced its key.

@@ -11,9 +11,10 @@ use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use topology::HostId;
 use tracing::warn;
@@ -21,7 +22,6 @@ use tracing::warn;
 use crate::clock::now;
 use crate::control::ControlError;
 use crate::logins::Caller;
-use crate::view_cache::lock;
 use repetitions::Repetitions;
 
 /// Maximum size of the file with all actions that do more than read. A full file gets the ending `old`, and replaces the previous file
@@ -76,7 +76,7 @@ impl AuditLog {
     /// Writes at once and not in a task of its own, so that the line exists before the client gets its answer. This takes little time,
     /// because the system only copies the line to its cache.
     fn write(&self, line: AuditLine, is_refused: bool) {
-        let mut files = lock(&self.0);
+        let mut files = self.0.lock();
         for line in files.repetitions.combine(line, is_refused) {
             files.write(&line);
         }

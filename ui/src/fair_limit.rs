@@ -3,12 +3,12 @@
 //! its oldest place.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use crate::client::Client;
-use crate::view_cache::lock;
 
 /// Number of places that are reserved for this machine. It gets them even if other clients have taken all places. The same number is
 /// reserved for the local socket.
@@ -51,12 +51,12 @@ impl FairLimit {
 
     /// Number of places in use.
     pub(crate) fn taken(&self) -> usize {
-        lock(&self.places).taken
+        self.places.lock().taken
     }
 
     /// Number of places that `client` has taken.
     pub(crate) fn taken_by(&self, client: Client) -> usize {
-        lock(&self.places).by_client.get(&client).map_or(0, BTreeMap::len)
+        self.places.lock().by_client.get(&client).map_or(0, BTreeMap::len)
     }
 
     /// Takes a place for `client`. If all places are taken, another client may lose one. `None` if no client may lose a
@@ -67,7 +67,7 @@ impl FairLimit {
 
     /// Like [`FairLimit::take`]. `lost` is cancelled when the client loses the place.
     pub(crate) fn take_until(self: &Arc<Self>, client: Client, lost: CancellationToken) -> Option<Place> {
-        let mut places = lock(&self.places);
+        let mut places = self.places.lock();
         if places.taken >= self.max {
             places.take_from_the_greediest(client)?;
         }
@@ -125,7 +125,7 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        lock(&self.limit.places).give_back(self.client, self.number);
+        self.limit.places.lock().give_back(self.client, self.number);
     }
 }
 
@@ -153,7 +153,7 @@ mod tests {
         assert_eq!(limit.taken(), 4, "a lost place is not given back twice");
         drop(others);
         assert_eq!(limit.taken(), 0);
-        assert!(lock(&limit.places).by_client.is_empty());
+        assert!(limit.places.lock().by_client.is_empty());
     }
 
     #[test]

@@ -14,9 +14,10 @@ mod view_task;
 mod weave_scope;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
@@ -34,7 +35,6 @@ use crate::fair_limit::{FairLimit, Place};
 use crate::live::view_task::LiveViewTask;
 use crate::metrics::HttpMetrics;
 use crate::render_limiter::RenderLimiter;
-use crate::view_cache::lock;
 
 /// Maximum number of live views whose options are not the default ones. Views with default options need no limit, because
 /// they differ only in topology and metrics interval.
@@ -123,7 +123,7 @@ impl LiveViews {
     ) -> Result<oneshot::Receiver<ViewSubscription>, ApiError> {
         let (answer, feed) = oneshot::channel();
         let ask = SubscribeRequest { since, answer };
-        let mut owners = lock(&self.owners);
+        let mut owners = self.owners.lock();
         let refused = match owners.get(&key) {
             Some(owner) => owner.try_send(ask),
             None => Err(TrySendError::Closed(ask)),
@@ -145,12 +145,12 @@ impl LiveViews {
 
     /// Number of live views.
     pub(crate) fn views(&self) -> usize {
-        lock(&self.owners).len()
+        self.owners.lock().len()
     }
 
     /// Whether a live view has one of these kinds.
     pub(crate) fn shows(&self, kinds: &[ViewKind]) -> bool {
-        lock(&self.owners).keys().any(|key| kinds.contains(&key.kind))
+        self.owners.lock().keys().any(|key| kinds.contains(&key.kind))
     }
 
     fn start(&self, key: LiveViewKey, place: Option<Place>, first: SubscribeRequest) -> mpsc::Sender<SubscribeRequest> {

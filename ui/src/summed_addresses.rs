@@ -1,12 +1,13 @@
 //! Serves the addresses in the sums of this host, and fetches those of other hosts. See [`topology::cluster::sums`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::to_bytes;
 use axum::extract::State;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 use tokio::time::{Instant, timeout};
 use topology::HostId;
@@ -15,7 +16,6 @@ use topology::cluster::sums::{FetchedAddresses, SummedAddresses};
 use crate::peer_connection::PeerConnection;
 use crate::server_state::ServerState;
 use crate::shared_json::SharedJson;
-use crate::view_cache::lock;
 
 /// Maximum number of hosts that are asked for one request. The details show only the sums of further hosts.
 const HOSTS_PER_REQUEST_MAX: usize = 16;
@@ -48,12 +48,12 @@ impl SummedAddressLists {
 
     /// Removes expired answers.
     pub(crate) fn sweep(&self) {
-        lock(&self.answers).retain(|_, (asked_at, _)| asked_at.elapsed() < ANSWER_LIFETIME);
+        self.answers.lock().retain(|_, (asked_at, _)| asked_at.elapsed() < ANSWER_LIFETIME);
     }
 
     /// The place for the answer of a host. `None` if there are too many answers.
     fn answer(&self, host: &HostId) -> Option<SharedAnswer> {
-        let mut answers = lock(&self.answers);
+        let mut answers = self.answers.lock();
         if answers.len() >= ANSWERS_MAX && !answers.contains_key(host) {
             return None;
         }

@@ -2,9 +2,10 @@
 //! again. Only the hosts that changed are rendered again, so polling is cheap.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Serialize, Serializer};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -63,11 +64,6 @@ pub(crate) struct ViewCache {
     metrics: Arc<HttpMetrics>,
 }
 
-/// Locks a mutex even if a thread panicked while holding it, so that one failed request does not fail all later ones.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl ViewCache {
     /// A cache of at most `views_max` views. If it is full, the view that was unused for the longest time is removed.
     pub(crate) fn new(cluster: watch::Receiver<Cluster>, metrics: Arc<HttpMetrics>, views_max: usize) -> Self {
@@ -93,7 +89,7 @@ impl ViewCache {
         now: Timestamp,
     ) -> ViewStats {
         let kept = self.slot(kind, options);
-        let mut kept = lock(&kept);
+        let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
         let CachedView { view, stats, .. } = &mut *kept;
         let all = *stats.get_or_insert_with(|| view.stats());
@@ -112,7 +108,7 @@ impl ViewCache {
         now: Timestamp,
     ) -> (u64, SharedJson) {
         let kept = self.slot(kind, options);
-        let mut kept = lock(&kept);
+        let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
         let CachedView { view, nodes, .. } = &mut *kept;
         let document = |nodes, hidden, incomplete| {
@@ -131,7 +127,7 @@ impl ViewCache {
     /// The IDs of the nodes that match a search, with the reasons.
     pub(crate) fn search(&self, kind: ViewKind, options: ViewOptions, search: &Search, now: Timestamp) -> SearchResult {
         let kept = self.slot(kind, options);
-        let mut kept = lock(&kept);
+        let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
         search.find(&kept.view, &cluster, now)
     }
@@ -139,7 +135,7 @@ impl ViewCache {
     /// The fields that people can search, with their values in the view.
     pub(crate) fn search_fields(&self, kind: ViewKind, options: ViewOptions, now: Timestamp) -> Vec<FieldCompletion> {
         let kept = self.slot(kind, options);
-        let mut kept = lock(&kept);
+        let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
         completions(&kept.view, &cluster, now)
     }
@@ -154,7 +150,7 @@ impl ViewCache {
         now: Timestamp,
     ) -> Result<Diagram, DiagramTooLarge> {
         let kept = self.slot(kind, options);
-        let mut kept = lock(&kept);
+        let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
         let found = search.map(|search| search.find(&kept.view, &cluster, now));
         Diagram::of(&kept.view, &cluster, found.as_ref(), grouping)
@@ -162,7 +158,7 @@ impl ViewCache {
 
     /// The report of the whole cluster, and the cluster version that it shows.
     pub(crate) fn report(&self, now: Timestamp) -> (u64, SharedJson) {
-        let mut report = lock(&self.report);
+        let mut report = self.report.lock();
         let cluster = self.cluster();
         let version = cluster.version();
         (version, report.get(version, || SharedJson::new(&topology::export::report::report(cluster, now))))
@@ -177,7 +173,7 @@ impl ViewCache {
         fetched: &FetchedAddresses,
     ) -> Option<Detail> {
         let kept = self.slot(kind, ViewOptions::default());
-        let mut kept = lock(&kept);
+        let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
         let id = kept.view.find(id)?;
         Detail::of_view(&kept.view, &cluster, &id, now, fetched)
@@ -193,7 +189,7 @@ impl ViewCache {
         now: Timestamp,
     ) -> (u64, SharedJson) {
         let kept = self.slot(kind, options);
-        let mut kept = lock(&kept);
+        let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
         let CachedView { view, edges, .. } = &mut *kept;
         let text = match search {
@@ -219,7 +215,7 @@ impl ViewCache {
         fetched: &FetchedAddresses,
     ) -> Option<(u64, EdgeDetail)> {
         let kept = self.slot(kind, ViewOptions::default());
-        let mut kept = lock(&kept);
+        let mut kept = kept.lock();
         let cluster = self.follow(&mut kept);
         let (source, target) = (kept.view.find(source)?, kept.view.find(target)?);
         Some((cluster.version(), EdgeDetail::of_view(&kept.view, &cluster, &source, &target, fetched)?))
@@ -227,21 +223,21 @@ impl ViewCache {
 
     /// Removes views that have not been used for [`VIEW_IDLE_MAX`], and the report if it is old.
     pub(crate) fn sweep(&self) {
-        lock(&self.slots).retain(|_, slot| slot.used.elapsed() < VIEW_IDLE_MAX);
-        lock(&self.report).sweep();
+        self.slots.lock().retain(|_, slot| slot.used.elapsed() < VIEW_IDLE_MAX);
+        self.report.lock().sweep();
     }
 
     /// Removes the texts that clients share. They contain ages, which are wrong after the time has jumped.
     pub(crate) fn forget_texts(&self) {
-        *lock(&self.report) = RecentJson::default();
-        for slot in lock(&self.slots).values() {
-            let mut kept = lock(&slot.kept);
+        *self.report.lock() = RecentJson::default();
+        for slot in self.slots.lock().values() {
+            let mut kept = slot.kept.lock();
             (kept.nodes, kept.edges) = Default::default();
         }
     }
 
     fn slot(&self, kind: ViewKind, options: ViewOptions) -> Arc<Mutex<CachedView>> {
-        let mut slots = lock(&self.slots);
+        let mut slots = self.slots.lock();
         let key = (kind, options);
         if !slots.contains_key(&key) && slots.len() >= self.views_max {
             let oldest = slots.iter().min_by_key(|(_, slot)| slot.used).map(|(key, _)| *key);

@@ -6,7 +6,7 @@
 //! peer can find the pipe.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use access::Level;
@@ -17,6 +17,7 @@ use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use data_encoding::HEXLOWER;
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -30,7 +31,6 @@ use crate::logins::{self, Caller};
 use crate::random::random_bytes;
 use crate::server_state::ServerState;
 use crate::terminal::{self, Framing, TerminalOptions};
-use crate::view_cache::lock;
 
 /// Time in which a client has to open a pipe.
 const OPEN_DEADLINE: Duration = Duration::from_secs(60);
@@ -154,7 +154,7 @@ impl Pipes {
     /// A new pipe. Returns its ID.
     fn create(&self, host: &str, caller: Caller, target: TerminalTarget) -> String {
         let id = format!("{host}.{}", HEXLOWER.encode(&random_bytes::<16>()));
-        let mut pipes = lock(&self.0);
+        let mut pipes = self.0.lock();
         pipes.retain(|_, pipe| !pipe.has_ended());
         if pipes.values().filter(|pipe| pipe.is_unopened()).count() >= UNOPENED_MAX {
             let unopened = pipes.iter().filter(|(_, pipe)| pipe.is_unopened());
@@ -170,7 +170,7 @@ impl Pipes {
 
     /// Marks a pipe as open. Returns who created it, and what to start.
     fn open(&self, id: &str) -> Result<(Caller, TerminalRequest, TerminalOptions), ApiError> {
-        let mut pipes = lock(&self.0);
+        let mut pipes = self.0.lock();
         let pipe = pipes.get_mut(id).filter(|pipe| !pipe.has_ended());
         let opened = pipe.and_then(|pipe| {
             let (caller, target) = pipe.unopened.take()?;
@@ -195,7 +195,7 @@ impl Pipes {
         };
         let size = TerminalSize { columns: number("width")?, rows: number("height")? };
         let id = arguments.get("pipeID").map(String::as_str).unwrap_or_default();
-        let pipes = lock(&self.0);
+        let pipes = self.0.lock();
         let pipe = pipes.get(id).filter(|pipe| !pipe.has_ended()).ok_or_else(|| ApiError::NoPipe(quoted(id)))?;
         pipe.size.send_replace(size);
         Ok(())
@@ -221,7 +221,7 @@ pub(crate) async fn check_pipe(
     path: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
     let id = path_parameters(path)?;
-    let exists = lock(&server.pipes.0).get(&id).is_some_and(|pipe| !pipe.has_ended());
+    let exists = server.pipes.0.lock().get(&id).is_some_and(|pipe| !pipe.has_ended());
     if exists { Ok(StatusCode::NO_CONTENT) } else { Err(ApiError::NoPipe(quoted(&id))) }
 }
 
@@ -231,7 +231,7 @@ pub(crate) async fn close_pipe(
     path: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
     let id = path_parameters(path)?;
-    let pipe = lock(&server.pipes.0).remove(&id).ok_or_else(|| ApiError::NoPipe(quoted(&id)))?;
+    let pipe = server.pipes.0.lock().remove(&id).ok_or_else(|| ApiError::NoPipe(quoted(&id)))?;
     pipe.end.cancel();
     Ok(StatusCode::NO_CONTENT)
 }

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use gossip::identity::state_dir::StateDir;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
@@ -158,7 +159,7 @@ impl TerminalSessions {
         let (open, state_dir) = (Arc::clone(&self.open), self.state_dir.clone());
         let written = tokio::task::spawn_blocking(move || {
             // The lock is held until the file is written, so that the newest content is written last.
-            let mut open = open.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut open = open.lock();
             change(&mut open.sessions);
             state_dir.write(FILE, 0o600, &serde_json::to_vec(&*open).expect("plain data"))
         });

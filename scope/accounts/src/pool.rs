@@ -3,9 +3,9 @@
 //! The pool of sqlx tests each returned connection without a time limit. If the network drops packets, these tests occupy all its
 //! places until TCP gives up. This pool takes a connection back only after its work has succeeded, and closes it otherwise.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use sqlx::any::{AnyArguments, AnyConnectOptions, AnyRow};
 use sqlx::{Any, AnyConnection, ConnectOptions, Executor, FromRow};
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -108,7 +108,7 @@ impl Pool {
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<Connection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock()
     }
 }
 

@@ -27,7 +27,7 @@ mod running_tenant;
 mod tenants;
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use accounts::{Accounts, AccountsError, Directory, ProcessList};
 use gossip_net::service::ServiceUrl;
@@ -123,9 +123,4 @@ pub async fn run(
         _ = task.await; // it deletes the row
     }
     Ok(())
-}
-
-/// Locks a mutex, even if a task has panicked while it held the lock. A panic for one tenant must not stop the others.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

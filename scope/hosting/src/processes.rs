@@ -12,17 +12,16 @@ mod other_process;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::future::join_all;
 use gossip_net::service::{TenantId, TokenSecret};
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use other_process::{NoAnswer, OtherProcess};
-
-use crate::lock;
 
 /// The other processes. Dropping the guard ends the checks of its process.
 type Others = Mutex<BTreeMap<SocketAddr, (Arc<OtherProcess>, DropGuard)>>;
@@ -50,7 +49,7 @@ impl Processes {
         let others = Arc::new(Others::default());
         let (followed, checks) = (others.clone(), stop.clone());
         let update = move |addresses: &BTreeSet<SocketAddr>| {
-            let mut others = lock(&followed);
+            let mut others = followed.lock();
             others.retain(|address, _| addresses.contains(address));
             for &address in addresses.iter().filter(|address| **address != own) {
                 others.entry(address).or_insert_with(|| OtherProcess::watch(address, secret.clone(), &checks));
@@ -62,7 +61,7 @@ impl Processes {
                 update(&listed.borrow_and_update());
             }
         }));
-        let first: Vec<_> = lock(&others).values().map(|(other, _)| other.clone()).collect();
+        let first: Vec<_> = others.lock().values().map(|(other, _)| other.clone()).collect();
         stop.run_until_cancelled(join_all(first.iter().map(|other| other.checked()))).await;
         Self { own: Some(own), others }
     }
@@ -74,14 +73,14 @@ impl Processes {
 
     /// Number of processes that answer, including this one.
     pub(crate) fn reachable(&self) -> usize {
-        1 + lock(&self.others).values().filter(|(other, _)| other.is_reachable()).count()
+        1 + self.others.lock().values().filter(|(other, _)| other.is_reachable()).count()
     }
 
     /// The reachable processes that come before this one in the order of a tenant, the first one first. Empty if this process owns the
     /// tenant.
     pub(crate) fn before_this(&self, tenant: TenantId) -> Vec<Arc<OtherProcess>> {
         let Some(own) = self.own else { return Vec::new() };
-        let (own_rank, others) = (rank(tenant, own), lock(&self.others));
+        let (own_rank, others) = (rank(tenant, own), self.others.lock());
         let reachable = others.iter().filter(|(_, (other, _))| other.is_reachable());
         let ranked: BTreeMap<_, _> = reachable.map(|(address, (other, _))| (rank(tenant, *address), other)).collect();
         ranked.range(..own_rank).map(|(_, other)| Arc::clone(other)).collect()

@@ -1,9 +1,8 @@
 //! A token bucket for the requests of one tenant.
 
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use crate::lock;
+use parking_lot::Mutex;
 
 /// Allows a number of events per second, and a burst after a quiet time.
 #[derive(Debug)]
@@ -24,7 +23,7 @@ impl RateLimit {
 
     /// Takes a token. Returns `false` if there is none.
     pub(crate) fn take(&self, now: Instant) -> bool {
-        let mut full_at = lock(&self.full_at);
+        let mut full_at = self.full_at.lock();
         let later = now.max(*full_at) + self.interval;
         let has_token = later - now <= self.capacity;
         if has_token {

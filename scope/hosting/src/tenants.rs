@@ -1,16 +1,16 @@
 //! The tenants that run in this process. A tenant starts with its first host or viewer.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use accounts::{Directory, Tenant};
 use gossip_net::service::TenantId;
+use parking_lot::Mutex;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::lock;
 use crate::processes::Processes;
 use crate::running_tenant::{RunningTenant, Settings};
 
@@ -32,7 +32,7 @@ impl Tenants {
     /// The running tenant of this account. Starts it if necessary.
     pub(crate) fn get(&self, account: &Arc<Tenant>) -> Arc<RunningTenant> {
         let start = || Arc::new(RunningTenant::start(account.clone(), self.settings.clone(), &self.stop));
-        lock(&self.running).entry(account.id).or_insert_with(start).clone()
+        self.running.lock().entry(account.id).or_insert_with(start).clone()
     }
 
     /// Passes changes of accounts to the running tenants, and ends those that must not run here. Runs until it is dropped.
@@ -46,7 +46,7 @@ impl Tenants {
             }
             // The tenants are dropped after the lock is free.
             let ended: Vec<_> =
-                lock(&self.running).extract_if(|id, tenant| must_end(*id, tenant, directory, processes)).collect();
+                self.running.lock().extract_if(|id, tenant| must_end(*id, tenant, directory, processes)).collect();
             ended.iter().for_each(|(_, tenant)| tenant.stop());
         }
     }

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt as _, Full};
@@ -12,6 +12,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -64,7 +65,7 @@ impl FakeDocker {
 
     /// The requests so far.
     pub(crate) fn requests(&self) -> Vec<DockerRequest> {
-        self.state.requests.lock().expect("no thread panics").clone()
+        self.state.requests.lock().clone()
     }
 }
 
@@ -73,7 +74,7 @@ impl DaemonState {
         let target = format!("{} {}", request.method(), request.uri());
         let body = request.into_body().collect().await.expect("a complete request").to_bytes();
         let container = {
-            let mut requests = self.requests.lock().expect("no thread panics");
+            let mut requests = self.requests.lock();
             requests.push(DockerRequest { target: target.clone(), body });
             requests.iter().find(|request| request.target.starts_with("POST /containers/create")).cloned()
         };

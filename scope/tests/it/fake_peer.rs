@@ -5,10 +5,11 @@ use std::fs;
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
 
 use node::CONTROL_SOCKET;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tungstenite::WebSocket;
@@ -80,7 +81,7 @@ impl FakePeer {
 
     /// The requests so far, except those for [`map`].
     pub(crate) fn requests(&self) -> Vec<FakeRequest> {
-        self.requests.lock().expect("no thread panics").clone()
+        self.requests.lock().clone()
     }
 }
 
@@ -122,7 +123,7 @@ fn serve(
     let answer = match map(&request.target, is_open) {
         Some(json) => FakeAnswer::Json(200, json),
         None => {
-            log.lock().expect("no thread panics").push(request.clone());
+            log.lock().push(request.clone());
             answer(&request)
         }
     };

@@ -45,8 +45,8 @@ mod timeline;
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use topology::{Cluster, HostId, Timestamp};
 
 pub use activity::{Activity, Direction, STEPS_MAX};
@@ -115,7 +115,7 @@ impl Recording {
     }
 
     fn store(&self) -> MutexGuard<'_, Store> {
-        self.store.lock().unwrap_or_else(PoisonError::into_inner)
+        self.store.lock()
     }
 }
 

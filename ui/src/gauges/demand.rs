@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::DropGuard;
@@ -18,7 +19,6 @@ use super::FetchedGauges;
 use super::fetch::Fetcher;
 use super::top::TURNS_MAX;
 use crate::server_state::ServerState;
-use crate::view_cache::lock;
 
 /// Maximum number of hosts from which all gauges are fetched. This is half of the connections for requests that a peer can open.
 pub(super) const HOSTS_MAX: usize = 64;
@@ -110,7 +110,7 @@ pub(super) fn fetch_for_screen(server: &Arc<ServerState>, hosts: &[HostId], dura
 fn request(server: &Arc<ServerState>, record: impl FnOnce(&mut DemandState)) {
     server.note_viewer();
     let Some(demand) = &server.gauge_demand else { return };
-    let mut state = lock(&demand.state);
+    let mut state = demand.state.lock();
     state.requested_at = Some(Instant::now());
     record(&mut state);
     state.select_hosts(server, demand);
@@ -123,7 +123,7 @@ async fn wait_for(server: &ServerState, extents: &[Extent], patience: Duration) 
     let Some(demand) = &server.gauge_demand else { return };
     let is_awaited = |task: &FetchTask| extents.contains(&task.extent) && task.started.elapsed() < patience;
     let awaited: Vec<_> = {
-        let state = lock(&demand.state);
+        let state = demand.state.lock();
         let tasks = state.tasks.iter().filter(|(_, task)| is_awaited(task));
         tasks.map(|(host, task)| (host.clone(), task.extent, task.started + patience)).collect()
     };
@@ -158,7 +158,7 @@ impl GaugeDemand {
 
     /// Starts and ends tasks. Returns whether gauges are still wanted.
     fn update(&self, server: &Arc<ServerState>) -> bool {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let is_wanted = server.live.views() > 0 || is_recent(state.requested_at);
         if is_wanted {
             state.select_hosts(server, self);

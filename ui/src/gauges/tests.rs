@@ -2,9 +2,9 @@
 
 mod many_hosts;
 
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -23,7 +23,6 @@ use crate::live::{LiveFormat, LiveViewKey};
 use crate::remote::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use crate::server_state::ServerState;
 use crate::source::Source;
-use crate::view_cache::lock;
 use crate::{Access, App, Controls, PeerAbout, Registry, router};
 
 /// Longest wait for a change, in virtual time.
@@ -73,7 +72,7 @@ impl Peer {
     }
 
     fn write(&self, change: impl FnOnce(&mut ClusterWriter)) {
-        let (writer, cluster) = &mut *lock(&self.writer);
+        let (writer, cluster) = &mut *self.writer.lock();
         change(writer);
         cluster.send_replace(writer.cluster());
     }

@@ -2,10 +2,11 @@
 //! the runtime. So a container has only one change at a time. `kill` is an exception, because it ends a slow stop.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::control::{ContainerChange, ControlError};
-use crate::view_cache::lock;
 
 /// Maximum number of changes at the same time.
 const CHANGES_MAX: usize = 128;
@@ -33,7 +34,7 @@ impl RunningChanges {
         change: ContainerChange,
     ) -> Result<RunningChange, ControlError> {
         let key = (id.to_owned(), matches!(change, ContainerChange::Kill(_)));
-        let mut running = lock(&self.0);
+        let mut running = self.0.lock();
         if let Some(name) = running.get(&key) {
             let reason = format!("the container runtime still works on this: {name}; wait, or kill the container");
             return Err(ControlError::NotPossible(reason));
@@ -49,7 +50,7 @@ impl RunningChanges {
 
 impl Drop for RunningChange {
     fn drop(&mut self) {
-        lock(&self.all.0).remove(&self.key);
+        self.all.0.lock().remove(&self.key);
     }
 }
 
@@ -65,7 +66,7 @@ mod tests {
         let running: Vec<_> = (0..CHANGES_MAX).map(|id| begin(id).expect("room")).collect();
         assert!(matches!(begin(CHANGES_MAX), Err(ControlError::Unavailable(_))));
         drop(running);
-        assert!(lock(&changes.0).is_empty());
+        assert!(changes.0.lock().is_empty());
     }
 
     #[test]

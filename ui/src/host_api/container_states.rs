@@ -2,14 +2,14 @@
 //! ask. So the runtime gets only a few requests at a time, at most one for each container. Each answer is used for a second.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::control::{ContainerState, ControlError, HostControls};
-use crate::view_cache::lock;
 
 /// Age up to which a state is used.
 const AGE_MAX: Duration = Duration::from_secs(1);
@@ -44,26 +44,26 @@ impl ContainerStates {
         let _request = self.requests.acquire().await.expect("the semaphore is never closed");
         let asked = Instant::now();
         let state = host.container(id).await?;
-        lock(&self.known).insert(id.to_owned(), (asked, state.clone()));
+        self.known.lock().insert(id.to_owned(), (asked, state.clone()));
         Ok(state)
     }
 
     /// The lock of a container.
     fn turn(&self, id: &str) -> Arc<tokio::sync::Mutex<()>> {
-        let mut asked = lock(&self.asked);
+        let mut asked = self.asked.lock();
         asked.retain(|_, turn| Arc::strong_count(turn) > 1);
         asked.entry(id.to_owned()).or_default().clone()
     }
 
     fn known(&self, id: &str) -> Option<ContainerState> {
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         known.retain(|_, (asked, _)| asked.elapsed() < AGE_MAX);
         known.get(id).map(|(_, state)| state.clone())
     }
 
     /// Asks the runtime again next time, because somebody has changed the container.
     pub(super) fn forget(&self, id: &str) {
-        lock(&self.known).remove(id);
+        self.known.lock().remove(id);
     }
 }
 
@@ -82,8 +82,8 @@ mod tests {
         let ask = |id| timeout(Duration::from_secs(1), states.get(&NoControls, id));
         assert!(ask("stuck").await.is_err(), "the second question waits for the first one");
         assert!(matches!(ask("web").await, Ok(Err(ControlError::Unavailable(_)))));
-        assert_eq!(lock(&states.asked).len(), 2);
+        assert_eq!(states.asked.lock().len(), 2);
         states.turn("db");
-        assert_eq!(lock(&states.asked).len(), 2, "unused locks are removed");
+        assert_eq!(states.asked.lock().len(), 2, "unused locks are removed");
     }
 }

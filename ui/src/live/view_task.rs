@@ -17,7 +17,6 @@ use crate::clock::ViewClock;
 use crate::fair_limit::Place;
 use crate::metrics::{HttpMetrics, MessageTrigger};
 use crate::render_limiter::RenderLimiter;
-use crate::view_cache::lock;
 
 /// Number of messages kept for slow subscribers. A subscriber that falls further behind gets a new snapshot. Together with
 /// the time limit for sending, this limits the memory that a stalled browser can use.
@@ -101,7 +100,7 @@ impl LiveViewTask {
                 () = self.diffs.closed(), if is_used => self.unused_until = Some(Instant::now() + self.resume_time()),
                 () = sleep_until(unused_until.unwrap_or_else(Instant::now)), if !is_used => if self.stop_if_unused() { break },
                 () = lost(self.place.as_ref()) => {
-                    lock(&self.owners).remove(&self.key);
+                    self.owners.lock().remove(&self.key);
                     break;
                 }
                 // Checked before changes, so that frequent changes do not delay the metrics.
@@ -147,7 +146,7 @@ impl LiveViewTask {
 
     /// Removes the task from the list if it has neither subscribers nor new requests. Returns whether it was removed.
     fn stop_if_unused(&mut self) -> bool {
-        let mut owners = lock(&self.owners);
+        let mut owners = self.owners.lock();
         let alone = self.inbox.is_empty() && self.diffs.receiver_count() == 0;
         if alone {
             owners.remove(&self.key);

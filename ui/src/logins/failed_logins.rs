@@ -1,13 +1,12 @@
 //! Limits how often a client can try to log in with a wrong code or a forged token.
 
 use std::collections::HashMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::client::Client;
-use crate::view_cache::lock;
 
 /// Number of failures after which a client has to wait. People who copy a link incompletely need a few attempts.
 const FAILURES_MAX: u32 = 10;
@@ -26,7 +25,7 @@ pub(crate) struct FailedLogins(Mutex<HashMap<Client, (u32, Instant)>>);
 impl FailedLogins {
     /// Counts a failure.
     pub(crate) fn count(&self, client: Client) {
-        let mut clients = lock(&self.0);
+        let mut clients = self.0.lock();
         if clients.len() >= CLIENTS_MAX && !clients.contains_key(&client) {
             clients.retain(|_, (_, since)| since.elapsed() < FAILURES_COUNT_FOR);
             let oldest = clients.iter().min_by_key(|(_, (_, since))| *since).map(|(client, _)| *client);
@@ -43,7 +42,7 @@ impl FailedLogins {
 
     /// Whether the client has to wait before it can try again.
     pub(crate) fn must_wait(&self, client: Client) -> bool {
-        let clients = lock(&self.0);
+        let clients = self.0.lock();
         clients
             .get(&client)
             .is_some_and(|(failures, since)| *failures >= FAILURES_MAX && since.elapsed() < FAILURES_COUNT_FOR)
@@ -84,6 +83,6 @@ mod tests {
         for number in 0..2 * CLIENTS_MAX {
             failed.count(client(number));
         }
-        assert_eq!(lock(&failed.0).len(), CLIENTS_MAX);
+        assert_eq!(failed.0.lock().len(), CLIENTS_MAX);
     }
 }

@@ -5,15 +5,14 @@
 //! that were used. Clients cannot fill its memory by asking for many numbers.
 
 use std::collections::HashMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use data_encoding::BASE64URL_NOPAD;
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
 use crate::random::random_bytes;
-use crate::view_cache::lock;
 
 /// Time for which a number can be used. Clients send the signed request immediately after they get the number.
 const NONCE_VALID: Duration = Duration::from_secs(60);
@@ -56,7 +55,7 @@ impl Nonces {
         if !self.is_fresh(nonce) {
             return false;
         }
-        let mut used = lock(&self.used);
+        let mut used = self.used.lock();
         if used.len() >= USED_MAX {
             used.retain(|_, at| at.elapsed() < NONCE_VALID);
         }

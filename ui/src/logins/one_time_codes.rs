@@ -2,16 +2,15 @@
 //! worthless after its first use. The codes are only in memory. A restart of the peer makes them invalid.
 
 use std::collections::HashMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use access::Login;
 use data_encoding::BASE64URL_NOPAD;
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
 use crate::random::random_bytes;
-use crate::view_cache::lock;
 
 /// Time for which a code can be used.
 pub(crate) const CODE_VALID: Duration = Duration::from_secs(24 * 60 * 60);
@@ -27,7 +26,7 @@ impl OneTimeCodes {
     /// A new code for a login.
     pub(crate) fn create(&self, login: Login) -> String {
         let code = BASE64URL_NOPAD.encode(&random_bytes::<18>());
-        let mut codes = lock(&self.0);
+        let mut codes = self.0.lock();
         codes.retain(|_, (_, created)| created.elapsed() < CODE_VALID);
         if codes.len() >= CODES_MAX {
             let oldest = codes.iter().min_by_key(|(_, (_, created))| *created).map(|(hash, _)| *hash);
@@ -39,7 +38,7 @@ impl OneTimeCodes {
 
     /// Makes a code invalid and returns its login. `None` if the code is unknown, was used, or is too old.
     pub(crate) fn redeem(&self, code: &str) -> Option<Login> {
-        let (login, created) = lock(&self.0).remove(&hash(code))?;
+        let (login, created) = self.0.lock().remove(&hash(code))?;
         (created.elapsed() < CODE_VALID).then_some(login)
     }
 }

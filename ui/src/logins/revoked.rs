@@ -12,17 +12,17 @@ use std::collections::{BTreeMap, HashSet};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use access::{Level, Login, LoginId, LoginVerifier, SignedRequest, TokenError, VerifiedLogin};
 use jiff::Timestamp;
+use parking_lot::Mutex;
 use rustix::fs::OFlags;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tracing::warn;
 
 use crate::clock::login_time;
-use crate::view_cache::lock;
 
 /// Maximum number of withdrawn logins that have not expired. A withdrawal needs a login with the level `host`, the operator key or root. So
 /// only a faulty script reaches this limit.
@@ -175,7 +175,7 @@ impl RevokedLogins {
     fn store(&self) -> io::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         // Reads the list only after taking the lock, so that the last writer writes the newest list.
-        let file = lock(file);
+        let file = file.lock();
         let list = serde_json::to_vec(&self.entries.borrow().values().collect::<Vec<_>>())?;
         let new = file.with_extension("new");
         let on_disk = OFlags::DSYNC.bits().cast_signed();

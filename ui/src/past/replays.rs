@@ -3,10 +3,11 @@
 
 use std::cmp::Reverse;
 use std::ops::Deref;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use history::recording::{Moment, Recording, Replay};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -18,7 +19,7 @@ use super::turns::Turn;
 use crate::client::Client;
 use crate::live::StatePosition;
 use crate::metrics::HttpMetrics;
-use crate::view_cache::{ViewCache, lock};
+use crate::view_cache::ViewCache;
 
 /// Maximum number of replays. Each needs about as much memory as the live cluster, plus the facts in which the moments of its
 /// streams differ.
@@ -87,7 +88,7 @@ impl Replays {
 
     /// The best replay for going to `at`. It has not moved yet. `since` is the state of a map that the client has.
     pub(super) fn lease(self: &Arc<Self>, turn: Turn, at: Timestamp, since: Option<StatePosition>) -> ReplayLease {
-        let mut pool = lock(&self.pool);
+        let mut pool = self.pool.lock();
         let continued = since.and_then(|since| pool.idle.iter().position(|idle| idle.replay.streams.contains(since)));
         let idle: Vec<_> = pool.idle.iter().map(|idle| (idle.client, idle.replay.at)).collect();
         let has_room = idle.len() + pool.leased < REPLAYS_MAX;
@@ -103,7 +104,7 @@ impl Replays {
 
     /// Drops the replays and views that nobody has used for some time.
     pub(super) fn sweep(&self) {
-        let mut pool = lock(&self.pool);
+        let mut pool = self.pool.lock();
         let unused: Vec<_> = pool.idle.extract_if(.., |idle| idle.since.elapsed() >= IDLE_MAX).collect();
         pool.idle.iter().for_each(|idle| idle.replay.views.sweep());
         if !unused.is_empty() {
@@ -151,7 +152,7 @@ impl ViewedReplay {
 
     /// Moves the replay and its views. This blocks.
     pub(super) fn go_to(&mut self, at: Timestamp) -> Result<Moment, PastError> {
-        let moment = lock(&self.replay).go_to(at)?;
+        let moment = self.replay.lock().go_to(at)?;
         self.show(&moment);
         Ok(moment)
     }
@@ -173,7 +174,7 @@ impl ReplayLease {
     ) -> Result<(Self, R), PastError> {
         let result = spawn_blocking(move || {
             let mut replay = self.replay.take().expect("a lease ends with its first failure");
-            let threads = lock(&replay.replay).threads().clone();
+            let threads = replay.replay.lock().threads().clone();
             let result = threads.run(|| work(&mut replay))?;
             self.replay = Some(replay);
             Ok((self, result))
@@ -192,7 +193,7 @@ impl Deref for ReplayLease {
 
 impl Drop for ReplayLease {
     fn drop(&mut self) {
-        let mut pool = lock(&self.replays.pool);
+        let mut pool = self.replays.pool.lock();
         pool.leased -= 1;
         let (client, since) = (self.turn.client, Instant::now());
         pool.idle.extend(self.replay.take().map(|replay| IdleReplay { replay, client, since }));
@@ -248,9 +249,9 @@ mod tests {
             lease.run(move |replay| replay.go_to(at)).await.expect("an empty moment");
         }
         replays.sweep();
-        assert_eq!(lock(&replays.pool).idle.len(), REPLAYS_MAX);
+        assert_eq!(replays.pool.lock().idle.len(), REPLAYS_MAX);
         tokio::time::advance(IDLE_MAX).await;
         replays.sweep();
-        assert_eq!(lock(&replays.pool).idle.len(), 0);
+        assert_eq!(replays.pool.lock().idle.len(), 0);
     }
 }

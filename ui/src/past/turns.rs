@@ -2,14 +2,14 @@
 //! delays another client by one of them.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
 
 use super::PastError;
 use crate::client::Client;
-use crate::view_cache::lock;
 
 /// The queues of all clients. The limits on connections and answers also limit their length.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ impl Turns {
     }
 
     fn queue_of(&self, client: Client) -> Arc<AsyncMutex<()>> {
-        let mut queues = lock(&self.queues);
+        let mut queues = self.queues.lock();
         queues.retain(|_, queue| queue.strong_count() > 0);
         let queue = queues.get(&client).and_then(Weak::upgrade).unwrap_or_default();
         queues.insert(client, Arc::downgrade(&queue));

@@ -13,7 +13,7 @@ mod log;
 mod poll;
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
@@ -22,6 +22,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderName};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -32,7 +33,6 @@ use crate::logins::Caller;
 use crate::logins::login_end::LoginEnd;
 use crate::random::random_bytes;
 use crate::server_state::ServerState;
-use crate::view_cache::lock;
 use log::EventLog;
 
 /// Time without events after which a comment is sent. Many proxies close connections that are silent for a minute.
@@ -101,7 +101,7 @@ fn subscribe(server: &Arc<ServerState>) -> watch::Receiver<EventLog> {
         });
         log
     };
-    lock(&server.questions.feed.0).get_or_insert_with(start).subscribe()
+    server.questions.feed.0.lock().get_or_insert_with(start).subscribe()
 }
 
 /// Waits until the log has had no reader for a while, and takes it out of its slot.
@@ -110,7 +110,7 @@ async fn until_unread(slot: &FeedSlot, log: &watch::Sender<EventLog>) {
         log.closed().await;
         sleep(LINGER).await;
         // New readers subscribe under the same lock.
-        if lock(&slot.0).take_if(|log| log.is_closed()).is_some() {
+        if slot.0.lock().take_if(|log| log.is_closed()).is_some() {
             return;
         }
     }

@@ -1,13 +1,14 @@
 //! Lets clients that ask the same question at about the same time share one answer, because each answer costs a request to every host.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
@@ -16,7 +17,6 @@ use crate::client::Client;
 use crate::fair_limit::FairLimit;
 use crate::host_api::PLAIN_TEXT;
 use crate::shared_json::{SharedJson, StoredBytes};
-use crate::view_cache::lock;
 
 /// Maximum number of different questions that are being asked. A page asks up to five at once.
 const RUNNING_MAX: usize = 8;
@@ -80,7 +80,7 @@ impl<Key: Ord, Answer: Clone> SharedAnswers<Key, Answer> {
         create: impl Future<Output = Result<Answer, QuestionError>>,
     ) -> Result<Answer, QuestionError> {
         self.sweep();
-        let cell = lock(&self.cells).entry(key).or_default().clone();
+        let cell = self.cells.lock().entry(key).or_default().clone();
         let create = async {
             let place = self.running.take(client).ok_or(QuestionError::Busy(RUNNING_MAX))?;
             tokio::select! {
@@ -94,7 +94,7 @@ impl<Key: Ord, Answer: Clone> SharedAnswers<Key, Answer> {
     /// Removes the answers that have expired, that exceed the limit, or that nobody waits for.
     pub(super) fn sweep(&self) {
         let mut kept = 0;
-        lock(&self.cells).retain(|_, cell| match cell.get() {
+        self.cells.lock().retain(|_, cell| match cell.get() {
             Some((finished, _)) if finished.elapsed() < self.lifetime => {
                 kept += 1;
                 kept <= KEPT_MAX
@@ -149,6 +149,6 @@ mod tests {
         assert_eq!(errors, [QuestionError::Busy(RUNNING_MAX)]);
         drop(asked);
         answers.sweep();
-        assert_eq!((lock(&answers.cells).len(), answers.running.taken()), (0, 0));
+        assert_eq!((answers.cells.lock().len(), answers.running.taken()), (0, 0));
     }
 }

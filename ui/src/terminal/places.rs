@@ -2,11 +2,12 @@
 //! work in it.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::control::SESSIONS_MAX;
 use crate::error::ApiError;
-use crate::view_cache::lock;
 
 /// Maximum number of sessions with the same login, so that one person leaves places for others.
 pub(crate) const SESSIONS_PER_CALLER_MAX: usize = 12;
@@ -26,7 +27,7 @@ impl TerminalPlaces {
     /// Takes a place. `host` is the name of this host.
     pub(crate) fn take(self: &Arc<Self>, caller: &str, host: &str) -> Result<TerminalPlace, ApiError> {
         let too_many = |max, for_whom| ApiError::TooManyTerminals { host: host.to_owned(), max, for_whom };
-        let mut places = lock(&self.0);
+        let mut places = self.0.lock();
         if places.values().sum::<usize>() >= SESSIONS_MAX {
             return Err(too_many(SESSIONS_MAX, "all logins together"));
         }
@@ -41,7 +42,7 @@ impl TerminalPlaces {
 
 impl Drop for TerminalPlace {
     fn drop(&mut self) {
-        let mut places = lock(&self.places.0);
+        let mut places = self.places.0.lock();
         if let Some(own) = places.get_mut(&self.caller) {
             *own -= 1;
             if *own == 0 {
@@ -65,6 +66,6 @@ mod tests {
         let error = places.take("b", "db1").expect_err("full").to_string();
         assert_eq!(error, "db1 has 16 open terminals, which is the limit for all logins together; close one");
         drop((first, second));
-        assert!(lock(&places.0).is_empty());
+        assert!(places.0.lock().is_empty());
     }
 }

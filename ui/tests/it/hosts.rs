@@ -3,14 +3,15 @@
 use std::collections::HashMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use access::{Issuer, Level, Login, LoginId, LoginKey, LoginVerifier};
 use data_encoding::BASE64URL_NOPAD;
 use futures_util::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, DuplexStream, duplex};
@@ -182,7 +183,7 @@ impl TestMesh {
     /// Adds a host. Returns the streams that others open to it.
     pub(crate) fn join(&self, id: &str) -> mpsc::Receiver<IncomingStream> {
         let (streams, incoming) = mpsc::channel(8);
-        self.0.lock().expect("no panic").insert(id.to_owned(), streams);
+        self.0.lock().insert(id.to_owned(), streams);
         incoming
     }
 
@@ -192,7 +193,7 @@ impl TestMesh {
 
     /// Opens a stream from one host to another one.
     pub(crate) async fn open(&self, from: &HostId, to: &str) -> Result<Box<dyn ByteStream>, PeerUnreachable> {
-        let streams = self.0.lock().expect("no panic").get(to).cloned();
+        let streams = self.0.lock().get(to).cloned();
         let streams = streams.ok_or_else(|| PeerUnreachable(format!("{to} does not answer at 10.0.0.9:4030")))?;
         let (near, far) = duplex(64 * 1024);
         let address = SocketAddr::from(([10, 0, 0, 1], 4030));

@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::future::pending;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use futures::future::BoxFuture;
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use gossip::PeerId;
 use gossip::mesh::UNREPORTED_BYTES_MAX;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -107,7 +108,7 @@ impl Links {
     }
 
     pub(super) fn table(&self) -> MutexGuard<'_, LinkTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     /// Adds a connection if `admit` agrees, and ends an older one of the same peer. `Ok(None)` if the links are closed.

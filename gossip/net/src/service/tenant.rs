@@ -4,10 +4,11 @@ mod admission;
 mod streams;
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use libp2p_identity::Keypair;
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tracing::{Instrument as _, Span, debug};
@@ -121,7 +122,7 @@ impl TenantAcceptor {
     #[must_use]
     pub fn problem(&self) -> Option<String> {
         let is_recent = |at: Instant| at.elapsed() < PROBLEM_SHOWN_FOR;
-        let refusal = self.0.problem.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let refusal = self.0.problem.lock().clone();
         refusal.filter(|(_, at)| is_recent(*at)).map(|(text, _)| text).or_else(|| {
             self.0.stream_throttle.limited_at().filter(|at| is_recent(*at))?;
             let limit = self.0.config.bytes_per_second_max;
@@ -178,7 +179,7 @@ impl Tenant {
 
     fn report(&self, problem: String) {
         debug!(problem, "limit reached");
-        *self.problem.lock().unwrap_or_else(PoisonError::into_inner) = Some((problem, Instant::now()));
+        *self.problem.lock() = Some((problem, Instant::now()));
     }
 }
 

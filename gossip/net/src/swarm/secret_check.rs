@@ -6,7 +6,7 @@
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
@@ -14,6 +14,7 @@ use futures::io::{AsyncRead, AsyncWrite};
 use futures::{AsyncWriteExt as _, FutureExt as _};
 use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade, UpgradeInfo};
 use libp2p::noise;
+use parking_lot::{Mutex, MutexGuard};
 
 /// A Noise message of one byte, after its length. Every valid message is longer.
 const INVALID_MESSAGE: [u8; 3] = [0, 1, 0];
@@ -82,7 +83,7 @@ impl<C> SharedSocket<C> {
     }
 
     fn lock(&self) -> MutexGuard<'_, SocketState<C>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

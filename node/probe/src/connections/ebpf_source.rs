@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use flows::EndedConnections;
+use parking_lot::Mutex;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{Netns, ProcessId};
 
@@ -77,7 +78,7 @@ impl EbpfSource {
     /// previous round. Two scans are needed, because a new connection appears in the kernel's socket tables a moment after
     /// the tracer reports it. The second value says whether the tracer has triggered this round.
     pub(super) fn scan_focus(&mut self) -> (NetnsScanFocus, bool) {
-        let mut changed = std::mem::take(&mut *self.changed_namespaces.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut changed = std::mem::take(&mut *self.changed_namespaces.lock());
         let is_triggered = !changed.is_empty();
         changed.extend(self.tracer.iter_mut().flat_map(|(tracer, _)| tracer.take_series()));
         let before = std::mem::replace(&mut self.changed_before, changed.clone());
@@ -152,7 +153,7 @@ impl EbpfSource {
         let loaded = Tracer::load(&self.proc_root).map_err(|error| error.to_string());
         let watched = loaded.and_then(|(tracer, reports)| {
             let watched = ebpf::watch(reports, move |TracerNews { namespaces, has_new_process }| {
-                let mut changed = changed.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut changed = changed.lock();
                 // A scan reads at most `NAMESPACES_MAX` namespaces, so more are not needed here.
                 let room = NAMESPACES_MAX.saturating_sub(changed.len());
                 changed.extend(namespaces.iter().take(room));

@@ -2,9 +2,10 @@
 //! version of the cluster. The probe could miss a party that exists only between two rounds.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use flows::FLOWS_MAX;
+use parking_lot::{Mutex, MutexGuard};
 
 /// New marks that wait for the next round, by the serial number of the flow. At most [`FLOWS_MAX`]; the oldest flows are left
 /// out.
@@ -26,6 +27,6 @@ impl FlowsToMark {
     }
 
     fn marks(&self) -> MutexGuard<'_, BTreeMap<u32, bool>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use h2::RecvStream;
 use h2::server::SendResponse;
 use http::{HeaderMap, Request, Response};
+use parking_lot::Mutex;
 use prost::Message;
 use tempfile::TempDir;
 use tokio::net::UnixListener;
@@ -50,7 +51,7 @@ impl FakeRuntime {
         let calls = Arc::new(Mutex::new(Vec::new()));
         let noted = calls.clone();
         let answers: Arc<Answers> = Arc::new(move |method: &str, message: &Bytes| {
-            noted.lock().unwrap().push(method.rsplit('/').next().unwrap().to_owned());
+            noted.lock().push(method.rsplit('/').next().unwrap().to_owned());
             answers(method, message)
         });
         tokio::spawn(async move {
@@ -75,7 +76,7 @@ impl FakeRuntime {
 
     /// The methods that were called since the last time, sorted.
     fn take_calls(&self) -> Vec<String> {
-        let mut calls = std::mem::take(&mut *self.calls.lock().unwrap());
+        let mut calls = std::mem::take(&mut *self.calls.lock());
         calls.sort_unstable();
         calls
     }
@@ -231,7 +232,7 @@ async fn the_containers_of_a_pod_share_the_network_of_its_sandbox() {
 async fn details_are_read_again_only_when_the_state_has_changed() {
     let states = Arc::new(Mutex::new(vec![("web", ContainerState::Running), ("db", ContainerState::Running)]));
     let current = states.clone();
-    let fake = FakeRuntime::start(move |method, message| pod(method, message, &current.lock().unwrap()));
+    let fake = FakeRuntime::start(move |method, message| pod(method, message, &current.lock()));
     let mut runtime = fake.reader();
     let lists = ["ListContainers", "ListPodSandbox"];
     let details = ["ContainerStatus", "ContainerStatus", lists[0], "ListImages", lists[1], "PodSandboxStatus"];
@@ -241,11 +242,11 @@ async fn details_are_read_again_only_when_the_state_has_changed() {
     read(&mut runtime).await;
     assert_eq!(fake.take_calls(), lists);
     assert!(!runtime.take_changed());
-    states.lock().unwrap()[0].1 = ContainerState::Exited;
+    states.lock()[0].1 = ContainerState::Exited;
     read(&mut runtime).await;
     assert_eq!(fake.take_calls(), ["ContainerStatus", lists[0], "ListImages", lists[1]]);
     assert!(runtime.take_changed());
-    states.lock().unwrap().remove(0);
+    states.lock().remove(0);
     read(&mut runtime).await;
     assert!(runtime.take_changed() && !containers(&runtime).contains_key("web"));
 }
@@ -254,13 +255,13 @@ async fn details_are_read_again_only_when_the_state_has_changed() {
 async fn a_runtime_that_fails_keeps_its_containers_and_says_why() {
     let is_broken = Arc::new(Mutex::new(false));
     let breaks = is_broken.clone();
-    let fake = FakeRuntime::start(move |method, message| match *breaks.lock().unwrap() {
+    let fake = FakeRuntime::start(move |method, message| match *breaks.lock() {
         true => Err((14, "the server is starting")),
         false => pod(method, message, &[("web", ContainerState::Running)]),
     });
     let mut runtime = fake.reader();
     read(&mut runtime).await;
-    *is_broken.lock().unwrap() = true;
+    *is_broken.lock() = true;
     read(&mut runtime).await;
     let since = now();
     assert_eq!(status(&runtime, since).state, SourceState::Degraded);

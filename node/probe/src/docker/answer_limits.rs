@@ -3,11 +3,12 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use bollard::models::ContainerSummary;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, join, split};
 use tokio::time::{Sleep, sleep};
 
@@ -78,7 +79,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for LimitedReader<S> {
         let length = buffer.filled().len();
         ready!(Pin::new(&mut this.stream).poll_read(cx, buffer))?;
         let rest = this.cpu_budget.as_ref().map(|budget| {
-            let mut budget = budget.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut budget = budget.lock();
             budget.rest(Instant::now(), thread_cpu_time())
         });
         this.rest = rest.filter(|rest| !rest.is_zero()).map(|rest| Box::pin(sleep(rest)));

@@ -4,9 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{UnixListener, UnixStream};
@@ -207,7 +208,7 @@ impl FakeDaemon {
 
 impl SharedDaemonState {
     fn world(&self) -> MutexGuard<'_, FakeDaemonState> {
-        self.world.lock().expect("no test panics while it holds the lock")
+        self.world.lock()
     }
 
     async fn wait_while_held(&self, request: &str) {

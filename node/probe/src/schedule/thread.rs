@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -117,12 +118,12 @@ impl EarlyRoundTrigger {
                 return request;
             }
             let left = current.later.map_or(due, |(first, _)| first.min(due)).saturating_duration_since(now);
-            current = self.0.changed.wait_timeout(current, left).unwrap_or_else(PoisonError::into_inner).0;
+            self.0.changed.wait_for(&mut current, left);
         }
     }
 
     fn lock(&self) -> MutexGuard<'_, RoundRequests> {
-        self.0.requests.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.requests.lock()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
@@ -12,13 +12,13 @@ use axum::response::Response;
 use gossip_net::service::{HandshakeError, TokenSecret, secure_outgoing};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info, warn};
 
-use crate::lock;
 use crate::routes::HEALTH;
 
 /// Pause between two checks.
@@ -197,7 +197,7 @@ impl OtherProcess {
     /// Keeps a connection for later requests, after its answer was read. An upgraded connection never gets ready.
     async fn keep_idle(self: Arc<Self>, mut sender: Connection) {
         if sender.ready().await.is_ok() {
-            let mut idle = lock(&self.idle);
+            let mut idle = self.idle.lock();
             if idle.len() < IDLE_MAX {
                 idle.push((Instant::now(), sender));
             }
@@ -205,7 +205,7 @@ impl OtherProcess {
     }
 
     fn take_idle(&self) -> Option<Connection> {
-        let mut idle = lock(&self.idle);
+        let mut idle = self.idle.lock();
         idle.retain(|(since, sender)| since.elapsed() < IDLE_FOR && sender.is_ready());
         idle.pop().map(|(_, sender)| sender)
     }

@@ -4,9 +4,9 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tracing::field::Field;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::Layer;
@@ -25,7 +25,7 @@ pub(super) struct RepeatedWarnings(Mutex<HashMap<(&'static str, u64), Instant>>)
 impl RepeatedWarnings {
     /// Whether to write a line. `hash` stands for its message and its fields.
     fn admit(&self, level: Level, module: &'static str, hash: u64, now: Instant) -> bool {
-        let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lines = self.0.lock();
         if level == Level::INFO {
             // This line may say that the problem has ended. Then the log must show if the problem returns.
             lines.retain(|(other, _), _| *other != module);

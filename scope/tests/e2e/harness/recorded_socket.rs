@@ -5,10 +5,11 @@ use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
 
 use node::CONTROL_SOCKET;
+use parking_lot::Mutex;
 
 use super::host::Namespaces;
 use super::peer::STATE_DIR;
@@ -38,10 +39,10 @@ impl RecordedSocket {
         // The thread waits for connections until the test process ends.
         thread::spawn(move || {
             for (number, client) in listener.incoming().enumerate() {
-                requests.lock().expect("no thread panics").push(Vec::new());
+                requests.lock().push(Vec::new());
                 let (client, requests) = (client.expect("a connection"), Arc::clone(&requests));
                 forward(client, &peer, move |bytes| {
-                    requests.lock().expect("no thread panics")[number].extend_from_slice(bytes);
+                    requests.lock()[number].extend_from_slice(bytes);
                 });
             }
         });
@@ -51,7 +52,7 @@ impl RecordedSocket {
     /// The request that begins with this text, for example `POST `.
     #[track_caller]
     pub(crate) fn request(&self, start: &str) -> Vec<u8> {
-        let requests = self.requests.lock().expect("no thread panics");
+        let requests = self.requests.lock();
         let found = requests.iter().find(|request| request.starts_with(start.as_bytes()));
         found.unwrap_or_else(|| panic!("no request {start}")).clone()
     }

@@ -1,8 +1,9 @@
 //! The public side of the table: it takes observations, and answers questions.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use topology::model::fact::Direction;
 use topology::model::graph::HostGraph;
 use topology::model::usage::FlowUsage;
@@ -235,7 +236,7 @@ impl Relations {
 
     /// A panic in one question must not end the history.
     fn lock(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::{NameServer, ResolvedAddresses};
 
@@ -49,7 +50,7 @@ impl Answers {
         port: Option<u16>,
         valid_until: Instant,
     ) {
-        let mut received = self.received.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut received = self.received.lock();
         let room = RECEIVED_MAX - received.iter().map(|answer| answer.hosts.len()).sum::<usize>();
         let hosts: Vec<IpAddr> = hosts.into_iter().take(room).collect();
         if !hosts.is_empty() {
@@ -59,7 +60,7 @@ impl Answers {
 
     /// All addresses so far. `None` if there are none. A host that an SRV record names has only the ports of these records.
     pub(super) fn resolved(&self) -> Option<ResolvedAddresses> {
-        let received = self.received.lock().unwrap_or_else(PoisonError::into_inner);
+        let received = self.received.lock();
         let server = received.first()?.server;
         let ttl = received.iter().map(|it| it.valid_until).min()?.saturating_duration_since(Instant::now());
         let all = || received.iter().flat_map(|answer| answer.hosts.iter().map(|host| (*host, answer.port)));
@@ -85,7 +86,7 @@ mod tests {
             let hosts = (0..1000).map(|number| Ipv4Addr::from_bits(number).into());
             answers.add(NameServer::System, hosts, Some(port), Instant::now());
         }
-        let stored: usize = answers.received.lock().unwrap().iter().map(|answer| answer.hosts.len()).sum();
+        let stored: usize = answers.received.lock().iter().map(|answer| answer.hosts.len()).sum();
         assert_eq!((stored, answers.resolved().unwrap().addresses.len()), (RECEIVED_MAX, ADDRESSES_MAX));
     }
 }

@@ -4,8 +4,8 @@
 //! the called peer then runs [`RequestOpener::dial_back`](super::RequestOpener::dial_back).
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{oneshot, watch};
 use tracing::debug;
 
@@ -105,7 +105,7 @@ impl DialBacks {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

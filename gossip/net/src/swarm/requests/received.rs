@@ -6,11 +6,12 @@ use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
 use futures::io::{AsyncRead, AsyncWrite};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::handshake::Socket;
 use super::limits::{NetworkLimit, NetworkPlace};
@@ -101,7 +102,7 @@ impl ReceivedData {
     }
 
     fn unread(&self) -> MutexGuard<'_, UnreadFrames> {
-        self.unread.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unread.lock()
     }
 }
 

@@ -9,10 +9,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use flows::{EndedConnections, SocketCookie};
+use parking_lot::Mutex;
 use probe::connections::ebpf::{Drained, NewConnectionEvents, Tracer, watch};
 use probe::connections::netlink::DumpExtent;
 use probe::connections::sock_diag::{self, SocketQuery};
@@ -35,7 +35,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 static ALONE: Mutex<()> = Mutex::new(());
 
 fn in_new_netns(test: impl FnOnce(Netns) + Send) {
-    let _others_wait = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _others_wait = ALONE.lock();
     std::thread::scope(|scope| {
         let thread = scope.spawn(|| {
             enter_new_netns();
