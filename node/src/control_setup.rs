@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use topology::HostId;
 use tracing::warn;
-use ui::remote::{IncomingStream, PeerStreams};
+use ui::rpc::streams::{IncomingStream, PeerStreams};
 use ui::{AuditLog, CertificateError, RevokedLogins, Tls};
 
 use crate::control::Controls;

@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use ui::MeshReport;
-use ui::remote::{IncomingStream, PeerStreams};
+use ui::rpc::streams::{IncomingStream, PeerStreams};
 
 use crate::hub::{DialBackSync, HubNetwork, LocalMeshStatus, MemberEntries, RevokedLoginSync};
 use crate::network::{DirectNetwork, Links, NetworkChannels, Route, UplinkWatch};

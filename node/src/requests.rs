@@ -16,7 +16,7 @@ use topology::HostId;
 use tracing::debug;
 use ui::MeshReport;
 use ui::peers::{LinkDirection, PeerReport};
-use ui::remote::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
+use ui::rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 
 use crate::host_id;
 use crate::network::Zones;

@@ -23,7 +23,7 @@ use gossip_net::service::{
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{Instrument as _, error_span};
-use ui::remote::PeerStreams;
+use ui::rpc::streams::PeerStreams;
 
 use crate::hub::{MESH_TIME_AT_START, MapChannels};
 use crate::network::Links;

@@ -1,6 +1,8 @@
 //! The actions on the containers and processes of this host. The crate `node` implements [`HostControls`]. This crate checks the
 //! permissions, and transfers input and output.
 
+pub(crate) mod no_controls;
+
 use std::io;
 use std::pin::Pin;
 

@@ -3,9 +3,12 @@
 pub(crate) mod actions;
 mod changes;
 mod container_states;
+pub(crate) mod forward;
 mod log_socket;
 pub(crate) mod logs;
 mod signals;
+pub(crate) mod terminal;
+pub(crate) mod weave_scope;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,12 +27,12 @@ pub(crate) use container_states::ContainerStates;
 pub(crate) use logs::{MULTIPLEXED, PLAIN_TEXT, logs};
 pub(crate) use signals::parse_signal;
 
-use crate::api::{Params, path_parameters};
-use crate::audit::AuditedAction;
+use crate::auth::Caller;
+use crate::auth::audit::AuditedAction;
 use crate::control::{ContainerChange, ControlError, Signal};
-use crate::error::ApiError;
-use crate::logins::Caller;
-use crate::server_state::ServerState;
+use crate::http::error::ApiError;
+use crate::map::{Params, path_parameters};
+use crate::server::ServerState;
 use actions::{Action, container_actions, host_actions, process_actions};
 
 /// Time until an unfinished change is answered with the status 202. Stopping a container takes ten seconds if it ignores the signal
@@ -112,7 +115,7 @@ pub(crate) async fn change(
         "unpause" => ("unpause", ContainerChange::Unpause),
         "remove" => ("remove", ContainerChange::Remove),
         "kill" => ("kill", ContainerChange::Kill(parse_signal(query.get("signal"), SIGKILL)?)),
-        _ => return Err(ApiError::NoRoute(crate::error::quoted(&format!("the action {name}")))),
+        _ => return Err(ApiError::NoRoute(crate::http::error::quoted(&format!("the action {name}")))),
     };
     change_container(&server, &caller, id, name, change).await
 }
@@ -161,7 +164,7 @@ pub(crate) async fn signal(
     let started = query.get("started").map(String::as_str).unwrap_or_default();
     let start = started.parse().map_err(|_| ApiError::BadParameter {
         name: "started",
-        value: crate::error::quoted(started),
+        value: crate::http::error::quoted(started),
         expected: "it is the number `started` from the list of the process's actions",
     })?;
     let action =

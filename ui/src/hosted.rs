@@ -37,15 +37,16 @@ pub use request_limit::RequestPlace;
 use request_limit::{RequestLimit, limit_requests};
 pub use tenant_site::{TenantSite, TenantSiteConfig};
 
-use crate::client::Client;
-use crate::connection::{Connections, RequestConnection};
-use crate::error::ApiError;
-use crate::fair_limit::FairLimit;
-use crate::logins::credentials;
-use crate::remote::ByteStream;
-use crate::server_state::ServerState;
-use crate::source::Source;
-use crate::{Access, App, CertificateError, PeerAbout, Registry, Tls, router, server};
+use crate::app::{router, serve};
+use crate::auth::credentials;
+use crate::http::client::Client;
+use crate::http::error::ApiError;
+use crate::http::fair_limit::FairLimit;
+use crate::http::source::Source;
+use crate::rpc::streams::ByteStream;
+use crate::server::ServerState;
+use crate::server::connection::{Connections, RequestConnection};
+use crate::{Access, App, CertificateError, PeerAbout, Registry, Tls};
 
 /// Maximum number of open connections of all tenants, without WebSockets.
 const CONNECTIONS_MAX: usize = 8192;
@@ -95,7 +96,7 @@ impl Front {
         app.controls.view_without_login = false;
         (app.limits.connections, app.limits.headers_deadline) = (CONNECTIONS_MAX, IDLE_MAX);
         let public = Arc::new(ServerState::new(app, None, stop));
-        let tls = tls.map(server::acceptor).transpose()?;
+        let tls = tls.map(serve::acceptor).transpose()?;
         let (public_routes, requests) = (router::public_router(public.clone()), RequestLimit::new(public.clone()));
         Ok(Self { public, public_routes, tls, requests })
     }
@@ -123,11 +124,11 @@ impl Front {
         };
         tokio::select! {
             () = self.public.stop.cancelled() => {}
-            () = server::accept_network(&listener, self.tls.as_ref(), &connections) => {}
+            () = serve::accept_network(&listener, self.tls.as_ref(), &connections) => {}
             () = accept_processes => {}
         }
         drop(listener);
-        server::finish(&self.public).await;
+        serve::finish(&self.public).await;
     }
 
     /// A place for work that a stranger at this address has started without a request. `None` if the limit is reached.

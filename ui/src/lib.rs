@@ -40,59 +40,20 @@
 //! limit. Clients share the compressed text of an answer (`shared_json`), so a client that does not read costs little memory.
 #![forbid(unsafe_code)]
 
-mod accept_encoding;
-mod answer_limit;
-mod api;
-mod assets;
-mod audit;
-mod certificate;
-mod client;
-mod clock;
-mod config;
-mod connection;
+mod app;
+mod auth;
 pub mod control;
-mod deflate;
-mod diagram;
-mod embedding;
-mod error;
-mod etag;
-mod fair_limit;
-mod forward;
-mod gauges;
-mod gzip_json;
-mod history_stores;
 mod host_api;
-mod host_check;
 pub mod hosted;
-mod json_parts;
-mod live;
-mod login_api;
-mod logins;
-mod metrics;
-mod no_controls;
+mod http;
+mod map;
+mod page;
 mod past;
-mod peer_connection;
 pub mod peers;
-mod questions;
-mod random;
-pub mod remote;
-mod render_limiter;
-mod router;
+mod queries;
+pub mod rpc;
 mod server;
-mod server_state;
-mod shared_json;
-mod shown;
-mod source;
-mod store_metrics;
-mod summed_addresses;
-mod terminal;
-mod time_parameter;
-mod topologies;
-mod unwatched;
-mod view_cache;
-mod weave_scope;
-mod websocket;
-mod write_deadline;
+mod views;
 
 use std::sync::Arc;
 
@@ -101,22 +62,22 @@ use tokio::sync::{mpsc, watch};
 use topology::Cluster;
 use topology::cluster::sums::SummedAddresses;
 
-use server_state::ServerLimits;
+use server::ServerLimits;
 
-pub use assets::has_page;
-pub use audit::AuditLog;
-pub use certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
-pub use clock::round_trips::ClockRequests;
-pub use config::{Controls, ProxyLogin};
-pub use diagram::DIAGRAM_NODES_HEADER;
-pub use embedding::{EmbedOrigin, EmbedOriginError};
-pub use gauges::FetchedGauges;
-pub use history_stores::History;
-pub use logins::revoked::{RevokedLogin, RevokedLogins};
-pub use no_controls::NoControls;
+pub use app::config::{Controls, ProxyLogin};
+pub use app::serve::{Listeners, serve};
+pub use auth::audit::AuditLog;
+pub use auth::revoked::{RevokedLogin, RevokedLogins};
+pub use control::no_controls::NoControls;
+pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
+pub use map::diagram::DIAGRAM_NODES_HEADER;
+pub use page::embedding::{EmbedOrigin, EmbedOriginError};
+pub use page::has_page;
+pub use past::stores::History;
 pub use peers::MeshReport;
 pub use prometheus_client::registry::Registry;
-pub use server::{Listeners, serve};
+pub use rpc::clocks::ClockRequests;
+pub use rpc::gauges::FetchedGauges;
 
 /// The peer's description of itself at `/api`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -156,7 +117,7 @@ pub struct App {
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
     history: History,
-    map_hosts: questions::MapHosts,
+    map_hosts: queries::MapHosts,
     limits: ServerLimits,
 }
 
@@ -185,7 +146,7 @@ impl App {
             viewed_at: watch::Sender::default(),
             clock_requests: None,
             history: History::default(),
-            map_hosts: questions::MapHosts::Peers,
+            map_hosts: queries::MapHosts::Peers,
             limits: ServerLimits::default(),
         }
     }
@@ -223,7 +184,7 @@ impl App {
     /// Says that the hosts on the map are made up, so that the server does not ask them about their history.
     #[must_use]
     pub fn showing_demo(self) -> Self {
-        Self { map_hosts: questions::MapHosts::Demo, ..self }
+        Self { map_hosts: queries::MapHosts::Demo, ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

@@ -18,7 +18,9 @@ pub(crate) mod map;
 pub(crate) mod overview;
 mod playback;
 mod replays;
+pub(crate) mod store_metrics;
 pub(crate) mod stored_metrics;
+pub(crate) mod stores;
 mod turns;
 
 use std::collections::BTreeMap;
@@ -32,11 +34,11 @@ pub(crate) use playback::play;
 pub(crate) use replays::ReplayLease;
 
 use crate::History;
-use crate::client::Client;
-use crate::error::{ApiError, bad_parameter};
-use crate::fair_limit::FairLimit;
-use crate::metrics::HttpMetrics;
-use crate::time_parameter::optional_time;
+use crate::http::client::Client;
+use crate::http::error::{ApiError, bad_parameter};
+use crate::http::fair_limit::FairLimit;
+use crate::http::time_parameter::optional_time;
+use crate::server::metrics::HttpMetrics;
 use export::Exports;
 use replays::Replays;
 use turns::Turns;

@@ -7,7 +7,7 @@ use gossip_net::service::StreamOpener;
 use tokio::sync::watch;
 use topology::HostId;
 use ui::MeshReport;
-use ui::remote::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
+use ui::rpc::streams::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 
 use super::{unknown, unreachable};
 

@@ -8,7 +8,7 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tracing::{debug, warn};
 use ui::hosted::Front;
-use ui::remote::ByteStream;
+use ui::rpc::streams::ByteStream;
 
 /// Maximum number of authenticated connections that wait for the front.
 pub(crate) const ACCEPTED_MAX: usize = 64;

@@ -3,9 +3,9 @@
 use access::Level;
 use serde::Serialize;
 
+use crate::auth::Caller;
 use crate::control::{ContainerPhase, ContainerState, ProcessState};
-use crate::logins::Caller;
-use crate::server_state::ServerState;
+use crate::server::ServerState;
 
 /// An action that is possible in the current state.
 #[derive(Clone, Debug, Serialize)]

@@ -21,9 +21,9 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::fair_limit::Place;
-use crate::live::socket::INCOMING_BYTES_MAX;
-use crate::websocket::{self, say_goodbye};
+use crate::http::fair_limit::Place;
+use crate::http::websocket::{self, say_goodbye};
+use crate::views::live::socket::INCOMING_BYTES_MAX;
 
 /// Number of messages that the client can leave unanswered. Each has at most 64 KiB.
 const UNANSWERED_MAX: usize = 8;

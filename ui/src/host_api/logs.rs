@@ -14,17 +14,17 @@ use tracing::debug;
 
 use super::log_socket::LogSocket;
 use super::{ContainerPath, container_id};
-use crate::api::Params;
-use crate::audit::AuditedAction;
-use crate::clock::login_time;
-use crate::connection::RequestConnection;
+use crate::auth::Caller;
+use crate::auth::audit::AuditedAction;
+use crate::auth::credentials::selected_protocol;
+use crate::auth::login_end::{LoginEnd, until_login_ends};
 use crate::control::{LogOptions, Output, OutputChannel};
-use crate::error::{ApiError, quoted};
-use crate::logins::Caller;
-use crate::logins::credentials::selected_protocol;
-use crate::logins::login_end::{LoginEnd, until_login_ends};
-use crate::server_state::{LOGS_PER_PEER_MAX, ServerState};
-use crate::terminal::IDLE_MAX;
+use crate::host_api::terminal::IDLE_MAX;
+use crate::http::error::{ApiError, quoted};
+use crate::map::Params;
+use crate::server::clock::login_time;
+use crate::server::connection::RequestConnection;
+use crate::server::{LOGS_PER_PEER_MAX, ServerState};
 
 /// Media type of Docker's format, which keeps standard output and standard error apart. Each piece has a header of eight bytes: the
 /// channel, three zeros, and the length of the piece.

@@ -1,7 +1,7 @@
 //! Names of signals.
 
 use crate::control::Signal;
-use crate::error::{ApiError, quoted};
+use crate::http::error::{ApiError, quoted};
 
 /// Names of the signals 1 to 31 on Linux for x86 and ARM (signal(7)).
 const NAMES: [&str; 31] = [

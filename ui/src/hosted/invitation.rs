@@ -4,7 +4,7 @@ use access::{Level, LoginId, LoginKey, LoginVerifier, TokenError};
 use axum::http::StatusCode;
 use jiff::Timestamp;
 
-use crate::clock::login_time;
+use crate::server::clock::login_time;
 
 /// Why the hosted service refuses a request. Each text says what to do about it.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

@@ -9,11 +9,11 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
 
-use crate::client::Client;
-use crate::error::ApiError;
-use crate::fair_limit::{FairLimit, Place};
-use crate::server_state::ServerState;
-use crate::source::Source;
+use crate::http::client::Client;
+use crate::http::error::ApiError;
+use crate::http::fair_limit::{FairLimit, Place};
+use crate::http::source::Source;
+use crate::server::ServerState;
 
 /// Requests in progress may use this fraction of the connections. So there are always connections for further clients.
 const CONNECTIONS_PER_REQUEST: usize = 4;

@@ -11,11 +11,12 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{Instrument as _, warn};
 
 use super::invitation;
-use crate::clock::login_time;
-use crate::questions::MapHosts;
-use crate::remote::PeerStreams;
-use crate::server_state::{ServerLimits, ServerState};
-use crate::{App, Controls, RevokedLogin, router, server};
+use crate::app::{router, serve};
+use crate::queries::MapHosts;
+use crate::rpc::streams::PeerStreams;
+use crate::server::clock::login_time;
+use crate::server::{ServerLimits, ServerState};
+use crate::{App, Controls, RevokedLogin};
 
 /// Number of requests of a tenant that render at the same time, and number of live views that do. So a tenant renders on at most two
 /// threads.
@@ -57,7 +58,7 @@ impl TenantSite {
         let (clock_requests, stop) = (app.clock_requests.take(), stop.child_token());
         let server = Arc::new(ServerState::new(app, None, stop.clone()));
         let maintained = server.clone();
-        let maintenance = async move { server::maintain(&maintained, clock_requests).await };
+        let maintenance = async move { serve::maintain(&maintained, clock_requests).await };
         tokio::spawn(stop.clone().run_until_cancelled_owned(maintenance).in_current_span());
         Self { routes: router::tenant_router(server.clone()), server, _running: stop.drop_guard() }
     }

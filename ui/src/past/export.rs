@@ -26,12 +26,12 @@ use tokio_util::sync::CancellationToken;
 use topology::Timestamp;
 
 use super::{PastError, Period};
-use crate::api::Params;
-use crate::client::Client;
-use crate::connection::RequestConnection;
-use crate::error::ApiError;
-use crate::fair_limit::{FairLimit, Place};
-use crate::server_state::ServerState;
+use crate::http::client::Client;
+use crate::http::error::ApiError;
+use crate::http::fair_limit::{FairLimit, Place};
+use crate::map::Params;
+use crate::server::ServerState;
+use crate::server::connection::RequestConnection;
 
 /// Time after which the answer begins although the file is not complete, because a request has only 30 s. A later failure cannot change
 /// the status, so it breaks the connection.

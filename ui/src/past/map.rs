@@ -14,16 +14,16 @@ use topology::{HostId, Threads, Timestamp, ViewKind, ViewOptions};
 
 use super::PastError;
 use super::replays::ViewedReplay;
-use crate::accept_encoding::accepts_gzip;
-use crate::api::{Params, kind_in_query, refuse_search};
-use crate::client::Client;
-use crate::error::{ApiError, bad_parameter};
-use crate::gzip_json::GzipJson;
-use crate::live::{NumberedMessages, StatePosition, ViewMessages as _};
-use crate::metrics::MessageTrigger;
-use crate::server_state::ServerState;
-use crate::shared_json::SharedJson;
-use crate::shown::PastTime;
+use crate::http::client::Client;
+use crate::http::encoding::accept_encoding::accepts_gzip;
+use crate::http::encoding::gzip_json::GzipJson;
+use crate::http::encoding::shared_json::SharedJson;
+use crate::http::error::{ApiError, bad_parameter};
+use crate::map::shown::PastTime;
+use crate::map::{Params, kind_in_query, refuse_search};
+use crate::server::ServerState;
+use crate::server::metrics::MessageTrigger;
+use crate::views::live::{NumberedMessages, StatePosition, ViewMessages as _};
 
 /// Maximum number of streams of one replay. A client whose stream was dropped gets the whole view.
 const STREAMS_MAX: usize = 4;

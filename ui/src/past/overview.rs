@@ -12,10 +12,10 @@ use tokio::task::spawn_blocking;
 use topology::Timestamp;
 
 use super::{PastError, Period};
-use crate::api::Params;
-use crate::client::Client;
-use crate::error::{ApiError, bad_parameter};
-use crate::server_state::ServerState;
+use crate::http::client::Client;
+use crate::http::error::{ApiError, bad_parameter};
+use crate::map::Params;
+use crate::server::ServerState;
 
 /// The recording counts changes by the minute.
 const DEFAULT_STEP: Duration = Duration::from_secs(60);

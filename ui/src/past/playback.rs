@@ -12,10 +12,10 @@ use topology::{Cluster, Timestamp};
 use tracing::debug;
 
 use super::{Past, PastError};
-use crate::client::Client;
-use crate::clock::ViewClock;
-use crate::live::LiveViews;
-use crate::server_state::ServerState;
+use crate::http::client::Client;
+use crate::server::ServerState;
+use crate::server::clock::ViewClock;
+use crate::views::live::LiveViews;
 
 /// Maximum number of playbacks. Each has a replay of its own, which needs about as much memory as the live cluster.
 pub(super) const PLAYBACKS_MAX: usize = 4;

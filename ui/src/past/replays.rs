@@ -16,10 +16,10 @@ use topology::{Cluster, Timestamp};
 use super::PastError;
 use super::map::MapStreams;
 use super::turns::Turn;
-use crate::client::Client;
-use crate::live::StatePosition;
-use crate::metrics::HttpMetrics;
-use crate::view_cache::ViewCache;
+use crate::http::client::Client;
+use crate::server::metrics::HttpMetrics;
+use crate::views::cache::ViewCache;
+use crate::views::live::StatePosition;
 
 /// Maximum number of replays. Each needs about as much memory as the live cluster, plus the facts in which the moments of its
 /// streams differ.

@@ -20,14 +20,14 @@ use topology::view::condition;
 use topology::{Cluster, ContainerId, HostId, HostLiveness, NodeId, NodeSubject, Timestamp};
 
 use super::{PastError, Period};
-use crate::api::{Params, kind, path_parameters};
-use crate::client::Client;
-use crate::error::{ApiError, bad_parameter, quoted};
-use crate::peer_connection::PeerConnection;
-use crate::questions::check_possible;
-use crate::server_state::ServerState;
-use crate::shown::{PastTime, Shown};
-use crate::time_parameter::optional_time;
+use crate::http::client::Client;
+use crate::http::error::{ApiError, bad_parameter, quoted};
+use crate::http::time_parameter::optional_time;
+use crate::map::shown::{PastTime, Shown};
+use crate::map::{Params, kind, path_parameters};
+use crate::queries::check_possible;
+use crate::rpc::connection::PeerConnection;
+use crate::server::ServerState;
 
 /// Time for which a chart waits for another host.
 const FETCH_DEADLINE: Duration = Duration::from_secs(3);

@@ -9,7 +9,7 @@ use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, OwnedSemaphorePermit, Se
 use tokio::task::spawn_blocking;
 
 use super::PastError;
-use crate::client::Client;
+use crate::http::client::Client;
 
 /// The queues of all clients. The limits on connections and answers also limit their length.
 #[derive(Debug)]

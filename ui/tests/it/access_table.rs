@@ -396,7 +396,7 @@ async fn the_table_of_access_in_the_docs_is_right() {
 
 #[test]
 fn the_table_of_access_contains_all_routes() {
-    let source = include_str!("../../src/router.rs");
+    let source = include_str!("../../src/app/router.rs");
     let routes = source.split(".route(\"").skip(1).map(|rest| rest.split('"').next().expect("a path"));
     let matches = |route: &str, path: &str| {
         let [route, path] = [route, path].map(|text| text.split('/').collect::<Vec<_>>());

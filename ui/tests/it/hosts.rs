@@ -23,7 +23,7 @@ use ui::control::{
     Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalSession,
     TerminalSize, TerminalTarget,
 };
-use ui::remote::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
+use ui::rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use ui::{AuditLog, Controls, History, Listeners, RevokedLogins, Tls};
 
 use super::harness::{Answer, Served, ask_on};

@@ -10,7 +10,7 @@ use tokio::io::{AsyncWrite, ReadHalf, WriteHalf, split};
 use tokio_util::io::ReaderStream;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use ui::control::{Output, OutputStream};
-use ui::remote::ByteStream;
+use ui::rpc::streams::ByteStream;
 
 use super::frames::{OutputDecoder, OutputPiece, PIECE_BYTES_MAX};
 use crate::control::pty::END_OF_INPUT;

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use tokio::net::UnixStream;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::HostId;
-use ui::remote::ByteStream;
+use ui::rpc::streams::ByteStream;
 
 use super::*;
 use crate::{CONTROL_SOCKET, Config, ControlConfig};

@@ -21,7 +21,7 @@ use tokio_rustls::TlsConnector;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::Role;
-use ui::remote::ByteStream;
+use ui::rpc::streams::ByteStream;
 
 use super::in_time;
 

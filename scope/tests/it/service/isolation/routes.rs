@@ -7,7 +7,7 @@ use topology::ViewKind;
 
 use super::twins::containers;
 
-const ROUTER: &str = include_str!("../../../../../ui/src/router.rs");
+const ROUTER: &str = include_str!("../../../../../ui/src/app/router.rs");
 
 /// The routes whose answers to `GET` contain markers. They prove that the tests can see markers.
 pub(super) const WITH_MARKERS: [&str; 13] = [

@@ -1,0 +1,5 @@
+//! Builds a server from its features, and runs it.
+
+pub(crate) mod config;
+pub(crate) mod router;
+pub(crate) mod serve;

@@ -1,0 +1,189 @@
+//! Accepts connections from all sources, until shutdown. [`connection`](crate::server::connection) serves them.
+
+use std::future::pending;
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::OptionFuture;
+use tokio::net::{TcpListener, UnixListener};
+use tokio::sync::mpsc;
+use tokio::time::{interval, sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, warn};
+
+use crate::app::router;
+use crate::http::certificate::{CertificateError, Tls};
+use crate::http::client::Client;
+use crate::http::source::Source;
+use crate::rpc::streams::IncomingStream;
+use crate::rpc::{clocks, gauges};
+use crate::server::ServerState;
+use crate::server::connection::Connections;
+use crate::{App, ClockRequests};
+
+/// Time for unfinished answers and close frames at shutdown. Sending an answer from memory takes far less. The whole peer
+/// must end within two seconds, and its probes need part of that time.
+const GRACE: Duration = Duration::from_millis(500);
+
+/// Pause after `accept` failed. The usual reason is a lack of file descriptors, which is temporary.
+const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+
+/// The answer if there are too many connections.
+const BUSY: &[u8] =
+    b"HTTP/1.1 503 Service Unavailable\r\nretry-after: 5\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
+
+/// Interval at which unused views are removed from the cache.
+const SWEEP: Duration = Duration::from_secs(10);
+
+/// Where a server accepts requests. All sources have the same routes, but not the same rights.
+#[derive(Debug)]
+pub struct Listeners {
+    /// The port of the web page. `None` if the peer shows no page.
+    pub http: Option<TcpListener>,
+    /// With a certificate, the port of the web page accepts HTTP and HTTPS.
+    pub tls: Option<Tls>,
+    /// A Unix socket. Anyone who can open it may do everything on this host, so its file must belong to root and have the mode
+    /// 0600.
+    pub local: Option<UnixListener>,
+    /// Streams that other peers have opened.
+    pub peers: Option<mpsc::Receiver<IncomingStream>>,
+}
+
+impl From<TcpListener> for Listeners {
+    /// Only plain HTTP.
+    fn from(http: TcpListener) -> Self {
+        Self { http: Some(http), tls: None, local: None, peers: None }
+    }
+}
+
+/// The data that people need to use the HTTPS server.
+#[derive(Clone, Debug)]
+pub(crate) struct Https {
+    pub(crate) port: u16,
+    /// See [`Tls::fingerprint`].
+    pub(crate) fingerprint: String,
+}
+
+/// Serves `app` on `listeners` until `stop` is cancelled.
+///
+/// After that, it finishes open requests and closes the WebSockets, but waits at most half a second for them.
+///
+/// # Errors
+/// If the certificate cannot be used, or the listener has no local address. Failed connections are not errors.
+pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: CancellationToken) -> io::Result<()> {
+    let Listeners { http, tls, local, peers } = listeners.into();
+    let address = http.as_ref().map(TcpListener::local_addr).transpose()?;
+    let unusable = |error: CertificateError| io::Error::new(io::ErrorKind::InvalidInput, error);
+    let https = tls.as_ref().zip(address);
+    let https = https.map(|(tls, at)| Ok(Https { port: at.port(), fingerprint: tls.fingerprint()? })).transpose();
+    let tls = tls.as_ref().map(acceptor).transpose().map_err(unusable)?;
+    let clock_requests = app.clock_requests.take();
+    let server = Arc::new(ServerState::new(app, https.map_err(unusable)?, stop.clone()));
+    let connections = Connections::new(server.clone(), router::router(server.clone()));
+    debug!(?address, https = tls.is_some(), "serving HTTP");
+    let network = OptionFuture::from(http.as_ref().map(|http| accept_network(http, tls.as_ref(), &connections)));
+    tokio::select! {
+        () = stop.cancelled() => {}
+        Some(()) = network => {}
+        () = accept_local(local.as_ref(), &connections) => {}
+        () = accept_peers(peers, &connections) => {}
+        () = maintain(&server, clock_requests) => {}
+    }
+    drop((http, local));
+    finish(&server).await;
+    Ok(())
+}
+
+/// Does the work that no request starts: removes unused views, fetches gauges and measures clocks. Runs until it is dropped.
+pub(crate) async fn maintain(server: &Arc<ServerState>, clock_requests: Option<ClockRequests>) {
+    tokio::select! {
+        () = sweep(server) => {}
+        () = gauges::follow_demand(server) => {}
+        () = clocks::measure_requested(server, clock_requests) => {}
+    }
+}
+
+/// Waits a short time for the connections of a stopped server.
+pub(crate) async fn finish(server: &ServerState) {
+    server.tasks.close();
+    if timeout(GRACE, server.tasks.wait()).await.is_err() {
+        warn!(left = server.tasks.len(), "some connections did not end in time");
+    }
+}
+
+pub(crate) fn acceptor(tls: &Tls) -> Result<TlsAcceptor, CertificateError> {
+    let unusable = |error: rustls::Error| CertificateError::Unusable(error.to_string());
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let mut config = rustls::ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(unusable)?
+        .with_no_client_auth()
+        .with_single_cert(tls.chain()?, tls.private_key()?)
+        .map_err(unusable)?;
+    config.alpn_protocols = vec![b"http/1.1".to_vec()];
+    Ok(Arc::new(config).into())
+}
+
+async fn sweep(server: &ServerState) {
+    let mut beat = interval(SWEEP);
+    loop {
+        beat.tick().await;
+        server.views.sweep();
+        server.summed_addresses.sweep();
+        server.questions.sweep();
+        if let Some(past) = &server.past {
+            past.sweep();
+        }
+    }
+}
+
+pub(crate) async fn accept_network(listener: &TcpListener, tls: Option<&TlsAcceptor>, connections: &Connections) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, from)) => match connections.place(Client::at(from.ip())) {
+                Some(place) => connections.serve_tcp(stream, from.ip(), tls.cloned(), place),
+                None => refuse(stream.into_std()),
+            },
+            Err(error) => failed_to_accept(&error).await,
+        }
+    }
+}
+
+async fn accept_local(listener: Option<&UnixListener>, connections: &Connections) {
+    let Some(listener) = listener else { return pending().await };
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => match connections.place(Client::LOCAL_SOCKET) {
+                Some(place) => connections.serve(Box::new(stream), Source::LocalSocket, place),
+                None => refuse(stream.into_std()),
+            },
+            Err(error) => failed_to_accept(&error).await,
+        }
+    }
+}
+
+/// Tells a client that there are too many connections. An empty send buffer has room for the answer, so this does not block.
+fn refuse(stream: io::Result<impl Write>) {
+    if let Err(error) = stream.and_then(|mut stream| stream.write(BUSY)) {
+        debug!(%error, "refused a connection without an answer");
+    }
+}
+
+async fn failed_to_accept(error: &io::Error) {
+    warn!(%error, "cannot accept a connection");
+    sleep(ACCEPT_RETRY).await;
+}
+
+async fn accept_peers(streams: Option<mpsc::Receiver<IncomingStream>>, connections: &Connections) {
+    let Some(mut streams) = streams else { return pending().await };
+    while let Some(IncomingStream { peer, address, stream }) = streams.recv().await {
+        // Without a place the stream is closed. The other peer then tells its client that this host did not answer.
+        if let Some(place) = connections.place(Client::at(address.ip())) {
+            connections.serve(stream, Source::Peer { id: peer, address: address.ip() }, place);
+        }
+    }
+    // The mesh has ended. The other sources remain.
+    pending::<()>().await;
+}

@@ -1,0 +1,394 @@
+//! Logins, and the actions that they allow on this host.
+//!
+//! ```text
+//! request ─▶ Caller::of ─ source, token, proxy ─▶ Caller ─▶ require(level) ─▶ handler
+//!                                                            └ limit of the host, origin, one-time use
+//! ```
+//!
+//! | source | without a token | with a token |
+//! | --- | --- | --- |
+//! | local socket | everything | everything |
+//! | web page | see the map, if this host allows it without a login | level of the token |
+//! | another peer | see the map, because members of the mesh have it anyway | level of the token |
+//!
+//! The limit of the host applies to all sources. A wrong or expired token is always refused, also where no token is necessary.
+
+mod access_error;
+pub(crate) mod api;
+pub(crate) mod audit;
+pub(crate) mod credentials;
+pub(crate) mod failed_logins;
+pub(crate) mod login_end;
+pub(crate) mod nonces;
+pub(crate) mod one_time_codes;
+pub(crate) mod revoked;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use access::{Level, Login, LoginId, LoginKey, LoginVerifier, TokenError, VerifiedLogin};
+use axum::extract::{FromRequestParts, Request, State};
+use axum::http::header::{HeaderName, HeaderValue, UPGRADE};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method};
+use axum::middleware::Next;
+use axum::response::Response;
+use data_encoding::HEXLOWER;
+use jiff::Timestamp;
+use topology::HostId;
+
+pub(crate) use access_error::AccessError;
+
+use crate::app::config::ProxyLogin;
+use crate::control::HostAccess;
+use crate::http::client::Client;
+use crate::http::error::{ApiError, quoted};
+use crate::http::source::Source;
+use crate::server::clock::login_time;
+use crate::server::random::random_bytes;
+use crate::server::{ServerState, host_check};
+use failed_logins::FailedLogins;
+use nonces::Nonces;
+use one_time_codes::OneTimeCodes;
+use revoked::RevokedLogins;
+
+/// Names the address of the client in a forwarded request. The target host uses it only for its audit log, because a peer can write any
+/// address.
+pub(crate) const CLIENT_HEADER: HeaderName = HeaderName::from_static("x-scope-client");
+
+/// Names the level of the caller's login in a forwarded request that contains no token. A peer can write any level, so the target host
+/// uses it only to say which buttons a page enables.
+pub(crate) const LEVEL_HEADER: HeaderName = HeaderName::from_static("x-scope-level");
+
+/// Names the public operator key, in hexadecimal, with which the forwarding peer would sign an action. Like [`LEVEL_HEADER`], it only
+/// decides which buttons a page enables.
+pub(crate) const OPERATOR_HEADER: HeaderName = HeaderName::from_static("x-scope-operator");
+
+/// Everything that is needed to check logins.
+#[derive(Debug)]
+pub(crate) struct Logins {
+    pub(crate) verifier: Arc<LoginVerifier>,
+    pub(crate) key: LoginKey,
+    pub(crate) limit: Level,
+    pub(crate) view_without_login: bool,
+    pub(crate) proxy_login: Option<ProxyLogin>,
+    pub(crate) revoked: RevokedLogins,
+    pub(crate) codes: OneTimeCodes,
+    pub(crate) nonces: Nonces,
+    pub(crate) failed: FailedLogins,
+}
+
+impl Logins {
+    /// A login with a new number.
+    pub(crate) fn create(level: Level, expires: Timestamp) -> Login {
+        let id = LoginId(u64::from_be_bytes(random_bytes()));
+        Login { id, level, expires, hosts: Vec::new(), request: None }
+    }
+
+    /// The login in a token.
+    ///
+    /// # Errors
+    /// If this host does not accept the token. Forged tokens count as failures of the client.
+    pub(crate) fn verify(&self, token: &str, client: Client) -> Result<VerifiedLogin, AccessError> {
+        self.check(self.verifier.verify(token, login_time()), client)
+    }
+
+    /// Like [`Logins::verify`], for a request to another host. `names` are the peer ID and the name of that host.
+    pub(crate) fn verify_for(&self, names: &[&str], token: &str, client: Client) -> Result<VerifiedLogin, AccessError> {
+        self.check(self.verifier.verify_for(names, token, login_time()), client)
+    }
+
+    fn check(&self, verified: Result<VerifiedLogin, TokenError>, client: Client) -> Result<VerifiedLogin, AccessError> {
+        let verified = verified.map_err(|error| {
+            // Only this error can come from an attempt to guess a token.
+            if error == TokenError::Invalid {
+                self.failed.count(client);
+                if self.failed.must_wait(client) {
+                    return AccessError::TooManyFailures;
+                }
+            }
+            AccessError::BadToken(error)
+        })?;
+        if self.revoked.contains(verified.login.id) {
+            return Err(AccessError::Revoked);
+        }
+        Ok(verified)
+    }
+}
+
+/// The identity of the caller, and how the caller has proved it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Identity {
+    /// The caller has proved no identity.
+    Nobody,
+    /// The caller has opened the local socket.
+    Root,
+    /// The caller has sent a valid token.
+    Login(VerifiedLogin),
+    /// A trusted proxy has named the user.
+    ProxyUser(String),
+}
+
+/// The sender of a request.
+#[derive(Clone, Debug)]
+pub(crate) struct Caller {
+    pub(crate) source: Source,
+    pub(crate) client: Client,
+    pub(crate) identity: Identity,
+    /// The level of the caller, before the limit of this host. `None` if the caller may do nothing.
+    pub(crate) granted: Option<Level>,
+    /// Address of the client according to the peer that has forwarded the request.
+    forwarded_for: Option<IpAddr>,
+    /// Level of the login according to the peer that has forwarded the request, see [`LEVEL_HEADER`].
+    forwarded_level: Option<Level>,
+    /// See [`OPERATOR_HEADER`].
+    forwarded_operator: Option<Vec<u8>>,
+}
+
+impl Caller {
+    /// Finds out who sent a request.
+    ///
+    /// # Errors
+    /// If the request contains a token that is not valid here, or not for this request.
+    pub(crate) fn of(server: &ServerState, request: &Parts) -> Result<Self, ApiError> {
+        let headers = &request.headers;
+        let source = Source::of(&request.extensions);
+        let identity = match (source, credentials::token(headers)?) {
+            (Source::LocalSocket, _) => Identity::Root,
+            (_, Some(token)) => {
+                let verified = server.logins.verify(&token, source.client(&server.proxies, headers))?;
+                if verified.login.level > Level::View {
+                    check_privacy(server, request)?;
+                }
+                one_time_number(&verified, request)?;
+                Identity::Login(verified)
+            }
+            (_, None) => match proxy_user(server, source, headers) {
+                Some(user) => Identity::ProxyUser(user),
+                None => Identity::Nobody,
+            },
+        };
+        Ok(Self::new(server, request, identity))
+    }
+
+    /// A caller with this identity.
+    pub(crate) fn new(server: &ServerState, request: &Parts, identity: Identity) -> Self {
+        let source = Source::of(&request.extensions).clone();
+        let client = source.client(&server.proxies, &request.headers);
+        let logins = &server.logins;
+        let granted = match &identity {
+            Identity::Root => Some(Level::Host),
+            Identity::Login(verified) => Some(verified.login.level),
+            Identity::ProxyUser(_) => logins.proxy_login.as_ref().map(|proxy| proxy.level),
+            Identity::Nobody => anonymous_level(logins, &source),
+        };
+        let is_forwarded = matches!(source, Source::Peer { .. });
+        let by_peer = |name| request.headers.get(name).filter(|_| is_forwarded)?.to_str().ok();
+        let forwarded_for = by_peer(CLIENT_HEADER).and_then(|address| address.parse().ok());
+        let forwarded_level = by_peer(LEVEL_HEADER).and_then(|level| level.parse().ok());
+        let forwarded_operator = by_peer(OPERATOR_HEADER).and_then(|key| HEXLOWER.decode(key.as_bytes()).ok());
+        Self { source, client, identity, granted, forwarded_for, forwarded_level, forwarded_operator }
+    }
+
+    /// The level of the caller on this host.
+    pub(crate) fn level(&self, server: &ServerState) -> Option<Level> {
+        self.granted.map(|level| level.min(server.logins.limit))
+    }
+
+    /// Checks that the caller has the level `needed` on this host.
+    pub(crate) fn check_level(&self, server: &ServerState, needed: Level) -> Result<(), AccessError> {
+        let has_login = matches!(self.identity, Identity::Login(_) | Identity::ProxyUser(_));
+        check_level(server, self.granted, has_login, needed)
+    }
+
+    /// The level that a page shows for the caller on this host. It is not verified, see [`LEVEL_HEADER`].
+    pub(crate) fn shown_level(&self, server: &ServerState) -> Option<Level> {
+        let forwarded = self.forwarded_level.filter(|_| self.refusal_of_operator(server).is_none());
+        forwarded.or(self.granted).map(|level| level.min(server.logins.limit))
+    }
+
+    /// Why this host will refuse the actions that the forwarding peer signs.
+    fn refusal_of_operator(&self, server: &ServerState) -> Option<TokenError> {
+        server.logins.verifier.refusal_of_operator(self.forwarded_operator.as_deref())
+    }
+
+    /// Like [`Caller::check_level`], for a page that shows what is possible. Do not use it to decide whether the caller may act,
+    /// because the level is not verified.
+    pub(crate) fn check_shown_level(&self, server: &ServerState, needed: Level) -> Result<(), AccessError> {
+        match self.forwarded_level {
+            Some(level) => match self.refusal_of_operator(server) {
+                Some(refusal) => Err(AccessError::BadToken(refusal)),
+                None => check_level(server, Some(level), true, needed),
+            },
+            None => self.check_level(server, needed),
+        }
+    }
+
+    /// Whether the caller may control the whole host.
+    pub(crate) fn host_access(&self, server: &ServerState) -> HostAccess {
+        self.check_level(server, Level::Host).map_err(|error| error.to_string())
+    }
+
+    /// If the token is valid for a single request, checks that this is the request, and makes the token invalid.
+    pub(crate) fn spend_token(&self, server: &ServerState, request: &Parts) -> Result<(), AccessError> {
+        let Identity::Login(verified) = &self.identity else { return Ok(()) };
+        match one_time_number(verified, request)? {
+            Some(nonce) if !server.logins.nonces.spend(nonce) => Err(AccessError::Replayed),
+            _ => Ok(()),
+        }
+    }
+
+    /// The caller for the audit file.
+    pub(crate) fn name(&self) -> String {
+        match &self.identity {
+            Identity::Nobody => "nobody".to_owned(),
+            Identity::Root => "root".to_owned(),
+            Identity::ProxyUser(user) => format!("proxy user {user}"),
+            Identity::Login(VerifiedLogin { login, by_operator: true }) => {
+                format!("login {} of the operator", login.id)
+            }
+            Identity::Login(VerifiedLogin { login, by_operator: false }) => format!("login {}", login.id),
+        }
+    }
+
+    /// Address of the client for the audit file.
+    pub(crate) fn address(&self) -> IpAddr {
+        self.forwarded_for.unwrap_or_else(|| self.client.address())
+    }
+
+    /// The peer that has forwarded the request.
+    pub(crate) fn forwarded_by(&self) -> Option<&HostId> {
+        match &self.source {
+            Source::Peer { id, .. } => Some(id),
+            _ => None,
+        }
+    }
+}
+
+/// Checks that a caller with the level `granted` may do what needs the level `needed`.
+fn check_level(
+    server: &ServerState,
+    granted: Option<Level>,
+    has_login: bool,
+    needed: Level,
+) -> Result<(), AccessError> {
+    let host = || server.hostname();
+    let limit = server.logins.limit;
+    if needed > limit {
+        return Err(AccessError::SwitchedOff { host: host(), limit, needed });
+    }
+    match granted {
+        Some(level) if level >= needed => Ok(()),
+        Some(level) if has_login => Err(AccessError::LevelTooLow { needed, level }),
+        _ => Err(match server.logins.verifier.refusal_of_operator(None) {
+            Some(refusal) => AccessError::BadToken(refusal),
+            None => AccessError::NeedsLogin { host: host() },
+        }),
+    }
+}
+
+/// If the token is valid for a single request, checks that this is the request. Returns the nonce of the token.
+fn one_time_number<'a>(verified: &'a VerifiedLogin, request: &Parts) -> Result<Option<&'a str>, AccessError> {
+    let path = request.uri.path_and_query().map_or("/", |path| path.as_str());
+    verified.nonce_for(request.method.as_str(), path).map_err(AccessError::BadToken)
+}
+
+fn anonymous_level(logins: &Logins, source: &Source) -> Option<Level> {
+    let may_view = matches!(source, Source::Peer { .. }) || logins.view_without_login;
+    may_view.then_some(Level::View)
+}
+
+/// The user according to a reverse proxy. Proxies on this machine count only if they are configured, because other programs on this
+/// machine could send the header too.
+fn proxy_user(server: &ServerState, source: &Source, headers: &HeaderMap) -> Option<String> {
+    let proxy = server.logins.proxy_login.as_ref()?;
+    let Source::Network { address, .. } = source else { return None };
+    let mut users = headers.get_all(&proxy.header).into_iter();
+    // A second header may come from the client.
+    let (Some(user), None) = (users.next(), users.next()) else { return None };
+    let user = user.to_str().ok().filter(|user| !user.is_empty())?;
+    server.proxies.is_configured(*address).then(|| quoted(user))
+}
+
+/// Checks that nobody can read the request on its way.
+pub(crate) fn check_privacy(server: &ServerState, request: &Parts) -> Result<(), AccessError> {
+    if Source::of(&request.extensions).is_private(&server.proxies, &request.headers) {
+        return Ok(());
+    }
+    let requested = host_check::requested_authority(&request.uri, &request.headers).ok();
+    let https = server.https.as_ref().zip(requested).map(|(https, requested)| {
+        // The server accepts HTTP and HTTPS on the same port. So the port in the request also works with HTTPS, even if a router
+        // forwards it to another port of this host.
+        format!("https://{}:{}/", requested.host(), requested.port_u16().unwrap_or(https.port))
+    });
+    Err(AccessError::NotEncrypted { https })
+}
+
+/// Checks that a request that changes something, or opens a WebSocket, does not come from a page of another site.
+pub(crate) fn check_origin(server: &ServerState, request: &Parts) -> Result<(), ApiError> {
+    let source = Source::of(&request.extensions);
+    let only_reads = [Method::GET, Method::HEAD].contains(&request.method) && !request.headers.contains_key(UPGRADE);
+    if only_reads || !matches!(source, Source::Network { .. }) {
+        return Ok(());
+    }
+    host_check::check_origin(&request.uri, &request.headers, source.is_https(&server.proxies, &request.headers))
+}
+
+/// Checks that a request does not come from another peer. Peers need no login, so they must not read the recording of this peer, or make
+/// it ask all hosts.
+pub(crate) fn check_not_peer(request: &Parts) -> Result<(), AccessError> {
+    if matches!(Source::of(&request.extensions), Source::Peer { .. }) { Err(AccessError::NotForPeers) } else { Ok(()) }
+}
+
+/// Applies [`check_not_peer`] to a route.
+pub(crate) async fn refuse_peers(request: Request, next: Next) -> Result<Response, ApiError> {
+    let (parts, body) = request.into_parts();
+    check_not_peer(&parts)?;
+    Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
+/// The level that a route needs.
+#[derive(Clone, Debug)]
+pub(crate) struct RequiredLevel {
+    server: Arc<ServerState>,
+    level: Level,
+}
+
+impl RequiredLevel {
+    pub(crate) fn new(server: &Arc<ServerState>, level: Level) -> Self {
+        Self { server: server.clone(), level }
+    }
+}
+
+/// Refuses a request if its caller does not have the required level. Adds the [`Caller`] for the handler.
+pub(crate) async fn require(
+    State(required): State<RequiredLevel>,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    let RequiredLevel { server, level } = required;
+    let (mut parts, body) = request.into_parts();
+    check_origin(&server, &parts)?;
+    let caller = Caller::of(&server, &parts)?;
+    caller.check_level(&server, level)?;
+    caller.spend_token(&server, &parts)?;
+    parts.extensions.insert(caller);
+    Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
+/// [`require`] has already stored the caller. On other routes, this finds out who the caller is.
+impl FromRequestParts<Arc<ServerState>> for Caller {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, server: &Arc<ServerState>) -> Result<Self, ApiError> {
+        match parts.extensions.get::<Self>() {
+            Some(caller) => Ok(caller.clone()),
+            None => Self::of(server, parts),
+        }
+    }
+}
+
+/// The value of [`CLIENT_HEADER`] for a client.
+pub(crate) fn client_header(client: Client) -> HeaderValue {
+    HeaderValue::try_from(client.address().to_string()).expect("an address is ASCII")
+}

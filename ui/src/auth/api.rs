@@ -1,0 +1,209 @@
+//! Routes to log in, to create login links, and to withdraw logins.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{Level, LoginId};
+use axum::Json;
+use axum::extract::State;
+use axum::extract::rejection::JsonRejection;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::auth::audit::AuditedAction;
+use crate::auth::revoked::{RevokedLogin, RevokedLogins, read_statement};
+use crate::auth::{self, AccessError, Caller, Identity, Logins, credentials};
+use crate::control::ControlError;
+use crate::http::error::ApiError;
+use crate::http::source::Source;
+use crate::server::ServerState;
+use crate::server::clock::login_time;
+
+/// Validity of a login if its creator gives no time.
+const LOGIN_VALID: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+/// A JSON document in the body of a request.
+type Body<T> = Result<Json<T>, JsonRejection>;
+
+fn read<T>(body: Body<T>) -> Result<T, ApiError> {
+    body.map(|Json(document)| document).map_err(|rejection| ApiError::BadBody(rejection.body_text()))
+}
+
+/// The identity of the caller.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct LoginStatus {
+    /// `None` if the caller may not even see the map. The limit of this host does not reduce the level of a login that is also valid on
+    /// other hosts.
+    level: Option<Level>,
+    id: Option<LoginId>,
+    expires: Option<Timestamp>,
+    /// Whether logins above the level `view` are accepted on this connection.
+    is_encrypted: bool,
+    https_port: Option<u16>,
+    /// Whether this is the page of a hosted service, which has no controls.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    hosted: bool,
+}
+
+/// `GET /api/login`.
+pub(crate) async fn status(
+    State(server): State<Arc<ServerState>>,
+    request: Parts,
+) -> Result<Json<LoginStatus>, ApiError> {
+    let caller = Caller::of(&server, &request)?;
+    caller.spend_token(&server, &request)?;
+    let (login, by_operator) = match &caller.identity {
+        Identity::Login(verified) => (Some(&verified.login), verified.by_operator),
+        _ => (None, false),
+    };
+    let is_valid_elsewhere = by_operator || server.operator.is_some();
+    Ok(Json(LoginStatus {
+        level: if is_valid_elsewhere { caller.granted } else { caller.level(&server) },
+        id: login.map(|login| login.id),
+        expires: login.map(|login| login.expires),
+        is_encrypted: caller.source.is_private(&server.proxies, &request.headers),
+        https_port: server.https.as_ref().map(|https| https.port),
+        hosted: false,
+    }))
+}
+
+/// `GET /api/login` on the hosted service.
+pub(crate) async fn hosted_status(
+    server: State<Arc<ServerState>>,
+    request: Parts,
+) -> Result<Json<LoginStatus>, ApiError> {
+    status(server, request).await.map(|Json(status)| Json(LoginStatus { hosted: true, ..status }))
+}
+
+#[derive(Deserialize)]
+pub(crate) struct OneTimeCode {
+    code: String,
+}
+
+#[derive(Serialize)]
+pub(crate) struct NewToken {
+    token: String,
+}
+
+/// `POST /api/login`: exchanges a one-time code for a token.
+pub(crate) async fn exchange(
+    State(server): State<Arc<ServerState>>,
+    request: Parts,
+    body: Body<OneTimeCode>,
+) -> Result<Json<NewToken>, ApiError> {
+    auth::check_origin(&server, &request)?;
+    let OneTimeCode { code } = read(body)?;
+    let client = Source::of(&request.extensions).client(&server.proxies, &request.headers);
+    if server.logins.failed.must_wait(client) {
+        return Err(AccessError::TooManyFailures.into());
+    }
+    let Some(login) = server.logins.codes.redeem(&code) else {
+        server.logins.failed.count(client);
+        return Err(AccessError::UnknownCode.into());
+    };
+    // Others may have read the code on the way. It is invalid now, so they cannot use it.
+    if login.level > Level::View && auth::check_privacy(&server, &request).is_err() {
+        return Err(AccessError::CodeExposed.into());
+    }
+    Ok(Json(NewToken { token: server.logins.key.sign(&login) }))
+}
+
+#[derive(Deserialize)]
+pub(crate) struct WantedLogin {
+    level: Level,
+    expires: Option<Timestamp>,
+}
+
+/// A login link for this host, without the address of the page.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct LoginLink {
+    /// Can be exchanged once for a token.
+    code: String,
+    id: LoginId,
+    level: Level,
+    expires: Timestamp,
+    https_port: Option<u16>,
+    /// SHA-256 of the certificate, as browsers show it.
+    fingerprint: Option<String>,
+}
+
+/// `POST /api/logins`: creates a login for this host.
+pub(crate) async fn create(
+    State(server): State<Arc<ServerState>>,
+    caller: Caller,
+    body: Body<WantedLogin>,
+) -> Result<Json<LoginLink>, ApiError> {
+    if caller.identity != Identity::Root {
+        return Err(AccessError::OnlyLocal.into());
+    }
+    let WantedLogin { level, expires } = read(body)?;
+    let expires = expires.unwrap_or_else(|| login_time().saturating_add(LOGIN_VALID).unwrap_or(Timestamp::MAX));
+    let login = Logins::create(level, expires);
+    AuditedAction::new(server.audit.as_ref(), &caller, "create login", &format!("{} with the level {level}", login.id))
+        .end(Ok(()));
+    Ok(Json(LoginLink {
+        id: login.id,
+        level,
+        expires,
+        code: server.logins.codes.create(login),
+        https_port: server.https.as_ref().map(|https| https.port),
+        fingerprint: server.https.as_ref().map(|https| https.fingerprint.clone()),
+    }))
+}
+
+/// A login to withdraw.
+#[derive(Deserialize)]
+pub(crate) struct WithdrawnLogin {
+    id: LoginId,
+    /// End of the login, if the caller knows it.
+    expires: Option<Timestamp>,
+}
+
+/// `POST /api/logins/revoked`: withdraws a login. If the token of the request is a statement that the operator key has signed, the
+/// withdrawal is valid on all hosts, and the body is ignored.
+pub(crate) async fn revoke(
+    State(server): State<Arc<ServerState>>,
+    request: Parts,
+    body: Body<WithdrawnLogin>,
+) -> Result<StatusCode, ApiError> {
+    auth::check_origin(&server, &request)?;
+    let token = credentials::token(&request.headers)?;
+    let statement = token.as_deref().and_then(|token| read_statement(token, &server.logins.verifier).ok());
+    let (caller, revoked) = match statement {
+        Some(revoked) => (Caller::new(&server, &request, Identity::Nobody), revoked),
+        None => {
+            let caller = Caller::of(&server, &request)?;
+            if caller.identity != Identity::Root {
+                caller.check_level(&server, Level::Host)?;
+                caller.spend_token(&server, &request)?;
+            } else if let Some(token) = token {
+                // Root needs no token for this host. So the token is a statement for all hosts, and root must learn why it is not valid.
+                server.logins.verify(&token, caller.client)?;
+            }
+            (caller, withdrawn_here(&server, &read(body)?))
+        }
+    };
+    let target = match revoked.statement {
+        Some(_) => format!("{} on all hosts, signed by the operator", revoked.id),
+        None => revoked.id.to_string(),
+    };
+    let result = server.logins.revoked.add(revoked, login_time()).map_err(|error| error.to_string());
+    // Anyone can send a statement again. This changes nothing, so it is not recorded.
+    if result != Ok(false) {
+        let action = AuditedAction::new(server.audit.as_ref(), &caller, "withdraw login", &target);
+        action.end(result.as_ref().map(|_| ()).map_err(String::as_str));
+    }
+    result.map_err(|error| ControlError::Failed(error).into()).map(|_| StatusCode::NO_CONTENT)
+}
+
+/// The withdrawal of a login. It is valid on all hosts if this peer has the operator key.
+fn withdrawn_here(server: &ServerState, login: &WithdrawnLogin) -> RevokedLogin {
+    let WithdrawnLogin { id, expires } = *login;
+    let expires = expires.unwrap_or(Timestamp::MAX);
+    let statement = server.operator.as_ref().map(|key| key.sign(&RevokedLogins::statement(id, expires)));
+    RevokedLogin { id, expires, statement }
+}

@@ -1,0 +1,279 @@
+//! Logins that were withdrawn before their end. The list is in memory and, if the caller names a file, also in this file.
+//!
+//! A login of the operator key is valid on all hosts. So its withdrawal must reach all hosts. For this, the operator key signs a
+//! **statement**. This is a token that allows only the withdrawal of this login. Without the operator key, no host can withdraw logins on
+//! other hosts. Anyone may pass a statement on, so it also reaches hosts that were switched off.
+//!
+//! ```text
+//! POST /api/logins/revoked ─▶ RevokedLogins ─ changes ─▶ facts of this host ══ mesh ══ facts of other hosts ─ learn ─▶ RevokedLogins
+//! ```
+
+use std::collections::{BTreeMap, HashSet};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use access::{Level, Login, LoginId, LoginVerifier, SignedRequest, TokenError, VerifiedLogin};
+use jiff::Timestamp;
+use parking_lot::Mutex;
+use rustix::fs::OFlags;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tracing::warn;
+
+use crate::server::clock::login_time;
+
+/// Maximum number of withdrawn logins that have not expired. A withdrawal needs a login with the level `host`, the operator key or root. So
+/// only a faulty script reaches this limit.
+pub(crate) const REVOKED_MAX: usize = 4096;
+
+/// The route that accepts withdrawals.
+pub(crate) const REVOKE_ROUTE: &str = "/api/logins/revoked";
+
+/// A statement has this text instead of the nonce of a signed request, because it can be used any number of times.
+const STATEMENT: &str = "revoke";
+
+/// A withdrawn login.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RevokedLogin {
+    /// Number of the login.
+    pub id: LoginId,
+    /// End of the login. After it, the withdrawal is forgotten.
+    pub expires: Timestamp,
+    /// The statement that withdraws the login on other hosts. `None` if the login is valid on this host only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub statement: Option<String>,
+}
+
+/// Why a login cannot be withdrawn.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RevokeError {
+    #[error(
+        "{REVOKED_MAX} logins are withdrawn, which is the limit; create a new secret with `scope secret new` instead"
+    )]
+    Full,
+    #[error("the login is withdrawn until the peer restarts, but it cannot be stored: {0}")]
+    NotStored(io::Error),
+}
+
+type Entries = BTreeMap<LoginId, RevokedLogin>;
+
+/// The withdrawn logins. All clones share them.
+#[derive(Clone, Debug)]
+pub struct RevokedLogins {
+    entries: Arc<watch::Sender<Entries>>,
+    /// A writer of the file holds the lock.
+    file: Option<Arc<Mutex<PathBuf>>>,
+}
+
+impl Default for RevokedLogins {
+    /// An empty list that is only in memory.
+    fn default() -> Self {
+        Self { entries: Arc::new(watch::Sender::new(Entries::new())), file: None }
+    }
+}
+
+impl RevokedLogins {
+    /// The list in a file. Without the file, the list is empty.
+    ///
+    /// # Errors
+    /// If the file exists but cannot be read. A peer must not start without the list, because withdrawn logins would be valid again.
+    pub fn open(file: PathBuf) -> io::Result<Self> {
+        let entries = match std::fs::read(&file) {
+            Ok(bytes) => serde_json::from_slice::<Vec<RevokedLogin>>(&bytes)?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            Err(error) => return Err(error),
+        };
+        let entries = entries.into_iter().map(|entry| (entry.id, entry)).collect();
+        Ok(Self { entries: Arc::new(watch::Sender::new(entries)), file: Some(Arc::new(Mutex::new(file))) })
+    }
+
+    /// The token that withdraws a login on all hosts, if the operator key signs it. `expires` is the end of the login, or a later time.
+    #[must_use]
+    pub fn statement(id: LoginId, expires: Timestamp) -> Login {
+        let request = SignedRequest::new(STATEMENT, "POST", REVOKE_ROUTE);
+        Login { id, level: Level::View, expires, hosts: Vec::new(), request: Some(request) }
+    }
+
+    /// Adds statements that another host has sent, up to the first one that the operator key has not signed. `verifier` is that of this
+    /// host.
+    pub fn learn<'a>(&self, statements: impl IntoIterator<Item = &'a str>, verifier: &LoginVerifier) {
+        let mut revoked = Vec::new();
+        for statement in self.unknown(statements) {
+            match read_statement(statement, verifier) {
+                Ok(login) => revoked.push(login),
+                // This is normal: by the clock of the other host, the login has not expired yet, or a newer version has signed it.
+                Err(TokenError::Expired(_) | TokenError::UnknownRestriction) => {}
+                // Honest hosts send only valid statements. A hostile host could send thousands of invalid ones, and checking them would
+                // take seconds.
+                Err(_) => break,
+            }
+        }
+        if !revoked.is_empty()
+            && let Err(error) = self.add_all(revoked, login_time())
+        {
+            warn!(%error, "cannot withdraw some logins");
+        }
+    }
+
+    /// The statements that are not in the list, each once.
+    fn unknown<'a>(&self, statements: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+        let mut statements: Vec<_> = statements.into_iter().collect();
+        if !statements.is_empty() {
+            let entries = self.entries.borrow();
+            let mut known: HashSet<_> = entries.values().filter_map(|entry| entry.statement.as_deref()).collect();
+            statements.retain(|&statement| known.insert(statement));
+        }
+        statements
+    }
+
+    /// Reports each change of the list, to send the statements to other hosts.
+    #[must_use]
+    pub fn changes(&self) -> watch::Receiver<BTreeMap<LoginId, RevokedLogin>> {
+        self.entries.subscribe()
+    }
+
+    pub(crate) fn contains(&self, id: LoginId) -> bool {
+        self.entries.borrow().contains_key(&id)
+    }
+
+    /// Withdraws a login. Returns whether this has changed the list.
+    pub(crate) fn add(&self, revoked: RevokedLogin, now: Timestamp) -> Result<bool, RevokeError> {
+        self.add_all(vec![revoked], now).map(|added| added > 0)
+    }
+
+    /// Withdraws logins. Returns the number of new and changed entries. The file is written once, after the list in memory has changed. So
+    /// a check of a login, which reads this list, does not wait for the disk.
+    fn add_all(&self, revoked: Vec<RevokedLogin>, now: Timestamp) -> Result<usize, RevokeError> {
+        let (mut added, mut is_full) = (0, false);
+        self.entries.send_if_modified(|entries| {
+            entries.retain(|_, entry| entry.expires > now);
+            for revoked in revoked {
+                // An entry with a statement replaces one without, so that other hosts learn of the withdrawal.
+                let is_better = |known: &RevokedLogin| {
+                    known.expires < revoked.expires || (known.statement.is_none() && revoked.statement.is_some())
+                };
+                match entries.get(&revoked.id) {
+                    Some(known) if !is_better(known) => {}
+                    None if entries.len() >= REVOKED_MAX => is_full = true,
+                    _ => {
+                        entries.insert(revoked.id, revoked);
+                        added += 1;
+                    }
+                }
+            }
+            added > 0
+        });
+        if added > 0 {
+            self.store().map_err(RevokeError::NotStored)?;
+        }
+        if is_full { Err(RevokeError::Full) } else { Ok(added) }
+    }
+
+    /// Writes the list to a new file and then replaces the old one, so that a crash or a power failure leaves a complete list.
+    fn store(&self) -> io::Result<()> {
+        let Some(file) = &self.file else { return Ok(()) };
+        // Reads the list only after taking the lock, so that the last writer writes the newest list.
+        let file = file.lock();
+        let list = serde_json::to_vec(&self.entries.borrow().values().collect::<Vec<_>>())?;
+        let new = file.with_extension("new");
+        let on_disk = OFlags::DSYNC.bits().cast_signed();
+        let mut options = std::fs::OpenOptions::new();
+        options.write(true).create(true).truncate(true).custom_flags(on_disk).open(&new)?.write_all(&list)?;
+        std::fs::rename(&new, &*file)
+    }
+}
+
+/// The login that a [statement](RevokedLogins::statement) withdraws.
+///
+/// # Errors
+/// If the text is no statement that is valid here.
+pub(crate) fn read_statement(statement: &str, verifier: &LoginVerifier) -> Result<RevokedLogin, TokenError> {
+    let VerifiedLogin { login, by_operator } = verifier.verify(statement, login_time())?;
+    let Login { id, expires, request, .. } = login;
+    if !by_operator || request != Some(SignedRequest::new(STATEMENT, "POST", REVOKE_ROUTE)) {
+        return Err(TokenError::Invalid);
+    }
+    Ok(RevokedLogin { id, expires, statement: Some(statement.to_owned()) })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::FileTypeExt as _;
+
+    use access::{Issuer, LoginKey};
+
+    use super::*;
+
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).expect("a time")
+    }
+
+    fn revoked(id: u64, expires: i64) -> RevokedLogin {
+        RevokedLogin { id: LoginId(id), expires: at(expires), statement: None }
+    }
+
+    #[test]
+    fn withdrawn_logins_survive_a_restart_until_they_expire() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let file = directory.path().join("revoked.json");
+        let logins = RevokedLogins::open(file.clone()).expect("an empty list");
+        assert!(logins.add(revoked(1, 100), at(0)).expect("stored"));
+        assert!(!logins.add(revoked(1, 100), at(0)).expect("known"));
+        let again = RevokedLogins::open(file.clone()).expect("the stored list");
+        assert!(again.contains(LoginId(1)));
+        assert!(again.add(revoked(2, 300), at(200)).expect("stored"));
+        assert!(!again.contains(LoginId(1)), "expired");
+        std::fs::write(&file, "broken").expect("written");
+        assert!(RevokedLogins::open(file).is_err());
+    }
+
+    #[test]
+    fn only_the_operator_key_withdraws_logins_on_other_hosts() {
+        let operator = |seed| LoginKey::new(&[seed; 32], Issuer::Operator { mesh: [7; 16] });
+        let host = LoginKey::new(&[1; 32], Issuer::Host("a".to_owned()));
+        let verifier = LoginVerifier::new(&host, Some(([7; 16], operator(2).public())), Vec::new()).expect("a key");
+        let statement = RevokedLogins::statement(LoginId(5), Timestamp::MAX);
+        let logins = RevokedLogins::default();
+        let login = operator(2).sign(&Login { request: None, ..statement.clone() });
+        let signed = operator(2).sign(&statement);
+        for other in [host.sign(&statement), operator(3).sign(&statement), "x".to_owned(), login] {
+            logins.learn([&*other, &*signed], &verifier);
+            assert!(!logins.contains(LoginId(5)), "the rest of a hostile host's statements is not checked");
+        }
+        logins.learn([&*signed], &verifier);
+        assert!(logins.contains(LoginId(5)));
+        assert!(logins.unknown([&*signed]).is_empty());
+        let sent: Vec<_> = logins.changes().borrow().values().map(|entry| entry.statement.clone()).collect();
+        assert_eq!(sent, [Some(signed)]);
+    }
+
+    #[tokio::test]
+    async fn checks_of_logins_do_not_wait_for_the_disk() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let [file, new] = ["revoked.json", "revoked.new"].map(|name| directory.path().join(name));
+        // This named pipe replaces the new file. The writer waits until the test reads the pipe.
+        assert!(std::process::Command::new("mkfifo").arg(&new).status().expect("mkfifo").success());
+        let logins = RevokedLogins::open(file.clone()).expect("an empty list");
+        let (writer, mut changes) = (logins.clone(), logins.changes());
+        let batch = (0..100).map(|id| revoked(id, 100)).collect();
+        let writer = std::thread::spawn(move || writer.add_all(batch, at(0)));
+        changes.wait_for(|entries| entries.len() == 100).await.expect("the list exists");
+        assert!(logins.contains(LoginId(99)));
+        let written: Vec<RevokedLogin> = serde_json::from_slice(&std::fs::read(&new).expect("a list")).expect("JSON");
+        assert_eq!((written.len(), writer.join().expect("no panic").expect("stored")), (100, 100));
+        let is_pipe = std::fs::metadata(&file).expect("a file").file_type().is_fifo();
+        assert!(is_pipe, "the list was written only once");
+    }
+
+    #[test]
+    fn the_number_of_withdrawn_logins_is_limited() {
+        let logins = RevokedLogins::default();
+        for id in 0..REVOKED_MAX {
+            assert!(logins.add(revoked(id as u64, 100), at(0)).expect("room"));
+        }
+        assert!(matches!(logins.add(revoked(u64::MAX, 100), at(0)), Err(RevokeError::Full)));
+        assert!(logins.contains(LoginId(0)));
+    }
+}

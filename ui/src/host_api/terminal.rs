@@ -1,0 +1,185 @@
+//! Terminal sessions over WebSockets.
+//!
+//! ```text
+//! WebSocket ─ messages ─▶ pipe of 64 KiB ─▶ standard input ─┐
+//!     ▲                                                     program
+//!     └─────── messages ◀── pieces of at most 64 KiB ◀──────┘
+//! ```
+//!
+//! There is no queue for output. The session reads the next piece when the client has taken the last one, so a slow client slows down
+//! the program. A browser takes all bytes at once, but the page needs time to draw them. So the page acknowledges the bytes that it
+//! has drawn. Its parameter `?window=` limits the number of bytes that are sent but not acknowledged.
+
+mod messages;
+mod places;
+mod session;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, Query, Request, State};
+use axum::http::header::SEC_WEBSOCKET_PROTOCOL;
+use axum::http::{HeaderValue, Uri};
+use axum::response::Response;
+use tokio::sync::watch;
+use tokio_tungstenite::tungstenite::handshake::server::create_response;
+use tokio_util::sync::CancellationToken;
+use tracing::debug;
+
+pub(crate) use messages::Framing;
+pub(crate) use places::TerminalPlaces;
+
+use crate::auth::audit::AuditedAction;
+use crate::auth::login_end::LoginEnd;
+use crate::auth::{Caller, credentials};
+use crate::control::{TerminalRequest, TerminalSize, TerminalTarget};
+use crate::host_api::logs::flag;
+use crate::host_api::{ContainerPath, container_id};
+use crate::http::error::{ApiError, quoted};
+use crate::map::{Params, path_parameters};
+use crate::server::ServerState;
+use crate::server::connection::RequestConnection;
+use session::TerminalSession;
+
+/// The sub-protocol, which Kubernetes defines (<https://github.com/kubernetes/enhancements/tree/master/keps/sig-api-machinery/4006-transition-spdy-to-websockets>).
+const PROTOCOL: &str = "v5.channel.k8s.io";
+
+/// A session with a terminal ends if it has neither input nor output for this time.
+pub(crate) const IDLE_MAX: Duration = Duration::from_secs(30 * 60);
+
+/// Size of a terminal if the client names none. Programs for old terminals expect it.
+pub(crate) const DEFAULT_SIZE: TerminalSize = TerminalSize { columns: 80, rows: 24 };
+
+/// `GET /api/hosts/{host}/containers/{id}/exec`.
+pub(crate) async fn exec(
+    State(server): State<Arc<ServerState>>,
+    caller: Caller,
+    path: ContainerPath,
+    query: Params,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let target = TerminalTarget::Exec { container: container_id(path)?, command: command(request.uri())? };
+    let wanted = TerminalRequest { target, tty: flag(&query, "tty"), size: size(&query)? };
+    open(&server, &caller, wanted, window(&query)?, request)
+}
+
+/// `GET /api/hosts/{host}/containers/{id}/attach`.
+pub(crate) async fn attach(
+    State(server): State<Arc<ServerState>>,
+    caller: Caller,
+    path: ContainerPath,
+    query: Params,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let target = TerminalTarget::Attach(container_id(path)?);
+    open(&server, &caller, TerminalRequest { target, tty: true, size: size(&query)? }, window(&query)?, request)
+}
+
+/// `GET /api/hosts/{host}/shell`.
+pub(crate) async fn shell(
+    State(server): State<Arc<ServerState>>,
+    caller: Caller,
+    path: Result<Path<String>, PathRejection>,
+    query: Params,
+    request: Request,
+) -> Result<Response, ApiError> {
+    path_parameters(path)?;
+    let wanted = TerminalRequest { target: TerminalTarget::HostShell, tty: true, size: size(&query)? };
+    open(&server, &caller, wanted, window(&query)?, request)
+}
+
+/// The words of a command, each in a parameter `command`.
+fn command(uri: &Uri) -> Result<Vec<String>, ApiError> {
+    let pairs = Query::<Vec<(String, String)>>::try_from_uri(uri);
+    let Query(pairs) = pairs.map_err(|rejection| ApiError::BadPath(rejection.body_text()))?;
+    Ok(pairs.into_iter().filter(|(name, _)| name == "command").map(|(_, word)| word).collect())
+}
+
+fn size(query: &Params) -> Result<TerminalSize, ApiError> {
+    let number = |name, default| positive(query, name).map(|number| number.unwrap_or(default));
+    Ok(TerminalSize { columns: number("columns", DEFAULT_SIZE.columns)?, rows: number("rows", DEFAULT_SIZE.rows)? })
+}
+
+/// Number of bytes that the client can store before it acknowledges them. `None` if it acknowledges nothing.
+fn window(query: &Params) -> Result<Option<u64>, ApiError> {
+    positive(query, "window")
+}
+
+fn positive<T: TryFrom<u64>>(Params(query): &Params, name: &'static str) -> Result<Option<T>, ApiError> {
+    let Some(text) = query.get(name) else { return Ok(None) };
+    let number = text.parse::<u64>().ok().filter(|number| *number > 0).and_then(|number| number.try_into().ok());
+    let bad = || ApiError::BadParameter { name, value: quoted(text), expected: "it is a positive number" };
+    number.ok_or_else(bad).map(Some)
+}
+
+/// Opens a WebSocket in the sub-protocol [`PROTOCOL`].
+fn open(
+    server: &Arc<ServerState>,
+    caller: &Caller,
+    wanted: TerminalRequest,
+    window: Option<u64>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (resized, size) = watch::channel(wanted.size);
+    let options = TerminalOptions { framing: Framing::Channels, window, resized, size, end: CancellationToken::new() };
+    let mut answer = start(server, caller, wanted, options, request)?;
+    answer.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
+    Ok(answer)
+}
+
+/// How a client uses a session.
+pub(crate) struct TerminalOptions {
+    pub(crate) framing: Framing,
+    pub(crate) window: Option<u64>,
+    /// The size of the terminal. Anyone who has this sender can change it.
+    pub(crate) resized: watch::Sender<TerminalSize>,
+    pub(crate) size: watch::Receiver<TerminalSize>,
+    /// Ends the session when it is cancelled.
+    pub(crate) end: CancellationToken,
+}
+
+/// Opens a WebSocket for a new session. If the program does not start, the client learns it through the WebSocket.
+///
+/// Browsers do not tell a page why a WebSocket was refused. So the page sends the same request again without a WebSocket. This request
+/// gets the same answer, because the server checks last whether a request opens a WebSocket.
+pub(crate) fn start(
+    server: &Arc<ServerState>,
+    caller: &Caller,
+    wanted: TerminalRequest,
+    options: TerminalOptions,
+    mut request: Request,
+) -> Result<Response, ApiError> {
+    let place = server.terminals.take(&caller.name(), &server.hostname())?;
+    let upgrade = hyper::upgrade::on(&mut request);
+    let request = request.map(|_| ());
+    let is_expected = options.framing == Framing::Raw || credentials::offers_protocol(request.headers(), PROTOCOL);
+    let accepted = create_response(&request).ok().filter(|_| is_expected).ok_or(ApiError::NeedsWebSocket(PROTOCOL))?;
+    RequestConnection::of(request.extensions()).write_limit.set(IDLE_MAX);
+    let (name, target) = describe(&wanted.target);
+    let action = AuditedAction::new(server.audit.as_ref(), caller, name, &target).with_start();
+    let host_access = caller.host_access(server);
+    let login_end = LoginEnd::of(caller, &server.logins);
+    let client = caller.client;
+    let session =
+        TerminalSession { server: server.clone(), client, wanted, host_access, options, place, action, login_end };
+    server.tasks.spawn(async move {
+        match upgrade.await {
+            Ok(upgraded) => session.run(upgraded).await,
+            Err(error) => debug!(%error, "the client left before the WebSocket opened"),
+        }
+    });
+    Ok(accepted.map(|()| Body::empty()))
+}
+
+/// The action and its target for the audit file. Arguments of a command can be secret, so the file has only its first word.
+fn describe(target: &TerminalTarget) -> (&'static str, String) {
+    match target {
+        TerminalTarget::Exec { container, command } => {
+            ("exec", format!("{container} {}", command.first().map_or("(shell)", String::as_str)))
+        }
+        TerminalTarget::Attach(container) => ("attach", container.clone()),
+        TerminalTarget::HostShell => ("shell", "this host".to_owned()),
+    }
+}

@@ -1,0 +1,189 @@
+//! Limits that clients share fairly. A limit has a number of places, for example one for each open connection. One client
+//! alone can take all places. But when no place is free and another client needs one, the client with the most places loses
+//! its oldest place.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+
+use crate::http::client::Client;
+
+/// Number of places that are reserved for this machine. It gets them even if other clients have taken all places. The same number is
+/// reserved for the local socket.
+const RESERVED_FOR_THIS_MACHINE: usize = 16;
+
+/// A limited number of places, for example of open connections.
+#[derive(Debug)]
+pub(crate) struct FairLimit {
+    max: usize,
+    places: Mutex<TakenPlaces>,
+}
+
+#[derive(Debug, Default)]
+struct TakenPlaces {
+    taken: usize,
+    next_number: u64,
+    /// The places of each client, by number. A newer place has a higher number. The token of a place is cancelled when the
+    /// client loses the place.
+    by_client: HashMap<Client, BTreeMap<u64, CancellationToken>>,
+}
+
+/// A place that a client has taken. Dropping this value frees the place.
+#[derive(Debug)]
+pub(crate) struct Place {
+    limit: Arc<FairLimit>,
+    client: Client,
+    number: u64,
+    lost: CancellationToken,
+}
+
+impl FairLimit {
+    pub(crate) fn new(max: usize) -> Arc<Self> {
+        Arc::new(Self { max, places: Mutex::default() })
+    }
+
+    /// Number of places.
+    pub(crate) fn max(&self) -> usize {
+        self.max
+    }
+
+    /// Number of places in use.
+    pub(crate) fn taken(&self) -> usize {
+        self.places.lock().taken
+    }
+
+    /// Number of places that `client` has taken.
+    pub(crate) fn taken_by(&self, client: Client) -> usize {
+        self.places.lock().by_client.get(&client).map_or(0, BTreeMap::len)
+    }
+
+    /// Takes a place for `client`. If all places are taken, another client may lose one. `None` if no client may lose a
+    /// place to `client`.
+    pub(crate) fn take(self: &Arc<Self>, client: Client) -> Option<Place> {
+        self.take_until(client, CancellationToken::new())
+    }
+
+    /// Like [`FairLimit::take`]. `lost` is cancelled when the client loses the place.
+    pub(crate) fn take_until(self: &Arc<Self>, client: Client, lost: CancellationToken) -> Option<Place> {
+        let mut places = self.places.lock();
+        if places.taken >= self.max {
+            places.take_from_the_greediest(client)?;
+        }
+        places.taken += 1;
+        places.next_number += 1;
+        let number = places.next_number;
+        places.by_client.entry(client).or_default().insert(number, lost.clone());
+        Some(Place { limit: self.clone(), client, number, lost })
+    }
+}
+
+impl TakenPlaces {
+    /// Frees a place for `client`. The client with the most places loses its oldest one. Returns `None` and frees nothing if
+    /// `client` would then have more places than that client. Exception: this machine always gets its first
+    /// [`RESERVED_FOR_THIS_MACHINE`] places, and never loses them. Only if the limit is so small that the local socket would have no
+    /// place at all, the local socket takes a reserved one.
+    fn take_from_the_greediest(&mut self, client: Client) -> Option<()> {
+        let has_reserved = |of: &Client, places: usize| of.is_this_machine() && places <= RESERVED_FOR_THIS_MACHINE;
+        let others = self.by_client.iter().filter(|(of, _)| **of != client).map(|(of, places)| (*of, places.len()));
+        let own = self.by_client.get(&client).map_or(0, BTreeMap::len);
+        let unreserved = others.clone().filter(|(of, count)| !has_reserved(of, *count)).max_by_key(|(_, count)| *count);
+        let is_root_locked_out = client == Client::LOCAL_SOCKET && own == 0;
+        let (greediest, most) = unreserved.or_else(|| others.clone().next().filter(|_| is_root_locked_out))?;
+        let is_reserved = client.is_this_machine() && own < RESERVED_FOR_THIS_MACHINE;
+        if !is_reserved && most < own + 2 {
+            return None;
+        }
+        let (number, lost) = self.by_client.get(&greediest)?.first_key_value()?;
+        lost.cancel();
+        let number = *number;
+        self.give_back(greediest, number);
+        Some(())
+    }
+
+    fn give_back(&mut self, client: Client, number: u64) {
+        let Some(places) = self.by_client.get_mut(&client) else { return };
+        self.taken -= usize::from(places.remove(&number).is_some());
+        if places.is_empty() {
+            self.by_client.remove(&client);
+        }
+    }
+}
+
+impl Place {
+    /// Whether less than half of the places are taken.
+    pub(crate) fn has_plenty(&self) -> bool {
+        self.limit.taken() < self.limit.max() / 2
+    }
+
+    /// Waits until the place is given to another client. The code that uses the place must then stop.
+    pub(crate) fn lost(&self) -> WaitForCancellationFutureOwned {
+        self.lost.clone().cancelled_owned()
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        self.limit.places.lock().give_back(self.client, self.number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::IpAddr;
+
+    use super::*;
+
+    fn client(text: &str) -> Client {
+        Client::at(text.parse::<IpAddr>().expect("an address"))
+    }
+
+    #[test]
+    fn one_client_can_use_everything_until_others_come() {
+        let limit = FairLimit::new(8);
+        let (greedy, other) = (client("10.0.0.1"), client("10.0.0.2"));
+        let taken: Vec<Place> = (0..8).map(|_| limit.take(greedy).expect("a free place")).collect();
+        assert!(limit.take(greedy).is_none(), "it cannot take a place from itself");
+        let others: Vec<Place> = std::iter::from_fn(|| limit.take(other)).collect();
+        assert_eq!((others.len(), limit.taken()), (4, 8), "each has half");
+        let lost: Vec<bool> = taken.iter().map(|place| place.lost.is_cancelled()).collect();
+        assert_eq!(lost, [true, true, true, true, false, false, false, false], "the oldest ones");
+        drop(taken);
+        assert_eq!(limit.taken(), 4, "a lost place is not given back twice");
+        drop(others);
+        assert_eq!(limit.taken(), 0);
+        assert!(limit.places.lock().by_client.is_empty());
+    }
+
+    #[test]
+    fn this_machine_gets_a_place_even_if_many_clients_share_all() {
+        let limit = FairLimit::new(40);
+        let taken: Vec<_> = (0..40).map(|last| limit.take(client(&format!("10.0.0.{last}"))).expect("free")).collect();
+        assert!(limit.take(client("10.0.1.1")).is_none());
+        let here: Vec<Place> = std::iter::from_fn(|| limit.take(client("127.0.0.1"))).collect();
+        assert_eq!(here.len(), RESERVED_FOR_THIS_MACHINE);
+        assert_eq!(taken.iter().filter(|place| place.lost.is_cancelled()).count(), RESERVED_FOR_THIS_MACHINE);
+        let new: Vec<Place> = (0..40).filter_map(|last| limit.take(client(&format!("10.0.2.{last}")))).collect();
+        assert!(here.iter().all(|place| !place.lost.is_cancelled()), "it keeps them, although nobody has more");
+        drop(new);
+    }
+
+    #[test]
+    fn users_of_this_machine_cannot_lock_root_out() {
+        let limit = FairLimit::new(64);
+        let everything: Vec<_> = std::iter::from_fn(|| limit.take(client("127.0.0.1"))).collect();
+        assert_eq!(everything.len(), 64);
+        let root: Vec<_> = (0..RESERVED_FOR_THIS_MACHINE).map(|_| limit.take(Client::LOCAL_SOCKET)).collect();
+        assert!(root.iter().all(Option::is_some));
+        assert!(limit.take(client("::1")).is_none(), "they cannot take the places back");
+    }
+
+    #[test]
+    fn root_gets_the_only_place_from_a_user_of_this_machine() {
+        let limit = FairLimit::new(1);
+        let of_user = limit.take(client("127.0.0.1")).expect("a free place");
+        let _of_root = limit.take(Client::LOCAL_SOCKET).expect("the place of the user");
+        assert!(of_user.lost.is_cancelled() && limit.take(client("127.0.0.1")).is_none());
+    }
+}

@@ -1,0 +1,79 @@
+//! `GET /api/map.svg`, `/api/map.mmd` and `/api/map.d2`: a topology as a diagram. See [`topology::export::diagram`].
+
+use axum::Extension;
+use axum::http::HeaderMap;
+use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
+use axum::response::{IntoResponse, Response};
+use topology::ViewOptions;
+use topology::export::diagram::{DiagramFormat, Grouping};
+
+use crate::http::encoding::shared_json::StoredBytes;
+use crate::http::error::{ApiError, bad_parameter};
+use crate::map::shown::Shown;
+use crate::map::{Params, if_changed, kind_in_query, take_search};
+
+/// The names in a diagram come from containers. So a browser that opens it may only apply its style sheet.
+const CSP: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; sandbox";
+
+/// The header of an answer that has the number of nodes in its diagram.
+pub const DIAGRAM_NODES_HEADER: &str = "x-scope-nodes";
+
+#[derive(Hash)]
+struct DiagramText {
+    format: DiagramFormat,
+    text: String,
+    node_count: usize,
+}
+
+/// `GET /api/map.svg`.
+pub(crate) async fn svg(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
+    serve(DiagramFormat::Svg, &shown, query, &headers).await
+}
+
+/// `GET /api/map.mmd`.
+pub(crate) async fn mermaid(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
+    serve(DiagramFormat::Mermaid, &shown, query, &headers).await
+}
+
+/// `GET /api/map.d2`.
+pub(crate) async fn d2(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
+    serve(DiagramFormat::D2, &shown, query, &headers).await
+}
+
+async fn serve(
+    format: DiagramFormat,
+    shown: &Shown,
+    Params(mut query): Params,
+    headers: &HeaderMap,
+) -> Result<Response, ApiError> {
+    let kind = kind_in_query(&mut query)?;
+    let search = take_search(&mut query)?;
+    let options = ViewOptions::from_query(kind, &query);
+    let grouping = match query.get("group").map_or("project", String::as_str) {
+        "project" => Grouping::Project,
+        "host" => Grouping::Host,
+        "none" => Grouping::None,
+        other => return Err(bad_parameter("group", other, "it is project, host or none")),
+    };
+    // A diagram depends on metrics only through a search.
+    if search.is_some() {
+        shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
+    }
+    let render = || {
+        let diagram = shown.views().diagram(kind, options, search.as_ref(), grouping, shown.now())?;
+        diagram.text(format).map(|text| DiagramText { format, text, node_count: diagram.node_count() })
+    };
+    let answer = if_changed(&shown.server, headers, shown.server.renders.run(render).await?);
+    Ok(([(CONTENT_SECURITY_POLICY, CSP)], answer).into_response())
+}
+
+impl IntoResponse for DiagramText {
+    fn into_response(self) -> Response {
+        let media_type = match self.format {
+            DiagramFormat::Svg => "image/svg+xml; charset=utf-8",
+            DiagramFormat::Mermaid | DiagramFormat::D2 => "text/plain; charset=utf-8",
+        };
+        let node_count = [(DIAGRAM_NODES_HEADER, self.node_count)];
+        ([(CONTENT_TYPE, media_type)], node_count, Extension(StoredBytes(self.text.len())), self.text).into_response()
+    }
+}

@@ -1,0 +1,241 @@
+//! Questions about the history of all hosts: what has changed, what is missing, who uses a port. See [`history::relations`].
+//!
+//! ```text
+//! clients ─▶ shared answers ─▶ fan-out ══ streams of the mesh ══▶ each host reads its own table
+//!                                 └─▶ merged rows, and the hosts that did not answer
+//! ```
+//!
+//! No answer of a host is trusted. It has a size limit, and its rows are always about this host (`rows`).
+
+mod ask;
+mod error;
+pub(crate) mod events;
+mod fan_out;
+pub(crate) mod own_table;
+pub(crate) mod policy;
+mod question;
+mod rows;
+mod shared_answers;
+mod turns;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::{IntoResponse as _, Response};
+use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, UnusedContainer};
+use history::rfc3339;
+use serde::Serialize;
+use tokio::sync::Semaphore;
+use topology::{HostId, Timestamp, ViewKind};
+
+use crate::http::client::Client;
+use crate::http::encoding::shared_json::SharedJson;
+use crate::http::error::{ApiError, bad_parameter};
+use crate::http::time_parameter::parse_time;
+use crate::map::{Params, kind};
+use crate::server::ServerState;
+use crate::server::clock::now;
+use ask::AskedHost;
+pub(crate) use error::QuestionError;
+use events::FeedSlot;
+use fan_out::{Coverage, MergedAnswer, ask_all};
+use question::Question;
+use rows::{Row, RowNodes};
+use shared_answers::{AnswerKey, SharedAnswer, SharedAnswers};
+use turns::COMMON_TURNS;
+
+/// Time for which equal requests share an answer.
+const ANSWER_LIFETIME: Duration = Duration::from_secs(2);
+
+/// Time for which the missing relations are shared. Each open page asks for them once a minute, and they change slowly.
+const MISSING_LIFETIME: Duration = Duration::from_secs(60);
+
+/// Maximum number of requests that read the table of this host at the same time. Further ones wait.
+const READERS_MAX: usize = 2;
+
+/// The table knows in which hours of this many days a relation was seen.
+const DAYS_MAX: u32 = 30;
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+type Query = BTreeMap<String, String>;
+
+/// The kind of hosts that the map of a server shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MapHosts {
+    /// Peers, which answer questions.
+    Peers,
+    /// The hosts of a tenant. They do not answer the hosted service.
+    OfTenant,
+    /// Nothing, because they are made up.
+    Demo,
+}
+
+/// The limits, answers and events that all questions of a server share.
+pub(crate) struct Questions {
+    hosts: MapHosts,
+    answers: SharedAnswers<AnswerKey, SharedAnswer>,
+    /// The missing relations of a list of hosts, for all topologies.
+    missing: SharedAnswers<Vec<HostId>, Arc<MergedAnswer<MissingRelation>>>,
+    turns: Semaphore,
+    readers: Arc<Semaphore>,
+    feed: FeedSlot,
+}
+
+impl Questions {
+    /// Whether the map is that of a tenant of the hosted service.
+    pub(crate) fn is_of_tenant(&self) -> bool {
+        self.hosts == MapHosts::OfTenant
+    }
+
+    pub(crate) fn new(hosts: MapHosts) -> Self {
+        Self {
+            hosts,
+            answers: SharedAnswers::new(ANSWER_LIFETIME),
+            missing: SharedAnswers::new(MISSING_LIFETIME),
+            turns: Semaphore::new(COMMON_TURNS),
+            readers: Arc::new(Semaphore::new(READERS_MAX)),
+            feed: FeedSlot::default(),
+        }
+    }
+
+    /// Removes expired answers.
+    pub(crate) fn sweep(&self) {
+        self.answers.sweep();
+        self.missing.sweep();
+    }
+}
+
+/// Checks that this server can ask hosts.
+pub(crate) fn check_possible(server: &ServerState) -> Result<(), QuestionError> {
+    match (server.history.is_file, server.questions.hosts) {
+        (true, _) => Err(QuestionError::File),
+        (false, MapHosts::OfTenant) => Err(QuestionError::Hosted),
+        (false, MapHosts::Demo) => Err(QuestionError::Demo),
+        (false, MapHosts::Peers) => Ok(()),
+    }
+}
+
+/// `GET /api/changes`.
+pub(crate) async fn changes(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Response, ApiError> {
+    let since = time(&query, "since", "10m")?;
+    // Without an end, an error in the offset of a clock cannot hide the newest changes.
+    let until = query.get("until").map(|text| parse_time("until", text, now())).transpose()?;
+    if until.is_some_and(|until| until < since) {
+        let text = query.get("until").map_or("", String::as_str);
+        return Err(bad_parameter("until", text, "the period must not end before `since`, which is 10m by default"));
+    }
+    match query.get("only").map(String::as_str) {
+        None => answer::<Change>(&server, client, Question::Changes { since, until }, &query).await,
+        Some("new-outside") => answer::<Change>(&server, client, Question::NewOutside { since, until }, &query).await,
+        Some("missing") => respond(&server, client, &query, |hosts| missing(&server, client, hosts)).await,
+        Some(other) => Err(bad_parameter("only", other, "it is new-outside or missing")),
+    }
+}
+
+/// `GET /api/ports`.
+pub(crate) async fn ports(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Response, ApiError> {
+    answer::<OpenPort>(&server, client, Question::Ports { since: time(&query, "since", "7d")? }, &query).await
+}
+
+/// `GET /api/unused`.
+pub(crate) async fn unused(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Response, ApiError> {
+    let text = query.get("days").map_or("7", String::as_str);
+    let days = text.parse().ok().filter(|days| (1..=DAYS_MAX).contains(days));
+    let days = days.ok_or_else(|| bad_parameter("days", text, "it is a whole number from 1 to 30"))?;
+    let since = Timestamp(now().0.saturating_sub((DAY * days).as_secs() * 1000));
+    answer::<UnusedContainer>(&server, client, Question::Unused { since }, &query).await
+}
+
+/// The merged answer of all hosts as JSON.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Document<'a, R> {
+    #[serde(with = "rfc3339")]
+    time: Timestamp,
+    /// One entry, whose key is [`Row::FIELD`].
+    #[serde(flatten)]
+    rows: BTreeMap<&'static str, Vec<RowWithNodes<'a, R>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    memory_bytes: Option<u64>,
+    #[serde(flatten)]
+    coverage: &'a Coverage,
+}
+
+#[derive(Serialize)]
+struct RowWithNodes<'a, R> {
+    #[serde(flatten)]
+    row: &'a R,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    nodes: Option<RowNodes>,
+}
+
+async fn answer<R: Row>(
+    server: &ServerState,
+    client: Client,
+    question: Question,
+    query: &Query,
+) -> Result<Response, ApiError> {
+    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(server, question, hosts).await.merge())) };
+    respond(server, client, query, ask).await
+}
+
+async fn missing(
+    server: &ServerState,
+    client: Client,
+    hosts: Vec<AskedHost>,
+) -> Result<Arc<MergedAnswer<MissingRelation>>, QuestionError> {
+    let ids = hosts.iter().map(|host| host.id.clone()).collect();
+    let ask = async { Ok(Arc::new(ask_all(server, Question::Missing, hosts).await.merge())) };
+    server.questions.missing.get(ids, client, ask).await
+}
+
+/// Answers with the rows that `ask` gets from the selected hosts, unless an equal request has just done so.
+async fn respond<R: Row, Asked: Future<Output = Result<Arc<MergedAnswer<R>>, QuestionError>>>(
+    server: &ServerState,
+    client: Client,
+    query: &Query,
+    ask: impl FnOnce(Vec<AskedHost>) -> Asked,
+) -> Result<Response, ApiError> {
+    check_possible(server)?;
+    let kind = query.get("topology").map(|id| kind(id)).transpose()?;
+    let hosts = AskedHost::selected(&server.cluster.borrow(), query.get("host").map(String::as_str))?;
+    let create = async {
+        let merged = ask(hosts).await?;
+        Ok(SharedAnswer::Json(server.renders.run(|| document(server, &merged, kind)).await))
+    };
+    Ok(server.questions.answers.get(AnswerKey::new(R::FIELD, query), client, create).await?.into_response())
+}
+
+fn document<R: Row>(server: &ServerState, merged: &MergedAnswer<R>, kind: Option<ViewKind>) -> SharedJson {
+    let cluster = server.cluster.borrow().clone();
+    let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
+    let rows = merged.rows.iter().map(|row| RowWithNodes { row, nodes: finder.as_ref().map(|it| row.nodes(it)) });
+    SharedJson::new(&Document {
+        time: now(),
+        rows: [(R::FIELD, rows.collect())].into(),
+        memory_bytes: R::memory_bytes(&merged.rows),
+        coverage: &merged.coverage,
+    })
+}
+
+/// The beginning of a period.
+fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, ApiError> {
+    let (text, now) = (query.get(name).map_or(default, String::as_str), now());
+    let start = parse_time(name, text, now)?;
+    if start > now { Err(bad_parameter(name, text, "the period must not begin in the future")) } else { Ok(start) }
+}

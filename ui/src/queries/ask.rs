@@ -1,0 +1,122 @@
+//! Sends one request to the table of one host.
+
+use std::time::Duration;
+
+use axum::body::{Bytes, to_bytes};
+use axum::extract::Query;
+use axum::http::{StatusCode, Uri};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::SemaphorePermit;
+use tokio::time::timeout;
+use topology::cluster::HostEntry;
+use topology::{ClockOffset, Cluster, HostId};
+
+use super::QuestionError;
+use super::own_table::{TableRoute, answer_bytes_max};
+use crate::http::error::{ApiError, quoted};
+use crate::rpc::connection::PeerConnection;
+use crate::server::ServerState;
+
+/// Time for which a host may keep its turn. It is long enough for a host behind NAT to dial back.
+pub(super) const HOST_DEADLINE: Duration = Duration::from_secs(6);
+
+/// A host, as the map shows it when it is asked.
+#[derive(Clone, Debug)]
+pub(super) struct AskedHost {
+    pub(super) id: HostId,
+    pub(super) name: String,
+    pub(super) clock: ClockOffset,
+}
+
+/// Why a host gave no answer. People see the text beside the name of the host.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NoAnswer {
+    #[error("the mesh has lost contact with it")]
+    Lost,
+    #[error("it did not answer within {} s", .0.as_secs())]
+    TimedOut(Duration),
+    #[error("it was not asked in time, because this peer was waiting for other hosts")]
+    NotAsked,
+    #[error("it runs an older version of scope, which keeps no history")]
+    OlderVersion,
+    #[error("its answer is incomplete, malformed or too large")]
+    Malformed,
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl From<ApiError> for NoAnswer {
+    fn from(error: ApiError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+impl AskedHost {
+    pub(super) fn new(id: &HostId, entry: &HostEntry) -> Self {
+        Self { id: id.clone(), name: entry.graph.name().to_owned(), clock: entry.clock }
+    }
+
+    /// The hosts with this name or id. All hosts if `wanted` is `None`.
+    pub(super) fn selected(cluster: &Cluster, wanted: Option<&str>) -> Result<Vec<Self>, QuestionError> {
+        let all = cluster.hosts().map(|(id, entry)| Self::new(id, entry));
+        let Some(wanted) = wanted else { return Ok(all.collect()) };
+        let hosts: Vec<_> = all.filter(|host| host.name == wanted || host.id.as_str() == wanted).collect();
+        if hosts.is_empty() { Err(QuestionError::NoHost(quoted(wanted))) } else { Ok(hosts) }
+    }
+
+    /// Waits for `turn`, and asks the host for an answer with at most `rows_max` rows. Returns as soon as the mesh loses the host. The own
+    /// host needs no connection, and so no turn.
+    pub(super) async fn ask<'a, T: DeserializeOwned>(
+        &self,
+        server: &ServerState,
+        turn: impl Future<Output = Result<SemaphorePermit<'a>, NoAnswer>>,
+        (route, query): (TableRoute, &str),
+        rows_max: usize,
+    ) -> Result<T, NoAnswer> {
+        let path = format!("/api/hosts/{}/history/{}?{query}", self.id, route.name());
+        let is_lost = |cluster: &Cluster| !cluster.host(&self.id).is_some_and(|entry| entry.life.is_live());
+        if is_lost(&server.cluster.borrow()) {
+            return Err(NoAnswer::Lost);
+        }
+        let is_own = self.id.as_str() == server.about.id;
+        let answer = async {
+            if is_own {
+                return read_own(server, route, &path).await;
+            }
+            let mut cluster = server.cluster.clone();
+            tokio::select! {
+                true = async { cluster.wait_for(is_lost).await.is_ok() } => Err(NoAnswer::Lost),
+                answer = self.fetch(server, &path, answer_bytes_max(rows_max)) => answer,
+            }
+        };
+        let _turn = if is_own { None } else { Some(turn.await?) };
+        let bytes = timeout(HOST_DEADLINE, answer).await.map_err(|_| NoAnswer::TimedOut(HOST_DEADLINE))??;
+        serde_json::from_slice(&bytes).map_err(|_| NoAnswer::Malformed)
+    }
+
+    async fn fetch(&self, server: &ServerState, path: &str, bytes_max: usize) -> Result<Bytes, NoAnswer> {
+        #[derive(Deserialize)]
+        struct Refusal {
+            error: String,
+        }
+        // The box keeps the futures of the waiting hosts small.
+        let answer = Box::pin(async { PeerConnection::open_for_poll(server, &self.id).await?.get(path).await }).await?;
+        let status = answer.status();
+        let body = to_bytes(answer.into_body(), bytes_max).await.map_err(|_| NoAnswer::Malformed)?;
+        match status {
+            StatusCode::OK => Ok(body),
+            StatusCode::NOT_FOUND => Err(NoAnswer::OlderVersion),
+            _ => Err(NoAnswer::Failed(match serde_json::from_slice(&body) {
+                Ok(Refusal { error }) => quoted(&error),
+                Err(_) => format!("it answered with the status {status}"),
+            })),
+        }
+    }
+}
+
+async fn read_own(server: &ServerState, route: TableRoute, path: &str) -> Result<Bytes, NoAnswer> {
+    let query = path.parse::<Uri>().ok().and_then(|uri| Query::try_from_uri(&uri).ok());
+    let Query(query) = query.ok_or(NoAnswer::Malformed)?;
+    Ok(route.read(server, &query).await?.into())
+}

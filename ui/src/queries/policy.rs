@@ -1,0 +1,89 @@
+//! `GET /api/policy`: rules that allow the relations that were seen. See [`history::policy`].
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse as _, Response};
+use history::policy::{Evidence, HostRelations, compose, nftables};
+use history::relations::SeenRelation;
+use topology::Timestamp;
+
+use super::ask::AskedHost;
+use super::fan_out::{Coverage, HostAnswers, ask_all};
+use super::question::Question;
+use super::rows::Row as _;
+use super::shared_answers::{AnswerKey, SharedAnswer};
+use super::{QuestionError, check_possible, time};
+use crate::http::client::Client;
+use crate::http::error::{ApiError, bad_parameter};
+use crate::map::Params;
+use crate::server::ServerState;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Format {
+    Compose,
+    Nftables,
+}
+
+/// `GET /api/policy`.
+pub(crate) async fn policy(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    Params(query): Params,
+) -> Result<Response, ApiError> {
+    check_possible(&server)?;
+    let format = match query.get("format").map_or("compose", String::as_str) {
+        "compose" => Format::Compose,
+        "nftables" => Format::Nftables,
+        other => return Err(bad_parameter("format", other, "it is compose or nftables")),
+    };
+    let since = time(&query, "since", "7d")?;
+    let hosts = hosts(&server, format, query.get("host").map(String::as_str))?;
+    let create = async {
+        let HostAnswers { rows, coverage } = ask_all(&server, Question::Relations { since }, hosts).await;
+        let cluster = server.cluster.borrow().clone();
+        // A host without an answer gets no rules. They would forbid everything.
+        let answered = rows.into_iter().filter_map(|(id, rows)| {
+            Some(HostRelations { graph: &cluster.host(&id)?.graph, relations: SeenRelation::merge(rows) })
+        });
+        let (answered, evidence) = (Vec::from_iter(answered), evidence(&coverage, since));
+        if answered.is_empty() {
+            let first = coverage.silent_hosts.first().map(|host| format!("; {}: {}", host.name, host.reason));
+            return Err(QuestionError::AllSilent(first.unwrap_or_default()));
+        }
+        let write = || match format {
+            Format::Compose => compose(&evidence, &answered, query.get("project").map(String::as_str)),
+            Format::Nftables => answered.iter().map(|host| nftables(&evidence, host, cluster.internet())).collect(),
+        };
+        Ok(SharedAnswer::Text(server.renders.run(write).await.into()))
+    };
+    Ok(server.questions.answers.get(AnswerKey::new(SeenRelation::FIELD, &query), client, create).await?.into_response())
+}
+
+/// The hosts of a policy. For nftables this is exactly one, by default this host.
+fn hosts(server: &ServerState, format: Format, wanted: Option<&str>) -> Result<Vec<AskedHost>, QuestionError> {
+    let selected = |wanted| AskedHost::selected(&server.cluster.borrow(), wanted);
+    let hosts = match (format, wanted) {
+        (Format::Compose, _) => return selected(wanted),
+        (Format::Nftables, Some(_)) => selected(wanted)?,
+        (Format::Nftables, None) => {
+            selected(Some(&server.about.id)).map_err(|_| QuestionError::WhichHost("this peer observes no host"))?
+        }
+    };
+    if hosts.len() == 1 { Ok(hosts) } else { Err(QuestionError::WhichHost("several hosts have this name")) }
+}
+
+fn evidence(coverage: &Coverage, since: Timestamp) -> Evidence {
+    let silent = coverage
+        .silent_hosts
+        .iter()
+        .map(|host| format!("{} gave no answer, so it is left out: {}", host.name, host.reason));
+    let problems =
+        coverage.problems.iter().map(|host| format!("the history of {} is incomplete: {}", host.name, host.reason));
+    let omitted = (coverage.omitted > 0).then(|| format!("{} relations did not fit into the answer", coverage.omitted));
+    let short = coverage.known_since.filter(|known_since| *known_since > since);
+    let short = short
+        .map(|known_since| format!("the history begins only at {known_since}, so rare connections may be missing"));
+    let warnings = silent.chain(problems).chain(omitted).chain(short).collect();
+    Evidence { since, warnings }
+}

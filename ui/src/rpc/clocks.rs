@@ -1,0 +1,83 @@
+//! Measures the clocks of other hosts by round trips, and answers their requests. See [`topology::model::clock_offset`].
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::to_bytes;
+use axum::extract::{Request, State};
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until, timeout};
+use topology::model::clock_offset::ClockMeasurement;
+use topology::{HostId, Timestamp};
+
+use crate::http::error::ApiError;
+use crate::rpc::connection::PeerConnection;
+use crate::rpc::gauges::own_host;
+use crate::server::ServerState;
+use crate::server::clock::now;
+
+/// Maximum number of hosts that are measured at the same time.
+const TURNS_MAX: usize = 8;
+
+/// Minimum duration of a turn. So at most eight hosts are measured in a second.
+const TURN_MIN: Duration = Duration::from_secs(1);
+
+/// Number of round trips to a host. The shortest one counts, because it has the smallest error.
+const ROUND_TRIPS: usize = 3;
+
+/// Time limit for a round trip.
+const ROUND_TRIP_MAX: Duration = Duration::from_secs(10);
+
+/// Maximum size of an answer: the digits of the largest number.
+const ANSWER_BYTES_MAX: usize = 20;
+
+/// The requests to measure clocks, and their results.
+#[derive(Debug)]
+pub struct ClockRequests {
+    /// The hosts to measure.
+    pub hosts: mpsc::Receiver<HostId>,
+    /// Takes one result for each of them. `None` if the host has not answered.
+    pub results: mpsc::Sender<(HostId, Option<ClockMeasurement>)>,
+}
+
+/// `GET /api/clock`: the milliseconds since 1970. Only other peers get an answer.
+pub(crate) async fn serve(State(server): State<Arc<ServerState>>, request: Request) -> Result<String, ApiError> {
+    own_host(&server, &request)?;
+    Ok(now().0.to_string())
+}
+
+/// Measures the requested clocks. Never returns.
+pub(crate) async fn measure_requested(server: &ServerState, requests: Option<ClockRequests>) {
+    let Some(ClockRequests { mut hosts, results }) = requests else { return pending().await };
+    let results = &results;
+    let turn = |host: HostId| async move {
+        let end = Instant::now() + TURN_MIN;
+        let measured = measure(server, &host).await;
+        // Fails only if this peer is shutting down.
+        let _ = results.send((host, measured)).await;
+        sleep_until(end).await;
+    };
+    stream::poll_fn(|context| hosts.poll_recv(context)).for_each_concurrent(TURNS_MAX, turn).await;
+    pending::<()>().await;
+}
+
+async fn measure(server: &ServerState, host: &HostId) -> Option<ClockMeasurement> {
+    let mut connection = PeerConnection::open_for_poll(server, host).await.ok()?;
+    let mut measured = Vec::new();
+    while measured.len() < ROUND_TRIPS
+        && let Ok(Some(next)) = timeout(ROUND_TRIP_MAX, round_trip(&mut connection)).await
+    {
+        measured.push(next);
+    }
+    measured.into_iter().min_by_key(|measured| measured.error_ms)
+}
+
+async fn round_trip(connection: &mut PeerConnection<'_>) -> Option<ClockMeasurement> {
+    let (started, sent) = (Instant::now(), now());
+    let answer = connection.get("/api/clock").await.ok().filter(|answer| answer.status().is_success())?;
+    let body = to_bytes(answer.into_body(), ANSWER_BYTES_MAX).await.ok()?;
+    let theirs = Timestamp(std::str::from_utf8(&body).ok()?.parse().ok()?);
+    Some(ClockMeasurement::of_round_trip(sent, theirs, started.elapsed()))
+}

@@ -1,0 +1,49 @@
+//! Limits the number and the bytes of the answers in progress. An answer counts from the start of the request until the client has
+//! read it. A short answer counts only until the handler has returned it.
+
+use std::sync::Arc;
+
+use axum::body::{Body, HttpBody as _};
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::Response;
+use futures_util::StreamExt as _;
+
+use crate::http::client::Client;
+use crate::http::encoding::shared_json::StoredBytes;
+use crate::http::error::ApiError;
+use crate::server::ServerState;
+use crate::server::connection::RequestConnection;
+
+/// Maximum size of a short answer. It fits into the buffers of the connection.
+const SHORT_BYTES: u64 = 64 * 1024;
+
+/// An answer takes one more place for each time that its stored document has this size. Clients can ask for different documents, for
+/// example with different searches. Then they share no memory.
+const PLACE_BYTES: usize = 256 * 1024;
+
+/// Answers a request if a place is free. If another client needs the place before the answer is sent, the connection is closed.
+pub(crate) async fn limit_answers(
+    State(server): State<Arc<ServerState>>,
+    client: Client,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    let end = RequestConnection::of(request.extensions()).end.clone();
+    let take_place = || server.answers.take_until(client, end.clone()).ok_or(ApiError::TooManyAnswers);
+    let mut places = vec![take_place()?];
+    let response = next.run(request).await;
+    if response.body().size_hint().upper().is_some_and(|bytes| bytes <= SHORT_BYTES) {
+        return Ok(response);
+    }
+    let bytes = response.extensions().get().map_or(0, |StoredBytes(bytes)| *bytes);
+    // Even the largest document must fit into the fair share of one client.
+    for _ in 0..(bytes / PLACE_BYTES).min(server.answers.max() / 4) {
+        places.push(take_place()?);
+    }
+    Ok(response.map(|body| {
+        Body::from_stream(body.into_data_stream().inspect(move |_| {
+            let _ = &places; // moves the places into the body, so that they end together
+        }))
+    }))
+}

@@ -1,0 +1,54 @@
+//! The wall clock, and the clocks of views.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use tokio::time::Instant;
+use topology::Timestamp;
+
+/// The current time. In this crate, only this function reads the wall clock. `topology` gets the time as an argument.
+pub(crate) fn now() -> Timestamp {
+    // A clock before 1970 counts as 1970.
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Timestamp(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+}
+
+/// The time from which a view computes ages and uptimes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ViewClock {
+    /// The current time.
+    Wall,
+    /// A past time. It was `from` at `started`, and stops at `until`.
+    Past { from: Timestamp, started: Instant, until: Timestamp },
+}
+
+impl ViewClock {
+    /// A clock that always shows `at`.
+    pub(crate) fn stopped(at: Timestamp) -> Self {
+        Self::Past { from: at, started: Instant::now(), until: at }
+    }
+
+    /// A clock that shows `from` now, and stops where this one stops.
+    pub(crate) fn playing_from(self, from: Timestamp) -> Self {
+        let until = match self {
+            Self::Wall => Timestamp(u64::MAX),
+            Self::Past { until, .. } => until,
+        };
+        Self::Past { from, started: Instant::now(), until }
+    }
+
+    pub(crate) fn now(self) -> Timestamp {
+        match self {
+            Self::Wall => now(),
+            Self::Past { from, started, until } => {
+                let played_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
+                Timestamp(from.0.saturating_add(played_ms)).min(until)
+            }
+        }
+    }
+}
+
+/// The current time in the type that logins use.
+pub(crate) fn login_time() -> jiff::Timestamp {
+    let ms = i64::try_from(now().0).unwrap_or(i64::MAX);
+    jiff::Timestamp::from_millisecond(ms).unwrap_or(jiff::Timestamp::MAX)
+}
