@@ -8,12 +8,12 @@ use gossip::Identity;
 use gossip::identity::state_dir::{StateDir, StateDirError};
 use gossip_net::service::UplinkRole;
 use jiff::{SignedDuration, Timestamp};
+use rpc::streams::{IncomingStream, PeerStreams};
 use serde::{Deserialize, Serialize};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use topology::HostId;
 use tracing::warn;
-use ui::rpc::streams::{IncomingStream, PeerStreams};
 use ui::{AuditLog, CertificateError, RevokedLogins, Tls};
 
 use crate::control::Controls;

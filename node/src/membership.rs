@@ -13,11 +13,11 @@ use gossip::wire::signing::ClusterId;
 use gossip_net::discovery;
 use gossip_net::service::{self, Keypair, Proxy, ServiceToken, StreamOpener, Uplink, UplinkConfig, UplinkRole};
 use gossip_net::swarm::{self, RequestOpener, SwarmHandle};
+use rpc::streams::{IncomingStream, PeerStreams};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use ui::MeshReport;
-use ui::rpc::streams::{IncomingStream, PeerStreams};
 
 use crate::hub::{DialBackSync, HubNetwork, LocalMeshStatus, MemberEntries, RevokedLoginSync};
 use crate::network::{DirectNetwork, Links, NetworkChannels, Route, UplinkWatch};

@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use gossip::PeerId;
 use gossip_net::swarm::{IncomingRequestStream, RequestOpener};
+use rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use topology::HostId;
 use tracing::debug;
 use ui::MeshReport;
 use ui::peers::{LinkDirection, PeerReport};
-use ui::rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 
 use crate::host_id;
 use crate::network::Zones;

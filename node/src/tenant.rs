@@ -20,10 +20,10 @@ use gossip::{Epoch, OriginId, PeerId, ReplicaLimits};
 use gossip_net::service::{
     Keypair, StreamOpener, TenantAcceptor, TenantId, TenantNetwork, TenantNetworkConfig, start_tenant,
 };
+use rpc::streams::PeerStreams;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{Instrument as _, error_span};
-use ui::rpc::streams::PeerStreams;
 
 use crate::hub::{MESH_TIME_AT_START, MapChannels};
 use crate::network::Links;

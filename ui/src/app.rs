@@ -1,5 +1,6 @@
 //! Builds a server from its features, and runs it.
 
 pub(crate) mod config;
+pub(crate) mod features;
 pub(crate) mod router;
 pub(crate) mod serve;

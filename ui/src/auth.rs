@@ -14,7 +14,7 @@
 //! The limit of the host applies to all sources. A wrong or expired token is always refused, also where no token is necessary.
 
 mod access_error;
-pub(crate) mod api;
+mod api;
 pub(crate) mod audit;
 pub(crate) mod credentials;
 pub(crate) mod failed_logins;
@@ -22,16 +22,19 @@ pub(crate) mod login_end;
 pub(crate) mod nonces;
 pub(crate) mod one_time_codes;
 pub(crate) mod revoked;
+pub(crate) mod routes;
 
+use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use access::{Level, Login, LoginId, LoginKey, LoginVerifier, TokenError, VerifiedLogin};
+use axum::Router;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{HeaderName, HeaderValue, UPGRADE};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method};
-use axum::middleware::Next;
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use data_encoding::HEXLOWER;
 use jiff::Timestamp;
@@ -39,14 +42,14 @@ use topology::HostId;
 
 pub(crate) use access_error::AccessError;
 
-use crate::app::config::ProxyLogin;
+use crate::auth::audit::AuditLog;
 use crate::control::HostAccess;
 use crate::http::client::Client;
 use crate::http::error::{ApiError, quoted};
 use crate::http::source::Source;
 use crate::server::clock::login_time;
 use crate::server::random::random_bytes;
-use crate::server::{ServerState, host_check};
+use crate::server::{Server, host_check};
 use failed_logins::FailedLogins;
 use nonces::Nonces;
 use one_time_codes::OneTimeCodes;
@@ -64,9 +67,18 @@ pub(crate) const LEVEL_HEADER: HeaderName = HeaderName::from_static("x-scope-lev
 /// decides which buttons a page enables.
 pub(crate) const OPERATOR_HEADER: HeaderName = HeaderName::from_static("x-scope-operator");
 
+/// Lets a reverse proxy log people in. Such a login is valid on this host only, because other hosts cannot verify it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProxyLogin {
+    /// The header in which the proxy names the user. Only proxies in [`Access::trusted_proxies`](crate::Access) may send it.
+    pub header: HeaderName,
+    /// The level of all users who log in at the proxy.
+    pub level: Level,
+}
+
 /// Everything that is needed to check logins.
-#[derive(Debug)]
-pub(crate) struct Logins {
+pub(crate) struct Auth {
+    pub(crate) server: Arc<Server>,
     pub(crate) verifier: Arc<LoginVerifier>,
     pub(crate) key: LoginKey,
     pub(crate) limit: Level,
@@ -76,9 +88,12 @@ pub(crate) struct Logins {
     pub(crate) codes: OneTimeCodes,
     pub(crate) nonces: Nonces,
     pub(crate) failed: FailedLogins,
+    /// Signs the requests to other hosts, see [`Controls::operator`](crate::Controls::operator).
+    pub(crate) operator: Option<LoginKey>,
+    pub(crate) audit: Option<AuditLog>,
 }
 
-impl Logins {
+impl Auth {
     /// A login with a new number.
     pub(crate) fn create(level: Level, expires: Timestamp) -> Login {
         let id = LoginId(u64::from_be_bytes(random_bytes()));
@@ -150,37 +165,36 @@ impl Caller {
     ///
     /// # Errors
     /// If the request contains a token that is not valid here, or not for this request.
-    pub(crate) fn of(server: &ServerState, request: &Parts) -> Result<Self, ApiError> {
+    pub(crate) fn of(auth: &Auth, request: &Parts) -> Result<Self, ApiError> {
         let headers = &request.headers;
         let source = Source::of(&request.extensions);
         let identity = match (source, credentials::token(headers)?) {
             (Source::LocalSocket, _) => Identity::Root,
             (_, Some(token)) => {
-                let verified = server.logins.verify(&token, source.client(&server.proxies, headers))?;
+                let verified = auth.verify(&token, source.client(&auth.server.proxies, headers))?;
                 if verified.login.level > Level::View {
-                    check_privacy(server, request)?;
+                    check_privacy(auth, request)?;
                 }
                 one_time_number(&verified, request)?;
                 Identity::Login(verified)
             }
-            (_, None) => match proxy_user(server, source, headers) {
+            (_, None) => match proxy_user(auth, source, headers) {
                 Some(user) => Identity::ProxyUser(user),
                 None => Identity::Nobody,
             },
         };
-        Ok(Self::new(server, request, identity))
+        Ok(Self::new(auth, request, identity))
     }
 
     /// A caller with this identity.
-    pub(crate) fn new(server: &ServerState, request: &Parts, identity: Identity) -> Self {
+    pub(crate) fn new(auth: &Auth, request: &Parts, identity: Identity) -> Self {
         let source = Source::of(&request.extensions).clone();
-        let client = source.client(&server.proxies, &request.headers);
-        let logins = &server.logins;
+        let client = source.client(&auth.server.proxies, &request.headers);
         let granted = match &identity {
             Identity::Root => Some(Level::Host),
             Identity::Login(verified) => Some(verified.login.level),
-            Identity::ProxyUser(_) => logins.proxy_login.as_ref().map(|proxy| proxy.level),
-            Identity::Nobody => anonymous_level(logins, &source),
+            Identity::ProxyUser(_) => auth.proxy_login.as_ref().map(|proxy| proxy.level),
+            Identity::Nobody => anonymous_level(auth, &source),
         };
         let is_forwarded = matches!(source, Source::Peer { .. });
         let by_peer = |name| request.headers.get(name).filter(|_| is_forwarded)?.to_str().ok();
@@ -191,49 +205,49 @@ impl Caller {
     }
 
     /// The level of the caller on this host.
-    pub(crate) fn level(&self, server: &ServerState) -> Option<Level> {
-        self.granted.map(|level| level.min(server.logins.limit))
+    pub(crate) fn level(&self, auth: &Auth) -> Option<Level> {
+        self.granted.map(|level| level.min(auth.limit))
     }
 
     /// Checks that the caller has the level `needed` on this host.
-    pub(crate) fn check_level(&self, server: &ServerState, needed: Level) -> Result<(), AccessError> {
+    pub(crate) fn check_level(&self, auth: &Auth, needed: Level) -> Result<(), AccessError> {
         let has_login = matches!(self.identity, Identity::Login(_) | Identity::ProxyUser(_));
-        check_level(server, self.granted, has_login, needed)
+        check_level(auth, self.granted, has_login, needed)
     }
 
     /// The level that a page shows for the caller on this host. It is not verified, see [`LEVEL_HEADER`].
-    pub(crate) fn shown_level(&self, server: &ServerState) -> Option<Level> {
-        let forwarded = self.forwarded_level.filter(|_| self.refusal_of_operator(server).is_none());
-        forwarded.or(self.granted).map(|level| level.min(server.logins.limit))
+    pub(crate) fn shown_level(&self, auth: &Auth) -> Option<Level> {
+        let forwarded = self.forwarded_level.filter(|_| self.refusal_of_operator(auth).is_none());
+        forwarded.or(self.granted).map(|level| level.min(auth.limit))
     }
 
     /// Why this host will refuse the actions that the forwarding peer signs.
-    fn refusal_of_operator(&self, server: &ServerState) -> Option<TokenError> {
-        server.logins.verifier.refusal_of_operator(self.forwarded_operator.as_deref())
+    fn refusal_of_operator(&self, auth: &Auth) -> Option<TokenError> {
+        auth.verifier.refusal_of_operator(self.forwarded_operator.as_deref())
     }
 
     /// Like [`Caller::check_level`], for a page that shows what is possible. Do not use it to decide whether the caller may act,
     /// because the level is not verified.
-    pub(crate) fn check_shown_level(&self, server: &ServerState, needed: Level) -> Result<(), AccessError> {
+    pub(crate) fn check_shown_level(&self, auth: &Auth, needed: Level) -> Result<(), AccessError> {
         match self.forwarded_level {
-            Some(level) => match self.refusal_of_operator(server) {
+            Some(level) => match self.refusal_of_operator(auth) {
                 Some(refusal) => Err(AccessError::BadToken(refusal)),
-                None => check_level(server, Some(level), true, needed),
+                None => check_level(auth, Some(level), true, needed),
             },
-            None => self.check_level(server, needed),
+            None => self.check_level(auth, needed),
         }
     }
 
     /// Whether the caller may control the whole host.
-    pub(crate) fn host_access(&self, server: &ServerState) -> HostAccess {
-        self.check_level(server, Level::Host).map_err(|error| error.to_string())
+    pub(crate) fn host_access(&self, auth: &Auth) -> HostAccess {
+        self.check_level(auth, Level::Host).map_err(|error| error.to_string())
     }
 
     /// If the token is valid for a single request, checks that this is the request, and makes the token invalid.
-    pub(crate) fn spend_token(&self, server: &ServerState, request: &Parts) -> Result<(), AccessError> {
+    pub(crate) fn spend_token(&self, auth: &Auth, request: &Parts) -> Result<(), AccessError> {
         let Identity::Login(verified) = &self.identity else { return Ok(()) };
         match one_time_number(verified, request)? {
-            Some(nonce) if !server.logins.nonces.spend(nonce) => Err(AccessError::Replayed),
+            Some(nonce) if !auth.nonces.spend(nonce) => Err(AccessError::Replayed),
             _ => Ok(()),
         }
     }
@@ -266,21 +280,16 @@ impl Caller {
 }
 
 /// Checks that a caller with the level `granted` may do what needs the level `needed`.
-fn check_level(
-    server: &ServerState,
-    granted: Option<Level>,
-    has_login: bool,
-    needed: Level,
-) -> Result<(), AccessError> {
-    let host = || server.hostname();
-    let limit = server.logins.limit;
+fn check_level(auth: &Auth, granted: Option<Level>, has_login: bool, needed: Level) -> Result<(), AccessError> {
+    let host = || auth.server.hostname();
+    let limit = auth.limit;
     if needed > limit {
         return Err(AccessError::SwitchedOff { host: host(), limit, needed });
     }
     match granted {
         Some(level) if level >= needed => Ok(()),
         Some(level) if has_login => Err(AccessError::LevelTooLow { needed, level }),
-        _ => Err(match server.logins.verifier.refusal_of_operator(None) {
+        _ => Err(match auth.verifier.refusal_of_operator(None) {
             Some(refusal) => AccessError::BadToken(refusal),
             None => AccessError::NeedsLogin { host: host() },
         }),
@@ -293,30 +302,30 @@ fn one_time_number<'a>(verified: &'a VerifiedLogin, request: &Parts) -> Result<O
     verified.nonce_for(request.method.as_str(), path).map_err(AccessError::BadToken)
 }
 
-fn anonymous_level(logins: &Logins, source: &Source) -> Option<Level> {
-    let may_view = matches!(source, Source::Peer { .. }) || logins.view_without_login;
+fn anonymous_level(auth: &Auth, source: &Source) -> Option<Level> {
+    let may_view = matches!(source, Source::Peer { .. }) || auth.view_without_login;
     may_view.then_some(Level::View)
 }
 
 /// The user according to a reverse proxy. Proxies on this machine count only if they are configured, because other programs on this
 /// machine could send the header too.
-fn proxy_user(server: &ServerState, source: &Source, headers: &HeaderMap) -> Option<String> {
-    let proxy = server.logins.proxy_login.as_ref()?;
+fn proxy_user(auth: &Auth, source: &Source, headers: &HeaderMap) -> Option<String> {
+    let proxy = auth.proxy_login.as_ref()?;
     let Source::Network { address, .. } = source else { return None };
     let mut users = headers.get_all(&proxy.header).into_iter();
     // A second header may come from the client.
     let (Some(user), None) = (users.next(), users.next()) else { return None };
     let user = user.to_str().ok().filter(|user| !user.is_empty())?;
-    server.proxies.is_configured(*address).then(|| quoted(user))
+    auth.server.proxies.is_configured(*address).then(|| quoted(user))
 }
 
 /// Checks that nobody can read the request on its way.
-pub(crate) fn check_privacy(server: &ServerState, request: &Parts) -> Result<(), AccessError> {
-    if Source::of(&request.extensions).is_private(&server.proxies, &request.headers) {
+pub(crate) fn check_privacy(auth: &Auth, request: &Parts) -> Result<(), AccessError> {
+    if Source::of(&request.extensions).is_private(&auth.server.proxies, &request.headers) {
         return Ok(());
     }
     let requested = host_check::requested_authority(&request.uri, &request.headers).ok();
-    let https = server.https.as_ref().zip(requested).map(|(https, requested)| {
+    let https = auth.server.https.as_ref().zip(requested).map(|(https, requested)| {
         // The server accepts HTTP and HTTPS on the same port. So the port in the request also works with HTTPS, even if a router
         // forwards it to another port of this host.
         format!("https://{}:{}/", requested.host(), requested.port_u16().unwrap_or(https.port))
@@ -325,13 +334,13 @@ pub(crate) fn check_privacy(server: &ServerState, request: &Parts) -> Result<(),
 }
 
 /// Checks that a request that changes something, or opens a WebSocket, does not come from a page of another site.
-pub(crate) fn check_origin(server: &ServerState, request: &Parts) -> Result<(), ApiError> {
+pub(crate) fn check_origin(auth: &Auth, request: &Parts) -> Result<(), ApiError> {
     let source = Source::of(&request.extensions);
     let only_reads = [Method::GET, Method::HEAD].contains(&request.method) && !request.headers.contains_key(UPGRADE);
     if only_reads || !matches!(source, Source::Network { .. }) {
         return Ok(());
     }
-    host_check::check_origin(&request.uri, &request.headers, source.is_https(&server.proxies, &request.headers))
+    host_check::check_origin(&request.uri, &request.headers, source.is_https(&auth.server.proxies, &request.headers))
 }
 
 /// Checks that a request does not come from another peer. Peers need no login, so they must not read the recording of this peer, or make
@@ -347,44 +356,30 @@ pub(crate) async fn refuse_peers(request: Request, next: Next) -> Result<Respons
     Ok(next.run(Request::from_parts(parts, body)).await)
 }
 
-/// The level that a route needs.
-#[derive(Clone, Debug)]
-pub(crate) struct RequiredLevel {
-    server: Arc<ServerState>,
-    level: Level,
+/// Lets only callers with this level use the routes. Their handlers can extract the [`Caller`].
+pub(crate) fn guarded(routes: Router, auth: &Arc<Auth>, level: Level) -> Router {
+    routes.route_layer(from_fn_with_state((auth.clone(), level), require))
 }
 
-impl RequiredLevel {
-    pub(crate) fn new(server: &Arc<ServerState>, level: Level) -> Self {
-        Self { server: server.clone(), level }
-    }
-}
-
-/// Refuses a request if its caller does not have the required level. Adds the [`Caller`] for the handler.
-pub(crate) async fn require(
-    State(required): State<RequiredLevel>,
+async fn require(
+    State((auth, level)): State<(Arc<Auth>, Level)>,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    let RequiredLevel { server, level } = required;
     let (mut parts, body) = request.into_parts();
-    check_origin(&server, &parts)?;
-    let caller = Caller::of(&server, &parts)?;
-    caller.check_level(&server, level)?;
-    caller.spend_token(&server, &parts)?;
+    check_origin(&auth, &parts)?;
+    let caller = Caller::of(&auth, &parts)?;
+    caller.check_level(&auth, level)?;
+    caller.spend_token(&auth, &parts)?;
     parts.extensions.insert(caller);
     Ok(next.run(Request::from_parts(parts, body)).await)
 }
 
-/// [`require`] has already stored the caller. On other routes, this finds out who the caller is.
-impl FromRequestParts<Arc<ServerState>> for Caller {
-    type Rejection = ApiError;
+impl<S: Sync> FromRequestParts<S> for Caller {
+    type Rejection = Infallible;
 
-    async fn from_request_parts(parts: &mut Parts, server: &Arc<ServerState>) -> Result<Self, ApiError> {
-        match parts.extensions.get::<Self>() {
-            Some(caller) => Ok(caller.clone()),
-            None => Self::of(server, parts),
-        }
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(parts.extensions.get::<Self>().expect("only the handlers of guarded routes extract a caller").clone())
     }
 }
 

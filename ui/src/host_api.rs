@@ -1,14 +1,16 @@
-//! Routes that act on this host: `/api/hosts/{host}/…`. Requests for other hosts do not arrive here (`forward`).
+//! Acts on a host: `/api/hosts/{host}/…`. The handlers act on this host. Requests for other hosts go to their peers (`forward`).
 
-pub(crate) mod actions;
+mod actions;
 mod changes;
 mod container_states;
-pub(crate) mod forward;
+mod error;
+mod forward;
 mod log_socket;
-pub(crate) mod logs;
+mod logs;
+pub(crate) mod routes;
 mod signals;
-pub(crate) mod terminal;
-pub(crate) mod weave_scope;
+mod terminal;
+mod weave_scope;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,22 +20,26 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use rpc::Rpc;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use topology::ProcessId;
 
-pub(crate) use changes::RunningChanges;
-pub(crate) use container_states::ContainerStates;
-pub(crate) use logs::{MULTIPLEXED, PLAIN_TEXT, logs};
-pub(crate) use signals::parse_signal;
+use changes::RunningChanges;
+use container_states::ContainerStates;
+use logs::MULTIPLEXED;
+use signals::parse_signal;
 
-use crate::auth::Caller;
 use crate::auth::audit::AuditedAction;
-use crate::control::{ContainerChange, ControlError, Signal};
-use crate::http::error::ApiError;
-use crate::map::{Params, path_parameters};
-use crate::server::ServerState;
+use crate::auth::{Auth, Caller};
+use crate::control::{ContainerChange, ControlError, HostControls, Signal};
+use crate::host_api::weave_scope::Pipes;
+use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
+use crate::http::fair_limit::FairLimit;
+use crate::http::params::{Params, path_parameters};
+use crate::server::Server;
 use actions::{Action, container_actions, host_actions, process_actions};
+use terminal::TerminalPlaces;
 
 /// Time until an unfinished change is answered with the status 202. Stopping a container takes ten seconds if it ignores the signal
 /// `TERM`, and longer if it has a longer stop timeout. Proxies and clients usually wait for half a minute.
@@ -53,55 +59,87 @@ pub(crate) fn container_id(path: ContainerPath) -> Result<String, ApiError> {
     path_parameters(path).map(|(_, id)| id)
 }
 
+/// The state of the routes that act on a host.
+pub(crate) struct HostApi {
+    server: Arc<Server>,
+    auth: Arc<Auth>,
+    rpc: Arc<Rpc>,
+    /// Acts on the containers and processes of this host.
+    host: Arc<dyn HostControls>,
+    /// Logs that clients are reading.
+    logs: Arc<FairLimit>,
+    container_states: ContainerStates,
+    /// Changes of containers that have not ended.
+    changes: Arc<RunningChanges>,
+    terminals: Arc<TerminalPlaces>,
+    pipes: Arc<Pipes>,
+}
+
+impl HostApi {
+    pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, host: Arc<dyn HostControls>) -> Self {
+        Self {
+            server: auth.server.clone(),
+            auth: auth.clone(),
+            rpc: rpc.clone(),
+            host,
+            logs: FairLimit::new(logs::LOGS_MAX),
+            container_states: ContainerStates::default(),
+            changes: Arc::default(),
+            terminals: Arc::default(),
+            pipes: Arc::default(),
+        }
+    }
+}
+
 /// `GET /api/hosts/{host}/access`.
-pub(crate) async fn access(State(server): State<Arc<ServerState>>, caller: Caller) -> Json<Value> {
-    Json(json!({ "level": caller.shown_level(&server), "limit": server.logins.limit }))
+pub(crate) async fn access(State(api): State<Arc<HostApi>>, caller: Caller) -> Json<Value> {
+    Json(json!({ "level": caller.shown_level(&api.auth), "limit": api.auth.limit }))
 }
 
 /// `GET /api/hosts/{host}/nonce`.
-pub(crate) async fn nonce(State(server): State<Arc<ServerState>>) -> Json<Value> {
-    Json(json!({ "nonce": server.logins.nonces.create() }))
+pub(crate) async fn nonce(State(api): State<Arc<HostApi>>) -> Json<Value> {
+    Json(json!({ "nonce": api.auth.nonces.create() }))
 }
 
 /// `GET /api/hosts/{host}/actions`.
-pub(crate) async fn of_host(State(server): State<Arc<ServerState>>, caller: Caller) -> Json<Vec<Action>> {
-    Json(host_actions(&server, &caller))
+pub(crate) async fn of_host(State(api): State<Arc<HostApi>>, caller: Caller) -> Json<Vec<Action>> {
+    Json(host_actions(&api.auth, &caller))
 }
 
 /// `GET /api/hosts/{host}/processes/{pid}/actions`.
 pub(crate) async fn of_process(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: Result<Path<(String, u32)>, PathRejection>,
 ) -> Result<Json<Vec<Action>>, ApiError> {
     let (_, pid) = path_parameters(path)?;
-    Ok(Json(process_actions(&server, &caller, server.host.process(pid).await?)))
+    Ok(Json(process_actions(&api.auth, &caller, api.host.process(pid).await?)))
 }
 
 /// `GET /api/hosts/{host}/containers/{id}/actions`.
 pub(crate) async fn of_container(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: ContainerPath,
 ) -> Result<Json<Vec<Action>>, ApiError> {
-    let state = server.container_states.get(&*server.host, &container_id(path)?).await?;
-    Ok(Json(container_actions(&server, &caller, &state)))
+    let state = api.container_states.get(&*api.host, &container_id(path)?).await?;
+    Ok(Json(container_actions(&api.auth, &caller, &state)))
 }
 
 /// `GET /api/hosts/{host}/containers/{id}`.
 pub(crate) async fn inspect(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: ContainerPath,
 ) -> Result<Json<Value>, ApiError> {
     let id = container_id(path)?;
-    let action = AuditedAction::new(server.audit.as_ref(), &caller, "inspect", &id);
-    Ok(Json(action.record(server.host.inspect(&id).await)?))
+    let action = AuditedAction::new(api.auth.audit.as_ref(), &caller, "inspect", &id);
+    Ok(Json(action.record(api.host.inspect(&id).await)?))
 }
 
 /// `POST /api/hosts/{host}/containers/{id}/{change}`.
 pub(crate) async fn change(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: Result<Path<(String, String, String)>, PathRejection>,
     Params(query): Params,
@@ -115,27 +153,27 @@ pub(crate) async fn change(
         "unpause" => ("unpause", ContainerChange::Unpause),
         "remove" => ("remove", ContainerChange::Remove),
         "kill" => ("kill", ContainerChange::Kill(parse_signal(query.get("signal"), SIGKILL)?)),
-        _ => return Err(ApiError::NoRoute(crate::http::error::quoted(&format!("the action {name}")))),
+        _ => return Err(RequestError::NoRoute(quoted(&format!("the action {name}"))).into()),
     };
-    change_container(&server, &caller, id, name, change).await
+    change_container(&api, &caller, id, name, change).await
 }
 
 /// Changes a container. Answers 204, or 202 if the runtime needs longer than [`ANSWER_AFTER`]. The change also continues if the client
 /// leaves. Answers 409 while the container has another change.
 pub(crate) async fn change_container(
-    server: &Arc<ServerState>,
+    api: &Arc<HostApi>,
     caller: &Caller,
     id: String,
     name: &'static str,
     change: ContainerChange,
 ) -> Result<Response, ApiError> {
-    let action = AuditedAction::new(server.audit.as_ref(), caller, name, &id);
-    let running = match server.changes.begin(&id, name, change) {
+    let action = AuditedAction::new(api.auth.audit.as_ref(), caller, name, &id);
+    let running = match api.changes.begin(&id, name, change) {
         Ok(running) => running,
         Err(refused) => return Ok(action.record(Err(refused))?),
     };
-    let acting = server.clone();
-    let changed = server.tasks.spawn(async move {
+    let acting = api.clone();
+    let changed = api.server.tasks.spawn(async move {
         let result = acting.host.change(&id, change).await;
         acting.container_states.forget(&id);
         drop(running);
@@ -153,7 +191,7 @@ pub(crate) async fn change_container(
 
 /// `POST /api/hosts/{host}/processes/{pid}/signal`.
 pub(crate) async fn signal(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: Result<Path<(String, u32)>, PathRejection>,
     Params(query): Params,
@@ -162,14 +200,12 @@ pub(crate) async fn signal(
     let signal = parse_signal(query.get("signal"), SIGTERM)?;
     // Without the start time, the signal could reach a newer process with the same pid.
     let started = query.get("started").map(String::as_str).unwrap_or_default();
-    let start = started.parse().map_err(|_| ApiError::BadParameter {
-        name: "started",
-        value: crate::http::error::quoted(started),
-        expected: "it is the number `started` from the list of the process's actions",
+    let start = started.parse().map_err(|_| {
+        bad_parameter("started", started, "it is the number `started` from the list of the process's actions")
     })?;
     let action =
-        AuditedAction::new(server.audit.as_ref(), &caller, "signal", &format!("{} to process {pid}", signal.0));
+        AuditedAction::new(api.auth.audit.as_ref(), &caller, "signal", &format!("{} to process {pid}", signal.0));
     let process = ProcessId { pid, start };
-    action.record(server.host.signal(process, signal, caller.host_access(&server)).await)?;
+    action.record(api.host.signal(process, signal, caller.host_access(&api.auth)).await)?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -10,6 +10,7 @@
 
 mod invitation;
 mod request_limit;
+mod routes;
 mod tenant_site;
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -27,25 +28,24 @@ use hyper::service::Service as _;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::service::TowerToHyperService;
 use ipnet::IpNet;
+use rpc::streams::ByteStream;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use invitation::InvitationError;
 pub use request_limit::RequestPlace;
 use request_limit::{RequestLimit, limit_requests};
 pub use tenant_site::{TenantSite, TenantSiteConfig};
 
+use crate::app::features::Features;
 use crate::app::{router, serve};
 use crate::auth::credentials;
 use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::http::fair_limit::FairLimit;
-use crate::http::source::Source;
-use crate::rpc::streams::ByteStream;
-use crate::server::ServerState;
-use crate::server::connection::{Connections, RequestConnection};
+use crate::http::source::{RequestConnection, Source};
+use crate::server::connection::Connections;
 use crate::{Access, App, CertificateError, PeerAbout, Registry, Tls};
 
 /// Maximum number of open connections of all tenants, without WebSockets.
@@ -62,7 +62,7 @@ const GUESSING_PAUSE: Duration = Duration::from_secs(1);
 /// Accepts the connections of all tenants, and answers everything that needs no tenant.
 pub struct Front {
     /// A server without hosts, in which nobody can log in.
-    public: Arc<ServerState>,
+    public: Features,
     public_routes: Router,
     tls: Option<TlsAcceptor>,
     requests: RequestLimit,
@@ -95,9 +95,9 @@ impl Front {
         let mut app = App::new(about, cluster, peers, Registry::default(), access);
         app.controls.view_without_login = false;
         (app.limits.connections, app.limits.headers_deadline) = (CONNECTIONS_MAX, IDLE_MAX);
-        let public = Arc::new(ServerState::new(app, None, stop));
+        let public = Features::new(app, None, stop);
         let tls = tls.map(serve::acceptor).transpose()?;
-        let (public_routes, requests) = (router::public_router(public.clone()), RequestLimit::new(public.clone()));
+        let (public_routes, requests) = (routes::public(&public), RequestLimit::new(public.server.clone()));
         Ok(Self { public, public_routes, tls, requests })
     }
 
@@ -111,7 +111,7 @@ impl Front {
     ) {
         let routes = routes.layer(from_fn_with_state(self.requests.clone(), limit_requests));
         let connections =
-            Connections::new(self.public.clone(), routes.layer(map_response(router::add_security_headers)));
+            Connections::new(self.public.server.clone(), routes.layer(map_response(router::add_security_headers)));
         let accept_processes = async {
             // The other processes limit their own clients. So no client can use up the connections between processes.
             let (address, unlimited) = (IpAddr::from(Ipv4Addr::LOCALHOST), FairLimit::new(usize::MAX));
@@ -123,12 +123,12 @@ impl Front {
             std::future::pending::<()>().await;
         };
         tokio::select! {
-            () = self.public.stop.cancelled() => {}
+            () = self.public.server.stop.cancelled() => {}
             () = serve::accept_network(&listener, self.tls.as_ref(), &connections) => {}
             () = accept_processes => {}
         }
         drop(listener);
-        serve::finish(&self.public).await;
+        serve::finish(&self.public.server).await;
     }
 
     /// A place for work that a stranger at this address has started without a request. `None` if the limit is reached.
@@ -140,7 +140,8 @@ impl Front {
     /// The sender of a request that [`Front::serve`] has accepted.
     #[must_use]
     pub fn sender(&self, request: &Request) -> Sender {
-        let (source, proxies, headers) = (Source::of(request.extensions()), &self.public.proxies, request.headers());
+        let (source, proxies, headers) =
+            (Source::of(request.extensions()), &self.public.server.proxies, request.headers());
         Sender {
             address: source.client(proxies, headers).address(),
             is_https: source.is_https(proxies, headers),
@@ -164,7 +165,7 @@ impl Front {
             },
             Err(error) => error,
         };
-        let (client, failed) = (Client::at(self.sender(&request).address), &self.public.logins.failed);
+        let (client, failed) = (Client::at(self.sender(&request).address), &self.public.auth.failed);
         failed.count(client);
         if failed.must_wait(client) {
             tokio::time::sleep(GUESSING_PAUSE).await;

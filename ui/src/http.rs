@@ -5,7 +5,11 @@ pub(crate) mod client;
 pub(crate) mod encoding;
 pub(crate) mod error;
 pub(crate) mod fair_limit;
+pub(crate) mod params;
 pub(crate) mod source;
 pub(crate) mod time_parameter;
 pub(crate) mod websocket;
 pub(crate) mod write_deadline;
+
+/// Media type of plain text.
+pub(crate) const PLAIN_TEXT: &str = "text/plain; charset=utf-8";

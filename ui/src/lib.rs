@@ -1,43 +1,39 @@
 //! The HTTP server of a peer: the JSON API, the WebSockets that keep browsers up to date, metrics, and the embedded page.
-//! It contains no rendering rules. [`topology`] renders the views.
+//! It contains no rendering rules. [`topology`] renders the views, and [`rpc`] sends the requests to other peers.
 //!
-//! ```text
-//!                  ┌─ views ── GET /api/topology/{t}      cached, one per view and options
-//! Cluster (watch) ─┤
-//!                  └─ live ─── GET /api/topology/{t}/ws   one task per view, options and metrics interval
-//!                               └─ broadcast ─▶ socket, socket, …
-//! ```
+//! Each feature is a folder with its own state and a file `routes.rs`. A module imports only modules in the rows below its own, except
+//! that `map` and `status` also use `past`, and `status` uses `page`.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | [`hosted`] | one server for each tenant of the hosted service |
+//! | `app` | connects the features, merges their routes, accepts connections |
+//! | `map`, `past`, `queries`, `host_api`, `peer_api`, `status`, `page` | the features |
+//! | `views` | cached views and live views |
+//! | `auth` | tokens, roles and the audit log |
+//! | `server` | what all features share: cluster, clock, limits, shutdown |
+//! | `http`, [`control`], [`peers`] | building blocks, and the types that the crate `node` provides |
 //!
 //! The cluster arrives through a [`tokio::sync::watch`]. Each reader takes a cheap copy of the cluster. All copies share the
 //! facts, and a reader never waits for the writer.
 //!
 //! Each live view belongs to one task, which updates the view when the cluster changes. The task sends the same message to
-//! every socket, and writes it as JSON only once (`shared_json`). The task gives a new socket a snapshot and a receiver for all
+//! every socket, and writes it as JSON only once. The task gives a new socket a snapshot and a receiver for all
 //! later diffs in one step, so the socket misses no diff and gets none twice.
 //!
-//! The cluster contains the metrics of other hosts only while clients ask for them. The server fetches them from these hosts
-//! (`gauges`).
-//!
-//! A request can name a past moment. Its handler then gets the same kind of views, of a replay of the recording (`shown`, `past`).
-//!
-//! Questions such as "what has changed?" go to all hosts, and the server merges their answers (`questions`).
-//!
-//! The state of the mesh arrives through another watch channel, as plain data ([`peers`]).
-//!
-//! One router answers requests from the network, from the local socket and from other peers. People need a login to control
-//! containers, processes and hosts (`logins`). The peer of the target host checks the login and acts (`host_api`). All other peers
-//! pass the request on to it (`forward`).
+//! One router responds to requests from the network, from the local socket and from other peers. People need a token to control
+//! containers, processes and hosts. The peer of the target host checks the token and acts. All other peers forward the request to it.
 //!
 //! ```text
-//! HTTP, HTTPS ──┐                               ┌─ map
-//! local socket ─┼─▶ router ─▶ login and level ──┼─ controls of this host ─▶ HostControls
-//! other peers ──┘                               └─ other hosts ─▶ PeerStreams
+//! HTTP, HTTPS ──┐                              ┌─ map
+//! local socket ─┼─▶ router ─▶ token and role ──┼─ controls of this host ─▶ HostControls
+//! other peers ──┘                              └─ other hosts ─▶ PeerStreams
 //! ```
 //!
 //! Everything that clients can use up has a limit: connections, WebSockets, live views, cached views, concurrent renders,
-//! answers and unsent messages. Clients share the limits on connections, WebSockets, live views and answers fairly
-//! (`fair_limit`). Requests, writes and silent clients have time limits. The constants are next to the code that they
-//! limit. Clients share the compressed text of an answer (`shared_json`), so a client that does not read costs little memory.
+//! responses and unsent messages. Clients share the limits on connections, WebSockets, live views and responses fairly
+//! (`http::fair_limit`). Requests, writes and silent clients have time limits. The constants are next to the code that they
+//! limit. Clients share the compressed text of a response, so a client that does not read costs little memory.
 #![forbid(unsafe_code)]
 
 mod app;
@@ -49,10 +45,11 @@ mod http;
 mod map;
 mod page;
 mod past;
+mod peer_api;
 pub mod peers;
 mod queries;
-pub mod rpc;
 mod server;
+mod status;
 mod views;
 
 use std::sync::Arc;
@@ -62,10 +59,11 @@ use tokio::sync::{mpsc, watch};
 use topology::Cluster;
 use topology::cluster::sums::SummedAddresses;
 
-use server::ServerLimits;
+use server::{MapHosts, ServerLimits};
 
-pub use app::config::{Controls, ProxyLogin};
+pub use app::config::Controls;
 pub use app::serve::{Listeners, serve};
+pub use auth::ProxyLogin;
 pub use auth::audit::AuditLog;
 pub use auth::revoked::{RevokedLogin, RevokedLogins};
 pub use control::no_controls::NoControls;
@@ -117,7 +115,7 @@ pub struct App {
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
     history: History,
-    map_hosts: queries::MapHosts,
+    map_hosts: MapHosts,
     limits: ServerLimits,
 }
 
@@ -146,7 +144,7 @@ impl App {
             viewed_at: watch::Sender::default(),
             clock_requests: None,
             history: History::default(),
-            map_hosts: queries::MapHosts::Peers,
+            map_hosts: MapHosts::Peers,
             limits: ServerLimits::default(),
         }
     }
@@ -184,7 +182,7 @@ impl App {
     /// Says that the hosts on the map are made up, so that the server does not ask them about their history.
     #[must_use]
     pub fn showing_demo(self) -> Self {
-        Self { map_hosts: queries::MapHosts::Demo, ..self }
+        Self { map_hosts: MapHosts::Demo, ..self }
     }
 
     /// Lets people log in and control hosts. Without this, everybody can see the map, and nobody can do more.

@@ -2,6 +2,7 @@
 //! page.
 
 pub(crate) mod embedding;
+pub(crate) mod routes;
 
 use std::io::Write as _;
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -16,9 +17,13 @@ use flate2::write::GzEncoder;
 
 use crate::http::encoding::accept_encoding::accepts_gzip;
 use crate::http::encoding::etag;
-use crate::http::error::ApiError;
-use crate::map;
-use crate::server::ServerState;
+use crate::http::error::{ApiError, missing};
+use crate::page::embedding::EmbedOrigin;
+
+/// Allows resources of the same origin and `data:` images. Forbids inline scripts, inline styles and embedding in frames. In current
+/// browsers `connect-src 'self'` includes `ws:` to the same origin (CSP 3, §6.7.2.8). The policy has its own file, because the tests of
+/// the page read it too. The page itself can allow frames, see [`embedding`].
+pub(crate) const CSP: &str = include_str!("page.csp").trim_ascii();
 
 /// One file of the page.
 struct Asset {
@@ -44,13 +49,13 @@ pub fn has_page() -> bool {
 
 /// `GET /`. This is the only answer that another site can show in a frame.
 pub(crate) async fn page(
-    State(server): State<Arc<ServerState>>,
+    State(embed_origins): State<Arc<[EmbedOrigin]>>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let mut page = answer("index.html", uri, &headers).await?;
     // A 304 has the policy too, so it replaces the policy that a browser has stored.
-    page.headers_mut().insert(CONTENT_SECURITY_POLICY, embedding::page_policy(&server.embed_origins));
+    page.headers_mut().insert(CONTENT_SECURITY_POLICY, embedding::page_policy(&embed_origins));
     Ok(page)
 }
 
@@ -67,7 +72,7 @@ pub(crate) async fn asset(
 /// Returns the file, or 304 if the browser already has this version. File names contain no hashes, so browsers must ask each
 /// time whether a file has changed.
 async fn answer(path: &str, uri: Uri, headers: &HeaderMap) -> Result<Response, ApiError> {
-    let Ok(found) = ASSETS.binary_search_by(|asset| asset.path.cmp(path)) else { return Err(map::missing(uri).await) };
+    let Ok(found) = ASSETS.binary_search_by(|asset| asset.path.cmp(path)) else { return Err(missing(uri).await) };
     let asset = &ASSETS[found];
     let caching = [(ETAG, asset.etag), (CACHE_CONTROL, "no-cache")];
     if etag::is_known(headers, asset.etag) {

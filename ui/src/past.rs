@@ -13,21 +13,23 @@
 //! (`turns`). The live views share no limit with this work.
 
 mod error;
-pub(crate) mod export;
-pub(crate) mod map;
-pub(crate) mod overview;
+mod export;
+mod map;
+mod overview;
 mod playback;
 mod replays;
-pub(crate) mod store_metrics;
-pub(crate) mod stored_metrics;
+pub(crate) mod routes;
+mod stored_metrics;
 pub(crate) mod stores;
+pub(crate) mod time;
 mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use history::recording::Recording;
-use topology::Timestamp;
+use rpc::Rpc;
+use topology::{Cluster, Timestamp};
 
 pub(crate) use error::PastError;
 pub(crate) use playback::play;
@@ -38,10 +40,48 @@ use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::fair_limit::FairLimit;
 use crate::http::time_parameter::optional_time;
+use crate::server::Server;
 use crate::server::metrics::HttpMetrics;
 use export::Exports;
 use replays::Replays;
 use turns::Turns;
+
+/// Maximum number of requests that work with the recording at the same time. This is half of the requests that may render, so requests
+/// for the present never wait for the past.
+const WORKERS_MAX: usize = 2;
+
+/// The state of the routes that show the past.
+pub(crate) struct PastApi {
+    server: Arc<Server>,
+    rpc: Arc<Rpc>,
+    history: History,
+    /// `None` if there is no recording.
+    past: Option<Arc<Past>>,
+}
+
+impl PastApi {
+    pub(crate) fn new(server: &Arc<Server>, rpc: &Arc<Rpc>, history: History) -> Self {
+        let past = Past::new(&history, server.metrics.clone()).map(Arc::new);
+        Self { server: server.clone(), rpc: rpc.clone(), history, past }
+    }
+
+    /// The recording, or the error for requests that need one.
+    pub(crate) fn past(&self) -> Result<&Arc<Past>, PastError> {
+        self.past.as_ref().ok_or(PastError::NotStored)
+    }
+
+    /// Frees the replays that nobody has used for some time.
+    pub(crate) fn sweep(&self) {
+        if let Some(past) = &self.past {
+            past.replays.sweep();
+        }
+    }
+
+    /// The present cluster.
+    fn cluster(&self) -> Cluster {
+        self.server.cluster.borrow().clone()
+    }
+}
 
 /// The recording, and the limits on its use.
 pub(crate) struct Past {
@@ -53,13 +93,9 @@ pub(crate) struct Past {
     exports: Option<Exports>,
 }
 
-/// Maximum number of requests that work with the recording at the same time. This is half of the requests that may render, so requests
-/// for the present never wait for the past.
-const WORKERS_MAX: usize = 2;
-
 impl Past {
     /// `None` if there is no recording.
-    pub(crate) fn new(history: &History, metrics: Arc<HttpMetrics>) -> Option<Self> {
+    fn new(history: &History, metrics: Arc<HttpMetrics>) -> Option<Self> {
         let recording = history.recording.clone()?;
         Some(Self {
             turns: Turns::new(WORKERS_MAX),
@@ -84,11 +120,6 @@ impl Past {
     ) -> Result<R, PastError> {
         let recording = self.recording.clone();
         self.turns.run(client, move || query(&recording)).await
-    }
-
-    /// Frees the replays that nobody has used for some time.
-    pub(crate) fn sweep(&self) {
-        self.replays.sweep();
     }
 }
 

@@ -9,11 +9,12 @@
 
 mod ask;
 mod error;
-pub(crate) mod events;
+mod events;
 mod fan_out;
-pub(crate) mod own_table;
-pub(crate) mod policy;
+mod own_table;
+mod policy;
 mod question;
+pub(crate) mod routes;
 mod rows;
 mod shared_answers;
 mod turns;
@@ -24,21 +25,24 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
-use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, UnusedContainer};
+use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, Relations, UnusedContainer};
 use history::rfc3339;
+use rpc::Rpc;
 use serde::Serialize;
 use tokio::sync::Semaphore;
 use topology::{HostId, Timestamp, ViewKind};
 
+use crate::auth::Auth;
 use crate::http::client::Client;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::{ApiError, bad_parameter};
+use crate::http::params::Params;
 use crate::http::time_parameter::parse_time;
-use crate::map::{Params, kind};
-use crate::server::ServerState;
 use crate::server::clock::now;
+use crate::server::{MapHosts, Server};
+use crate::views::params::kind;
 use ask::AskedHost;
-pub(crate) use error::QuestionError;
+use error::QuestionError;
 use events::FeedSlot;
 use fan_out::{Coverage, MergedAnswer, ask_all};
 use question::Question;
@@ -62,20 +66,13 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 type Query = BTreeMap<String, String>;
 
-/// The kind of hosts that the map of a server shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MapHosts {
-    /// Peers, which answer questions.
-    Peers,
-    /// The hosts of a tenant. They do not answer the hosted service.
-    OfTenant,
-    /// Nothing, because they are made up.
-    Demo,
-}
-
 /// The limits, answers and events that all questions of a server share.
-pub(crate) struct Questions {
-    hosts: MapHosts,
+pub(crate) struct QueryApi {
+    server: Arc<Server>,
+    auth: Arc<Auth>,
+    rpc: Arc<Rpc>,
+    /// The table of relations of this host.
+    table: Option<Arc<Relations>>,
     answers: SharedAnswers<AnswerKey, SharedAnswer>,
     /// The missing relations of a list of hosts, for all topologies.
     missing: SharedAnswers<Vec<HostId>, Arc<MergedAnswer<MissingRelation>>>,
@@ -84,20 +81,28 @@ pub(crate) struct Questions {
     feed: FeedSlot,
 }
 
-impl Questions {
-    /// Whether the map is that of a tenant of the hosted service.
-    pub(crate) fn is_of_tenant(&self) -> bool {
-        self.hosts == MapHosts::OfTenant
-    }
-
-    pub(crate) fn new(hosts: MapHosts) -> Self {
+impl QueryApi {
+    pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, table: Option<Arc<Relations>>) -> Self {
         Self {
-            hosts,
+            server: auth.server.clone(),
+            auth: auth.clone(),
+            rpc: rpc.clone(),
+            table,
             answers: SharedAnswers::new(ANSWER_LIFETIME),
             missing: SharedAnswers::new(MISSING_LIFETIME),
             turns: Semaphore::new(COMMON_TURNS),
             readers: Arc::new(Semaphore::new(READERS_MAX)),
             feed: FeedSlot::default(),
+        }
+    }
+
+    /// Checks that this server can ask hosts.
+    fn check_possible(&self) -> Result<(), QuestionError> {
+        match self.server.hosts {
+            MapHosts::File => Err(QuestionError::File),
+            MapHosts::OfTenant => Err(QuestionError::Hosted),
+            MapHosts::Demo => Err(QuestionError::Demo),
+            MapHosts::Peers => Ok(()),
         }
     }
 
@@ -108,19 +113,9 @@ impl Questions {
     }
 }
 
-/// Checks that this server can ask hosts.
-pub(crate) fn check_possible(server: &ServerState) -> Result<(), QuestionError> {
-    match (server.history.is_file, server.questions.hosts) {
-        (true, _) => Err(QuestionError::File),
-        (false, MapHosts::OfTenant) => Err(QuestionError::Hosted),
-        (false, MapHosts::Demo) => Err(QuestionError::Demo),
-        (false, MapHosts::Peers) => Ok(()),
-    }
-}
-
 /// `GET /api/changes`.
 pub(crate) async fn changes(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<QueryApi>>,
     client: Client,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
@@ -132,25 +127,25 @@ pub(crate) async fn changes(
         return Err(bad_parameter("until", text, "the period must not end before `since`, which is 10m by default"));
     }
     match query.get("only").map(String::as_str) {
-        None => answer::<Change>(&server, client, Question::Changes { since, until }, &query).await,
-        Some("new-outside") => answer::<Change>(&server, client, Question::NewOutside { since, until }, &query).await,
-        Some("missing") => respond(&server, client, &query, |hosts| missing(&server, client, hosts)).await,
+        None => answer::<Change>(&api, client, Question::Changes { since, until }, &query).await,
+        Some("new-outside") => answer::<Change>(&api, client, Question::NewOutside { since, until }, &query).await,
+        Some("missing") => respond(&api, client, &query, |hosts| missing(&api, client, hosts)).await,
         Some(other) => Err(bad_parameter("only", other, "it is new-outside or missing")),
     }
 }
 
 /// `GET /api/ports`.
 pub(crate) async fn ports(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<QueryApi>>,
     client: Client,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
-    answer::<OpenPort>(&server, client, Question::Ports { since: time(&query, "since", "7d")? }, &query).await
+    answer::<OpenPort>(&api, client, Question::Ports { since: time(&query, "since", "7d")? }, &query).await
 }
 
 /// `GET /api/unused`.
 pub(crate) async fn unused(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<QueryApi>>,
     client: Client,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
@@ -158,7 +153,7 @@ pub(crate) async fn unused(
     let days = text.parse().ok().filter(|days| (1..=DAYS_MAX).contains(days));
     let days = days.ok_or_else(|| bad_parameter("days", text, "it is a whole number from 1 to 30"))?;
     let since = Timestamp(now().0.saturating_sub((DAY * days).as_secs() * 1000));
-    answer::<UnusedContainer>(&server, client, Question::Unused { since }, &query).await
+    answer::<UnusedContainer>(&api, client, Question::Unused { since }, &query).await
 }
 
 /// The merged answer of all hosts as JSON.
@@ -185,44 +180,44 @@ struct RowWithNodes<'a, R> {
 }
 
 async fn answer<R: Row>(
-    server: &ServerState,
+    api: &QueryApi,
     client: Client,
     question: Question,
     query: &Query,
 ) -> Result<Response, ApiError> {
-    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(server, question, hosts).await.merge())) };
-    respond(server, client, query, ask).await
+    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(api, question, hosts).await.merge())) };
+    respond(api, client, query, ask).await
 }
 
 async fn missing(
-    server: &ServerState,
+    api: &QueryApi,
     client: Client,
     hosts: Vec<AskedHost>,
 ) -> Result<Arc<MergedAnswer<MissingRelation>>, QuestionError> {
     let ids = hosts.iter().map(|host| host.id.clone()).collect();
-    let ask = async { Ok(Arc::new(ask_all(server, Question::Missing, hosts).await.merge())) };
-    server.questions.missing.get(ids, client, ask).await
+    let ask = async { Ok(Arc::new(ask_all(api, Question::Missing, hosts).await.merge())) };
+    api.missing.get(ids, client, ask).await
 }
 
 /// Answers with the rows that `ask` gets from the selected hosts, unless an equal request has just done so.
 async fn respond<R: Row, Asked: Future<Output = Result<Arc<MergedAnswer<R>>, QuestionError>>>(
-    server: &ServerState,
+    api: &QueryApi,
     client: Client,
     query: &Query,
     ask: impl FnOnce(Vec<AskedHost>) -> Asked,
 ) -> Result<Response, ApiError> {
-    check_possible(server)?;
+    api.check_possible()?;
     let kind = query.get("topology").map(|id| kind(id)).transpose()?;
-    let hosts = AskedHost::selected(&server.cluster.borrow(), query.get("host").map(String::as_str))?;
+    let hosts = AskedHost::selected(&api.server.cluster.borrow(), query.get("host").map(String::as_str))?;
     let create = async {
         let merged = ask(hosts).await?;
-        Ok(SharedAnswer::Json(server.renders.run(|| document(server, &merged, kind)).await))
+        Ok(SharedAnswer::Json(api.server.renders.run(|| document(api, &merged, kind)).await))
     };
-    Ok(server.questions.answers.get(AnswerKey::new(R::FIELD, query), client, create).await?.into_response())
+    Ok(api.answers.get(AnswerKey::new(R::FIELD, query), client, create).await?.into_response())
 }
 
-fn document<R: Row>(server: &ServerState, merged: &MergedAnswer<R>, kind: Option<ViewKind>) -> SharedJson {
-    let cluster = server.cluster.borrow().clone();
+fn document<R: Row>(api: &QueryApi, merged: &MergedAnswer<R>, kind: Option<ViewKind>) -> SharedJson {
+    let cluster = api.server.cluster.borrow().clone();
     let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
     let rows = merged.rows.iter().map(|row| RowWithNodes { row, nodes: finder.as_ref().map(|it| row.nodes(it)) });
     SharedJson::new(&Document {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use gossip::PeerId;
 use gossip_net::service::StreamOpener;
+use rpc::streams::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use tokio::sync::watch;
 use topology::HostId;
 use ui::MeshReport;
-use ui::rpc::streams::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 
 use super::{unknown, unreachable};
 

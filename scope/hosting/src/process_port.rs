@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_net::service::{TokenSecret, secure_incoming};
+use rpc::streams::ByteStream;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tracing::{debug, warn};
 use ui::hosted::Front;
-use ui::rpc::streams::ByteStream;
 
 /// Maximum number of authenticated connections that wait for the front.
 pub(crate) const ACCEPTED_MAX: usize = 64;

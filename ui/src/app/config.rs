@@ -4,14 +4,14 @@ use std::fmt;
 use std::sync::Arc;
 
 use access::{Issuer, Level, LoginKey, LoginVerifier};
-use axum::http::HeaderName;
+use rpc::streams::PeerStreams;
 
 use crate::PeerAbout;
+use crate::auth::ProxyLogin;
 use crate::auth::audit::AuditLog;
 use crate::auth::revoked::RevokedLogins;
 use crate::control::HostControls;
 use crate::control::no_controls::NoControls;
-use crate::rpc::streams::PeerStreams;
 use crate::server::random::random_bytes;
 
 /// The rights of people on this host, and the parts of the peer that carry out their actions.
@@ -37,15 +37,6 @@ pub struct Controls {
     pub revoked: RevokedLogins,
     /// Where to record the actions. `None`: nowhere.
     pub audit: Option<AuditLog>,
-}
-
-/// Lets a reverse proxy log people in. Such a login is valid on this host only, because other hosts cannot verify it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProxyLogin {
-    /// The header in which the proxy names the user. Only proxies in [`Access::trusted_proxies`](crate::Access) may send it.
-    pub header: HeaderName,
-    /// The level of all users who log in at the proxy.
-    pub level: Level,
 }
 
 impl Controls {

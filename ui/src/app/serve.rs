@@ -6,22 +6,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
+use rpc::streams::IncomingStream;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
-use tokio::time::{interval, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
+use crate::App;
+use crate::app::features::Features;
 use crate::app::router;
 use crate::http::certificate::{CertificateError, Tls};
 use crate::http::client::Client;
 use crate::http::source::Source;
-use crate::rpc::streams::IncomingStream;
-use crate::rpc::{clocks, gauges};
-use crate::server::ServerState;
 use crate::server::connection::Connections;
-use crate::{App, ClockRequests};
+use crate::server::{Https, Server};
 
 /// Time for unfinished answers and close frames at shutdown. Sending an answer from memory takes far less. The whole peer
 /// must end within two seconds, and its probes need part of that time.
@@ -33,9 +33,6 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// The answer if there are too many connections.
 const BUSY: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\nretry-after: 5\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
-
-/// Interval at which unused views are removed from the cache.
-const SWEEP: Duration = Duration::from_secs(10);
 
 /// Where a server accepts requests. All sources have the same routes, but not the same rights.
 #[derive(Debug)]
@@ -58,14 +55,6 @@ impl From<TcpListener> for Listeners {
     }
 }
 
-/// The data that people need to use the HTTPS server.
-#[derive(Clone, Debug)]
-pub(crate) struct Https {
-    pub(crate) port: u16,
-    /// See [`Tls::fingerprint`].
-    pub(crate) fingerprint: String,
-}
-
 /// Serves `app` on `listeners` until `stop` is cancelled.
 ///
 /// After that, it finishes open requests and closes the WebSockets, but waits at most half a second for them.
@@ -80,8 +69,8 @@ pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: Cancella
     let https = https.map(|(tls, at)| Ok(Https { port: at.port(), fingerprint: tls.fingerprint()? })).transpose();
     let tls = tls.as_ref().map(acceptor).transpose().map_err(unusable)?;
     let clock_requests = app.clock_requests.take();
-    let server = Arc::new(ServerState::new(app, https.map_err(unusable)?, stop.clone()));
-    let connections = Connections::new(server.clone(), router::router(server.clone()));
+    let features = Features::new(app, https.map_err(unusable)?, stop.clone());
+    let connections = Connections::new(features.server.clone(), router::router(&features));
     debug!(?address, https = tls.is_some(), "serving HTTP");
     let network = OptionFuture::from(http.as_ref().map(|http| accept_network(http, tls.as_ref(), &connections)));
     tokio::select! {
@@ -89,24 +78,15 @@ pub async fn serve(listeners: impl Into<Listeners>, mut app: App, stop: Cancella
         Some(()) = network => {}
         () = accept_local(local.as_ref(), &connections) => {}
         () = accept_peers(peers, &connections) => {}
-        () = maintain(&server, clock_requests) => {}
+        () = features.maintain(clock_requests) => {}
     }
     drop((http, local));
-    finish(&server).await;
+    finish(&features.server).await;
     Ok(())
 }
 
-/// Does the work that no request starts: removes unused views, fetches gauges and measures clocks. Runs until it is dropped.
-pub(crate) async fn maintain(server: &Arc<ServerState>, clock_requests: Option<ClockRequests>) {
-    tokio::select! {
-        () = sweep(server) => {}
-        () = gauges::follow_demand(server) => {}
-        () = clocks::measure_requested(server, clock_requests) => {}
-    }
-}
-
 /// Waits a short time for the connections of a stopped server.
-pub(crate) async fn finish(server: &ServerState) {
+pub(crate) async fn finish(server: &Server) {
     server.tasks.close();
     if timeout(GRACE, server.tasks.wait()).await.is_err() {
         warn!(left = server.tasks.len(), "some connections did not end in time");
@@ -124,19 +104,6 @@ pub(crate) fn acceptor(tls: &Tls) -> Result<TlsAcceptor, CertificateError> {
         .map_err(unusable)?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config).into())
-}
-
-async fn sweep(server: &ServerState) {
-    let mut beat = interval(SWEEP);
-    loop {
-        beat.tick().await;
-        server.views.sweep();
-        server.summed_addresses.sweep();
-        server.questions.sweep();
-        if let Some(past) = &server.past {
-            past.sweep();
-        }
-    }
 }
 
 pub(crate) async fn accept_network(listener: &TcpListener, tls: Option<&TlsAcceptor>, connections: &Connections) {

@@ -3,6 +3,8 @@
 use access::{Level, TokenError};
 use axum::http::StatusCode;
 
+use crate::http::error::ApiError;
+
 /// Why a request is refused. Each text says what to do about it.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AccessError {
@@ -47,23 +49,36 @@ pub(crate) enum AccessError {
     TooManyFailures,
 }
 
-impl AccessError {
-    pub(crate) fn status(&self) -> StatusCode {
-        match self {
+impl From<AccessError> for ApiError {
+    fn from(error: AccessError) -> Self {
+        let status = match error {
             // The caller's login is valid on the peer that has signed the request. With 401, a page would ask for another one.
-            Self::BadToken(TokenError::NoOperator | TokenError::OtherOperator | TokenError::NotSigned) => {
+            AccessError::BadToken(TokenError::NoOperator | TokenError::OtherOperator | TokenError::NotSigned) => {
                 StatusCode::FORBIDDEN
             }
-            Self::NeedsLogin { .. } | Self::BadToken(_) | Self::Revoked | Self::Replayed | Self::UnknownCode => {
-                StatusCode::UNAUTHORIZED
-            }
-            Self::LevelTooLow { .. }
-            | Self::SwitchedOff { .. }
-            | Self::NotEncrypted { .. }
-            | Self::CodeExposed
-            | Self::NotForPeers
-            | Self::OnlyLocal => StatusCode::FORBIDDEN,
-            Self::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+            AccessError::NeedsLogin { .. }
+            | AccessError::BadToken(_)
+            | AccessError::Revoked
+            | AccessError::Replayed
+            | AccessError::UnknownCode => StatusCode::UNAUTHORIZED,
+            AccessError::LevelTooLow { .. }
+            | AccessError::SwitchedOff { .. }
+            | AccessError::NotEncrypted { .. }
+            | AccessError::CodeExposed
+            | AccessError::NotForPeers
+            | AccessError::OnlyLocal => StatusCode::FORBIDDEN,
+            AccessError::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+        };
+        Self::new(status, &format_args!("{error}{}", for_scripts(&error)))
+    }
+}
+
+/// A solution for scripts, because they cannot open a link.
+fn for_scripts(error: &AccessError) -> &'static str {
+    match error {
+        AccessError::NeedsLogin { .. } => {
+            "; scripts send the header `Authorization: Bearer TOKEN`, with a token from `sudo scope login --token`"
         }
+        _ => "",
     }
 }

@@ -14,11 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::auth::audit::AuditedAction;
 use crate::auth::revoked::{RevokedLogin, RevokedLogins, read_statement};
-use crate::auth::{self, AccessError, Caller, Identity, Logins, credentials};
-use crate::control::ControlError;
-use crate::http::error::ApiError;
+use crate::auth::{self, AccessError, Auth, Caller, Identity, credentials};
+use crate::http::error::{ApiError, RequestError};
 use crate::http::source::Source;
-use crate::server::ServerState;
 use crate::server::clock::login_time;
 
 /// Validity of a login if its creator gives no time.
@@ -27,8 +25,8 @@ const LOGIN_VALID: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// A JSON document in the body of a request.
 type Body<T> = Result<Json<T>, JsonRejection>;
 
-fn read<T>(body: Body<T>) -> Result<T, ApiError> {
-    body.map(|Json(document)| document).map_err(|rejection| ApiError::BadBody(rejection.body_text()))
+fn read<T>(body: Body<T>) -> Result<T, RequestError> {
+    body.map(|Json(document)| document).map_err(|rejection| RequestError::BadBody(rejection.body_text()))
 }
 
 /// The identity of the caller.
@@ -49,33 +47,27 @@ pub(crate) struct LoginStatus {
 }
 
 /// `GET /api/login`.
-pub(crate) async fn status(
-    State(server): State<Arc<ServerState>>,
-    request: Parts,
-) -> Result<Json<LoginStatus>, ApiError> {
-    let caller = Caller::of(&server, &request)?;
-    caller.spend_token(&server, &request)?;
+pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<LoginStatus>, ApiError> {
+    let caller = Caller::of(&auth, &request)?;
+    caller.spend_token(&auth, &request)?;
     let (login, by_operator) = match &caller.identity {
         Identity::Login(verified) => (Some(&verified.login), verified.by_operator),
         _ => (None, false),
     };
-    let is_valid_elsewhere = by_operator || server.operator.is_some();
+    let is_valid_elsewhere = by_operator || auth.operator.is_some();
     Ok(Json(LoginStatus {
-        level: if is_valid_elsewhere { caller.granted } else { caller.level(&server) },
+        level: if is_valid_elsewhere { caller.granted } else { caller.level(&auth) },
         id: login.map(|login| login.id),
         expires: login.map(|login| login.expires),
-        is_encrypted: caller.source.is_private(&server.proxies, &request.headers),
-        https_port: server.https.as_ref().map(|https| https.port),
+        is_encrypted: caller.source.is_private(&auth.server.proxies, &request.headers),
+        https_port: auth.server.https.as_ref().map(|https| https.port),
         hosted: false,
     }))
 }
 
 /// `GET /api/login` on the hosted service.
-pub(crate) async fn hosted_status(
-    server: State<Arc<ServerState>>,
-    request: Parts,
-) -> Result<Json<LoginStatus>, ApiError> {
-    status(server, request).await.map(|Json(status)| Json(LoginStatus { hosted: true, ..status }))
+pub(crate) async fn hosted_status(auth: State<Arc<Auth>>, request: Parts) -> Result<Json<LoginStatus>, ApiError> {
+    status(auth, request).await.map(|Json(status)| Json(LoginStatus { hosted: true, ..status }))
 }
 
 #[derive(Deserialize)]
@@ -90,25 +82,25 @@ pub(crate) struct NewToken {
 
 /// `POST /api/login`: exchanges a one-time code for a token.
 pub(crate) async fn exchange(
-    State(server): State<Arc<ServerState>>,
+    State(auth): State<Arc<Auth>>,
     request: Parts,
     body: Body<OneTimeCode>,
 ) -> Result<Json<NewToken>, ApiError> {
-    auth::check_origin(&server, &request)?;
+    auth::check_origin(&auth, &request)?;
     let OneTimeCode { code } = read(body)?;
-    let client = Source::of(&request.extensions).client(&server.proxies, &request.headers);
-    if server.logins.failed.must_wait(client) {
+    let client = Source::of(&request.extensions).client(&auth.server.proxies, &request.headers);
+    if auth.failed.must_wait(client) {
         return Err(AccessError::TooManyFailures.into());
     }
-    let Some(login) = server.logins.codes.redeem(&code) else {
-        server.logins.failed.count(client);
+    let Some(login) = auth.codes.redeem(&code) else {
+        auth.failed.count(client);
         return Err(AccessError::UnknownCode.into());
     };
     // Others may have read the code on the way. It is invalid now, so they cannot use it.
-    if login.level > Level::View && auth::check_privacy(&server, &request).is_err() {
+    if login.level > Level::View && auth::check_privacy(&auth, &request).is_err() {
         return Err(AccessError::CodeExposed.into());
     }
-    Ok(Json(NewToken { token: server.logins.key.sign(&login) }))
+    Ok(Json(NewToken { token: auth.key.sign(&login) }))
 }
 
 #[derive(Deserialize)]
@@ -133,25 +125,26 @@ pub(crate) struct LoginLink {
 
 /// `POST /api/logins`: creates a login for this host.
 pub(crate) async fn create(
-    State(server): State<Arc<ServerState>>,
-    caller: Caller,
+    State(auth): State<Arc<Auth>>,
+    request: Parts,
     body: Body<WantedLogin>,
 ) -> Result<Json<LoginLink>, ApiError> {
+    let caller = Caller::of(&auth, &request)?;
     if caller.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }
     let WantedLogin { level, expires } = read(body)?;
     let expires = expires.unwrap_or_else(|| login_time().saturating_add(LOGIN_VALID).unwrap_or(Timestamp::MAX));
-    let login = Logins::create(level, expires);
-    AuditedAction::new(server.audit.as_ref(), &caller, "create login", &format!("{} with the level {level}", login.id))
+    let login = Auth::create(level, expires);
+    AuditedAction::new(auth.audit.as_ref(), &caller, "create login", &format!("{} with the level {level}", login.id))
         .end(Ok(()));
     Ok(Json(LoginLink {
         id: login.id,
         level,
         expires,
-        code: server.logins.codes.create(login),
-        https_port: server.https.as_ref().map(|https| https.port),
-        fingerprint: server.https.as_ref().map(|https| https.fingerprint.clone()),
+        code: auth.codes.create(login),
+        https_port: auth.server.https.as_ref().map(|https| https.port),
+        fingerprint: auth.server.https.as_ref().map(|https| https.fingerprint.clone()),
     }))
 }
 
@@ -166,44 +159,44 @@ pub(crate) struct WithdrawnLogin {
 /// `POST /api/logins/revoked`: withdraws a login. If the token of the request is a statement that the operator key has signed, the
 /// withdrawal is valid on all hosts, and the body is ignored.
 pub(crate) async fn revoke(
-    State(server): State<Arc<ServerState>>,
+    State(auth): State<Arc<Auth>>,
     request: Parts,
     body: Body<WithdrawnLogin>,
 ) -> Result<StatusCode, ApiError> {
-    auth::check_origin(&server, &request)?;
+    auth::check_origin(&auth, &request)?;
     let token = credentials::token(&request.headers)?;
-    let statement = token.as_deref().and_then(|token| read_statement(token, &server.logins.verifier).ok());
+    let statement = token.as_deref().and_then(|token| read_statement(token, &auth.verifier).ok());
     let (caller, revoked) = match statement {
-        Some(revoked) => (Caller::new(&server, &request, Identity::Nobody), revoked),
+        Some(revoked) => (Caller::new(&auth, &request, Identity::Nobody), revoked),
         None => {
-            let caller = Caller::of(&server, &request)?;
+            let caller = Caller::of(&auth, &request)?;
             if caller.identity != Identity::Root {
-                caller.check_level(&server, Level::Host)?;
-                caller.spend_token(&server, &request)?;
+                caller.check_level(&auth, Level::Host)?;
+                caller.spend_token(&auth, &request)?;
             } else if let Some(token) = token {
                 // Root needs no token for this host. So the token is a statement for all hosts, and root must learn why it is not valid.
-                server.logins.verify(&token, caller.client)?;
+                auth.verify(&token, caller.client)?;
             }
-            (caller, withdrawn_here(&server, &read(body)?))
+            (caller, withdrawn_here(&auth, &read(body)?))
         }
     };
     let target = match revoked.statement {
         Some(_) => format!("{} on all hosts, signed by the operator", revoked.id),
         None => revoked.id.to_string(),
     };
-    let result = server.logins.revoked.add(revoked, login_time()).map_err(|error| error.to_string());
+    let result = auth.revoked.add(revoked, login_time()).map_err(|error| error.to_string());
     // Anyone can send a statement again. This changes nothing, so it is not recorded.
     if result != Ok(false) {
-        let action = AuditedAction::new(server.audit.as_ref(), &caller, "withdraw login", &target);
+        let action = AuditedAction::new(auth.audit.as_ref(), &caller, "withdraw login", &target);
         action.end(result.as_ref().map(|_| ()).map_err(String::as_str));
     }
-    result.map_err(|error| ControlError::Failed(error).into()).map(|_| StatusCode::NO_CONTENT)
+    result.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, &error)).map(|_| StatusCode::NO_CONTENT)
 }
 
 /// The withdrawal of a login. It is valid on all hosts if this peer has the operator key.
-fn withdrawn_here(server: &ServerState, login: &WithdrawnLogin) -> RevokedLogin {
+fn withdrawn_here(auth: &Auth, login: &WithdrawnLogin) -> RevokedLogin {
     let WithdrawnLogin { id, expires } = *login;
     let expires = expires.unwrap_or(Timestamp::MAX);
-    let statement = server.operator.as_ref().map(|key| key.sign(&RevokedLogins::statement(id, expires)));
+    let statement = auth.operator.as_ref().map(|key| key.sign(&RevokedLogins::statement(id, expires)));
     RevokedLogin { id, expires, statement }
 }

@@ -8,7 +8,7 @@ use axum::http::header::{AUTHORIZATION, SEC_WEBSOCKET_PROTOCOL};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use data_encoding::BASE64URL_NOPAD;
 
-use crate::http::error::ApiError;
+use crate::http::error::{ApiError, RequestError};
 
 /// Start of the sub-protocol that contains the token. The rest is the token in Base64 for URLs, without padding.
 pub(crate) const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.scope.";
@@ -22,7 +22,7 @@ const TOKEN_START: &str = "v4.public.";
 /// The token of a request. `None` if it has none. A malformed token from a page becomes an empty text, which is never valid.
 ///
 /// # Errors
-/// [`ApiError::RepeatedHeader`] if the request has several tokens.
+/// [`RequestError::RepeatedHeader`] if the request has several tokens.
 pub(crate) fn token(headers: &HeaderMap) -> Result<Option<String>, ApiError> {
     let in_header = headers.get_all(AUTHORIZATION).into_iter().filter_map(bearer);
     let of_page = headers.get_all(TOKEN_HEADER).into_iter().map(|token| token.to_str().unwrap_or_default().to_owned());
@@ -30,7 +30,7 @@ pub(crate) fn token(headers: &HeaderMap) -> Result<Option<String>, ApiError> {
     let mut tokens = in_header.chain(of_page).chain(in_protocol);
     let token = tokens.next();
     match tokens.next() {
-        Some(_) => Err(ApiError::RepeatedHeader(AUTHORIZATION)),
+        Some(_) => Err(RequestError::RepeatedHeader(AUTHORIZATION).into()),
         None => Ok(token),
     }
 }
@@ -108,8 +108,8 @@ mod tests {
             (vec![(AUTHORIZATION, "Bearer v4.public.x"), (AUTHORIZATION, "Bearer v4.public.x")], Err(AUTHORIZATION)),
         ];
         for (lines, want) in cases {
-            let want = want.map(|token| token.map(str::to_owned)).map_err(ApiError::RepeatedHeader);
-            assert_eq!(token(&headers(&lines)), want, "{lines:?}");
+            let want = want.map(|token| token.map(str::to_owned)).map_err(RequestError::RepeatedHeader);
+            assert_eq!(token(&headers(&lines)), want.map_err(ApiError::from), "{lines:?}");
         }
     }
 

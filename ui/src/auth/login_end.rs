@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::revoked::RevokedLogin;
-use super::{AccessError, Caller, Identity, Logins};
+use super::{AccessError, Auth, Caller, Identity};
 use crate::control::{Output, OutputStream};
 use crate::server::clock::login_time;
 
@@ -28,12 +28,12 @@ pub(crate) struct LoginEnd {
 }
 
 impl LoginEnd {
-    pub(crate) fn of(caller: &Caller, logins: &Logins) -> Self {
+    pub(crate) fn of(caller: &Caller, auth: &Auth) -> Self {
         let login = match &caller.identity {
             Identity::Login(verified) => Some((verified.login.id, verified.login.expires)),
             Identity::Nobody | Identity::Root | Identity::ProxyUser(_) => None,
         };
-        Self { login, revoked: logins.revoked.changes() }
+        Self { login, revoked: auth.revoked.changes() }
     }
 
     /// Waits until the login has expired or was withdrawn. Returns the reason. Waits for ever if the caller has no login.

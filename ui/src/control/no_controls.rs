@@ -2,13 +2,13 @@
 
 use std::future::ready;
 
+use rpc::streams::{PeerStreamFuture, PeerStreams, PeerUnreachable};
 use topology::{HostId, ProcessId};
 
 use crate::control::{
     ContainerChange, ContainerState, ControlError, ControlFuture, HostAccess, HostControls, LogOptions, OutputStream,
     ProcessState, Signal, Terminal, TerminalRequest,
 };
-use crate::rpc::streams::{PeerStreamFuture, PeerStreams, PeerUnreachable};
 
 /// Controls of a peer that does not act on its host, and that reaches no other peers.
 #[derive(Clone, Copy, Debug, Default)]

@@ -3,9 +3,8 @@
 use access::Level;
 use serde::Serialize;
 
-use crate::auth::Caller;
+use crate::auth::{Auth, Caller};
 use crate::control::{ContainerPhase, ContainerState, ProcessState};
-use crate::server::ServerState;
 
 /// An action that is possible in the current state.
 #[derive(Clone, Debug, Serialize)]
@@ -40,8 +39,8 @@ const REMOVE: Kind = Kind("remove", "Remove", Level::Lifecycle, true);
 const SHELL: Kind = Kind("shell", "Terminal", Level::Host, false);
 
 impl Action {
-    fn new(Kind(id, label, level, needs_confirmation): &Kind, server: &ServerState, caller: &Caller) -> Self {
-        let refused = caller.check_shown_level(server, *level).err();
+    fn new(Kind(id, label, level, needs_confirmation): &Kind, auth: &Auth, caller: &Caller) -> Self {
+        let refused = caller.check_shown_level(auth, *level).err();
         let reason = refused.as_ref().map(ToString::to_string).unwrap_or_default();
         Self {
             id,
@@ -55,7 +54,7 @@ impl Action {
 }
 
 /// The actions that are possible with a container.
-pub(crate) fn container_actions(server: &ServerState, caller: &Caller, state: &ContainerState) -> Vec<Action> {
+pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerState) -> Vec<Action> {
     let possible: &[Kind] = match state.phase {
         ContainerPhase::Created => &[START, REMOVE, INSPECT],
         ContainerPhase::Running if state.open_stdin => &[LOGS, EXEC, ATTACH, STOP, RESTART, PAUSE, KILL, INSPECT],
@@ -67,23 +66,23 @@ pub(crate) fn container_actions(server: &ServerState, caller: &Caller, state: &C
     };
     let action = |kind: &Kind| match &state.controls_host {
         Some(why) if [EXEC.0, ATTACH.0].contains(&kind.0) => {
-            let action = Action::new(&Kind(kind.0, kind.1, Level::Host, kind.3), server, caller);
+            let action = Action::new(&Kind(kind.0, kind.1, Level::Host, kind.3), auth, caller);
             let reason = if action.is_allowed { String::new() } else { format!("{why}: {}", action.reason) };
             Action { reason, ..action }
         }
-        _ => Action::new(kind, server, caller),
+        _ => Action::new(kind, auth, caller),
     };
     possible.iter().map(action).collect()
 }
 
 /// The actions that are possible with a process.
-pub(crate) fn process_actions(server: &ServerState, caller: &Caller, process: ProcessState) -> Vec<Action> {
+pub(crate) fn process_actions(auth: &Auth, caller: &Caller, process: ProcessState) -> Vec<Action> {
     let level = if process.is_contained { Level::Exec } else { Level::Host };
-    let signal = Action::new(&Kind("signal", "Send a signal", level, true), server, caller);
+    let signal = Action::new(&Kind("signal", "Send a signal", level, true), auth, caller);
     vec![Action { started: Some(process.id.start), ..signal }]
 }
 
 /// The actions that are possible with the host.
-pub(crate) fn host_actions(server: &ServerState, caller: &Caller) -> Vec<Action> {
-    vec![Action::new(&SHELL, server, caller)]
+pub(crate) fn host_actions(auth: &Auth, caller: &Caller) -> Vec<Action> {
+    vec![Action::new(&SHELL, auth, caller)]
 }

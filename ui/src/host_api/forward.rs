@@ -30,7 +30,10 @@ use data_encoding::HEXLOWER;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
+use rpc::connection::{PeerConnection, RpcError};
+use rpc::streams::PeerUnreachable;
 use tokio::io::copy_bidirectional_with_sizes;
+use tokio_util::sync::CancellationToken;
 use topology::{ContainerId, HostId, HostLiveness};
 use tracing::debug;
 
@@ -38,16 +41,14 @@ use crate::auth::{
     self, AccessError, CLIENT_HEADER, Caller, Identity, LEVEL_HEADER, OPERATOR_HEADER, client_header, credentials,
 };
 use crate::control::ControlError;
+use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::IDLE_MAX;
-use crate::host_api::{MULTIPLEXED, PLAIN_TEXT, weave_scope};
+use crate::host_api::{HostApi, MULTIPLEXED, weave_scope};
+use crate::http::PLAIN_TEXT;
 use crate::http::client::Client;
 use crate::http::error::{ApiError, quoted};
 use crate::http::fair_limit::Place;
-use crate::http::source::Source;
-use crate::rpc::connection::PeerConnection;
-use crate::rpc::streams::PeerUnreachable;
-use crate::server::ServerState;
-use crate::server::connection::RequestConnection;
+use crate::http::source::{RequestConnection, Source};
 
 /// Size of the buffers for each direction of an upgraded connection.
 const COPY_BYTES: usize = 32 * 1024;
@@ -68,7 +69,7 @@ const DATA: [&str; 3] = ["application/json", PLAIN_TEXT, MULTIPLEXED];
 
 /// Answers requests for this host, and passes on all others. The path of the request names the host, or a pipe on it (`weave_scope`).
 pub(crate) async fn forward_to_host(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     parameters: RawPathParams,
     request: Request,
     next: Next,
@@ -84,16 +85,16 @@ pub(crate) async fn forward_to_host(
         _ => None,
     });
     match host {
-        Some(host) if host != server.about.id => {
-            let host = HostId::new(host).map_err(|_| ApiError::NoHost(quoted(host)))?;
-            forward(&server, &host, container, request).await
+        Some(host) if host != api.server.about.id => {
+            let host = HostId::new(host).map_err(|_| HostApiError::NoHost(quoted(host)))?;
+            forward(&api, &host, container, request).await
         }
         _ => Ok(next.run(request).await),
     }
 }
 
 async fn forward(
-    server: &Arc<ServerState>,
+    api: &Arc<HostApi>,
     host: &HostId,
     container: Option<&str>,
     mut request: Request,
@@ -102,20 +103,22 @@ async fn forward(
     let (mut parts, body) = request.into_parts();
     let source = Source::of(&parts.extensions);
     if matches!(source, Source::Peer { .. }) {
-        return Err(ApiError::ForwardedTwice(quoted(host.as_str())));
+        return Err(HostApiError::ForwardedTwice(quoted(host.as_str())).into());
     }
-    let client = source.client(&server.proxies, &parts.headers);
-    let login = check(server, host, client, &parts)?;
+    let client = source.client(&api.server.proxies, &parts.headers);
+    let login = check(api, host, client, &parts)?;
     if let (ForwardedLogin::Token(_) | ForwardedLogin::Signed { .. }, Some(container)) = (&login, container) {
-        check_owner(server, host, container)?;
+        check_owner(api, host, container)?;
     }
     let is_upgrade = parts.headers.contains_key(UPGRADE);
     // An upgraded connection no longer counts in the limit for HTTP connections, so it counts as a WebSocket.
-    let place = is_upgrade.then(|| server.sockets.take(client).ok_or(ApiError::TooManySockets(server.sockets.max())));
+    let place = is_upgrade.then(|| api.server.admit_socket(client));
     let place = place.transpose()?;
-    let mut peer = match PeerConnection::open(server, host).await {
+    let mut peer = match PeerConnection::open(&api.rpc, host).await {
         // The full reason contains addresses of the mesh, which this client may not see.
-        Err(_) if !may_view(server, &parts) => return Err(PeerUnreachable(format!("cannot reach {host}")).into()),
+        Err(_) if !may_view(api, &parts) => {
+            return Err(RpcError::from(PeerUnreachable(format!("cannot reach {host}"))).into());
+        }
         opened => opened?,
     };
     parts.headers =
@@ -125,7 +128,7 @@ async fn forward(
         ForwardedLogin::Nothing => {}
         ForwardedLogin::Level(level) => {
             parts.headers.insert(LEVEL_HEADER, HeaderValue::from_static(level.name()));
-            if let Some(key) = &server.operator {
+            if let Some(key) = &api.auth.operator {
                 let public = HeaderValue::try_from(HEXLOWER.encode(&key.public())).expect("digits are ASCII");
                 parts.headers.insert(OPERATOR_HEADER, public);
             }
@@ -147,7 +150,7 @@ async fn forward(
     match place {
         Some(place) if answer.status() == StatusCode::SWITCHING_PROTOCOLS => {
             let peer_upgrade = hyper::upgrade::on(&mut answer);
-            server.tasks.spawn(copy(server.clone(), client_upgrade, peer_upgrade, place));
+            api.server.tasks.spawn(copy(api.server.stop.clone(), client_upgrade, peer_upgrade, place));
             *answer.headers_mut() = selected(answer.headers(), |name, _| OF_WEBSOCKETS.contains(name));
         }
         _ => *answer.headers_mut() = headers_of_data(answer.headers()),
@@ -187,27 +190,22 @@ enum ForwardedLogin<'a> {
 }
 
 /// Checks that a client may send a request to `host` through this peer.
-fn check<'a>(
-    server: &'a ServerState,
-    host: &HostId,
-    client: Client,
-    request: &Parts,
-) -> Result<ForwardedLogin<'a>, ApiError> {
-    auth::check_origin(server, request)?;
+fn check<'a>(api: &'a HostApi, host: &HostId, client: Client, request: &Parts) -> Result<ForwardedLogin<'a>, ApiError> {
+    auth::check_origin(&api.auth, request)?;
     // Terminals are as secret as logins, and the other host cannot see whether the client's connection is encrypted. The checks of logins
     // below are not enough, because the pipe of a terminal needs only the level `view`.
     if request.headers.contains_key(UPGRADE) {
-        auth::check_privacy(server, request)?;
+        auth::check_privacy(&api.auth, request)?;
     }
     let route = request.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
     let is_reading = READING.iter().any(|end| route.ends_with(end));
     if let Some(token) = credentials::token(&request.headers)? {
-        let mesh = server.peers.borrow().clone();
+        let mesh = api.server.peers.borrow().clone();
         let name = mesh.peers.iter().find(|peer| peer.id == *host).map_or("", |peer| &peer.host);
-        match server.logins.verify_for(&[host.as_str(), name], &token, client) {
+        match api.auth.verify_for(&[host.as_str(), name], &token, client) {
             Ok(VerifiedLogin { login, by_operator: true }) => {
                 if login.level > Level::View {
-                    auth::check_privacy(server, request)?;
+                    auth::check_privacy(&api.auth, request)?;
                 }
                 // A token for a single request is always sent, because the other host has to check that it was not used before. Nobody
                 // can use such a token a second time.
@@ -216,27 +214,27 @@ fn check<'a>(
             }
             // Only the other host can verify its own logins.
             Err(AccessError::BadToken(TokenError::OtherHost(issuer))) if issuer == host.as_str() => {
-                auth::check_privacy(server, request)?;
+                auth::check_privacy(&api.auth, request)?;
                 return Ok(ForwardedLogin::Token(token));
             }
             // The login is not valid on the other host. If the client may see the map here, it may still read the list of actions there.
             // The list says that no action is allowed, and why.
             Err(AccessError::BadToken(TokenError::NotThisHost(_))) if is_reading => {
-                Caller::of(server, request)?.check_level(server, Level::View)?;
+                Caller::of(&api.auth, request)?.check_level(&api.auth, Level::View)?;
                 return Ok(ForwardedLogin::Nothing);
             }
             Err(error) => return Err(error.into()),
             Ok(_) => {}
         }
     }
-    let caller = Caller::of(server, request)?;
-    caller.check_level(server, Level::View)?;
+    let caller = Caller::of(&api.auth, request)?;
+    caller.check_level(&api.auth, Level::View)?;
     let id = match &caller.identity {
         Identity::Root => LoginId(0),
         Identity::Login(verified) => verified.login.id,
         Identity::Nobody | Identity::ProxyUser(_) => return Ok(ForwardedLogin::Nothing),
     };
-    Ok(match (&server.operator, caller.granted) {
+    Ok(match (&api.auth.operator, caller.granted) {
         (Some(_), Some(level)) if is_reading => ForwardedLogin::Level(level),
         (Some(key), Some(level)) => ForwardedLogin::Signed { key, id, level },
         _ => ForwardedLogin::Nothing,
@@ -249,10 +247,10 @@ fn check<'a>(
 ///
 /// A host that knows no name for the container does not count. The container then runs inside of another container of that host, and that
 /// host cannot control it.
-fn check_owner(server: &ServerState, host: &HostId, container: &str) -> Result<(), ApiError> {
+fn check_owner(api: &HostApi, host: &HostId, container: &str) -> Result<(), ApiError> {
     // The other host refuses a malformed ID.
     let Ok(id) = ContainerId::new(container) else { return Ok(()) };
-    let cluster = server.cluster.borrow().clone();
+    let cluster = api.server.cluster.borrow().clone();
     let other = cluster.hosts().find(|(peer, entry)| {
         let has_named = entry.graph.containers.get(&id).is_some_and(|container| !container.name.is_empty());
         *peer != host && has_named && !matches!(entry.life, HostLiveness::Gone { .. })
@@ -266,9 +264,9 @@ fn check_owner(server: &ServerState, host: &HostId, container: &str) -> Result<(
 }
 
 /// Whether the client may see the map of this host. It may not if it has a login that only another host can verify.
-fn may_view(server: &ServerState, request: &Parts) -> bool {
-    let caller = Caller::of(server, request);
-    server.logins.view_without_login || caller.is_ok_and(|caller| caller.check_level(server, Level::View).is_ok())
+fn may_view(api: &HostApi, request: &Parts) -> bool {
+    let caller = Caller::of(&api.auth, request);
+    api.auth.view_without_login || caller.is_ok_and(|caller| caller.check_level(&api.auth, Level::View).is_ok())
 }
 
 /// A token for a single request to a host. It needs no time of expiry, because the host accepts the number in it only once and for a
@@ -286,7 +284,7 @@ fn authorization(token: &str) -> Result<HeaderValue, AccessError> {
 }
 
 /// Copies the bytes of an upgraded connection until both ends have closed it, or another client needs the place.
-async fn copy(server: Arc<ServerState>, client: OnUpgrade, peer: OnUpgrade, place: Place) {
+async fn copy(stop: CancellationToken, client: OnUpgrade, peer: OnUpgrade, place: Place) {
     let copied = async {
         let (client, peer) = tokio::try_join!(client, peer)?;
         let (mut client, mut peer) = (TokioIo::new(client), TokioIo::new(peer));
@@ -296,6 +294,6 @@ async fn copy(server: Arc<ServerState>, client: OnUpgrade, peer: OnUpgrade, plac
     tokio::select! {
         copied = copied => debug!(?copied, "forwarded connection closed"),
         () = place.lost() => debug!("closed a forwarded connection, because another client needs it"),
-        () = server.stop.cancelled() => {}
+        () = stop.cancelled() => {}
     }
 }

@@ -19,24 +19,30 @@ use crate::auth::audit::AuditedAction;
 use crate::auth::credentials::selected_protocol;
 use crate::auth::login_end::{LoginEnd, until_login_ends};
 use crate::control::{LogOptions, Output, OutputChannel};
+use crate::host_api::HostApi;
+use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::IDLE_MAX;
-use crate::http::error::{ApiError, quoted};
-use crate::map::Params;
+use crate::http::PLAIN_TEXT;
+use crate::http::error::{ApiError, bad_parameter};
+use crate::http::params::Params;
+use crate::http::source::RequestConnection;
 use crate::server::clock::login_time;
-use crate::server::connection::RequestConnection;
-use crate::server::{LOGS_PER_PEER_MAX, ServerState};
+
+/// Maximum number of logs that clients read at the same time. Each needs about 200 KB of memory.
+pub(super) const LOGS_MAX: usize = 64;
+
+/// Maximum number of logs that the clients of one other peer read at the same time. That peer can open 64 streams to this one, and needs
+/// some for terminals and short requests.
+const LOGS_PER_PEER_MAX: usize = 32;
 
 /// Media type of Docker's format, which keeps standard output and standard error apart. Each piece has a header of eight bytes: the
 /// channel, three zeros, and the length of the piece.
 /// <https://docs.docker.com/reference/api/engine/version/v1.47/#tag/Container/operation/ContainerAttach>
 pub(crate) const MULTIPLEXED: &str = "application/vnd.docker.multiplexed-stream";
 
-/// Media type of plain logs.
-pub(crate) const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
-
 /// `GET /api/hosts/{host}/containers/{id}/logs`.
 pub(crate) async fn logs(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: ContainerPath,
     query: Params,
@@ -47,19 +53,19 @@ pub(crate) async fn logs(
     let upgrade = hyper::upgrade::on(&mut request);
     let request = request.map(|_| ());
     let RequestConnection { end, write_limit, .. } = RequestConnection::of(request.extensions());
-    if caller.forwarded_by().is_some() && server.logs.taken_by(caller.client) >= LOGS_PER_PEER_MAX {
-        return Err(ApiError::TooManyLogs(LOGS_PER_PEER_MAX));
+    if caller.forwarded_by().is_some() && api.logs.taken_by(caller.client) >= LOGS_PER_PEER_MAX {
+        return Err(HostApiError::TooManyLogs(LOGS_PER_PEER_MAX).into());
     }
-    let place = server.logs.take_until(caller.client, end.clone()).ok_or(ApiError::TooManyLogs(server.logs.max()))?;
-    let action = AuditedAction::new(server.audit.as_ref(), &caller, "logs", &id);
-    let output = action.record(server.host.logs(&id, options).await)?;
+    let place = api.logs.take_until(caller.client, end.clone()).ok_or(HostApiError::TooManyLogs(api.logs.max()))?;
+    let action = AuditedAction::new(api.auth.audit.as_ref(), &caller, "logs", &id);
+    let output = action.record(api.host.logs(&id, options).await)?;
     // People may read slowly, for example with a pager.
     write_limit.set(IDLE_MAX);
-    let output = until_login_ends(output, LoginEnd::of(&caller, &server.logins));
+    let output = until_login_ends(output, LoginEnd::of(&caller, &api.auth));
     if let Ok(accepted) = create_response(&request) {
         let log = Box::pin(output.map(|piece| piece.map(|piece| frame(&piece))));
-        let socket = LogSocket { log, place, stop: server.stop.clone() };
-        server.tasks.spawn(async move {
+        let socket = LogSocket { log, place, stop: api.server.stop.clone() };
+        api.server.tasks.spawn(async move {
             match upgrade.await {
                 Ok(upgraded) => socket.run(upgraded).await,
                 Err(error) => debug!(%error, "the client left before the WebSocket opened"),
@@ -106,7 +112,7 @@ fn number<T: FromStr>(
     name: &'static str,
     expected: &'static str,
 ) -> Result<Option<T>, ApiError> {
-    let bad = |text: &String| ApiError::BadParameter { name, value: quoted(text), expected };
+    let bad = |text: &String| bad_parameter(name, text, expected);
     query.get(name).map(|text| text.parse().map_err(|_| bad(text))).transpose()
 }
 

@@ -1,7 +1,7 @@
 //! Names of signals.
 
 use crate::control::Signal;
-use crate::http::error::{ApiError, quoted};
+use crate::http::error::{ApiError, bad_parameter};
 
 /// Names of the signals 1 to 31 on Linux for x86 and ARM (signal(7)).
 const NAMES: [&str; 31] = [
@@ -19,11 +19,10 @@ const MAX: u8 = 64;
 /// Parses a number, or a name with or without `SIG`. Without a text, the result is `default`.
 pub(crate) fn parse_signal(text: Option<&String>, default: Signal) -> Result<Signal, ApiError> {
     let Some(text) = text else { return Ok(default) };
-    number(text).filter(|number| (1..=MAX).contains(number)).map(Signal).ok_or_else(|| ApiError::BadParameter {
-        name: "signal",
-        value: quoted(text),
-        expected: "it is a name such as TERM, or a number from 1 to 64",
-    })
+    number(text)
+        .filter(|number| (1..=MAX).contains(number))
+        .map(Signal)
+        .ok_or_else(|| bad_parameter("signal", text, "it is a name such as TERM, or a number from 1 to 64"))
 }
 
 fn number(text: &str) -> Option<u8> {

@@ -35,12 +35,12 @@ use crate::auth::audit::AuditedAction;
 use crate::auth::login_end::LoginEnd;
 use crate::auth::{Caller, credentials};
 use crate::control::{TerminalRequest, TerminalSize, TerminalTarget};
+use crate::host_api::error::HostApiError;
 use crate::host_api::logs::flag;
-use crate::host_api::{ContainerPath, container_id};
-use crate::http::error::{ApiError, quoted};
-use crate::map::{Params, path_parameters};
-use crate::server::ServerState;
-use crate::server::connection::RequestConnection;
+use crate::host_api::{ContainerPath, HostApi, container_id};
+use crate::http::error::{ApiError, RequestError, bad_parameter};
+use crate::http::params::{Params, path_parameters};
+use crate::http::source::RequestConnection;
 use session::TerminalSession;
 
 /// The sub-protocol, which Kubernetes defines (<https://github.com/kubernetes/enhancements/tree/master/keps/sig-api-machinery/4006-transition-spdy-to-websockets>).
@@ -54,7 +54,7 @@ pub(crate) const DEFAULT_SIZE: TerminalSize = TerminalSize { columns: 80, rows: 
 
 /// `GET /api/hosts/{host}/containers/{id}/exec`.
 pub(crate) async fn exec(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: ContainerPath,
     query: Params,
@@ -62,24 +62,24 @@ pub(crate) async fn exec(
 ) -> Result<Response, ApiError> {
     let target = TerminalTarget::Exec { container: container_id(path)?, command: command(request.uri())? };
     let wanted = TerminalRequest { target, tty: flag(&query, "tty"), size: size(&query)? };
-    open(&server, &caller, wanted, window(&query)?, request)
+    open(&api, &caller, wanted, window(&query)?, request)
 }
 
 /// `GET /api/hosts/{host}/containers/{id}/attach`.
 pub(crate) async fn attach(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: ContainerPath,
     query: Params,
     request: Request,
 ) -> Result<Response, ApiError> {
     let target = TerminalTarget::Attach(container_id(path)?);
-    open(&server, &caller, TerminalRequest { target, tty: true, size: size(&query)? }, window(&query)?, request)
+    open(&api, &caller, TerminalRequest { target, tty: true, size: size(&query)? }, window(&query)?, request)
 }
 
 /// `GET /api/hosts/{host}/shell`.
 pub(crate) async fn shell(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: Result<Path<String>, PathRejection>,
     query: Params,
@@ -87,13 +87,13 @@ pub(crate) async fn shell(
 ) -> Result<Response, ApiError> {
     path_parameters(path)?;
     let wanted = TerminalRequest { target: TerminalTarget::HostShell, tty: true, size: size(&query)? };
-    open(&server, &caller, wanted, window(&query)?, request)
+    open(&api, &caller, wanted, window(&query)?, request)
 }
 
 /// The words of a command, each in a parameter `command`.
 fn command(uri: &Uri) -> Result<Vec<String>, ApiError> {
     let pairs = Query::<Vec<(String, String)>>::try_from_uri(uri);
-    let Query(pairs) = pairs.map_err(|rejection| ApiError::BadPath(rejection.body_text()))?;
+    let Query(pairs) = pairs.map_err(|rejection| RequestError::BadPath(rejection.body_text()))?;
     Ok(pairs.into_iter().filter(|(name, _)| name == "command").map(|(_, word)| word).collect())
 }
 
@@ -110,13 +110,13 @@ fn window(query: &Params) -> Result<Option<u64>, ApiError> {
 fn positive<T: TryFrom<u64>>(Params(query): &Params, name: &'static str) -> Result<Option<T>, ApiError> {
     let Some(text) = query.get(name) else { return Ok(None) };
     let number = text.parse::<u64>().ok().filter(|number| *number > 0).and_then(|number| number.try_into().ok());
-    let bad = || ApiError::BadParameter { name, value: quoted(text), expected: "it is a positive number" };
+    let bad = || bad_parameter(name, text, "it is a positive number");
     number.ok_or_else(bad).map(Some)
 }
 
 /// Opens a WebSocket in the sub-protocol [`PROTOCOL`].
 fn open(
-    server: &Arc<ServerState>,
+    api: &Arc<HostApi>,
     caller: &Caller,
     wanted: TerminalRequest,
     window: Option<u64>,
@@ -124,7 +124,7 @@ fn open(
 ) -> Result<Response, ApiError> {
     let (resized, size) = watch::channel(wanted.size);
     let options = TerminalOptions { framing: Framing::Channels, window, resized, size, end: CancellationToken::new() };
-    let mut answer = start(server, caller, wanted, options, request)?;
+    let mut answer = start(api, caller, wanted, options, request)?;
     answer.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
     Ok(answer)
 }
@@ -145,26 +145,26 @@ pub(crate) struct TerminalOptions {
 /// Browsers do not tell a page why a WebSocket was refused. So the page sends the same request again without a WebSocket. This request
 /// gets the same answer, because the server checks last whether a request opens a WebSocket.
 pub(crate) fn start(
-    server: &Arc<ServerState>,
+    api: &Arc<HostApi>,
     caller: &Caller,
     wanted: TerminalRequest,
     options: TerminalOptions,
     mut request: Request,
 ) -> Result<Response, ApiError> {
-    let place = server.terminals.take(&caller.name(), &server.hostname())?;
+    let place = api.terminals.take(&caller.name(), &api.server.hostname())?;
     let upgrade = hyper::upgrade::on(&mut request);
     let request = request.map(|_| ());
     let is_expected = options.framing == Framing::Raw || credentials::offers_protocol(request.headers(), PROTOCOL);
-    let accepted = create_response(&request).ok().filter(|_| is_expected).ok_or(ApiError::NeedsWebSocket(PROTOCOL))?;
+    let accepted =
+        create_response(&request).ok().filter(|_| is_expected).ok_or(HostApiError::NeedsWebSocket(PROTOCOL))?;
     RequestConnection::of(request.extensions()).write_limit.set(IDLE_MAX);
     let (name, target) = describe(&wanted.target);
-    let action = AuditedAction::new(server.audit.as_ref(), caller, name, &target).with_start();
-    let host_access = caller.host_access(server);
-    let login_end = LoginEnd::of(caller, &server.logins);
+    let action = AuditedAction::new(api.auth.audit.as_ref(), caller, name, &target).with_start();
+    let host_access = caller.host_access(&api.auth);
+    let login_end = LoginEnd::of(caller, &api.auth);
     let client = caller.client;
-    let session =
-        TerminalSession { server: server.clone(), client, wanted, host_access, options, place, action, login_end };
-    server.tasks.spawn(async move {
+    let session = TerminalSession { api: api.clone(), client, wanted, host_access, options, place, action, login_end };
+    api.server.tasks.spawn(async move {
         match upgrade.await {
             Ok(upgraded) => session.run(upgraded).await,
             Err(error) => debug!(%error, "the client left before the WebSocket opened"),

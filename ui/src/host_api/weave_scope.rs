@@ -25,11 +25,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::auth::{self, Caller};
 use crate::control::{ContainerChange, ControlError, TerminalRequest, TerminalSize, TerminalTarget};
-use crate::host_api::change_container;
+use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::{self, Framing, TerminalOptions};
-use crate::http::error::{ApiError, quoted};
-use crate::map::path_parameters;
-use crate::server::ServerState;
+use crate::host_api::{HostApi, change_container};
+use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
+use crate::http::params::path_parameters;
 use crate::server::random::random_bytes;
 
 /// Time in which a client has to open a pipe.
@@ -78,21 +78,21 @@ impl Control {
 
 /// `POST /api/control/{host}/{node}/{control}`.
 pub(crate) async fn control(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: Result<Path<(String, String, String)>, PathRejection>,
     body: Bytes,
 ) -> Result<Response, ApiError> {
     let (_, node, name) = path_parameters(path)?;
-    let control = Control::parse(&name).ok_or_else(|| ApiError::NoRoute(quoted(&format!("the control {name}"))))?;
-    caller.check_level(&server, control.level())?;
+    let control = Control::parse(&name).ok_or_else(|| RequestError::NoRoute(quoted(&format!("the control {name}"))))?;
+    caller.check_level(&api.auth, control.level())?;
     let container = || {
         let id = node.strip_suffix(";<container>").map(str::to_owned);
         id.ok_or_else(|| ControlError::NotFound(format!("{:?} is not a container", quoted(&node))))
     };
     let (target, resize) = match control {
         Control::Change(name, change) => {
-            let changed = change_container(&server, &caller, container()?, name, change).await?;
+            let changed = change_container(&api, &caller, container()?, name, change).await?;
             return Ok(match change {
                 // The runtime still works on the change, and may fail.
                 _ if changed.status() != StatusCode::NO_CONTENT => changed,
@@ -102,8 +102,8 @@ pub(crate) async fn control(
         }
         Control::Resize => {
             let arguments: BTreeMap<String, String> =
-                serde_json::from_slice(&body).map_err(|error| ApiError::BadBody(error.to_string()))?;
-            server.pipes.resize(&arguments)?;
+                serde_json::from_slice(&body).map_err(|error| RequestError::BadBody(error.to_string()))?;
+            api.pipes.resize(&arguments)?;
             return Ok(Json(json!({})).into_response());
         }
         Control::Exec => {
@@ -112,7 +112,7 @@ pub(crate) async fn control(
         Control::Attach => (TerminalTarget::Attach(container()?), "docker_resize_exec_tty"),
         Control::HostShell => (TerminalTarget::HostShell, "host_resize_exec_tty"),
     };
-    let pipe = server.pipes.create(&server.about.id, caller, target);
+    let pipe = api.pipes.create(&api.server.about.id, caller, target);
     Ok(Json(json!({ "pipe": pipe, "raw_tty": true, "resize_tty_control": resize })).into_response())
 }
 
@@ -183,20 +183,20 @@ impl Pipes {
             };
             Some((caller, TerminalRequest { target, tty: true, size: *pipe.size.borrow() }, options))
         });
-        opened.ok_or_else(|| ApiError::NoPipe(quoted(id)))
+        opened.ok_or_else(|| HostApiError::NoPipe(quoted(id)).into())
     }
 
     /// Changes the size of a pipe's terminal.
     fn resize(&self, arguments: &BTreeMap<String, String>) -> Result<(), ApiError> {
         let number = |name| {
             let text = arguments.get(name).map(String::as_str).unwrap_or_default();
-            let bad = || ApiError::BadParameter { name, value: quoted(text), expected: "it is a positive number" };
+            let bad = || bad_parameter(name, text, "it is a positive number");
             text.parse::<u16>().ok().filter(|number| *number > 0).ok_or_else(bad)
         };
         let size = TerminalSize { columns: number("width")?, rows: number("height")? };
         let id = arguments.get("pipeID").map(String::as_str).unwrap_or_default();
         let pipes = self.0.lock();
-        let pipe = pipes.get(id).filter(|pipe| !pipe.has_ended()).ok_or_else(|| ApiError::NoPipe(quoted(id)))?;
+        let pipe = pipes.get(id).filter(|pipe| !pipe.has_ended()).ok_or_else(|| HostApiError::NoPipe(quoted(id)))?;
         pipe.size.send_replace(size);
         Ok(())
     }
@@ -204,34 +204,34 @@ impl Pipes {
 
 /// `GET /api/pipe/{pipe}`.
 pub(crate) async fn open_pipe(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     path: Result<Path<String>, PathRejection>,
     request: Request,
 ) -> Result<Response, ApiError> {
     let id = path_parameters(path)?;
     let (parts, body) = request.into_parts();
-    auth::check_privacy(&server, &parts)?;
-    let (caller, wanted, options) = server.pipes.open(&id)?;
-    terminal::start(&server, &caller, wanted, options, Request::from_parts(parts, body))
+    auth::check_privacy(&api.auth, &parts)?;
+    let (caller, wanted, options) = api.pipes.open(&id)?;
+    terminal::start(&api, &caller, wanted, options, Request::from_parts(parts, body))
 }
 
 /// `GET /api/pipe/{pipe}/check`: whether the pipe exists.
 pub(crate) async fn check_pipe(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     path: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
     let id = path_parameters(path)?;
-    let exists = server.pipes.0.lock().get(&id).is_some_and(|pipe| !pipe.has_ended());
-    if exists { Ok(StatusCode::NO_CONTENT) } else { Err(ApiError::NoPipe(quoted(&id))) }
+    let exists = api.pipes.0.lock().get(&id).is_some_and(|pipe| !pipe.has_ended());
+    if exists { Ok(StatusCode::NO_CONTENT) } else { Err(HostApiError::NoPipe(quoted(&id)).into()) }
 }
 
 /// `DELETE /api/pipe/{pipe}`, or `POST`: ends the session of the pipe.
 pub(crate) async fn close_pipe(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<HostApi>>,
     path: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
     let id = path_parameters(path)?;
-    let pipe = server.pipes.0.lock().remove(&id).ok_or_else(|| ApiError::NoPipe(quoted(&id)))?;
+    let pipe = api.pipes.0.lock().remove(&id).ok_or_else(|| HostApiError::NoPipe(quoted(&id)))?;
     pipe.end.cancel();
     Ok(StatusCode::NO_CONTENT)
 }

@@ -4,6 +4,7 @@ use access::{Level, LoginId, LoginKey, LoginVerifier, TokenError};
 use axum::http::StatusCode;
 use jiff::Timestamp;
 
+use crate::http::error::ApiError;
 use crate::server::clock::login_time;
 
 /// Why the hosted service refuses a request. Each text says what to do about it.
@@ -34,13 +35,14 @@ pub(crate) enum InvitationError {
     OnlyShows,
 }
 
-impl InvitationError {
-    pub(crate) fn status(&self) -> StatusCode {
-        match self {
-            Self::OnlyShows => StatusCode::FORBIDDEN,
+impl From<InvitationError> for ApiError {
+    fn from(error: InvitationError) -> Self {
+        let status = match error {
+            InvitationError::OnlyShows => StatusCode::FORBIDDEN,
             // The page forgets a token that gets this status.
             _ => StatusCode::UNAUTHORIZED,
-        }
+        };
+        Self::new(status, &error)
     }
 }
 

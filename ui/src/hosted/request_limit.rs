@@ -10,10 +10,10 @@ use axum::middleware::Next;
 use axum::response::Response;
 
 use crate::http::client::Client;
-use crate::http::error::ApiError;
+use crate::http::error::{ApiError, RequestError};
 use crate::http::fair_limit::{FairLimit, Place};
 use crate::http::source::Source;
-use crate::server::ServerState;
+use crate::server::Server;
 
 /// Requests in progress may use this fraction of the connections. So there are always connections for further clients.
 const CONNECTIONS_PER_REQUEST: usize = 4;
@@ -24,7 +24,7 @@ const PER_CLIENT_MAX: usize = 256;
 /// The requests in progress of all tenants.
 #[derive(Clone)]
 pub(super) struct RequestLimit {
-    front: Arc<ServerState>,
+    front: Arc<Server>,
     places: Arc<FairLimit>,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct RequestLimit {
 pub struct RequestPlace(Arc<Place>);
 
 impl RequestLimit {
-    pub(super) fn new(front: Arc<ServerState>) -> Self {
+    pub(super) fn new(front: Arc<Server>) -> Self {
         Self { places: FairLimit::new(front.connections.max() / CONNECTIONS_PER_REQUEST), front }
     }
 
@@ -62,7 +62,7 @@ pub(super) async fn limit_requests(
     next: Next,
 ) -> Result<Response, ApiError> {
     let client = Source::of(request.extensions()).client(&limit.front.proxies, request.headers());
-    let place = limit.take(client).ok_or(ApiError::TooManyRequests)?;
+    let place = limit.take(client).ok_or(RequestError::TooManyRequests)?;
     request.extensions_mut().insert(place.clone());
-    place.hold(next.run(request)).await.ok_or(ApiError::TooManyRequests)
+    place.hold(next.run(request)).await.ok_or(RequestError::TooManyRequests.into())
 }

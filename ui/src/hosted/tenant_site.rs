@@ -7,15 +7,14 @@ use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
 use jiff::Timestamp;
+use rpc::streams::PeerStreams;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{Instrument as _, warn};
 
-use super::invitation;
-use crate::app::{router, serve};
-use crate::queries::MapHosts;
-use crate::rpc::streams::PeerStreams;
+use super::{invitation, routes};
+use crate::app::features::Features;
 use crate::server::clock::login_time;
-use crate::server::{ServerLimits, ServerState};
+use crate::server::{MapHosts, ServerLimits};
 use crate::{App, Controls, RevokedLogin};
 
 /// Number of requests of a tenant that render at the same time, and number of live views that do. So a tenant renders on at most two
@@ -34,7 +33,7 @@ pub struct TenantSiteConfig {
 
 /// The page and the API of one tenant. Dropping it closes its WebSockets.
 pub struct TenantSite {
-    server: Arc<ServerState>,
+    features: Features,
     routes: Router,
     _running: DropGuard,
 }
@@ -56,11 +55,11 @@ impl TenantSite {
             ServerLimits { sockets: browsers_max, renders: RENDERS_MAX, live_renders: RENDERS_MAX, ..app.limits };
         app.map_hosts = MapHosts::OfTenant;
         let (clock_requests, stop) = (app.clock_requests.take(), stop.child_token());
-        let server = Arc::new(ServerState::new(app, None, stop.clone()));
-        let maintained = server.clone();
-        let maintenance = async move { serve::maintain(&maintained, clock_requests).await };
+        let features = Features::new(app, None, stop.clone());
+        let maintained = features.clone();
+        let maintenance = async move { maintained.maintain(clock_requests).await };
         tokio::spawn(stop.clone().run_until_cancelled_owned(maintenance).in_current_span());
-        Self { routes: router::tenant_router(server.clone()), server, _running: stop.drop_guard() }
+        Self { routes: routes::of_tenant(&features), features, _running: stop.drop_guard() }
     }
 
     /// Answers a request that [`Front::admit`](super::Front::admit) has returned.
@@ -71,12 +70,12 @@ impl TenantSite {
     /// Whether a live view is open.
     #[must_use]
     pub fn has_viewers(&self) -> bool {
-        self.server.sockets.taken() > 0
+        self.features.server.sockets.taken() > 0
     }
 
     /// Closes the live views of revoked invitations. Each has its number and its end.
     pub fn revoke(&self, invitations: &[(LoginId, Timestamp)]) {
-        let (revoked, now) = (&self.server.logins.revoked, login_time());
+        let (revoked, now) = (&self.features.auth.revoked, login_time());
         for &(id, expires) in invitations.iter().filter(|(id, expires)| *expires > now && !revoked.contains(*id)) {
             if let Err(error) = revoked.add(RevokedLogin { id, expires, statement: None }, now) {
                 warn!(%error, "the open pages of a revoked invitation stay open");

@@ -1,16 +1,9 @@
 //! Finds out which client sent a request. Clients share the limits of the server, so one client must not count as several.
 
-use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::Arc;
 
-use axum::extract::FromRequestParts;
 use axum::http::HeaderMap;
-use axum::http::request::Parts;
 use ipnet::IpNet;
-
-use crate::http::source::Source;
-use crate::server::ServerState;
 
 /// A client: one IPv4 address, or one IPv6 network with a prefix of 64 bits. A machine with IPv6 can use all addresses of
 /// its network. The user of the local socket is also a client.
@@ -45,14 +38,6 @@ impl Client {
     /// Whether the client runs on the same machine as the server.
     pub(crate) fn is_this_machine(self) -> bool {
         self.0.is_loopback()
-    }
-}
-
-impl FromRequestParts<Arc<ServerState>> for Client {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, server: &Arc<ServerState>) -> Result<Self, Infallible> {
-        Ok(Source::of(&parts.extensions).client(&server.proxies, &parts.headers))
     }
 }
 

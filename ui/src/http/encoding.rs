@@ -1,7 +1,6 @@
 //! Compression and caching of response bodies.
 
 pub(crate) mod accept_encoding;
-pub(crate) mod deflate;
 pub(crate) mod etag;
 pub(crate) mod gzip_json;
 pub(crate) mod json_parts;

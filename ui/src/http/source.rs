@@ -3,10 +3,11 @@
 use std::net::IpAddr;
 
 use axum::http::{Extensions, HeaderMap};
+use tokio_util::sync::CancellationToken;
 use topology::HostId;
 
 use crate::http::client::{Client, TrustedProxies};
-use crate::server::connection::RequestConnection;
+use crate::http::write_deadline::WriteLimit;
 
 /// Where a request comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,5 +59,23 @@ impl Source {
             Self::Network { .. } => self.client(proxies, headers).is_this_machine() || self.is_https(proxies, headers),
             Self::LocalSocket | Self::Peer { .. } => true,
         }
+    }
+}
+
+/// The connection of a request. The server adds it to each request.
+#[derive(Clone, Debug)]
+pub(crate) struct RequestConnection {
+    /// Where the request comes from.
+    pub(crate) source: Source,
+    /// Closes the connection when it is cancelled.
+    pub(crate) end: CancellationToken,
+    /// Time for which the client may read nothing of the answer.
+    pub(crate) write_limit: WriteLimit,
+}
+
+impl RequestConnection {
+    /// The connection of the request with these extensions.
+    pub(crate) fn of(extensions: &Extensions) -> &Self {
+        extensions.get().expect("the server adds it to each request")
     }
 }

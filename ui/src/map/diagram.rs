@@ -9,8 +9,9 @@ use topology::export::diagram::{DiagramFormat, Grouping};
 
 use crate::http::encoding::shared_json::StoredBytes;
 use crate::http::error::{ApiError, bad_parameter};
+use crate::http::params::Params;
 use crate::map::shown::Shown;
-use crate::map::{Params, if_changed, kind_in_query, take_search};
+use crate::views::params::{kind_in_query, take_search};
 
 /// The names in a diagram come from containers. So a browser that opens it may only apply its style sheet.
 const CSP: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; sandbox";
@@ -63,7 +64,7 @@ async fn serve(
         let diagram = shown.views().diagram(kind, options, search.as_ref(), grouping, shown.now())?;
         diagram.text(format).map(|text| DiagramText { format, text, node_count: diagram.node_count() })
     };
-    let answer = if_changed(&shown.server, headers, shown.server.renders.run(render).await?);
+    let answer = shown.server().if_changed(headers, shown.server().renders.run(render).await?);
     Ok(([(CONTENT_SECURITY_POLICY, CSP)], answer).into_response())
 }
 

@@ -6,69 +6,52 @@ use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use rpc::gauges;
 use topology::cluster::sums::FetchedAddresses;
 use topology::search::Search;
 use topology::{Cluster, HostId, NodeId, Timestamp, ViewKind};
 
 use crate::MeshReport;
-use crate::auth::check_not_peer;
 use crate::http::client::Client;
 use crate::http::error::ApiError;
-use crate::http::time_parameter::optional_time;
-use crate::map::query_of;
+use crate::map::MapApi;
 use crate::past::ReplayLease;
-use crate::rpc::{gauges, summed_addresses};
-use crate::server::ServerState;
+use crate::past::time::PastTime;
+use crate::server::{MapHosts, Server};
 use crate::views::cache::ViewCache;
-
-/// Name of the parameter that selects a moment.
-pub(crate) const TIMESTAMP: &str = "timestamp";
-
-/// The past moment that a request names. `None` for the present: the parameter is missing or empty, or its time has not passed yet.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct PastTime(pub(crate) Option<Timestamp>);
-
-impl FromRequestParts<Arc<ServerState>> for PastTime {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(parts: &mut Parts, server: &Arc<ServerState>) -> Result<Self, ApiError> {
-        let now = server.clock.now();
-        let time = optional_time(&query_of(&parts.uri), TIMESTAMP, now)?.filter(|time| *time < now);
-        if time.is_some() {
-            check_not_peer(parts)?;
-        }
-        Ok(Self(time))
-    }
-}
 
 /// The cluster that a request shows. For the past, the request has a replay for itself until it drops this value.
 pub(crate) struct Shown {
-    pub(crate) server: Arc<ServerState>,
+    api: Arc<MapApi>,
     past: Option<ReplayLease>,
 }
 
-impl FromRequestParts<Arc<ServerState>> for Shown {
+impl FromRequestParts<Arc<MapApi>> for Shown {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, server: &Arc<ServerState>) -> Result<Self, ApiError> {
-        let time = PastTime::from_request_parts(parts, server).await?;
-        let Ok(client) = Client::from_request_parts(parts, server).await;
-        Self::at(server, client, time).await
+    async fn from_request_parts(parts: &mut Parts, api: &Arc<MapApi>) -> Result<Self, ApiError> {
+        let time = PastTime::from_request_parts(parts, api).await?;
+        let Ok(client) = Client::from_request_parts(parts, api).await;
+        Self::at(api, client, time).await
     }
 }
 
 impl Shown {
     /// Goes to a moment. For the past, this waits for the turn of the client.
-    pub(crate) async fn at(server: &Arc<ServerState>, client: Client, time: PastTime) -> Result<Self, ApiError> {
+    pub(crate) async fn at(api: &Arc<MapApi>, client: Client, time: PastTime) -> Result<Self, ApiError> {
         let past = match time.0 {
-            Some(at) => Some(server.past()?.replay_at(client, at).await?),
+            Some(at) => Some(api.past.past()?.replay_at(client, at).await?),
             None => None,
         };
-        Ok(Self { server: server.clone(), past })
+        Ok(Self { api: api.clone(), past })
+    }
+
+    pub(crate) fn server(&self) -> &Server {
+        &self.api.server
     }
 
     pub(crate) fn views(&self) -> &ViewCache {
-        self.past.as_ref().map_or(&self.server.views, |replay| &replay.views)
+        self.past.as_ref().map_or(&self.api.views, |replay| &replay.views)
     }
 
     pub(crate) fn cluster(&self) -> Cluster {
@@ -77,23 +60,23 @@ impl Shown {
 
     /// The time from which ages and uptimes are computed.
     pub(crate) fn now(&self) -> Timestamp {
-        self.past.as_ref().map_or_else(|| self.server.clock.now(), |replay| replay.at())
+        self.past.as_ref().map_or_else(|| self.api.server.clock.now(), |replay| replay.at())
     }
 
     /// Whether the hosts are in the state that is shown. Only then can people control them, and only then are they asked for more.
     pub(crate) fn is_live(&self) -> bool {
-        self.past.is_none() && !self.server.history.is_file
+        self.past.is_none() && self.api.server.hosts != MapHosts::File
     }
 
     /// The state of the mesh. It is not recorded, so the past has no peers.
     pub(crate) fn mesh(&self) -> Arc<MeshReport> {
-        if self.is_live() { self.server.peers.borrow().clone() } else { Arc::default() }
+        if self.is_live() { self.api.server.peers.borrow().clone() } else { Arc::default() }
     }
 
     /// The ETag of a document that shows this version of the cluster.
     pub(crate) fn etag(&self, version: u64) -> String {
         // Versions start again when the peer restarts, and in each replay.
-        let started = self.server.started.0;
+        let started = self.api.server.started.0;
         match &self.past {
             Some(replay) => format!("W/\"{started:x}-{:x}-{:x}-{version:x}\"", replay.number, replay.at().0),
             None => format!("W/\"{started:x}-{version:x}\""),
@@ -103,19 +86,19 @@ impl Shown {
     /// See [`gauges::fetch_for_answer`].
     pub(crate) async fn fetch_gauges(&self, opened: &[NodeId]) {
         if self.is_live() {
-            gauges::fetch_for_answer(&self.server, opened).await;
+            gauges::fetch_for_answer(&self.api.gauges, opened).await;
         }
     }
 
     /// See [`gauges::fetch_for_search`].
     pub(crate) async fn fetch_gauges_for_search(&self, search: Option<&Search>, views: &[ViewKind]) {
         if self.is_live() {
-            gauges::fetch_for_search(&self.server, search, views).await;
+            gauges::fetch_for_search(&self.api.gauges, search, views).await;
         }
     }
 
-    /// See [`summed_addresses::fetch`].
+    /// See [`SummedAddressLists::fetch`](rpc::summed_addresses::SummedAddressLists::fetch).
     pub(crate) async fn fetch_summed_addresses(&self, hosts: BTreeSet<HostId>) -> FetchedAddresses {
-        if self.is_live() { summed_addresses::fetch(&self.server, hosts).await } else { FetchedAddresses::new() }
+        if self.is_live() { self.api.summed_addresses.fetch(hosts).await } else { FetchedAddresses::new() }
     }
 }

@@ -12,9 +12,9 @@ use topology::model::fact::{InterfaceAddress, LocalBridge};
 
 use crate::MeshReport;
 use crate::http::encoding::shared_json::SharedJson;
-use crate::map::if_changed;
 use crate::map::shown::Shown;
 use crate::peers::{PeerReport, ReportedLiveness};
+use crate::server::MapHosts;
 
 /// The port that `scope launch` dials if an address has none.
 const MESH_PORT: u16 = 4030;
@@ -41,7 +41,7 @@ struct JoinCommand {
 
 pub(crate) async fn serve(shown: Shown, headers: HeaderMap) -> Response {
     let (cluster, mesh) = (shown.cluster(), shown.mesh());
-    let uses_service = shown.server.questions.is_of_tenant() || mesh.mesh.service.is_some();
+    let uses_service = shown.server().hosts == MapHosts::OfTenant || mesh.mesh.service.is_some();
     let answer = || {
         let peers: BTreeSet<IpAddr> = mesh.peers.iter().flat_map(|peer| &peer.addresses).map(SocketAddr::ip).collect();
         let unwatched = Unwatched::of(&cluster, &peers);
@@ -52,7 +52,7 @@ pub(crate) async fn serve(shown: Shown, headers: HeaderMap) -> Response {
         };
         SharedJson::new(&Answer { unwatched, join })
     };
-    if_changed(&shown.server, &headers, shown.server.renders.run(answer).await)
+    shown.server().if_changed(&headers, shown.server().renders.run(answer).await)
 }
 
 impl JoinCommand {

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use axum::http::HeaderValue;
 use serde::Serialize;
 
-use crate::app::router::CSP;
+use crate::page::CSP;
 
 /// The part of [`CSP`] that forbids frames.
 const NO_FRAMES: &str = "frame-ancestors 'none'";

@@ -4,6 +4,8 @@ use axum::http::StatusCode;
 use history::database::DatabaseError;
 use tokio::task::JoinError;
 
+use crate::http::error::ApiError;
+
 /// Why a request for the past failed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum PastError {
@@ -29,15 +31,16 @@ pub(crate) enum PastError {
     ExportFailed(String),
 }
 
-impl PastError {
-    pub(crate) fn status(&self) -> StatusCode {
-        match self {
-            Self::NotStored | Self::NoExportDirectory => StatusCode::CONFLICT,
-            Self::EmptyPeriod => StatusCode::NOT_FOUND,
-            Self::TooManyPlaybacks(_) | Self::ExportInProgress => StatusCode::SERVICE_UNAVAILABLE,
-            Self::NoSpace { .. } => StatusCode::INSUFFICIENT_STORAGE,
-            Self::Unreadable(_) | Self::ExportFailed(_) => StatusCode::INTERNAL_SERVER_ERROR,
-        }
+impl From<PastError> for ApiError {
+    fn from(error: PastError) -> Self {
+        let status = match error {
+            PastError::NotStored | PastError::NoExportDirectory => StatusCode::CONFLICT,
+            PastError::EmptyPeriod => StatusCode::NOT_FOUND,
+            PastError::TooManyPlaybacks(_) | PastError::ExportInProgress => StatusCode::SERVICE_UNAVAILABLE,
+            PastError::NoSpace { .. } => StatusCode::INSUFFICIENT_STORAGE,
+            PastError::Unreadable(_) | PastError::ExportFailed(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        };
+        Self::new(status, &error)
     }
 }
 

@@ -29,9 +29,9 @@ use super::{PastError, Period};
 use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::http::fair_limit::{FairLimit, Place};
-use crate::map::Params;
-use crate::server::ServerState;
-use crate::server::connection::RequestConnection;
+use crate::http::params::Params;
+use crate::http::source::RequestConnection;
+use crate::past::PastApi;
 
 /// Time after which the answer begins although the file is not complete, because a request has only 30 s. A later failure cannot change
 /// the status, so it breaks the connection.
@@ -89,13 +89,13 @@ impl Exports {
 
 /// `GET /api/history/export`.
 pub(crate) async fn serve(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<PastApi>>,
     Extension(connection): Extension<RequestConnection>,
     client: Client,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
-    let (past, answer_at) = (server.past()?, Instant::now() + ANSWER_AFTER);
-    let period = Period::parse(&query, server.clock.now())?;
+    let (past, answer_at) = (api.past()?, Instant::now() + ANSWER_AFTER);
+    let period = Period::parse(&query, api.server.clock.now())?;
     let exports = past.exports.as_ref().ok_or(PastError::NoExportDirectory)?;
     let permit = exports.permit(client, connection.end).await?;
     let (recording, directory) = (past.recording.clone(), exports.directory.clone());

@@ -19,11 +19,12 @@ use crate::http::encoding::accept_encoding::accepts_gzip;
 use crate::http::encoding::gzip_json::GzipJson;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::{ApiError, bad_parameter};
-use crate::map::shown::PastTime;
-use crate::map::{Params, kind_in_query, refuse_search};
-use crate::server::ServerState;
+use crate::http::params::Params;
+use crate::past::PastApi;
+use crate::past::time::PastTime;
 use crate::server::metrics::MessageTrigger;
 use crate::views::live::{NumberedMessages, StatePosition, ViewMessages as _};
+use crate::views::params::{kind_in_query, refuse_search};
 
 /// Maximum number of streams of one replay. A client whose stream was dropped gets the whole view.
 const STREAMS_MAX: usize = 4;
@@ -78,14 +79,14 @@ struct UnknownHost<'a> {
 
 /// `GET /api/history/map`.
 pub(crate) async fn serve(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<PastApi>>,
     client: Client,
     time: PastTime,
     Params(query): Params,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let past = server.past()?;
-    let request = MapRequest::parse(query, &headers, time, server.clock.now())?;
+    let past = api.past()?;
+    let request = MapRequest::parse(query, &headers, time, api.server.clock.now())?;
     let lease = past.replays.lease(past.turns.wait(client).await, request.at, request.since);
     let recording = past.recording.clone();
     let (_, (answer, replaced)) = lease.run(move |replay| request.answer(&recording, replay)).await?;

@@ -14,8 +14,8 @@ use topology::Timestamp;
 use super::{PastError, Period};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
-use crate::map::Params;
-use crate::server::ServerState;
+use crate::http::params::Params;
+use crate::past::PastApi;
 
 /// The recording counts changes by the minute.
 const DEFAULT_STEP: Duration = Duration::from_secs(60);
@@ -25,17 +25,17 @@ const STEP_SECS_MAX: u64 = 365 * 24 * 3600;
 
 /// `GET /api/history`. A peer without a recording answers only with the state of its table of relations.
 pub(crate) async fn serve(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<PastApi>>,
     client: Client,
     Params(query): Params,
 ) -> Result<Json<Value>, ApiError> {
-    let relations = server.history.relations.clone();
-    if server.history.recording.is_none() {
+    let relations = api.history.relations.clone();
+    if api.history.recording.is_none() {
         let relations = relations.ok_or(PastError::NotStored)?;
         let state = spawn_blocking(move || table_state(&relations)).await.map_err(PastError::from)?;
         return Ok(Json(json!({ "bytes": 0, "bytesMax": 0, "relations": state })));
     }
-    let (past, now) = (server.past()?, server.clock.now());
+    let (past, now) = (api.past()?, api.server.clock.now());
     let period = Period::parse(&query, now)?;
     let step = query.get("step").map_or(Ok(DEFAULT_STEP), |text| parse_step(text))?;
     let overview = move |recording: &Recording| overview(recording, relations.as_deref(), period, step, now);

@@ -13,7 +13,7 @@ use tracing::debug;
 
 use super::{Past, PastError};
 use crate::http::client::Client;
-use crate::server::ServerState;
+use crate::past::PastApi;
 use crate::server::clock::ViewClock;
 use crate::views::live::LiveViews;
 
@@ -26,23 +26,23 @@ const STEP: Duration = Duration::from_secs(1);
 /// Starts a playback at `from`. Returns its views, and a guard that ends it. The views also end if the recording cannot be read, or if
 /// another client needs the place.
 pub(crate) async fn play(
-    server: &Arc<ServerState>,
+    api: &Arc<PastApi>,
     client: Client,
     from: Timestamp,
 ) -> Result<(Arc<LiveViews>, DropGuard), PastError> {
-    let past = server.past()?.clone();
-    let stop = server.stop.child_token();
+    let past = api.past()?.clone();
+    let stop = api.server.stop.child_token();
     let place = past.playbacks.take_until(client, stop.clone()).ok_or(PastError::TooManyPlaybacks(PLAYBACKS_MAX))?;
     let (replay, first) = step(&past, client, Replay::new(past.recording.clone()), from).await?;
     let (clusters, reader) = watch::channel(first);
-    let clock = server.clock.playing_from(from);
+    let clock = api.server.clock.playing_from(from);
     let playing = stop.clone().run_until_cancelled_owned(async move {
         let _place = place;
         let Err(error) = publish(&past, client, replay, clock, &clusters).await;
         debug!(%error, "a playback has ended");
     });
-    server.tasks.spawn(playing);
-    let views = LiveViews::new(reader, clock, server.tasks.clone(), server.metrics.clone(), 1);
+    api.server.tasks.spawn(playing);
+    let views = LiveViews::new(reader, clock, api.server.tasks.clone(), api.server.metrics.clone(), 1);
     Ok((Arc::new(views), stop.drop_guard()))
 }
 

@@ -13,6 +13,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use history::recording::{Measured, Recording};
 use history::rfc3339;
+use rpc::connection::PeerConnection;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use topology::model::clock_offset::ClockOffset;
@@ -22,12 +23,13 @@ use topology::{Cluster, ContainerId, HostId, HostLiveness, NodeId, NodeSubject, 
 use super::{PastError, Period};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter, quoted};
+use crate::http::params::{Params, path_parameters};
 use crate::http::time_parameter::optional_time;
-use crate::map::shown::{PastTime, Shown};
-use crate::map::{Params, kind, path_parameters};
-use crate::queries::check_possible;
-use crate::rpc::connection::PeerConnection;
-use crate::server::ServerState;
+use crate::past::PastApi;
+use crate::past::time::PastTime;
+use crate::server::MapHosts;
+use crate::views::error::ViewError;
+use crate::views::params::kind;
 
 /// Time for which a chart waits for another host.
 const FETCH_DEADLINE: Duration = Duration::from_secs(3);
@@ -72,16 +74,16 @@ struct Selection {
 
 /// `GET /api/history/metrics/{t}/{id}`.
 pub(crate) async fn of_node(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<PastApi>>,
     client: Client,
     time: PastTime,
     path: Result<Path<(String, String)>, PathRejection>,
     Params(query): Params,
 ) -> Result<Json<StoredMetrics>, ApiError> {
     let (topology, id) = path_parameters(path)?;
-    let (kind, own) = (kind(&topology)?, server.past()?.recording.own());
-    let period = Period::parse(&query, server.clock.now())?;
-    let node = NodeId::parse(kind, &id).ok_or_else(|| ApiError::NoNode { kind, id: quoted(&id) })?;
+    let (kind, own) = (kind(&topology)?, api.past()?.recording.own());
+    let period = Period::parse(&query, api.server.clock.now())?;
+    let node = NodeId::parse(kind, &id).ok_or_else(|| ViewError::NoNode { kind, id: quoted(&id) })?;
     let (host, measured) = match &node {
         NodeId::Host(host) => (host, Measured::Host),
         NodeId::Process(host, pid) => (host, Measured::Process(*pid)),
@@ -96,28 +98,28 @@ pub(crate) async fn of_node(
             }));
         }
     };
-    let found = find_at(&server, client, &node, time.0.unwrap_or(period.to)).await?;
+    let found = find_at(&api, client, &node, time.0.unwrap_or(period.to)).await?;
     let (host, created) = found.unwrap_or_else(|| (host.clone(), None));
     let selection = Selection { measured, period, created };
     let mut problem = None;
-    if host != *own && check_possible(&server).is_ok() {
-        match fetch(&server, &host, &selection).await {
+    if host != *own && api.server.hosts == MapHosts::Peers {
+        match fetch(&api, &host, &selection).await {
             Ok(metrics) => return Ok(Json(metrics)),
             Err(reason) => problem = Some(format!("only this peer's record of the host is shown: {reason}")),
         }
     }
-    Ok(Json(StoredMetrics { problem, ..read(&server, client, host, selection).await? }))
+    Ok(Json(StoredMetrics { problem, ..read(&api, client, host, selection).await? }))
 }
 
 /// `GET /api/hosts/{host}/history/metrics`.
 pub(crate) async fn of_this_host(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<PastApi>>,
     client: Client,
     Params(query): Params,
 ) -> Result<Json<StoredMetrics>, ApiError> {
-    let own = server.past()?.recording.own().clone();
-    let selection = Selection::parse(&query, server.clock.now())?;
-    Ok(Json(read(&server, client, own, selection).await?))
+    let own = api.past()?.recording.own().clone();
+    let selection = Selection::parse(&query, api.server.clock.now())?;
+    Ok(Json(read(&api, client, own, selection).await?))
 }
 
 impl Selection {
@@ -152,10 +154,10 @@ impl Selection {
 type Found = Option<(HostId, Option<Timestamp>)>;
 
 /// Finds a node that existed at `at`. Usually it still exists, and then no replay is needed.
-async fn find_at(server: &Arc<ServerState>, client: Client, node: &NodeId, at: Timestamp) -> Result<Found, ApiError> {
-    match find(&server.views.cluster(), node) {
+async fn find_at(api: &Arc<PastApi>, client: Client, node: &NodeId, at: Timestamp) -> Result<Found, ApiError> {
+    match find(&api.cluster(), node) {
         Some((host, created)) if created <= Some(at) => Ok(Some((host, created))),
-        present => Ok(find(&Shown::at(server, client, PastTime(Some(at))).await?.cluster(), node).or(present)),
+        present => Ok(find(&api.past()?.replay_at(client, at).await?.views.cluster(), node).or(present)),
     }
 }
 
@@ -179,12 +181,7 @@ fn find(cluster: &Cluster, node: &NodeId) -> Found {
 }
 
 /// Reads the recording of this peer.
-async fn read(
-    server: &ServerState,
-    client: Client,
-    host: HostId,
-    selection: Selection,
-) -> Result<StoredMetrics, PastError> {
+async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection) -> Result<StoredMetrics, PastError> {
     let Selection { measured, period, created } = selection;
     let query = move |recording: &Recording| {
         let to = period.to;
@@ -195,17 +192,17 @@ async fn read(
         });
         Ok(StoredMetrics { from, to, metrics: metrics.collect(), problem: None })
     };
-    server.past()?.query(client, query).await?
+    api.past()?.query(client, query).await?
 }
 
 /// Asks another host, and converts the times of its answer. The error is a text for people.
-async fn fetch(server: &ServerState, host: &HostId, selection: &Selection) -> Result<StoredMetrics, String> {
-    let clock = match server.views.cluster().host(host) {
+async fn fetch(api: &PastApi, host: &HostId, selection: &Selection) -> Result<StoredMetrics, String> {
+    let clock = match api.cluster().host(host) {
         Some(entry) if !matches!(entry.life, HostLiveness::Gone { .. }) => entry.clock,
         _ => return Err("the host is gone".to_owned()),
     };
     let path = format!("/api/hosts/{host}/history/metrics?{}", selection.query(clock));
-    let asked = timeout(FETCH_DEADLINE, ask(server, host, path)).await;
+    let asked = timeout(FETCH_DEADLINE, ask(api, host, path)).await;
     let mut answer = asked.map_err(|_| format!("the host did not answer within {} s", FETCH_DEADLINE.as_secs()))??;
     for sample in answer.metrics.iter_mut().flat_map(|series| &mut series.samples) {
         sample.date = clock.ours(sample.date);
@@ -214,12 +211,14 @@ async fn fetch(server: &ServerState, host: &HostId, selection: &Selection) -> Re
     Ok(StoredMetrics { from: clock.ours(answer.from).min(to), to, ..answer })
 }
 
-async fn ask(server: &ServerState, host: &HostId, path: String) -> Result<StoredMetrics, String> {
-    let mut peer = PeerConnection::open(server, host).await.map_err(|error| error.to_string())?;
+async fn ask(api: &PastApi, host: &HostId, path: String) -> Result<StoredMetrics, String> {
+    let mut peer = PeerConnection::open(&api.rpc, host).await.map_err(|error| error.to_string())?;
     let answer = peer.get(&path).await.map_err(|error| error.to_string())?;
     match answer.status() {
         status if status.is_success() => {}
-        status if status == PastError::NotStored.status() => return Err("the host runs with --history 0".to_owned()),
+        status if status == ApiError::from(PastError::NotStored).status => {
+            return Err("the host runs with --history 0".to_owned());
+        }
         status => return Err(format!("the host answered with the status {status}")),
     }
     let body = to_bytes(answer.into_body(), ANSWER_BYTES_MAX).await.ok();

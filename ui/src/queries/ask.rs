@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::body::{Bytes, to_bytes};
 use axum::extract::Query;
 use axum::http::{StatusCode, Uri};
+use rpc::connection::{PeerConnection, RpcError};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::SemaphorePermit;
@@ -15,8 +16,7 @@ use topology::{ClockOffset, Cluster, HostId};
 use super::QuestionError;
 use super::own_table::{TableRoute, answer_bytes_max};
 use crate::http::error::{ApiError, quoted};
-use crate::rpc::connection::PeerConnection;
-use crate::server::ServerState;
+use crate::queries::QueryApi;
 
 /// Time for which a host may keep its turn. It is long enough for a host behind NAT to dial back.
 pub(super) const HOST_DEADLINE: Duration = Duration::from_secs(6);
@@ -52,6 +52,12 @@ impl From<ApiError> for NoAnswer {
     }
 }
 
+impl From<RpcError> for NoAnswer {
+    fn from(error: RpcError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
 impl AskedHost {
     pub(super) fn new(id: &HostId, entry: &HostEntry) -> Self {
         Self { id: id.clone(), name: entry.graph.name().to_owned(), clock: entry.clock }
@@ -69,25 +75,25 @@ impl AskedHost {
     /// host needs no connection, and so no turn.
     pub(super) async fn ask<'a, T: DeserializeOwned>(
         &self,
-        server: &ServerState,
+        api: &QueryApi,
         turn: impl Future<Output = Result<SemaphorePermit<'a>, NoAnswer>>,
         (route, query): (TableRoute, &str),
         rows_max: usize,
     ) -> Result<T, NoAnswer> {
         let path = format!("/api/hosts/{}/history/{}?{query}", self.id, route.name());
         let is_lost = |cluster: &Cluster| !cluster.host(&self.id).is_some_and(|entry| entry.life.is_live());
-        if is_lost(&server.cluster.borrow()) {
+        if is_lost(&api.server.cluster.borrow()) {
             return Err(NoAnswer::Lost);
         }
-        let is_own = self.id.as_str() == server.about.id;
+        let is_own = self.id.as_str() == api.server.about.id;
         let answer = async {
             if is_own {
-                return read_own(server, route, &path).await;
+                return read_own(api, route, &path).await;
             }
-            let mut cluster = server.cluster.clone();
+            let mut cluster = api.server.cluster.clone();
             tokio::select! {
                 true = async { cluster.wait_for(is_lost).await.is_ok() } => Err(NoAnswer::Lost),
-                answer = self.fetch(server, &path, answer_bytes_max(rows_max)) => answer,
+                answer = self.fetch(api, &path, answer_bytes_max(rows_max)) => answer,
             }
         };
         let _turn = if is_own { None } else { Some(turn.await?) };
@@ -95,13 +101,14 @@ impl AskedHost {
         serde_json::from_slice(&bytes).map_err(|_| NoAnswer::Malformed)
     }
 
-    async fn fetch(&self, server: &ServerState, path: &str, bytes_max: usize) -> Result<Bytes, NoAnswer> {
+    async fn fetch(&self, api: &QueryApi, path: &str, bytes_max: usize) -> Result<Bytes, NoAnswer> {
         #[derive(Deserialize)]
         struct Refusal {
             error: String,
         }
         // The box keeps the futures of the waiting hosts small.
-        let answer = Box::pin(async { PeerConnection::open_for_poll(server, &self.id).await?.get(path).await }).await?;
+        let answer =
+            Box::pin(async { PeerConnection::open_for_poll(&api.rpc, &self.id).await?.get(path).await }).await?;
         let status = answer.status();
         let body = to_bytes(answer.into_body(), bytes_max).await.map_err(|_| NoAnswer::Malformed)?;
         match status {
@@ -115,8 +122,8 @@ impl AskedHost {
     }
 }
 
-async fn read_own(server: &ServerState, route: TableRoute, path: &str) -> Result<Bytes, NoAnswer> {
+async fn read_own(api: &QueryApi, route: TableRoute, path: &str) -> Result<Bytes, NoAnswer> {
     let query = path.parse::<Uri>().ok().and_then(|uri| Query::try_from_uri(&uri).ok());
     let Query(query) = query.ok_or(NoAnswer::Malformed)?;
-    Ok(route.read(server, &query).await?.into())
+    Ok(route.read(api, &query).await?.into())
 }

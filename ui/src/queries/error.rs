@@ -2,6 +2,8 @@
 
 use axum::http::StatusCode;
 
+use crate::http::error::ApiError;
+
 /// Why a question has no answer. A host that does not answer is no error: the answer names it. Only a policy needs at least one host.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum QuestionError {
@@ -25,16 +27,17 @@ pub(crate) enum QuestionError {
     Busy(usize),
 }
 
-impl QuestionError {
-    pub(crate) fn status(&self) -> StatusCode {
-        match self {
-            Self::Hosted => StatusCode::FORBIDDEN,
-            Self::File | Self::Demo | Self::NoTable => StatusCode::CONFLICT,
-            Self::AllSilent(_) => StatusCode::BAD_GATEWAY,
-            Self::NoHost(_) => StatusCode::NOT_FOUND,
-            Self::WhichHost(_) => StatusCode::BAD_REQUEST,
-            Self::Unreadable(_) => StatusCode::INTERNAL_SERVER_ERROR,
-            Self::Busy(_) => StatusCode::SERVICE_UNAVAILABLE,
-        }
+impl From<QuestionError> for ApiError {
+    fn from(error: QuestionError) -> Self {
+        let status = match error {
+            QuestionError::Hosted => StatusCode::FORBIDDEN,
+            QuestionError::File | QuestionError::Demo | QuestionError::NoTable => StatusCode::CONFLICT,
+            QuestionError::AllSilent(_) => StatusCode::BAD_GATEWAY,
+            QuestionError::NoHost(_) => StatusCode::NOT_FOUND,
+            QuestionError::WhichHost(_) => StatusCode::BAD_REQUEST,
+            QuestionError::Unreadable(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            QuestionError::Busy(_) => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self::new(status, &error)
     }
 }

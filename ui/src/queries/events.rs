@@ -26,11 +26,10 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::check_possible;
 use crate::auth::Caller;
 use crate::auth::login_end::LoginEnd;
 use crate::http::error::ApiError;
-use crate::server::ServerState;
+use crate::queries::QueryApi;
 use crate::server::clock::now;
 use crate::server::random::random_bytes;
 use log::EventLog;
@@ -50,13 +49,13 @@ pub(super) struct FeedSlot(Mutex<Option<watch::Sender<EventLog>>>);
 
 /// `GET /api/events`. The stream ends with the login, at shutdown, or if another client needs its place.
 pub(crate) async fn events(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<QueryApi>>,
     caller: Caller,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    check_possible(&server)?;
-    let place = server.sockets.take(caller.client).ok_or_else(|| ApiError::TooManySockets(server.sockets.max()))?;
-    let (stop, login_end) = (server.stop.clone(), LoginEnd::of(&caller, &server.logins));
+    api.check_possible()?;
+    let place = api.server.admit_socket(caller.client)?;
+    let (stop, login_end) = (api.server.stop.clone(), LoginEnd::of(&caller, &api.auth));
     let end = async move {
         tokio::select! {
             () = stop.cancelled() => {}
@@ -64,7 +63,7 @@ pub(crate) async fn events(
             _ = login_end.reached() => {}
         }
     };
-    let log = subscribe(&server);
+    let log = subscribe(&api);
     let (greeting, position) = log.borrow().greet(headers.get("last-event-id").and_then(|id| id.to_str().ok()));
     let events = stream::iter([greeting]).chain(stream::unfold((log, position), next_event));
     let body = Body::from_stream(events.take_until(end).map(Ok::<_, Infallible>));
@@ -88,20 +87,20 @@ async fn next_event((mut log, position): Reader) -> Option<(Bytes, Reader)> {
 }
 
 /// Starts to poll the hosts, unless this is done already.
-fn subscribe(server: &Arc<ServerState>) -> watch::Receiver<EventLog> {
+fn subscribe(api: &Arc<QueryApi>) -> watch::Receiver<EventLog> {
     let start = || {
         let (log, since) = (watch::Sender::new(EventLog::new(u32::from_ne_bytes(random_bytes()))), now());
-        let (server, written) = (server.clone(), log.clone());
-        server.tasks.clone().spawn(async move {
+        let (api, written) = (api.clone(), log.clone());
+        api.server.tasks.clone().spawn(async move {
             tokio::select! {
-                () = server.stop.cancelled() => {}
-                () = until_unread(&server.questions.feed, &written) => {}
-                () = poll::poll_hosts(&server, &written, since) => {}
+                () = api.server.stop.cancelled() => {}
+                () = until_unread(&api.feed, &written) => {}
+                () = poll::poll_hosts(&api, &written, since) => {}
             }
         });
         log
     };
-    server.questions.feed.0.lock().get_or_insert_with(start).subscribe()
+    api.feed.0.lock().get_or_insert_with(start).subscribe()
 }
 
 /// Waits until the log has had no reader for a while, and takes it out of its slot.

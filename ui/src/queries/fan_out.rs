@@ -15,7 +15,7 @@ use super::question::Question;
 use super::rows::Row;
 use super::turns::QuestionTurns;
 use crate::http::error::quoted;
-use crate::server::ServerState;
+use crate::queries::QueryApi;
 
 /// Time limit for all hosts together. A request may take 30 seconds.
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -63,15 +63,11 @@ pub(super) struct HostNote {
 }
 
 /// Returns when all hosts have answered or failed, at the latest after [`DEADLINE`]. `R` must be the row of this question.
-pub(super) async fn ask_all<R: Row>(
-    server: &ServerState,
-    question: Question,
-    mut hosts: Vec<AskedHost>,
-) -> HostAnswers<R> {
+pub(super) async fn ask_all<R: Row>(api: &QueryApi, question: Question, mut hosts: Vec<AskedHost>) -> HostAnswers<R> {
     hosts.sort_by(|one, other| one.name.cmp(&other.name));
     let share = (MERGED_ROWS_MAX / hosts.len().max(1)).clamp(1, ROWS_MAX);
-    let (turns, last_turn) = (QuestionTurns::new(&server.questions.turns), Instant::now() + DEADLINE - HOST_DEADLINE);
-    let asked = hosts.iter().map(|host| ask_one(server, question, host, share, (&turns, last_turn)));
+    let (turns, last_turn) = (QuestionTurns::new(&api.turns), Instant::now() + DEADLINE - HOST_DEADLINE);
+    let asked = hosts.iter().map(|host| ask_one(api, question, host, share, (&turns, last_turn)));
     let mut all = HostAnswers { rows: Vec::new(), coverage: Coverage::default() };
     for (host, answer) in hosts.iter().zip(join_all(asked).await) {
         match answer {
@@ -83,7 +79,7 @@ pub(super) async fn ask_all<R: Row>(
 }
 
 async fn ask_one<R: Row>(
-    server: &ServerState,
+    api: &QueryApi,
     question: Question,
     host: &AskedHost,
     share: usize,
@@ -91,7 +87,7 @@ async fn ask_one<R: Row>(
 ) -> Result<HostAnswer<R>, NoAnswer> {
     let query = format!("{}&rows={share}", question.query(host.clock));
     let turn = async { timeout_at(last_turn, turns.wait()).await.map_err(|_| NoAnswer::NotAsked) };
-    let mut answer: HostAnswer<R> = host.ask(server, turn, (TableRoute::Answer, &query), share).await?;
+    let mut answer: HostAnswer<R> = host.ask(api, turn, (TableRoute::Answer, &query), share).await?;
     answer.omitted = answer.omitted.saturating_add(answer.rows.len().saturating_sub(share) as u64);
     answer.rows.truncate(share);
     answer.rows.shrink_to_fit();

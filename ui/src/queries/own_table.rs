@@ -14,8 +14,8 @@ use topology::Timestamp;
 use super::question::{Question, number};
 use super::{Query, QuestionError};
 use crate::http::error::ApiError;
-use crate::map::Params;
-use crate::server::ServerState;
+use crate::http::params::Params;
+use crate::queries::QueryApi;
 use crate::server::clock::now;
 
 /// Average size that the rows of an answer may have. A usual row has 500 bytes.
@@ -42,19 +42,13 @@ pub(super) fn answer_bytes_max(rows_max: usize) -> usize {
 }
 
 /// `GET /api/hosts/{host}/history/answer`.
-pub(crate) async fn answer(
-    State(server): State<Arc<ServerState>>,
-    Params(query): Params,
-) -> Result<Response, ApiError> {
-    TableRoute::Answer.read(&server, &query).await.map(json)
+pub(crate) async fn answer(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
+    TableRoute::Answer.read(&api, &query).await.map(json)
 }
 
 /// `GET /api/hosts/{host}/history/events`.
-pub(crate) async fn events(
-    State(server): State<Arc<ServerState>>,
-    Params(query): Params,
-) -> Result<Response, ApiError> {
-    TableRoute::Events.read(&server, &query).await.map(json)
+pub(crate) async fn events(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
+    TableRoute::Events.read(&api, &query).await.map(json)
 }
 
 fn json(body: Vec<u8>) -> Response {
@@ -70,18 +64,18 @@ impl TableRoute {
     }
 
     /// The answer of this host, as JSON.
-    pub(super) async fn read(self, server: &ServerState, query: &Query) -> Result<Vec<u8>, ApiError> {
+    pub(super) async fn read(self, api: &QueryApi, query: &Query) -> Result<Vec<u8>, ApiError> {
         match self {
-            Self::Answer => read_answer(server, query).await,
-            Self::Events => read_events(server, query).await,
+            Self::Answer => read_answer(api, query).await,
+            Self::Events => read_events(api, query).await,
         }
     }
 }
 
-async fn read_answer(server: &ServerState, query: &Query) -> Result<Vec<u8>, ApiError> {
+async fn read_answer(api: &QueryApi, query: &Query) -> Result<Vec<u8>, ApiError> {
     let question = Question::parse(query)?;
     let rows = number(query, "rows")?.and_then(|rows| usize::try_from(rows).ok()).unwrap_or(ROWS_MAX).min(ROWS_MAX);
-    let cluster = server.cluster.borrow().clone();
+    let cluster = api.server.cluster.borrow().clone();
     // SQLite stores signed numbers.
     let end = |until: Option<Timestamp>| until.unwrap_or(Timestamp(i64::MAX.unsigned_abs()));
     let read = move |table: &Relations| match question {
@@ -92,22 +86,22 @@ async fn read_answer(server: &ServerState, query: &Query) -> Result<Vec<u8>, Api
         Question::Unused { since } => table.unused(since, &cluster, rows).map(|it| encode(it, rows)),
         Question::Relations { since } => table.relations(since, now(), rows).map(|it| encode(it, rows)),
     };
-    with_table(server, read).await
+    with_table(api, read).await
 }
 
 /// A reader continues at the position `after`. A new reader has none, and gets the changes since the time `since`.
-async fn read_events(server: &ServerState, query: &Query) -> Result<Vec<u8>, ApiError> {
+async fn read_events(api: &QueryApi, query: &Query) -> Result<Vec<u8>, ApiError> {
     let (after, since) = (number(query, "after")?.unwrap_or(0), number(query, "since")?.unwrap_or(0));
-    with_table(server, move |table| Ok(encode_recent(table.changes_after(Some(after)), Timestamp(since)))).await
+    with_table(api, move |table| Ok(encode_recent(table.changes_after(Some(after)), Timestamp(since)))).await
 }
 
 /// Waits for a turn, and reads the table on a thread that may block.
 async fn with_table(
-    server: &ServerState,
+    api: &QueryApi,
     read: impl FnOnce(&Relations) -> Result<Vec<u8>, DatabaseError> + Send + 'static,
 ) -> Result<Vec<u8>, ApiError> {
-    let table = server.history.relations.clone().ok_or(QuestionError::NoTable)?;
-    let turn = server.questions.readers.clone().acquire_owned().await.expect("the semaphore is never closed");
+    let table = api.table.clone().ok_or(QuestionError::NoTable)?;
+    let turn = api.readers.clone().acquire_owned().await.expect("the semaphore is never closed");
     // The thread keeps the turn, because it continues if the client leaves.
     let read = spawn_blocking(move || {
         let _turn = turn;

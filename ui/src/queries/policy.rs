@@ -13,11 +13,11 @@ use super::fan_out::{Coverage, HostAnswers, ask_all};
 use super::question::Question;
 use super::rows::Row as _;
 use super::shared_answers::{AnswerKey, SharedAnswer};
-use super::{QuestionError, check_possible, time};
+use super::{QuestionError, time};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
-use crate::map::Params;
-use crate::server::ServerState;
+use crate::http::params::Params;
+use crate::queries::QueryApi;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
@@ -27,21 +27,21 @@ enum Format {
 
 /// `GET /api/policy`.
 pub(crate) async fn policy(
-    State(server): State<Arc<ServerState>>,
+    State(api): State<Arc<QueryApi>>,
     client: Client,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
-    check_possible(&server)?;
+    api.check_possible()?;
     let format = match query.get("format").map_or("compose", String::as_str) {
         "compose" => Format::Compose,
         "nftables" => Format::Nftables,
         other => return Err(bad_parameter("format", other, "it is compose or nftables")),
     };
     let since = time(&query, "since", "7d")?;
-    let hosts = hosts(&server, format, query.get("host").map(String::as_str))?;
+    let hosts = hosts(&api, format, query.get("host").map(String::as_str))?;
     let create = async {
-        let HostAnswers { rows, coverage } = ask_all(&server, Question::Relations { since }, hosts).await;
-        let cluster = server.cluster.borrow().clone();
+        let HostAnswers { rows, coverage } = ask_all(&api, Question::Relations { since }, hosts).await;
+        let cluster = api.server.cluster.borrow().clone();
         // A host without an answer gets no rules. They would forbid everything.
         let answered = rows.into_iter().filter_map(|(id, rows)| {
             Some(HostRelations { graph: &cluster.host(&id)?.graph, relations: SeenRelation::merge(rows) })
@@ -55,19 +55,19 @@ pub(crate) async fn policy(
             Format::Compose => compose(&evidence, &answered, query.get("project").map(String::as_str)),
             Format::Nftables => answered.iter().map(|host| nftables(&evidence, host, cluster.internet())).collect(),
         };
-        Ok(SharedAnswer::Text(server.renders.run(write).await.into()))
+        Ok(SharedAnswer::Text(api.server.renders.run(write).await.into()))
     };
-    Ok(server.questions.answers.get(AnswerKey::new(SeenRelation::FIELD, &query), client, create).await?.into_response())
+    Ok(api.answers.get(AnswerKey::new(SeenRelation::FIELD, &query), client, create).await?.into_response())
 }
 
 /// The hosts of a policy. For nftables this is exactly one, by default this host.
-fn hosts(server: &ServerState, format: Format, wanted: Option<&str>) -> Result<Vec<AskedHost>, QuestionError> {
-    let selected = |wanted| AskedHost::selected(&server.cluster.borrow(), wanted);
+fn hosts(api: &QueryApi, format: Format, wanted: Option<&str>) -> Result<Vec<AskedHost>, QuestionError> {
+    let selected = |wanted| AskedHost::selected(&api.server.cluster.borrow(), wanted);
     let hosts = match (format, wanted) {
         (Format::Compose, _) => return selected(wanted),
         (Format::Nftables, Some(_)) => selected(wanted)?,
         (Format::Nftables, None) => {
-            selected(Some(&server.about.id)).map_err(|_| QuestionError::WhichHost("this peer observes no host"))?
+            selected(Some(&api.server.about.id)).map_err(|_| QuestionError::WhichHost("this peer observes no host"))?
         }
     };
     if hosts.len() == 1 { Ok(hosts) } else { Err(QuestionError::WhichHost("several hosts have this name")) }

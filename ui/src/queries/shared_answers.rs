@@ -13,7 +13,7 @@ use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use super::{Query, QuestionError};
-use crate::host_api::PLAIN_TEXT;
+use crate::http::PLAIN_TEXT;
 use crate::http::client::Client;
 use crate::http::encoding::shared_json::{SharedJson, StoredBytes};
 use crate::http::fair_limit::FairLimit;

@@ -3,17 +3,18 @@
 
 use std::sync::Arc;
 
+use axum::Router;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::{Request, State};
-use axum::middleware::Next;
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use futures_util::StreamExt as _;
 
 use crate::http::client::Client;
 use crate::http::encoding::shared_json::StoredBytes;
-use crate::http::error::ApiError;
-use crate::server::ServerState;
-use crate::server::connection::RequestConnection;
+use crate::http::error::{ApiError, RequestError};
+use crate::http::source::RequestConnection;
+use crate::server::Server;
 
 /// Maximum size of a short answer. It fits into the buffers of the connection.
 const SHORT_BYTES: u64 = 64 * 1024;
@@ -22,15 +23,20 @@ const SHORT_BYTES: u64 = 64 * 1024;
 /// example with different searches. Then they share no memory.
 const PLACE_BYTES: usize = 256 * 1024;
 
+/// Applies the limit to these routes.
+pub(crate) fn limited(routes: Router, server: &Arc<Server>) -> Router {
+    routes.route_layer(from_fn_with_state(server.clone(), limit_answers))
+}
+
 /// Answers a request if a place is free. If another client needs the place before the answer is sent, the connection is closed.
-pub(crate) async fn limit_answers(
-    State(server): State<Arc<ServerState>>,
+async fn limit_answers(
+    State(server): State<Arc<Server>>,
     client: Client,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
     let end = RequestConnection::of(request.extensions()).end.clone();
-    let take_place = || server.answers.take_until(client, end.clone()).ok_or(ApiError::TooManyAnswers);
+    let take_place = || server.answers.take_until(client, end.clone()).ok_or(RequestError::TooManyAnswers);
     let mut places = vec![take_place()?];
     let response = next.run(request).await;
     if response.body().size_hint().upper().is_some_and(|bytes| bytes <= SHORT_BYTES) {

@@ -1,16 +1,8 @@
 //! The wall clock, and the clocks of views.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
+pub(crate) use rpc::clocks::now;
 use tokio::time::Instant;
 use topology::Timestamp;
-
-/// The current time. In this crate, only this function reads the wall clock. `topology` gets the time as an argument.
-pub(crate) fn now() -> Timestamp {
-    // A clock before 1970 counts as 1970.
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    Timestamp(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
-}
 
 /// The time from which a view computes ages and uptimes.
 #[derive(Clone, Copy, Debug)]

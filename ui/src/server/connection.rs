@@ -9,12 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::http::{Extensions, Request};
+use axum::http::Request;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use rpc::streams::ByteStream;
 use rustix::net::sockopt;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -24,10 +25,9 @@ use tracing::debug;
 
 use crate::http::client::Client;
 use crate::http::fair_limit::Place;
-use crate::http::source::Source;
+use crate::http::source::{RequestConnection, Source};
 use crate::http::write_deadline::{WriteDeadline, WriteLimit};
-use crate::rpc::streams::ByteStream;
-use crate::server::ServerState;
+use crate::server::Server;
 
 /// Time limit for the first byte, for the handshake of TLS, and for the headers of each request.
 pub(crate) const HEADERS_DEADLINE: Duration = Duration::from_secs(10);
@@ -51,33 +51,15 @@ const KEEPALIVE: Duration = Duration::from_secs(30);
 /// an HTTP request is a letter.
 const TLS_HANDSHAKE: u8 = 22;
 
-/// The connection of a request. The server adds it to each request.
-#[derive(Clone, Debug)]
-pub(crate) struct RequestConnection {
-    /// Where the request comes from.
-    pub(crate) source: Source,
-    /// Closes the connection when it is cancelled.
-    pub(crate) end: CancellationToken,
-    /// Time for which the client may read nothing of the answer.
-    pub(crate) write_limit: WriteLimit,
-}
-
-impl RequestConnection {
-    /// The connection of the request with these extensions.
-    pub(crate) fn of(extensions: &Extensions) -> &Self {
-        extensions.get().expect("`run` adds it to each request")
-    }
-}
-
 /// Serves connections, each in its own task.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Connections {
-    server: Arc<ServerState>,
+    server: Arc<Server>,
     router: Router,
 }
 
 impl Connections {
-    pub(crate) fn new(server: Arc<ServerState>, router: Router) -> Self {
+    pub(crate) fn new(server: Arc<Server>, router: Router) -> Self {
         Self { server, router }
     }
 

@@ -18,9 +18,9 @@ use axum::http::{HeaderMap, Uri};
 use axum::middleware::Next;
 use axum::response::Response;
 
-use crate::http::error::{ApiError, quoted};
+use crate::http::error::{ApiError, RequestError, quoted};
 use crate::http::source::Source;
-use crate::server::ServerState;
+use crate::server::Server;
 
 /// Routes for monitoring. They answer under any name, because monitoring often uses names of its own. Their answers contain
 /// no details of hosts or containers.
@@ -50,7 +50,7 @@ fn plain(name: &str) -> String {
 
 /// Refuses requests for other host names.
 pub(crate) async fn check_host(
-    State(server): State<Arc<ServerState>>,
+    State(server): State<Arc<Server>>,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
@@ -63,7 +63,7 @@ pub(crate) async fn check_host(
         let authority = requested_authority(request.uri(), request.headers())?;
         // The host may have been renamed since the start.
         if !server.host_names.contains(authority.host()) && plain(authority.host()) != plain(&server.hostname()) {
-            return Err(ApiError::UnknownHost(quoted(authority.host())));
+            return Err(RequestError::UnknownHost(quoted(authority.host())).into());
         }
     }
     Ok(next.run(request).await)
@@ -78,7 +78,7 @@ pub(crate) fn requested_authority(uri: &Uri, headers: &HeaderMap) -> Result<Auth
         (None, host) => host.and_then(|host| host.parse().ok()),
     };
     // Refuses an authority with a user name, as in `user@host`.
-    authority.filter(|authority| !authority.as_str().contains('@')).ok_or(ApiError::BadHost)
+    authority.filter(|authority| !authority.as_str().contains('@')).ok_or(RequestError::BadHost.into())
 }
 
 /// The value of a header that may appear only once. An unreadable value counts as empty.
@@ -86,7 +86,7 @@ fn single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a st
     let mut values = headers.get_all(name).into_iter();
     let value = values.next();
     if values.next().is_some() {
-        return Err(ApiError::RepeatedHeader(name.clone()));
+        return Err(RequestError::RepeatedHeader(name.clone()).into());
     }
     Ok(value.map(|value| value.to_str().unwrap_or_default()))
 }
@@ -95,7 +95,7 @@ fn single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a st
 /// used HTTPS.
 ///
 /// # Errors
-/// [`ApiError::ForeignOrigin`] if scheme, host or port of `Origin` are not those of the request.
+/// [`RequestError::ForeignOrigin`] if scheme, host or port of `Origin` are not those of the request.
 pub(crate) fn check_origin(uri: &Uri, headers: &HeaderMap, is_https: bool) -> Result<(), ApiError> {
     let Some(origin) = single(headers, &ORIGIN)? else { return Ok(()) };
     let requested = requested_authority(uri, headers)?;
@@ -108,7 +108,8 @@ pub(crate) fn check_origin(uri: &Uri, headers: &HeaderMap, is_https: bool) -> Re
     if from == Some(place(own_scheme, &requested)) {
         return Ok(());
     }
-    Err(ApiError::ForeignOrigin { origin: quoted(origin), own: quoted(&format!("{own_scheme}://{requested}")) })
+    Err(RequestError::ForeignOrigin { origin: quoted(origin), own: quoted(&format!("{own_scheme}://{requested}")) }
+        .into())
 }
 
 #[cfg(test)]
@@ -157,9 +158,9 @@ mod tests {
         };
         assert_eq!(host(&uri("/api"), &["a:1"]), Ok("a:1".to_owned()));
         assert_eq!(host(&uri("http://b:2/api"), &["a:1"]), Ok("b:2".to_owned()));
-        assert_eq!(host(&uri("/api"), &["a", "a"]), Err(ApiError::RepeatedHeader(HOST)));
+        assert_eq!(host(&uri("/api"), &["a", "a"]), Err(RequestError::RepeatedHeader(HOST).into()));
         for lines in [&[][..], &[""], &["localhost@evil.example"], &["a b"], &["a/b"]] {
-            assert_eq!(host(&uri("/api"), lines), Err(ApiError::BadHost), "{lines:?}");
+            assert_eq!(host(&uri("/api"), lines), Err(RequestError::BadHost.into()), "{lines:?}");
         }
     }
 
@@ -188,6 +189,6 @@ mod tests {
             assert_eq!(got.is_ok(), want, "{origin:?} at {host:?}: {got:?}");
         }
         let two = headers(&[(ORIGIN, "http://a"), (ORIGIN, "http://a"), (HOST, "a")]);
-        assert_eq!(check_origin(&Uri::from_static("/"), &two, false), Err(ApiError::RepeatedHeader(ORIGIN)));
+        assert_eq!(check_origin(&Uri::from_static("/"), &two, false), Err(RequestError::RepeatedHeader(ORIGIN).into()));
     }
 }

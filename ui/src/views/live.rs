@@ -29,19 +29,18 @@ pub(crate) use metrics_interval::parse_metrics_interval;
 pub(crate) use numbered::{NumberedMessages, StatePosition};
 
 use crate::http::client::Client;
-use crate::http::error::ApiError;
+use crate::http::error::{ApiError, RequestError};
 use crate::http::fair_limit::{FairLimit, Place};
+use crate::server::SOCKETS_MAX;
 use crate::server::clock::ViewClock;
 use crate::server::metrics::HttpMetrics;
 use crate::server::render_limiter::RenderLimiter;
+use crate::views::error::ViewError;
 use crate::views::live::view_task::LiveViewTask;
 
 /// Maximum number of live views whose options are not the default ones. Views with default options need no limit, because
 /// they differ only in topology and metrics interval.
 pub(crate) const CUSTOM_VIEWS_MAX: usize = 64;
-
-/// Maximum number of open WebSockets and event streams.
-pub(crate) const SOCKETS_MAX: usize = 256;
 
 /// Maximum size of a part in which a message is sent, so that a connection never stores a whole message.
 const PART_BYTES: usize = 16 * 1024;
@@ -113,8 +112,8 @@ impl LiveViews {
     /// The returned channel delivers the subscription. If the peer is shutting down, the channel closes without a subscription.
     ///
     /// # Errors
-    /// [`ApiError::TooManyViews`] if [`CUSTOM_VIEWS_MAX`] views with special options exist, and none of them can be ended for
-    /// this client (see [`FairLimit`]). [`ApiError::TooManySockets`] if too many requests wait for the task.
+    /// [`ViewError::TooManyViews`] if [`CUSTOM_VIEWS_MAX`] views with special options exist, and none of them can be ended for
+    /// this client (see [`FairLimit`]). [`RequestError::TooManySockets`] if too many requests wait for the task.
     pub(crate) fn follow(
         &self,
         key: LiveViewKey,
@@ -130,12 +129,12 @@ impl LiveViews {
         };
         match refused {
             Ok(()) => {}
-            Err(TrySendError::Full(_)) => return Err(ApiError::TooManySockets(SOCKETS_MAX)),
+            Err(TrySendError::Full(_)) => return Err(RequestError::TooManySockets(SOCKETS_MAX).into()),
             // The task does not exist yet, or it has failed.
             Err(TrySendError::Closed(ask)) => {
                 let place = match key.has_default_options() {
                     true => None,
-                    false => Some(self.custom_views.take(client).ok_or(ApiError::TooManyViews(CUSTOM_VIEWS_MAX))?),
+                    false => Some(self.custom_views.take(client).ok_or(ViewError::TooManyViews(CUSTOM_VIEWS_MAX))?),
                 };
                 owners.insert(key, self.start(key, place, ask));
             }

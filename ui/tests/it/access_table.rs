@@ -10,6 +10,7 @@ use futures_util::StreamExt;
 use jiff::Timestamp;
 use serde_json::json;
 use tokio_tungstenite::tungstenite::Error;
+use walkdir::WalkDir;
 
 use super::harness::id;
 use super::hosts::{
@@ -396,7 +397,11 @@ async fn the_table_of_access_in_the_docs_is_right() {
 
 #[test]
 fn the_table_of_access_contains_all_routes() {
-    let source = include_str!("../../src/app/router.rs");
+    let files = WalkDir::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src"))
+        .into_iter()
+        .map(|entry| entry.expect("a readable folder"));
+    let source: String = files.filter_map(|file| fs::read_to_string(file.path()).ok()).collect();
+    assert!(source.contains(".route(\"/healthz\""), "the routes are found");
     let routes = source.split(".route(\"").skip(1).map(|rest| rest.split('"').next().expect("a path"));
     let matches = |route: &str, path: &str| {
         let [route, path] = [route, path].map(|text| text.split('/').collect::<Vec<_>>());

@@ -12,6 +12,7 @@ use data_encoding::BASE64URL_NOPAD;
 use futures_util::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
+use rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, DuplexStream, duplex};
@@ -23,7 +24,6 @@ use ui::control::{
     Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalSession,
     TerminalSize, TerminalTarget,
 };
-use ui::rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use ui::{AuditLog, Controls, History, Listeners, RevokedLogins, Tls};
 
 use super::harness::{Answer, Served, ask_on};

@@ -6,12 +6,12 @@ use gossip::identity::state_dir::StateDir;
 use http_body_util::{BodyExt as _, Full};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
+use rpc::streams::ByteStream;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::UnixStream;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::HostId;
-use ui::rpc::streams::ByteStream;
 
 use super::*;
 use crate::{CONTROL_SOCKET, Config, ControlConfig};

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use crate::control::SESSIONS_MAX;
+use crate::host_api::error::HostApiError;
 use crate::http::error::ApiError;
 
 /// Maximum number of sessions with the same login, so that one person leaves places for others.
@@ -26,14 +27,14 @@ pub(crate) struct TerminalPlace {
 impl TerminalPlaces {
     /// Takes a place. `host` is the name of this host.
     pub(crate) fn take(self: &Arc<Self>, caller: &str, host: &str) -> Result<TerminalPlace, ApiError> {
-        let too_many = |max, for_whom| ApiError::TooManyTerminals { host: host.to_owned(), max, for_whom };
+        let too_many = |max, for_whom| HostApiError::TooManyTerminals { host: host.to_owned(), max, for_whom };
         let mut places = self.0.lock();
         if places.values().sum::<usize>() >= SESSIONS_MAX {
-            return Err(too_many(SESSIONS_MAX, "all logins together"));
+            return Err(too_many(SESSIONS_MAX, "all logins together").into());
         }
         let own = places.entry(caller.to_owned()).or_default();
         if *own >= SESSIONS_PER_CALLER_MAX {
-            return Err(too_many(SESSIONS_PER_CALLER_MAX, "one login"));
+            return Err(too_many(SESSIONS_PER_CALLER_MAX, "one login").into());
         }
         *own += 1;
         Ok(TerminalPlace { places: self.clone(), caller: caller.to_owned() })

@@ -25,9 +25,9 @@ use crate::control::{
     HostAccess, Output, OutputChannel, OutputStream, Terminal, TerminalRequest, TerminalSession as ProgramSession,
     TerminalSize,
 };
+use crate::host_api::HostApi;
 use crate::http::client::Client;
 use crate::http::websocket::{self, Socket, say_goodbye};
-use crate::server::ServerState;
 
 /// Maximum size of a message from a client.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
@@ -65,7 +65,7 @@ const SHUTDOWN_DEADLINE: Duration = Duration::from_millis(250);
 
 /// A session whose WebSocket is about to open.
 pub(super) struct TerminalSession {
-    pub(super) server: Arc<ServerState>,
+    pub(super) api: Arc<HostApi>,
     pub(super) client: Client,
     pub(super) wanted: TerminalRequest,
     pub(super) host_access: HostAccess,
@@ -92,14 +92,14 @@ struct ClientProgress {
 impl TerminalSession {
     /// Runs the program until it ends or the client leaves.
     pub(super) async fn run(self, upgraded: Upgraded) {
-        let Self { server, client, wanted, host_access, options, place, action, login_end } = self;
+        let Self { api, client, wanted, host_access, options, place, action, login_end } = self;
         let (mut to_client, mut from_client) = websocket::open(upgraded, MESSAGE_BYTES_MAX).await.split();
         // In all cases, the program is killed before the client learns about the end.
         let end = tokio::select! {
-            end = converse(&server, wanted, host_access, &options, &mut to_client, &mut from_client) => end,
+            end = converse(&api, wanted, host_access, &options, &mut to_client, &mut from_client) => end,
             reason = login_end.reached() => SessionEnd::Failed(reason.to_string()),
             () = options.end.cancelled() => SessionEnd::Left("the client has closed the pipe"),
-            () = server.stop.cancelled() => SessionEnd::Failed("the peer is shutting down".to_owned()),
+            () = api.server.stop.cancelled() => SessionEnd::Failed("the peer is shutting down".to_owned()),
         };
         drop(place);
         debug!(?end, "terminal closed");
@@ -118,7 +118,7 @@ impl TerminalSession {
             say_goodbye(&mut socket, CloseCode::Normal, "the session has ended").await;
         };
         // The session no longer counts as a terminal. Until its client has left, it counts as a WebSocket like those of the map.
-        let place = server.sockets.take(client);
+        let place = api.server.sockets.take(client);
         let must_end = async {
             match &place {
                 Some(place) => place.lost().await,
@@ -128,14 +128,14 @@ impl TerminalSession {
         tokio::select! {
             _ = timeout(FAREWELL_DEADLINE, farewell) => {}
             () = must_end => debug!("closed the WebSocket of an ended terminal, because too many are open"),
-            () = async { server.stop.cancelled().await; sleep(SHUTDOWN_DEADLINE).await } => {}
+            () = async { api.server.stop.cancelled().await; sleep(SHUTDOWN_DEADLINE).await } => {}
         }
     }
 }
 
 /// Starts the program and connects it with the client.
 async fn converse(
-    server: &ServerState,
+    api: &HostApi,
     wanted: TerminalRequest,
     host_access: HostAccess,
     options: &TerminalOptions,
@@ -143,7 +143,7 @@ async fn converse(
     from_client: &mut SplitStream<Socket>,
 ) -> SessionEnd {
     let is_for_person = wanted.tty;
-    let terminal = match timeout(START_DEADLINE, server.host.terminal(wanted, host_access)).await {
+    let terminal = match timeout(START_DEADLINE, api.host.terminal(wanted, host_access)).await {
         Ok(Ok(terminal)) => terminal,
         Ok(Err(error)) => return SessionEnd::Failed(error.to_string()),
         Err(_) => return SessionEnd::Failed(format!("nothing has started within {} s", START_DEADLINE.as_secs())),

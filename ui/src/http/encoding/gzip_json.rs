@@ -13,10 +13,10 @@ use axum::response::{IntoResponse, Response};
 use flate2::write::DeflateEncoder;
 use flate2::{Compression, Crc};
 use futures_util::stream;
+use rpc::deflate::{GZIP_HEADER, LAST_BLOCK, take_blocks};
 use serde::Serialize;
 use topology::Threads;
 
-use crate::http::encoding::deflate::{GZIP_HEADER, LAST_BLOCK, take_blocks};
 use crate::http::encoding::json_parts::for_each_part;
 use crate::http::encoding::shared_json::StoredBytes;
 

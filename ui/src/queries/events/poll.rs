@@ -11,10 +11,10 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use topology::{HostId, Timestamp};
 
 use super::log::EventLog;
+use crate::queries::QueryApi;
 use crate::queries::ask::{AskedHost, NoAnswer};
 use crate::queries::own_table::{BATCH_CHANGES_MAX, TableRoute};
 use crate::queries::rows::Row as _;
-use crate::server::ServerState;
 use crate::server::clock::now;
 
 /// Maximum number of hosts that are polled at the same time.
@@ -30,7 +30,7 @@ const PAUSE_PER_HOST: Duration = Duration::from_millis(30);
 const PAUSES_AFTER_FAILURE: u32 = 5;
 
 /// Polls all hosts, also those that join later, for their changes after `since`. Runs until it is dropped.
-pub(super) async fn poll_hosts(server: &ServerState, log: &watch::Sender<EventLog>, since: Timestamp) {
+pub(super) async fn poll_hosts(api: &QueryApi, log: &watch::Sender<EventLog>, since: Timestamp) {
     let turns = Semaphore::new(TURNS_MAX);
     let (mut polled, mut polls) = (BTreeSet::new(), FuturesUnordered::new());
     let mut beat = interval(PAUSE_MIN);
@@ -44,16 +44,16 @@ pub(super) async fn poll_hosts(server: &ServerState, log: &watch::Sender<EventLo
                 since = now();
             }
             _ = beat.tick() => {
-                let cluster = server.cluster.borrow();
+                let cluster = api.server.cluster.borrow();
                 let new = cluster.hosts().map(|(id, _)| id).filter(|id| polled.insert((*id).clone()));
-                polls.extend(new.map(|id| HostPoll { server, log, turns: &turns, since, position: None }.run(id.clone())));
+                polls.extend(new.map(|id| HostPoll { api, log, turns: &turns, since, position: None }.run(id.clone())));
             }
         }
     }
 }
 
 struct HostPoll<'a> {
-    server: &'a ServerState,
+    api: &'a QueryApi,
     log: &'a watch::Sender<EventLog>,
     turns: &'a Semaphore,
     /// The first poll asks for the changes after this time.
@@ -77,7 +77,7 @@ impl HostPoll<'_> {
 
     /// The host, and the number of all hosts.
     fn look_up(&self, id: &HostId) -> Option<(AskedHost, u32)> {
-        let cluster = self.server.cluster.borrow();
+        let cluster = self.api.server.cluster.borrow();
         Some((AskedHost::new(id, cluster.host(id)?), u32::try_from(cluster.hosts().len()).unwrap_or(u32::MAX)))
     }
 
@@ -87,7 +87,7 @@ impl HostPoll<'_> {
             None => format!("since={}", host.clock.theirs(self.since).0),
         };
         let turn = async { Ok(self.turns.acquire().await.expect("the semaphore is never closed")) };
-        let asked = host.ask(self.server, turn, (TableRoute::Events, &query), BATCH_CHANGES_MAX);
+        let asked = host.ask(self.api, turn, (TableRoute::Events, &query), BATCH_CHANGES_MAX);
         let RecentChanges { position, mut changes, missed } = asked.await?;
         let sent = changes.len();
         changes.truncate(BATCH_CHANGES_MAX);

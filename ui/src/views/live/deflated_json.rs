@@ -9,9 +9,8 @@ use axum::body::Bytes;
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
+use rpc::deflate::{LAST_BLOCK, take_blocks};
 use serde::Serialize;
-
-use crate::http::encoding::deflate::{LAST_BLOCK, take_blocks};
 
 /// Size of the buffer before the compressor, because serde writes a few bytes at a time.
 const BUFFER_BYTES: usize = 16 * 1024;
@@ -75,7 +74,7 @@ mod tests {
     use flate2::read::GzDecoder;
 
     use super::*;
-    use crate::http::encoding::deflate::GZIP_HEADER;
+    use rpc::deflate::GZIP_HEADER;
 
     fn document(length: usize) -> Vec<String> {
         (0..length).map(|number| format!("node {number}")).collect()

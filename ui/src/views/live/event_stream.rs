@@ -10,6 +10,7 @@ use axum::body::{Body, Bytes};
 use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue, VARY};
 use axum::response::Response;
 use futures_util::stream;
+use rpc::deflate::GZIP_HEADER;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval_at};
 use tracing::debug;
@@ -19,7 +20,6 @@ use super::format::NumberedMessage;
 use super::subscriber::ViewSubscriber;
 use super::{LiveMessage, PART_BYTES};
 use crate::http::encoding::accept_encoding::accepts_gzip;
-use crate::http::encoding::deflate::GZIP_HEADER;
 
 /// Interval of comments without content. Many proxies close connections that are silent for a minute.
 const COMMENT: Duration = Duration::from_secs(30);

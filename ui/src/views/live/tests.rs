@@ -393,7 +393,7 @@ async fn one_client_cannot_use_up_the_live_views() {
         all.push(scene.follow(key(number)).await);
     }
     let refused = scene.live.follow(key(CUSTOM_VIEWS_MAX), client(1), None).err();
-    assert_eq!(refused, Some(ApiError::TooManyViews(CUSTOM_VIEWS_MAX)));
+    assert_eq!(refused, Some(ViewError::TooManyViews(CUSTOM_VIEWS_MAX).into()));
     assert!(scene.live.follow(key(0), client(1), None).is_ok(), "an existing view accepts more subscribers");
     assert!(scene.live.follow(every(SECOND), client(1), None).is_ok(), "default options always work");
     let other = scene.live.follow(key(CUSTOM_VIEWS_MAX), client(2), None).expect("room for another client").await;

@@ -220,7 +220,7 @@ async fn serve_requests(mut incoming: mpsc::Receiver<IncomingStream>, app: impl 
     let pass_on = async move {
         let mut next = Some(first);
         while let Some(IncomingStream { peer, address, stream }) = next {
-            let stream = ui::rpc::streams::IncomingStream { peer: host_id(peer), address, stream: Box::new(stream) };
+            let stream = rpc::streams::IncomingStream { peer: host_id(peer), address, stream: Box::new(stream) };
             assert!(streams.send(stream).await.is_ok(), "the web server runs");
             next = incoming.recv().await;
         }

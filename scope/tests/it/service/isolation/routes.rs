@@ -1,13 +1,22 @@
-//! All routes of a peer. They are read from the source of its router, so the tests cannot miss a new one.
+//! All routes of a peer. They are read from the source of the web server, so the tests cannot miss a new one.
 
 use std::collections::BTreeSet;
+use std::fs;
+use std::sync::LazyLock;
 
 use gossip::PeerId;
 use topology::ViewKind;
+use walkdir::WalkDir;
 
 use super::twins::containers;
 
-const ROUTER: &str = include_str!("../../../../../ui/src/app/router.rs");
+/// The text of all files of the web server that add routes.
+static ROUTER: LazyLock<String> = LazyLock::new(|| {
+    let files = WalkDir::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/src"))
+        .into_iter()
+        .map(|entry| entry.expect("a readable folder"));
+    files.filter_map(|file| fs::read_to_string(file.path()).ok()).filter(|text| text.contains(".route(")).collect()
+});
 
 /// The routes whose answers to `GET` contain markers. They prove that the tests can see markers.
 pub(super) const WITH_MARKERS: [&str; 13] = [

@@ -5,23 +5,24 @@ mod many_hosts;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rpc::gauges::{
+    FetchedGauges, GaugeEncoder, HOSTS_MAX, LINGER, fetch_for_answer, fetch_for_live_view, follow_demand,
+};
+use rpc::streams::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use topology::cluster::ClusterWriter;
-use topology::model::gauges::{Gauges, HostGauges};
+use topology::model::gauges::{GaugeHistory, Gauges, HostGauges};
 use topology::{Cluster, ViewKind, ViewOptions};
 
-use super::demand::{HOSTS_MAX, LINGER};
-use super::wire::GaugeEncoder;
 use super::*;
+use crate::app::features::Features;
 use crate::app::router;
 use crate::http::client::Client;
 use crate::http::fair_limit::FairLimit;
 use crate::http::source::Source;
-use crate::rpc::streams::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
-use crate::server::ServerState;
 use crate::server::connection::Connections;
 use crate::views::live::{LiveFormat, LiveViewKey};
 use crate::{Access, App, Controls, PeerAbout, Registry};
@@ -40,7 +41,8 @@ fn block(cpu: u32) -> Gauges {
 /// A server, and the part of the hub that writes its cluster.
 #[derive(Clone)]
 struct Peer {
-    server: Arc<ServerState>,
+    features: Features,
+    viewed_at: watch::Receiver<Option<std::time::Instant>>,
     writer: Arc<Mutex<(ClusterWriter, watch::Sender<Cluster>)>>,
 }
 
@@ -50,13 +52,15 @@ impl Peer {
         let controls = Controls { peers: Arc::new(network), ..Controls::none(&about) };
         let ((cluster, reader), (gauges, mut fetched)) = (watch::channel(Cluster::default()), mpsc::channel(1));
         let app = App::new(about, reader, watch::channel(Arc::default()).1, Registry::default(), Access::default());
-        let app = app.with_controls(controls).fetching_gauges(gauges);
+        let (viewers, viewed_at) = watch::channel(None);
+        let app = app.with_controls(controls).fetching_gauges(gauges).reporting_viewers(viewers);
+        let mut features = Features::new(app, None, CancellationToken::new());
         // One server answers for all other hosts.
-        let gauge_readers = FairLimit::new(2 * HOSTS_MAX);
-        let server = Arc::new(ServerState { gauge_readers, ..ServerState::new(app, None, CancellationToken::new()) });
-        let peer = Self { server: server.clone(), writer: Arc::new(Mutex::new((ClusterWriter::default(), cluster))) };
+        Arc::get_mut(&mut features.peer_api).expect("no router yet").gauge_readers = FairLimit::new(2 * HOSTS_MAX);
+        let gauges = features.map.gauges.clone();
+        let peer = Self { features, viewed_at, writer: Arc::new(Mutex::new((ClusterWriter::default(), cluster))) };
         let hub = peer.clone();
-        tokio::spawn(async move { follow_demand(&server).await });
+        tokio::spawn(async move { follow_demand(&gauges).await });
         tokio::spawn(async move {
             while let Some(FetchedGauges { host, history }) = fetched.recv().await {
                 hub.write(|writer| writer.set_gauges(&host, history));
@@ -79,7 +83,7 @@ impl Peer {
     }
 
     fn gauges_of_b(&self) -> Arc<GaugeHistory> {
-        self.server.cluster.borrow().host(&host("b")).expect("a known host").gauges.clone()
+        self.features.server.cluster.borrow().host(&host("b")).expect("a known host").gauges.clone()
     }
 
     fn cpu_of_b(&self) -> Vec<u32> {
@@ -88,7 +92,7 @@ impl Peer {
 
     /// A network in which this peer answers for all hosts.
     fn network(&self) -> Network {
-        Network::Server(Connections::new(self.server.clone(), router::router(self.server.clone())))
+        Network::Server(Connections::new(self.features.server.clone(), router::router(&self.features)))
     }
 
     async fn wait(&self, is_reached: impl Fn() -> bool) {
@@ -148,8 +152,8 @@ async fn gauges_travel_from_the_first_request_until_some_time_after_the_last() {
     let (a, b) = two_peers();
     for history in [&[1, 2][..], &[1, 2, 3]] {
         sleep(LINGER).await;
-        assert_eq!((b.server.gauge_readers.taken(), a.cpu_of_b()), (0, vec![]));
-        fetch_for_answer(&a.server, &[]).await;
+        assert_eq!((b.features.peer_api.gauge_readers.taken(), a.cpu_of_b()), (0, vec![]));
+        fetch_for_answer(&a.features.map.gauges, &[]).await;
         let requested = Instant::now();
         assert_eq!(a.cpu_of_b(), history, "the first answer has the whole history");
         b.write(|writer| writer.add_gauges(&host("b"), [block(3)]));
@@ -162,10 +166,10 @@ async fn gauges_travel_from_the_first_request_until_some_time_after_the_last() {
 #[tokio::test(start_paused = true)]
 async fn a_request_counts_as_a_viewer_on_both_hosts() {
     let (a, b) = two_peers();
-    let are_viewed = || [&a, &b].map(|peer| peer.server.viewed_at.borrow().is_some());
+    let are_viewed = || [&a, &b].map(|peer| peer.viewed_at.borrow().is_some());
     sleep(LINGER).await;
     assert_eq!(are_viewed(), [false, false]);
-    fetch_for_answer(&a.server, &[]).await;
+    fetch_for_answer(&a.features.map.gauges, &[]).await;
     assert_eq!(are_viewed(), [true, true]);
 }
 
@@ -178,21 +182,21 @@ async fn a_live_view_gets_the_first_metrics_at_once_and_keeps_the_streams_open()
         format: LiveFormat::WeaveScope,
         metrics_interval: Duration::from_secs(60),
     };
-    let subscription = a.server.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free place");
+    let subscription = a.features.map.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free place");
     let mut subscription = subscription.await.expect("a subscription");
-    fetch_for_live_view(&a.server);
+    fetch_for_live_view(&a.features.map.gauges);
     let first_metrics = timeout(key.metrics_interval / 2, subscription.diffs.recv()).await;
     assert!(matches!(first_metrics, Ok(Ok(_))), "the first metrics do not wait for the interval");
     sleep(LINGER * 3).await;
     assert_eq!(a.cpu_of_b(), [1, 2]);
     drop(subscription);
-    a.wait(|| b.server.gauge_readers.taken() == 0).await;
+    a.wait(|| b.features.peer_api.gauge_readers.taken() == 0).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_reason_replaces_the_gauges_of_a_host_that_fails() {
     let batch = |blocks: usize| {
-        let mut encoder = GaugeEncoder::new();
+        let mut encoder = GaugeEncoder::default();
         let blocks: Vec<u8> = (0..blocks).flat_map(|_| encoder.add(&block(1))).collect();
         Network::Answer([blocks, encoder.end_batch().to_vec()].concat())
     };
@@ -204,9 +208,9 @@ async fn the_reason_replaces_the_gauges_of_a_host_that_fails() {
     ];
     for (network, want) in cases {
         let a = Peer::viewer(network);
-        fetch_for_answer(&a.server, &[]).await;
+        fetch_for_answer(&a.features.map.gauges, &[]).await;
         let second_request = Instant::now();
-        fetch_for_answer(&a.server, &[]).await;
+        fetch_for_answer(&a.features.map.gauges, &[]).await;
         assert_eq!(Instant::now(), second_request, "only the first request waits: {want}");
         a.wait(|| a.gauges_of_b().problem() == Some(want)).await;
         assert!(a.cpu_of_b().is_empty());

@@ -17,9 +17,8 @@ use tracing::debug;
 use super::FetchedGauges;
 use super::serve::{BATCH_INTERVAL, KEEP_ALIVE};
 use super::wire::{GaugeDecoder, MalformedStream, Record};
-use crate::http::error::ApiError;
-use crate::rpc::connection::PeerConnection;
-use crate::server::ServerState;
+use crate::Rpc;
+use crate::connection::{PeerConnection, RpcError};
 
 /// Time limit for the beginning of the answer, and for each batch.
 const DEADLINE: Duration = KEEP_ALIVE.saturating_mul(2);
@@ -44,7 +43,7 @@ const PAUSE_PER_BYTE: Duration = Duration::from_nanos(250);
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FetchError {
     #[error(transparent)]
-    Request(#[from] ApiError),
+    Request(#[from] RpcError),
     #[error("the host refused to send metrics: {0}")]
     Refused(StatusCode),
     #[error("the host sent no metrics for {} s", .0.as_secs())]
@@ -57,7 +56,7 @@ pub(super) enum FetchError {
 
 /// Fetches the gauges of one host, and passes them to the cluster.
 pub(super) struct Fetcher {
-    pub(super) server: Arc<ServerState>,
+    pub(super) rpc: Arc<Rpc>,
     pub(super) host: HostId,
     pub(super) fetched: mpsc::Sender<FetchedGauges>,
 }
@@ -77,7 +76,7 @@ impl Fetcher {
 
     /// Opens a stream and reads it until it fails. Resets `retry_pause` if the stream works.
     async fn read_stream(&self, retry_pause: &mut Duration) -> Result<std::convert::Infallible, FetchError> {
-        let mut connection = PeerConnection::open(&self.server, &self.host).await?;
+        let mut connection = PeerConnection::open(&self.rpc, &self.host).await?;
         let answer =
             timeout(DEADLINE, connection.get("/api/gauges")).await.map_err(|_| FetchError::Silent(DEADLINE))??;
         if answer.status() != StatusCode::OK {

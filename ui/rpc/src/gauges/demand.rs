@@ -18,25 +18,25 @@ use topology::{HostId, HostLiveness, NodeId, ViewKind};
 use super::FetchedGauges;
 use super::fetch::Fetcher;
 use super::top::TURNS_MAX;
-use crate::server::ServerState;
+use crate::gauges::GaugeExchange;
 
 /// Maximum number of hosts from which all gauges are fetched. This is half of the connections for requests that a peer can open.
-pub(super) const HOSTS_MAX: usize = 64;
+pub const HOSTS_MAX: usize = 64;
 
 /// Time for which gauges are still fetched after the last request. A script that polls more often keeps the streams open.
-pub(super) const LINGER: Duration = Duration::from_secs(30);
+pub const LINGER: Duration = Duration::from_secs(30);
 
 /// Time after the start of a stream until which an answer waits for the first gauges.
 const ANSWER_WAIT: Duration = Duration::from_secs(1);
 
 /// The same time for a search that compares metrics. A thousand hosts need three seconds for their top entries.
-pub(super) const SEARCH_WAIT: Duration = Duration::from_secs(5);
+pub const SEARCH_WAIT: Duration = Duration::from_secs(5);
 
 /// Interval at which the hosts are selected again while gauges are wanted.
 const SELECTION_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The gauges that clients want, and the tasks that fetch them.
-pub(crate) struct GaugeDemand {
+pub(super) struct GaugeDemand {
     state: Mutex<DemandState>,
     /// Wakes [`follow_demand`].
     requested: Notify,
@@ -80,54 +80,54 @@ struct FetchTask {
 
 /// Fetches gauges for a request, and waits briefly for those that are not here yet. The hosts of the nodes in `opened` have
 /// priority.
-pub(crate) async fn fetch_for_answer(server: &Arc<ServerState>, opened: &[NodeId]) {
-    let cluster = server.cluster.borrow().clone();
+pub async fn fetch_for_answer(exchange: &Arc<GaugeExchange>, opened: &[NodeId]) {
+    let cluster = exchange.rpc.cluster.borrow().clone();
     let hosts = cluster.hosts().filter(|(_, entry)| opened.iter().any(|node| is_on_host(node, entry)));
-    request(server, |state| hosts.for_each(|(host, _)| state.attend(host, 0, LINGER)));
-    wait_for(server, &[Extent::All], ANSWER_WAIT).await;
+    request(exchange, |state| hosts.for_each(|(host, _)| state.attend(host, 0, LINGER)));
+    wait_for(exchange, &[Extent::All], ANSWER_WAIT).await;
 }
 
 /// Like [`fetch_for_answer`], for a request that applies a search to views. If the search compares metrics, all hosts are asked.
-pub(crate) async fn fetch_for_search(server: &Arc<ServerState>, search: Option<&Search>, views: &[ViewKind]) {
+pub async fn fetch_for_search(exchange: &Arc<GaugeExchange>, search: Option<&Search>, views: &[ViewKind]) {
     if !search.is_some_and(|search| views.iter().any(|kind| search.needs_gauges(*kind))) {
-        return fetch_for_answer(server, &[]).await;
+        return fetch_for_answer(exchange, &[]).await;
     }
-    request(server, |state| state.searched_at = Some(Instant::now()));
-    wait_for(server, &[Extent::All, Extent::Top], SEARCH_WAIT).await;
+    request(exchange, |state| state.searched_at = Some(Instant::now()));
+    wait_for(exchange, &[Extent::All, Extent::Top], SEARCH_WAIT).await;
 }
 
 /// Fetches gauges for a new subscriber of a live view. It does not wait, because the view sends the first gauges of a host at once.
-pub(crate) fn fetch_for_live_view(server: &Arc<ServerState>) {
-    request(server, |_| {});
+pub fn fetch_for_live_view(exchange: &Arc<GaugeExchange>) {
+    request(exchange, |_| {});
 }
 
 /// Prefers the hosts on the screen of a client for some time.
-pub(super) fn fetch_for_screen(server: &Arc<ServerState>, hosts: &[HostId], duration: Duration) {
-    request(server, |state| hosts.iter().for_each(|host| state.attend(host, hosts.len(), duration)));
+pub fn fetch_for_screen(exchange: &Arc<GaugeExchange>, hosts: &[HostId], duration: Duration) {
+    request(exchange, |state| hosts.iter().for_each(|host| state.attend(host, hosts.len(), duration)));
 }
 
 /// Records a request and starts the tasks.
-fn request(server: &Arc<ServerState>, record: impl FnOnce(&mut DemandState)) {
-    server.note_viewer();
-    let Some(demand) = &server.gauge_demand else { return };
+fn request(exchange: &Arc<GaugeExchange>, record: impl FnOnce(&mut DemandState)) {
+    exchange.note_viewer();
+    let Some(demand) = &exchange.demand else { return };
     let mut state = demand.state.lock();
     state.requested_at = Some(Instant::now());
     record(&mut state);
-    state.select_hosts(server, demand);
+    state.select_hosts(exchange, demand);
     demand.requested.notify_one();
 }
 
 /// Waits for the first results of tasks. The time counts from the start of each task, so a host that does not answer delays only
 /// the first requests.
-async fn wait_for(server: &ServerState, extents: &[Extent], patience: Duration) {
-    let Some(demand) = &server.gauge_demand else { return };
+async fn wait_for(exchange: &GaugeExchange, extents: &[Extent], patience: Duration) {
+    let Some(demand) = &exchange.demand else { return };
     let is_awaited = |task: &FetchTask| extents.contains(&task.extent) && task.started.elapsed() < patience;
     let awaited: Vec<_> = {
         let state = demand.state.lock();
         let tasks = state.tasks.iter().filter(|(_, task)| is_awaited(task));
         tasks.map(|(host, task)| (host.clone(), task.extent, task.started + patience)).collect()
     };
-    let mut cluster = server.cluster.clone();
+    let mut cluster = exchange.rpc.cluster.clone();
     for (host, extent, deadline) in awaited {
         let result = cluster.wait_for(|cluster| cluster.host(&host).is_none_or(|entry| has_result(entry, extent)));
         let _ = timeout_at(deadline, result).await;
@@ -140,39 +140,39 @@ fn has_result(entry: &HostEntry, extent: Extent) -> bool {
 }
 
 /// Follows the hosts of the cluster while gauges are wanted, and ends all tasks afterwards. Never returns.
-pub(crate) async fn follow_demand(server: &Arc<ServerState>) {
-    let Some(demand) = &server.gauge_demand else { return pending().await };
+pub async fn follow_demand(exchange: &Arc<GaugeExchange>) {
+    let Some(demand) = &exchange.demand else { return pending().await };
     loop {
         demand.requested.notified().await;
-        while demand.update(server) {
-            server.note_viewer();
+        while demand.update(exchange) {
+            exchange.note_viewer();
             sleep(SELECTION_INTERVAL).await;
         }
     }
 }
 
 impl GaugeDemand {
-    pub(crate) fn new(fetched: mpsc::Sender<FetchedGauges>) -> Self {
+    pub(super) fn new(fetched: mpsc::Sender<FetchedGauges>) -> Self {
         Self { state: Mutex::default(), requested: Notify::new(), fetched, turns: Arc::new(Semaphore::new(TURNS_MAX)) }
     }
 
     /// Starts and ends tasks. Returns whether gauges are still wanted.
-    fn update(&self, server: &Arc<ServerState>) -> bool {
+    fn update(&self, exchange: &Arc<GaugeExchange>) -> bool {
         let mut state = self.state.lock();
-        let is_wanted = server.live.views() > 0 || is_recent(state.requested_at);
+        let is_wanted = exchange.viewers.are_present() || is_recent(state.requested_at);
         if is_wanted {
-            state.select_hosts(server, self);
+            state.select_hosts(exchange, self);
         } else {
             *state = DemandState::default();
         }
         is_wanted
     }
 
-    fn start(&self, server: &Arc<ServerState>, host: &HostId, extent: Extent) -> FetchTask {
-        let fetcher = Fetcher { server: server.clone(), host: host.clone(), fetched: self.fetched.clone() };
-        let (stop, turns) = (server.stop.child_token(), self.turns.clone());
+    fn start(&self, exchange: &Arc<GaugeExchange>, host: &HostId, extent: Extent) -> FetchTask {
+        let fetcher = Fetcher { rpc: exchange.rpc.clone(), host: host.clone(), fetched: self.fetched.clone() };
+        let (stop, turns) = (exchange.rpc.stop.child_token(), self.turns.clone());
         let task = FetchTask { extent, started: Instant::now(), _stop: stop.clone().drop_guard() };
-        server.tasks.spawn(async move {
+        exchange.rpc.tasks.spawn(async move {
             match extent {
                 Extent::All => stop.run_until_cancelled(Box::pin(fetcher.follow_stream())).await,
                 Extent::Top => stop.run_until_cancelled(fetcher.poll_top(&turns)).await,
@@ -194,11 +194,11 @@ impl DemandState {
     /// Hosts whose details were opened come first, the latest first. The hosts on the screens follow, first those that share a
     /// screen with few others. Among equal hosts, those with a stream come first, so that they do not replace each other all the
     /// time. Then come those with the most containers and processes.
-    fn select_hosts(&mut self, server: &Arc<ServerState>, demand: &GaugeDemand) {
-        let (cluster, now) = (server.cluster.borrow().clone(), Instant::now());
+    fn select_hosts(&mut self, exchange: &Arc<GaugeExchange>, demand: &GaugeDemand) {
+        let (cluster, now) = (exchange.rpc.cluster.borrow().clone(), Instant::now());
         self.attention.retain(|host, attention| attention.until.0 > now && cluster.host(host).is_some());
         let is_gone = |entry: &HostEntry| matches!(entry.life, HostLiveness::Gone { .. });
-        let others = cluster.hosts().filter(|(host, entry)| host.as_str() != server.about.id && !is_gone(entry));
+        let others = cluster.hosts().filter(|(host, entry)| host.as_str() != exchange.rpc.own && !is_gone(entry));
         let mut ranked: Vec<_> = others
             .map(|(host, entry)| {
                 let attention = self.attention.get(host);
@@ -210,14 +210,13 @@ impl DemandState {
             })
             .collect();
         ranked.sort_unstable();
-        // The page names the busiest node of these views.
-        let needs_top = is_recent(self.searched_at) || server.live.shows(&[ViewKind::Containers, ViewKind::Processes]);
+        let needs_top = is_recent(self.searched_at) || exchange.viewers.need_top_entries();
         ranked.truncate(if needs_top { usize::MAX } else { HOSTS_MAX });
         let mut earlier = std::mem::take(&mut self.tasks);
         for (rank, (.., host)) in ranked.into_iter().enumerate() {
             let extent = if rank < HOSTS_MAX { Extent::All } else { Extent::Top };
             let task = earlier.remove(host).filter(|task| task.extent == extent);
-            self.tasks.insert(host.clone(), task.unwrap_or_else(|| demand.start(server, host, extent)));
+            self.tasks.insert(host.clone(), task.unwrap_or_else(|| demand.start(exchange, host, extent)));
         }
     }
 }

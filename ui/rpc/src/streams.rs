@@ -1,4 +1,4 @@
-//! Requests to other peers of the mesh. The crate `node` connects this module to the mesh.
+//! Streams to other peers. The crate `node` connects this module to the mesh.
 
 use std::net::SocketAddr;
 use std::pin::Pin;

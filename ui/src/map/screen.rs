@@ -5,22 +5,22 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
+use rpc::gauges::{HOSTS_MAX, fetch_for_screen};
 use serde_json::{Value, json};
 use topology::HostId;
 
-use super::demand::{HOSTS_MAX, fetch_for_screen};
-use crate::map::Params;
-use crate::server::ServerState;
+use crate::http::params::Params;
+use crate::map::MapApi;
 
 /// Time for which the hosts on a screen are preferred. The page repeats its request every two seconds.
 const ON_SCREEN: Duration = Duration::from_secs(5);
 
 /// `GET /api/screen?hosts=ID,ID`.
-pub(crate) async fn screen(State(server): State<Arc<ServerState>>, Params(query): Params) -> Json<Value> {
+pub(crate) async fn screen(State(api): State<Arc<MapApi>>, Params(query): Params) -> Json<Value> {
     let ids = query.get("hosts").into_iter().flat_map(|ids| ids.split(','));
     let hosts: Vec<_> = ids.take(HOSTS_MAX).filter_map(|id| HostId::new(id).ok()).collect();
-    fetch_for_screen(&server, &hosts, ON_SCREEN);
-    let (cluster, now) = (server.cluster.borrow().clone(), server.clock.now());
+    fetch_for_screen(&api.gauges, &hosts, ON_SCREEN);
+    let (cluster, now) = (api.server.cluster.borrow().clone(), api.server.clock.now());
     let live = cluster.hosts().filter(|(_, entry)| entry.life.is_live());
     let ages: Vec<_> = live.filter_map(|(_, entry)| entry.summary_age(now)).collect();
     Json(json!({ "summaryHosts": ages.len(), "summaryAgeSeconds": ages.iter().max().unwrap_or(&0) }))

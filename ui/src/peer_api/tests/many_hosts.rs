@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::body::to_bytes;
+use rpc::connection::PeerConnection;
+use rpc::gauges::{LINGER, SEARCH_WAIT};
 use serde_json::{Value, json};
 use topology::model::fact::{Container, ContainerState, Fact, Host};
 use topology::model::gauges::{ContainerGauges, GaugeSummary, TOP_ROWS};
@@ -10,8 +12,6 @@ use topology::model::graph::FactChange;
 use topology::{ContainerId, Timestamp};
 
 use super::*;
-use crate::rpc::connection::PeerConnection;
-use crate::rpc::gauges::demand::SEARCH_WAIT;
 use crate::server::clock::now;
 
 /// Number of containers on the host `b`. Its container `n` uses `n` hundredths of a percent, but container 1 uses 90 %.
@@ -75,7 +75,7 @@ impl Mesh {
         let facts = || [Fact::Host(Host::default()), Fact::Summary(summary)].map(FactChange::put);
         viewer
             .write(|writer| (0..idle_hosts).for_each(|number| writer.apply(&host(&format!("idle{number}")), facts())));
-        fetch_for_answer(&viewer.server, &[]).await;
+        fetch_for_answer(&viewer.features.map.gauges, &[]).await;
         let running = |number| Container { state: ContainerState::Running, ..Container::new(container_id(number)) };
         let containers = (0..CONTAINERS).map(|number| FactChange::put(Fact::Container(running(number))));
         viewer.write(|writer| writer.apply(&host("b"), containers.chain(facts())));
@@ -84,7 +84,7 @@ impl Mesh {
 
     async fn get(&self, path: &str) -> Value {
         let viewer = host("a");
-        let mut connection = PeerConnection::open(&self.client.server, &viewer).await.expect("a connection");
+        let mut connection = PeerConnection::open(&self.client.features.rpc, &viewer).await.expect("a connection");
         let answer = connection.get(path).await.expect("an answer");
         serde_json::from_slice(&to_bytes(answer.into_body(), usize::MAX).await.expect("a body")).expect("JSON")
     }
@@ -95,7 +95,7 @@ impl Mesh {
     }
 
     fn streams(&self) -> usize {
-        self.viewer.server.cluster.borrow().hosts().filter(|(_, entry)| entry.has_gauges()).count()
+        self.viewer.features.server.cluster.borrow().hosts().filter(|(_, entry)| entry.has_gauges()).count()
     }
 }
 
@@ -156,7 +156,8 @@ async fn a_host_is_asked_to_dial_back_for_its_top_entries_only_in_a_small_cluste
         let mesh = Mesh::start(idle_hosts, b()).await;
         mesh.viewer.write(|writer| writer.apply(&host(HIDDEN), []));
         mesh.get(HOT).await;
-        let is_top = mesh.viewer.server.cluster.borrow().host(&host(HIDDEN)).map(|entry| entry.gauges.is_top());
+        let is_top =
+            mesh.viewer.features.server.cluster.borrow().host(&host(HIDDEN)).map(|entry| entry.gauges.is_top());
         assert_eq!(is_top, Some(want), "{idle_hosts} idle hosts");
     }
 }
@@ -167,7 +168,8 @@ async fn a_live_view_of_containers_has_the_top_entries_of_all_hosts() {
         let Mesh { viewer, .. } = Mesh::start(HOSTS_MAX, b()).await;
         let (options, metrics_interval) = (ViewOptions::default(), Duration::from_secs(2));
         let key = LiveViewKey { kind, options, format: LiveFormat::Numbered, metrics_interval };
-        let _subscription = viewer.server.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free place").await;
+        let _subscription =
+            viewer.features.map.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free place").await;
         sleep(LINGER * 2).await;
         let cpu = viewer.gauges_of_b().container(&container_id(1), |block| &block.cpu).next_back();
         assert_eq!(cpu.map(|(_, cpu)| cpu), want, "{kind:?}");

@@ -1,22 +1,17 @@
-//! Measures the clocks of other hosts by round trips, and answers their requests. See [`topology::model::clock_offset`].
+//! Measures the clocks of other hosts by round trips. See [`topology::model::clock_offset`].
 
 use std::future::pending;
-use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::body::to_bytes;
-use axum::extract::{Request, State};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
 use topology::model::clock_offset::ClockMeasurement;
 use topology::{HostId, Timestamp};
 
-use crate::http::error::ApiError;
-use crate::rpc::connection::PeerConnection;
-use crate::rpc::gauges::own_host;
-use crate::server::ServerState;
-use crate::server::clock::now;
+use crate::Rpc;
+use crate::connection::PeerConnection;
 
 /// Maximum number of hosts that are measured at the same time.
 const TURNS_MAX: usize = 8;
@@ -42,19 +37,20 @@ pub struct ClockRequests {
     pub results: mpsc::Sender<(HostId, Option<ClockMeasurement>)>,
 }
 
-/// `GET /api/clock`: the milliseconds since 1970. Only other peers get an answer.
-pub(crate) async fn serve(State(server): State<Arc<ServerState>>, request: Request) -> Result<String, ApiError> {
-    own_host(&server, &request)?;
-    Ok(now().0.to_string())
+/// The current time. In the web server, only this function reads the wall clock. `topology` gets the time as an argument.
+pub fn now() -> Timestamp {
+    // A clock before 1970 counts as 1970.
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Timestamp(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// Measures the requested clocks. Never returns.
-pub(crate) async fn measure_requested(server: &ServerState, requests: Option<ClockRequests>) {
+pub async fn measure_requested(rpc: &Rpc, requests: Option<ClockRequests>) {
     let Some(ClockRequests { mut hosts, results }) = requests else { return pending().await };
     let results = &results;
     let turn = |host: HostId| async move {
         let end = Instant::now() + TURN_MIN;
-        let measured = measure(server, &host).await;
+        let measured = measure(rpc, &host).await;
         // Fails only if this peer is shutting down.
         let _ = results.send((host, measured)).await;
         sleep_until(end).await;
@@ -63,8 +59,8 @@ pub(crate) async fn measure_requested(server: &ServerState, requests: Option<Clo
     pending::<()>().await;
 }
 
-async fn measure(server: &ServerState, host: &HostId) -> Option<ClockMeasurement> {
-    let mut connection = PeerConnection::open_for_poll(server, host).await.ok()?;
+async fn measure(rpc: &Rpc, host: &HostId) -> Option<ClockMeasurement> {
+    let mut connection = PeerConnection::open_for_poll(rpc, host).await.ok()?;
     let mut measured = Vec::new();
     while measured.len() < ROUND_TRIPS
         && let Ok(Some(next)) = timeout(ROUND_TRIP_MAX, round_trip(&mut connection)).await

@@ -5,16 +5,16 @@ use std::io::Write as _;
 use flate2::write::DeflateEncoder;
 
 /// The header of a gzip stream without name and time, from an unknown system (RFC 1952, section 2.3).
-pub(crate) const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
+pub const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 
 /// The empty last block.
-pub(crate) const LAST_BLOCK: [u8; 2] = [0x03, 0x00];
+pub const LAST_BLOCK: [u8; 2] = [0x03, 0x00];
 
 /// The end of the empty block that a complete flush writes.
 const FLUSH_MARKER: [u8; 4] = [0, 0, 0xff, 0xff];
 
 /// Takes the remaining blocks of all text that was written. They end at a byte, so further blocks can follow.
-pub(crate) fn take_blocks(encoder: &mut DeflateEncoder<Vec<u8>>) -> Vec<u8> {
+pub fn take_blocks(encoder: &mut DeflateEncoder<Vec<u8>>) -> Vec<u8> {
     const MEMORY: &str = "writing to memory cannot fail";
     encoder.flush().expect(MEMORY);
     // If a large block was finished just before, the first flush writes only that block. The rest of the text would be lost

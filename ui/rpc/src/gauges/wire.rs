@@ -12,7 +12,7 @@ use topology::model::codec::{self, VALUE_BYTES_MAX};
 use topology::model::gauges::Gauges;
 use tracing::debug;
 
-use crate::http::encoding::deflate::take_blocks;
+use crate::deflate::take_blocks;
 
 /// Number of bytes that are decompressed in one step.
 const STEP_BYTES: usize = 16 * 1024;
@@ -20,15 +20,17 @@ const STEP_BYTES: usize = 16 * 1024;
 const MEMORY: &str = "writing to memory cannot fail";
 
 /// Writes a stream.
-pub(super) struct GaugeEncoder(DeflateEncoder<Vec<u8>>);
+pub struct GaugeEncoder(DeflateEncoder<Vec<u8>>);
 
-impl GaugeEncoder {
-    pub(super) fn new() -> Self {
+impl Default for GaugeEncoder {
+    fn default() -> Self {
         Self(DeflateEncoder::new(Vec::new(), Compression::new(3)))
     }
+}
 
+impl GaugeEncoder {
     /// Adds a block. Returns the next bytes of the stream, which are often empty. A block that no reader would accept is left out.
-    pub(super) fn add(&mut self, block: &Gauges) -> Bytes {
+    pub fn add(&mut self, block: &Gauges) -> Bytes {
         let bytes = codec::encode_gauges(block);
         if bytes.len() <= VALUE_BYTES_MAX {
             self.write_record(&bytes);
@@ -39,7 +41,7 @@ impl GaugeEncoder {
     }
 
     /// Ends a batch. Returns all remaining bytes of it.
-    pub(super) fn end_batch(&mut self) -> Bytes {
+    pub fn end_batch(&mut self) -> Bytes {
         self.write_record(&[]);
         take_blocks(&mut self.0).into()
     }
@@ -138,7 +140,7 @@ mod tests {
 
     #[test]
     fn batches_are_read_completely_however_the_stream_is_split() {
-        let (mut encoder, mut stream, mut want) = (GaugeEncoder::new(), Vec::new(), Vec::new());
+        let (mut encoder, mut stream, mut want) = (GaugeEncoder::default(), Vec::new(), Vec::new());
         for batch in [SyntheticHost::new(0, 2).gauges(Timestamp(7)), Vec::new(), vec![processes(100_000)]] {
             for block in &batch {
                 stream.extend(encoder.add(block));

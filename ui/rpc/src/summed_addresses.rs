@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::to_bytes;
-use axum::extract::State;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
@@ -13,9 +12,8 @@ use tokio::time::{Instant, timeout};
 use topology::HostId;
 use topology::cluster::sums::{FetchedAddresses, SummedAddresses};
 
-use crate::http::encoding::shared_json::SharedJson;
-use crate::rpc::connection::PeerConnection;
-use crate::server::ServerState;
+use crate::Rpc;
+use crate::connection::PeerConnection;
 
 /// Maximum number of hosts that are asked for one request. The details show only the sums of further hosts.
 const HOSTS_PER_REQUEST_MAX: usize = 16;
@@ -36,18 +34,40 @@ const ANSWER_LIFETIME: Duration = Duration::from_secs(5);
 type SharedAnswer = Arc<OnceCell<Option<Arc<SummedAddresses>>>>;
 
 /// The list of this host, and the recent answers of other hosts.
-pub(crate) struct SummedAddressLists {
+pub struct SummedAddressLists {
+    rpc: Arc<Rpc>,
     own: watch::Receiver<Arc<SummedAddresses>>,
     answers: Mutex<BTreeMap<HostId, (Instant, SharedAnswer)>>,
 }
 
 impl SummedAddressLists {
-    pub(crate) fn new(own: watch::Receiver<Arc<SummedAddresses>>) -> Self {
-        Self { own, answers: Mutex::default() }
+    /// `own` is the list of this host.
+    pub fn new(rpc: Arc<Rpc>, own: watch::Receiver<Arc<SummedAddresses>>) -> Self {
+        Self { rpc, own, answers: Mutex::default() }
+    }
+
+    /// The list of this host.
+    pub fn own(&self) -> Arc<SummedAddresses> {
+        self.own.borrow().clone()
+    }
+
+    /// The addresses of these hosts. A host is missing in the result if it gives no valid answer in time.
+    pub async fn fetch(&self, hosts: BTreeSet<HostId>) -> FetchedAddresses {
+        self.sweep();
+        let of_host = |host: HostId| async move {
+            let list = if host.as_str() == self.rpc.own {
+                self.own()
+            } else {
+                let ask = || async { timeout(FETCH_DEADLINE, ask(&self.rpc, &host)).await.ok().flatten() };
+                self.answer(&host)?.get_or_init(ask).await.clone()?
+            };
+            Some((host, list))
+        };
+        join_all(hosts.into_iter().take(HOSTS_PER_REQUEST_MAX).map(of_host)).await.into_iter().flatten().collect()
     }
 
     /// Removes expired answers.
-    pub(crate) fn sweep(&self) {
+    pub fn sweep(&self) {
         self.answers.lock().retain(|_, (asked_at, _)| asked_at.elapsed() < ANSWER_LIFETIME);
     }
 
@@ -61,30 +81,8 @@ impl SummedAddressLists {
     }
 }
 
-/// `GET /api/hosts/{host}/summed-addresses`.
-pub(crate) async fn of_this_host(State(server): State<Arc<ServerState>>) -> SharedJson {
-    let own = server.summed_addresses.own.borrow().clone();
-    SharedJson::new(&*own)
-}
-
-/// The addresses of these hosts. A host is missing in the result if it gives no valid answer in time.
-pub(crate) async fn fetch(server: &ServerState, hosts: BTreeSet<HostId>) -> FetchedAddresses {
-    let lists = &server.summed_addresses;
-    lists.sweep();
-    let of_host = |host: HostId| async move {
-        let list = if host.as_str() == server.about.id {
-            lists.own.borrow().clone()
-        } else {
-            let ask = || async { timeout(FETCH_DEADLINE, ask(server, &host)).await.ok().flatten() };
-            lists.answer(&host)?.get_or_init(ask).await.clone()?
-        };
-        Some((host, list))
-    };
-    join_all(hosts.into_iter().take(HOSTS_PER_REQUEST_MAX).map(of_host)).await.into_iter().flatten().collect()
-}
-
-async fn ask(server: &ServerState, host: &HostId) -> Option<Arc<SummedAddresses>> {
-    let mut peer = PeerConnection::open(server, host).await.ok()?;
+async fn ask(rpc: &Rpc, host: &HostId) -> Option<Arc<SummedAddresses>> {
+    let mut peer = PeerConnection::open(rpc, host).await.ok()?;
     let answer = peer.get(&format!("/api/hosts/{host}/summed-addresses")).await.ok()?;
     let body = to_bytes(answer.into_body(), ANSWER_BYTES_MAX).await.ok()?;
     let list: SummedAddresses = serde_json::from_slice(&body).ok()?;

@@ -1,12 +1,10 @@
-//! Asks a host for its top entries, and answers such requests. See [`topology::model::gauges::TopGauges`].
+//! Asks a host for its top entries. See [`topology::model::gauges::TopGauges`].
 //!
 //! Each request can need a new connection. So the hosts take turns, and each host is asked less often in a larger cluster.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::to_bytes;
-use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -14,11 +12,8 @@ use topology::model::codec;
 use topology::model::gauges::GaugeHistory;
 
 use super::fetch::{FetchError, Fetcher};
-use super::serve::own_host;
 use super::wire::MalformedStream;
-use crate::http::error::ApiError;
-use crate::rpc::connection::PeerConnection;
-use crate::server::ServerState;
+use crate::connection::PeerConnection;
 
 /// Maximum number of hosts that are asked at the same time. With the streams, these are three quarters of the connections for
 /// requests that a peer can open.
@@ -42,13 +37,6 @@ const PAUSES_AFTER_FAILURE: u32 = 3;
 /// Maximum size of an answer. The largest top entries have about 9 KB.
 const ANSWER_BYTES_MAX: usize = 16 * 1024;
 
-/// `GET /api/gauges/top`: the top entries of this host in CBOR. Only other peers get an answer.
-pub(crate) async fn serve_top(State(server): State<Arc<ServerState>>, request: Request) -> Result<Vec<u8>, ApiError> {
-    let own = own_host(&server, &request)?;
-    let history = server.cluster.borrow().host(&own).map(|entry| entry.gauges.clone()).unwrap_or_default();
-    Ok(codec::encode_top_gauges(&history.top()))
-}
-
 impl Fetcher {
     /// Asks the host for its top entries again and again. `turns` has [`TURNS_MAX`] permits.
     pub(super) async fn poll_top(&self, turns: &Semaphore) {
@@ -71,11 +59,11 @@ impl Fetcher {
     }
 
     fn hosts(&self) -> usize {
-        self.server.cluster.borrow().hosts().len()
+        self.rpc.cluster.borrow().hosts().len()
     }
 
     async fn ask_top(&self) -> Result<GaugeHistory, FetchError> {
-        let answer = PeerConnection::open_for_poll(&self.server, &self.host).await?.get("/api/gauges/top").await?;
+        let answer = PeerConnection::open_for_poll(&self.rpc, &self.host).await?.get("/api/gauges/top").await?;
         if answer.status() != StatusCode::OK {
             return Err(FetchError::Refused(answer.status()));
         }

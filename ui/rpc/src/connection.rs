@@ -13,10 +13,8 @@ use tokio::time::timeout;
 use topology::HostId;
 use tracing::debug;
 
-use crate::http::error::{ApiError, quoted};
-use crate::rpc::streams::{PeerStreamFuture, PeerUnreachable};
-use crate::server::ServerState;
-use crate::server::connection::BUFFER_BYTES_MAX;
+use crate::Rpc;
+use crate::streams::{PeerStreamFuture, PeerUnreachable};
 
 /// Time limit for opening a stream to another peer.
 const OPEN_DEADLINE: Duration = Duration::from_secs(10);
@@ -28,8 +26,30 @@ const NONCE_BYTES_MAX: usize = 1024;
 /// call to dial back, and each call reaches all hosts. So a host that cannot be dialled is not called for a poll there.
 const CALLED_HOSTS_MAX: usize = 128;
 
+/// Maximum size of the headers of a response, and of the part of a request that waits in memory.
+const BUFFER_BYTES_MAX: usize = 32 * 1024;
+
+/// Maximum length of the reason in an error. It can contain text from the other peer.
+const REASON_CHARS_MAX: usize = 120;
+
+/// Why a request to another peer got no response.
+#[derive(Debug, thiserror::Error)]
+pub enum RpcError {
+    /// No stream could be opened.
+    #[error(transparent)]
+    Unreachable(#[from] PeerUnreachable),
+    /// The stream ended, or its bytes were no response.
+    #[error("{host} closed the connection without an answer: {reason}")]
+    NoResponse {
+        /// The peer ID of the host.
+        host: String,
+        /// The error of the connection.
+        reason: String,
+    },
+}
+
 /// An HTTP connection to another peer.
-pub(crate) struct PeerConnection<'a> {
+pub struct PeerConnection<'a> {
     host: &'a HostId,
     sender: SendRequest<Body>,
 }
@@ -40,27 +60,28 @@ struct Nonce {
 }
 
 impl<'a> PeerConnection<'a> {
-    pub(crate) async fn open(server: &ServerState, host: &'a HostId) -> Result<Self, ApiError> {
-        Self::over(server.peer_streams.open(host), server, host).await
+    /// Opens a connection. The host is asked to dial back if it cannot be dialled.
+    pub async fn open(rpc: &Rpc, host: &'a HostId) -> Result<Self, RpcError> {
+        Self::over(rpc.streams.open(host), rpc, host).await
     }
 
     /// A connection for a request that this peer may send to all hosts, or that all peers may send to this host.
-    pub(crate) async fn open_for_poll(server: &ServerState, host: &'a HostId) -> Result<Self, ApiError> {
-        let (streams, hosts) = (&server.peer_streams, server.cluster.borrow().hosts().len());
+    pub async fn open_for_poll(rpc: &Rpc, host: &'a HostId) -> Result<Self, RpcError> {
+        let (streams, hosts) = (&rpc.streams, rpc.cluster.borrow().hosts().len());
         let stream = if hosts <= CALLED_HOSTS_MAX { streams.open(host) } else { streams.open_without_call(host) };
-        Self::over(stream, server, host).await
+        Self::over(stream, rpc, host).await
     }
 
     /// A connection over a stream that is being opened.
-    async fn over(stream: PeerStreamFuture<'_>, server: &ServerState, host: &'a HostId) -> Result<Self, ApiError> {
+    async fn over(stream: PeerStreamFuture<'_>, rpc: &Rpc, host: &'a HostId) -> Result<Self, RpcError> {
         let stream = timeout(OPEN_DEADLINE, stream).await.unwrap_or_else(|_| {
             Err(PeerUnreachable(format!("{host} cannot be reached within {} s", OPEN_DEADLINE.as_secs())))
         })?;
         let opened = http1::Builder::new().max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream)).await;
         let (sender, connection) = opened.map_err(|error| no_answer(host, &error))?;
-        let stop = server.stop.clone();
+        let stop = rpc.stop.clone();
         // The task ends when the client or the other peer has closed its connection.
-        server.tasks.spawn(async move {
+        rpc.tasks.spawn(async move {
             tokio::select! {
                 () = stop.cancelled() => {}
                 ended = connection.with_upgrades() => if let Err(error) = ended {
@@ -71,7 +92,8 @@ impl<'a> PeerConnection<'a> {
         Ok(Self { host, sender })
     }
 
-    pub(crate) async fn send(&mut self, request: Request) -> Result<Response, ApiError> {
+    /// Sends a request, and returns the beginning of its response.
+    pub async fn send(&mut self, request: Request) -> Result<Response, RpcError> {
         let host = self.host;
         self.sender.ready().await.map_err(|error| no_answer(host, &error))?;
         let answer = self.sender.send_request(request).await.map_err(|error| no_answer(host, &error))?;
@@ -79,13 +101,13 @@ impl<'a> PeerConnection<'a> {
     }
 
     /// Sends a `GET` request of this peer itself. The other peer lets members of the mesh see the map without a login.
-    pub(crate) async fn get(&mut self, path: &str) -> Result<Response, ApiError> {
+    pub async fn get(&mut self, path: &str) -> Result<Response, RpcError> {
         let request = Request::get(path).header(HOST, "localhost").body(Body::empty());
         self.send(request.map_err(|error| no_answer(self.host, &error))?).await
     }
 
     /// Gets a number from the other peer, for a signed request.
-    pub(crate) async fn nonce(&mut self) -> Result<String, ApiError> {
+    pub async fn nonce(&mut self) -> Result<String, RpcError> {
         let answer = self.get(&format!("/api/hosts/{}/nonce", self.host)).await?;
         let body = to_bytes(answer.into_body(), NONCE_BYTES_MAX).await;
         let body = body.map_err(|error| no_answer(self.host, &error))?;
@@ -94,6 +116,6 @@ impl<'a> PeerConnection<'a> {
     }
 }
 
-fn no_answer(host: &HostId, reason: &dyn std::error::Error) -> ApiError {
-    ApiError::NoAnswer { host: host.to_string(), reason: quoted(&reason.to_string()) }
+fn no_answer(host: &HostId, reason: &dyn std::error::Error) -> RpcError {
+    RpcError::NoResponse { host: host.to_string(), reason: reason.to_string().chars().take(REASON_CHARS_MAX).collect() }
 }

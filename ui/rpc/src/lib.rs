@@ -1,0 +1,36 @@
+//! The requests that a peer sends to other peers: for metrics ([`gauges`]), for the time ([`clocks`]), and for the addresses behind
+//! aggregated flows ([`summed_addresses`]).
+//!
+//! A request is HTTP/1.1 ([`connection`]) on a stream of the mesh ([`streams`]). The other host may be hostile, so each response has a size
+//! limit and a time limit. This crate knows no routes and no clients: the web server calls it.
+#![forbid(unsafe_code)]
+
+pub mod clocks;
+pub mod connection;
+pub mod deflate;
+pub mod gauges;
+pub mod streams;
+pub mod summed_addresses;
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use topology::Cluster;
+
+use crate::streams::PeerStreams;
+
+/// What this peer needs to send requests to other peers.
+pub struct Rpc {
+    /// The ID of this peer.
+    pub own: String,
+    /// The hosts to which requests can go.
+    pub cluster: watch::Receiver<Cluster>,
+    /// Opens the streams.
+    pub streams: Arc<dyn PeerStreams>,
+    /// Gets the tasks that drive connections.
+    pub tasks: TaskTracker,
+    /// Ends these tasks.
+    pub stop: CancellationToken,
+}

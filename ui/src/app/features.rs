@@ -1,0 +1,162 @@
+//! Connects the features of a server.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rpc::Rpc;
+use rpc::clocks::{self, ClockRequests};
+use rpc::gauges::{self, GaugeExchange};
+use rpc::summed_addresses::SummedAddressLists;
+use tokio::time::interval;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use crate::App;
+use crate::app::config::Controls;
+use crate::auth::Auth;
+use crate::host_api::HostApi;
+use crate::http::client::TrustedProxies;
+use crate::http::fair_limit::FairLimit;
+use crate::map::MapApi;
+use crate::past::PastApi;
+use crate::peer_api::{GAUGE_READERS_MAX, PeerApi};
+use crate::queries::QueryApi;
+use crate::server::clock::{ViewClock, now};
+use crate::server::host_check::HostNames;
+use crate::server::metrics::HttpMetrics;
+use crate::server::render_limiter::RenderLimiter;
+use crate::server::{ANSWERS_MAX, Https, MapHosts, Server, within_file_limit};
+use crate::status::StatusApi;
+use crate::status::store_metrics::StoreMetrics;
+use crate::views::cache::{VIEWS_MAX, ViewCache};
+use crate::views::live::LiveViews;
+
+/// Interval at which unused views are removed from the cache.
+const SWEEP: Duration = Duration::from_secs(10);
+
+/// The state of each feature. A feature gets only the parts that it uses.
+#[derive(Clone)]
+pub(crate) struct Features {
+    pub(crate) server: Arc<Server>,
+    pub(crate) auth: Arc<Auth>,
+    pub(crate) rpc: Arc<Rpc>,
+    pub(crate) map: Arc<MapApi>,
+    pub(crate) queries: Arc<QueryApi>,
+    pub(crate) host_api: Arc<HostApi>,
+    pub(crate) peer_api: Arc<PeerApi>,
+    pub(crate) status: Arc<StatusApi>,
+}
+
+impl Features {
+    pub(crate) fn new(app: App, https: Option<Https>, stop: CancellationToken) -> Self {
+        let App { about, cluster, mut registry, access, controls, history, limits, .. } = app;
+        let file_period = history.file_period();
+        let store_metrics = StoreMetrics::new(&mut registry);
+        let (metrics, tasks) = (Arc::new(HttpMetrics::new(registry, &about)), TaskTracker::new());
+        let clock = file_period.map_or(ViewClock::Wall, |(_, end)| ViewClock::stopped(end));
+        let views = ViewCache::new(cluster.clone(), metrics.clone(), VIEWS_MAX);
+        let live =
+            Arc::new(LiveViews::new(cluster.clone(), clock, tasks.clone(), metrics.clone(), limits.live_renders));
+        let rpc = Arc::new(Rpc {
+            own: about.id.clone(),
+            cluster: cluster.clone(),
+            streams: controls.peers.clone(),
+            tasks: tasks.clone(),
+            stop: stop.clone(),
+        });
+        let server = Arc::new(Server {
+            about,
+            cluster,
+            hosts: if history.is_file { MapHosts::File } else { app.map_hosts },
+            peers: app.peers,
+            started: now(),
+            clock,
+            metrics,
+            renders: RenderLimiter::new(limits.renders),
+            sockets: FairLimit::new(limits.sockets),
+            connections: FairLimit::new(within_file_limit(limits.connections)),
+            headers_deadline: limits.headers_deadline,
+            answers: FairLimit::new(ANSWERS_MAX),
+            https,
+            proxies: TrustedProxies(access.trusted_proxies),
+            host_names: HostNames::new(&access.host_names),
+            tasks,
+            stop,
+        });
+        let host = controls.host.clone();
+        let auth = Arc::new(auth(server.clone(), controls));
+        let gauges = Arc::new(GaugeExchange::new(rpc.clone(), live.clone(), app.fetched_gauges, app.viewed_at));
+        let summed_addresses = Arc::new(SummedAddressLists::new(rpc.clone(), app.summed_addresses));
+        let past = Arc::new(PastApi::new(&server, &rpc, history.clone()));
+        let embed_origins = access.embed_origins.into();
+        Self {
+            queries: Arc::new(QueryApi::new(&auth, &rpc, history.relations.clone())),
+            host_api: Arc::new(HostApi::new(&auth, &rpc, host)),
+            peer_api: Arc::new(PeerApi {
+                server: server.clone(),
+                gauges: gauges.clone(),
+                gauge_readers: FairLimit::new(GAUGE_READERS_MAX),
+                summed_addresses: summed_addresses.clone(),
+            }),
+            status: Arc::new(StatusApi {
+                server: server.clone(),
+                live: live.clone(),
+                history,
+                file_period,
+                store_metrics,
+                embed_origins,
+            }),
+            map: Arc::new(MapApi {
+                server: server.clone(),
+                auth: auth.clone(),
+                views,
+                live,
+                past,
+                gauges,
+                summed_addresses,
+            }),
+            server,
+            auth,
+            rpc,
+        }
+    }
+
+    /// Does the work that no request starts: empties caches, fetches gauges and measures clocks. Runs until it is dropped.
+    pub(crate) async fn maintain(&self, clock_requests: Option<ClockRequests>) {
+        tokio::select! {
+            () = self.sweep() => {}
+            () = gauges::follow_demand(&self.map.gauges) => {}
+            () = clocks::measure_requested(&self.rpc, clock_requests) => {}
+        }
+    }
+
+    async fn sweep(&self) {
+        let mut beat = interval(SWEEP);
+        loop {
+            beat.tick().await;
+            self.map.views.sweep();
+            self.map.summed_addresses.sweep();
+            self.map.past.sweep();
+            self.queries.sweep();
+        }
+    }
+}
+
+fn auth(server: Arc<Server>, controls: Controls) -> Auth {
+    let Controls { verifier, key, limit, view_without_login, proxy_login, operator, revoked, audit, .. } = controls;
+    let (codes, nonces, failed) = Default::default();
+    Auth {
+        server,
+        verifier,
+        key,
+        limit,
+        view_without_login,
+        proxy_login,
+        revoked,
+        codes,
+        nonces,
+        failed,
+        operator,
+        audit,
+    }
+}

@@ -1,0 +1,192 @@
+//! The handlers that return one document. They read the parameters, get the result from [`topology`] and convert it.
+
+use std::collections::BTreeSet;
+
+use axum::Json;
+use axum::extract::Path;
+use axum::extract::rejection::PathRejection;
+use axum::http::header::ETAG;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use serde::Serialize;
+use topology::cluster::sums::FetchedAddresses;
+use topology::describe::detail::Detail;
+use topology::describe::sharing::Sharing;
+use topology::search::Search;
+use topology::{NodeId, ViewKind, ViewOptions};
+
+use crate::http::encoding::etag;
+use crate::http::encoding::shared_json::SharedJson;
+use crate::http::error::{ApiError, quoted};
+use crate::http::params::{Params, path_parameters};
+use crate::map::shown::Shown;
+use crate::map::topologies::{TopologyEntry, topologies};
+use crate::views::error::ViewError;
+use crate::views::params::{kind, take_search};
+
+/// `GET /api/topology`.
+pub(crate) async fn list(shown: Shown, Params(mut query): Params) -> Result<Json<Vec<TopologyEntry>>, ApiError> {
+    let search = take_search(&mut query)?;
+    // The numbers of nodes depend on metrics only through a search.
+    if search.is_some() {
+        shown.fetch_gauges_for_search(search.as_ref(), &ViewKind::ALL).await;
+    }
+    let stats = |kind| shown.views().stats(kind, ViewOptions::from_query(kind, &query), search.as_ref(), shown.now());
+    Ok(Json(shown.server().renders.run(|| topologies(stats)).await))
+}
+
+/// `GET /api/topology/{t}`.
+pub(crate) async fn topology(
+    shown: Shown,
+    path: Result<Path<String>, PathRejection>,
+    Params(mut query): Params,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let kind = kind(&path_parameters(path)?)?;
+    let search = take_search(&mut query)?;
+    let options = ViewOptions::from_query(kind, &query);
+    shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
+    conditional(&shown, &headers, || Ok(shown.views().nodes(kind, options, search.as_ref(), shown.now()))).await
+}
+
+/// `GET /api/search/{t}`: the IDs of the nodes that match `q`.
+pub(crate) async fn search(
+    shown: Shown,
+    path: Result<Path<String>, PathRejection>,
+    Params(mut query): Params,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let kind = kind(&path_parameters(path)?)?;
+    let search = Search::parse(&query.remove("q").unwrap_or_default())?;
+    let options = ViewOptions::from_query(kind, &query);
+    shown.fetch_gauges_for_search(Some(&search), &[kind]).await;
+    let result = || SharedJson::new(&shown.views().search(kind, options, &search, shown.now()));
+    Ok(shown.server().if_changed(&headers, shown.server().renders.run(result).await))
+}
+
+/// `GET /api/search/{t}/fields`: the fields that a search can contain.
+pub(crate) async fn search_fields(
+    shown: Shown,
+    path: Result<Path<String>, PathRejection>,
+    Params(query): Params,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let kind = kind(&path_parameters(path)?)?;
+    let options = ViewOptions::from_query(kind, &query);
+    let fields = || SharedJson::new(&shown.views().search_fields(kind, options, shown.now()));
+    Ok(shown.server().if_changed(&headers, shown.server().renders.run(fields).await))
+}
+
+/// `GET /api/topology/{t}/edges`. Details of a node with the ID `edges` are at `/api/topology/{t}/%65dges`, because routes
+/// match the encoded path.
+pub(crate) async fn edges(
+    shown: Shown,
+    path: Result<Path<String>, PathRejection>,
+    Params(mut query): Params,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let kind = kind(&path_parameters(path)?)?;
+    let search = take_search(&mut query)?;
+    let options = ViewOptions::from_query(kind, &query);
+    shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
+    conditional(&shown, &headers, || Ok(shown.views().edges(kind, options, search.as_ref(), shown.now()))).await
+}
+
+/// `GET /api/edge/{source}/{target}`.
+pub(crate) async fn edge(
+    shown: Shown,
+    path: Result<Path<(String, String)>, PathRejection>,
+    Params(query): Params,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let (source, target) = path_parameters(path)?;
+    let kind = match query.get("topology") {
+        Some(topology) => kind(topology)?,
+        None => kind_of(&source, &target)?,
+    };
+    let ends: Vec<_> = [&source, &target].into_iter().filter_map(|id| NodeId::parse(kind, id)).collect();
+    shown.fetch_gauges(&ends).await;
+    let missing = || ViewError::NoEdge { kind, from: quoted(&source), to: quoted(&target) };
+    let mut summing_hosts = BTreeSet::new();
+    let without_addresses = || {
+        let (version, edge) =
+            shown.views().edge(kind, &source, &target, &FetchedAddresses::new()).ok_or_else(missing)?;
+        summing_hosts.clone_from(&edge.summing_hosts);
+        Ok((version, SharedJson::new(&edge)))
+    };
+    let answer = conditional(&shown, &headers, without_addresses).await?;
+    if summing_hosts.is_empty() {
+        return Ok(answer);
+    }
+    // The addresses in sums change without a new version of the cluster.
+    let fetched = shown.fetch_summed_addresses(summing_hosts).await;
+    let with_addresses =
+        || shown.views().edge(kind, &source, &target, &fetched).map(|(_, edge)| SharedJson::new(&edge));
+    Ok(shown.server().if_changed(&headers, shown.server().renders.run(with_addresses).await.ok_or_else(missing)?))
+}
+
+/// Derives the topology from the IDs of an edge's ends.
+fn kind_of(source: &str, target: &str) -> Result<ViewKind, ApiError> {
+    match [source, target].map(NodeId::kind_of) {
+        [Some(one), Some(other)] if one != other => Err(ViewError::WhichTopology.into()),
+        [one, other] => one.or(other).ok_or(ViewError::WhichTopology.into()),
+    }
+}
+
+/// `GET /api/report`.
+pub(crate) async fn report(shown: Shown, headers: HeaderMap) -> Result<Response, ApiError> {
+    shown.fetch_gauges(&[]).await;
+    conditional(&shown, &headers, || Ok(shown.views().report(shown.now()))).await
+}
+
+/// `GET /api/sharing`.
+pub(crate) async fn sharing(shown: Shown, headers: HeaderMap) -> Response {
+    let cluster = shown.cluster();
+    let groups = shown.server().renders.run(|| SharedJson::new(&Sharing::of(&cluster))).await;
+    shown.server().if_changed(&headers, groups)
+}
+
+/// Answers 304 if the client has the current version. Otherwise calls `render`, which returns the cluster version and the
+/// document.
+async fn conditional(
+    shown: &Shown,
+    headers: &HeaderMap,
+    render: impl FnOnce() -> Result<(u64, SharedJson), ApiError>,
+) -> Result<Response, ApiError> {
+    let current = shown.etag(shown.views().version());
+    if etag::is_known(headers, &current) {
+        return Ok((StatusCode::NOT_MODIFIED, [(ETAG, current)]).into_response());
+    }
+    let (version, document) = shown.server().renders.run(render).await?;
+    Ok(([(ETAG, shown.etag(version))], document).into_response())
+}
+
+/// `GET /api/topology/{t}/{id}`.
+pub(crate) async fn node(
+    shown: Shown,
+    path: Result<Path<(String, String)>, PathRejection>,
+) -> Result<Response, ApiError> {
+    let (topology, id) = path_parameters(path)?;
+    detail(&shown, kind(&topology)?, &id).await
+}
+
+#[derive(Serialize)]
+struct NodeAnswer {
+    node: Detail,
+}
+
+pub(super) async fn detail(shown: &Shown, kind: ViewKind, id: &str) -> Result<Response, ApiError> {
+    shown.fetch_gauges(NodeId::parse(kind, id).as_slice()).await;
+    let render = |fetched: &FetchedAddresses| {
+        let node = shown.views().detail(kind, id, shown.now(), fetched);
+        let mut node = node.ok_or_else(|| ViewError::NoNode { kind, id: quoted(id) })?;
+        node.controls.retain(|_| shown.is_live());
+        Ok::<_, ApiError>((node.summing_hosts.clone(), SharedJson::new(&NodeAnswer { node })))
+    };
+    let (summing_hosts, mut detail) = shown.server().renders.run(|| render(&FetchedAddresses::new())).await?;
+    let fetched = shown.fetch_summed_addresses(summing_hosts).await;
+    if !fetched.is_empty() {
+        (_, detail) = shown.server().renders.run(|| render(&fetched)).await?;
+    }
+    Ok(detail.into_response())
+}

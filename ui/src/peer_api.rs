@@ -1,0 +1,71 @@
+//! Responds to the requests that other peers send by themselves. [`rpc`] is the client, and creates the bodies.
+
+pub(crate) mod routes;
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use rpc::gauges::{self, GaugeExchange};
+use rpc::summed_addresses::SummedAddressLists;
+use topology::HostId;
+
+use crate::http::client::Client;
+use crate::http::encoding::shared_json::SharedJson;
+use crate::http::error::{ApiError, RequestError, quoted};
+use crate::http::fair_limit::FairLimit;
+use crate::http::source::{RequestConnection, Source};
+use crate::server::Server;
+use crate::server::clock::now;
+
+/// Maximum number of other peers that get the gauges of this host. Each needs about 400 KB of memory, most of it for compression.
+/// This is half of the connections that the peers in one network can open, so that terminals and controls always get one.
+pub(crate) const GAUGE_READERS_MAX: usize = 32;
+
+/// The state of the routes for other peers.
+pub(crate) struct PeerApi {
+    pub(crate) server: Arc<Server>,
+    pub(crate) gauges: Arc<GaugeExchange>,
+    /// Other peers that get the gauges of this host.
+    pub(crate) gauge_readers: Arc<FairLimit>,
+    pub(crate) summed_addresses: Arc<SummedAddressLists>,
+}
+
+/// `GET /api/gauges`.
+async fn gauge_stream(State(api): State<Arc<PeerApi>>, client: Client, request: Request) -> Result<Body, ApiError> {
+    let (own, connection) = (own_host(&api.server, &request)?, RequestConnection::of(request.extensions()));
+    let Some(permit) = api.gauge_readers.take_until(client, connection.end.clone()) else {
+        let message = format!("{} peers get the metrics of this host, which is the limit", api.gauge_readers.max());
+        return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, &message));
+    };
+    Ok(gauges::stream(api.gauges.clone(), own, permit))
+}
+
+/// `GET /api/gauges/top`.
+async fn top_entries(State(api): State<Arc<PeerApi>>, request: Request) -> Result<Vec<u8>, ApiError> {
+    Ok(gauges::top_entries(&api.gauges, &own_host(&api.server, &request)?))
+}
+
+/// `GET /api/clock`: the milliseconds since 1970.
+async fn clock(State(api): State<Arc<PeerApi>>, request: Request) -> Result<String, ApiError> {
+    own_host(&api.server, &request)?;
+    Ok(now().0.to_string())
+}
+
+/// `GET /api/hosts/{host}/summed-addresses`.
+async fn summed_addresses(State(api): State<Arc<PeerApi>>) -> SharedJson {
+    SharedJson::new(&*api.summed_addresses.own())
+}
+
+/// The id of this host, if the request comes from another peer. All members of the mesh may see the map, so they need no login. For
+/// other clients, the route does not exist.
+fn own_host(server: &Server, request: &Request) -> Result<HostId, ApiError> {
+    match (&RequestConnection::of(request.extensions()).source, HostId::new(&server.about.id)) {
+        (Source::Peer { .. }, Ok(own)) => Ok(own),
+        _ => Err(RequestError::NoRoute(quoted(request.uri().path())).into()),
+    }
+}
+
+#[cfg(test)]
+mod tests;
