@@ -38,7 +38,7 @@ use topology::model::codec;
 use tracing::info;
 
 use crate::metrics::PeerMetrics;
-use crate::network::NetworkChannels;
+use crate::network::{LocalMeshStatus, NetworkChannels};
 pub(crate) use copied_key::CopiedKey;
 pub(crate) use departures::GOODBYE_KEY;
 pub(crate) use dial_back::DialBackSync;
@@ -46,7 +46,6 @@ pub(crate) use first_facts::FirstFacts;
 use gauges::SummarySchedule;
 use local_facts::LocalFacts;
 pub(crate) use map::{Fetched, MapChannels, MeshMap};
-pub(crate) use mesh_report::LocalMeshStatus;
 pub(crate) use mesh_time::{MESH_TIME_AT_START, MeshTime};
 use probe::ProbeUpdate;
 use probe::schedule::read_clocks;

@@ -6,11 +6,9 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use gossip::PeerId;
-use gossip::identity::secret::ClusterSecret;
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::Role;
 use gossip::wire::signing::ClusterId;
-use gossip_net::discovery;
 use gossip_net::service::{self, Keypair, Proxy, ServiceToken, StreamOpener, Uplink, UplinkConfig, UplinkRole};
 use gossip_net::swarm::{self, RequestOpener, SwarmHandle};
 use rpc::streams::{IncomingStream, PeerStreams};
@@ -19,8 +17,8 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use ui::MeshReport;
 
-use crate::hub::{DialBackSync, HubNetwork, LocalMeshStatus, MemberEntries, RevokedLoginSync};
-use crate::network::{DirectNetwork, Links, NetworkChannels, Route, UplinkWatch};
+use crate::hub::{DialBackSync, HubNetwork, MemberEntries, RevokedLoginSync};
+use crate::network::{DirectNetwork, Links, LocalMeshStatus, MeshConfig, NetworkChannels, Route, UplinkWatch};
 use crate::requests::{self, MeshStreams, ServiceStreams};
 use crate::{RunError, host_id};
 
@@ -35,19 +33,6 @@ pub enum Membership {
     Peers(MeshConfig),
     /// The peer connects only to a service. It opens no port for the mesh, and does not search for peers.
     Service(ServiceConfig),
-}
-
-/// How a peer finds and accepts other peers.
-#[derive(Clone, Debug)]
-pub struct MeshConfig {
-    /// Addresses on which the peer listens for other peers.
-    pub listen: Vec<SocketAddr>,
-    /// Further addresses of this peer, which a router or a container runtime forwards to those in `listen`.
-    pub advertise: Vec<SocketAddr>,
-    /// The secret that all peers share. Without a secret, anyone who can reach a peer can join the mesh.
-    pub secret: Option<ClusterSecret>,
-    /// Where the peer searches for other peers.
-    pub discovery: discovery::Config,
 }
 
 /// How a peer connects to a service.

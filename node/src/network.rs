@@ -6,6 +6,7 @@ mod join_history;
 mod join_problem;
 mod links;
 mod own_addresses;
+mod status;
 mod uplink;
 mod zones;
 
@@ -22,9 +23,10 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
 
-use crate::hub::LocalMeshStatus;
 pub(crate) use direct::DirectNetwork;
+pub use direct::MeshConfig;
 pub(crate) use links::Links;
+pub(crate) use status::LocalMeshStatus;
 pub(crate) use uplink::UplinkWatch;
 pub(crate) use zones::Zones;
 

@@ -35,12 +35,10 @@ mod event_outbox;
 mod identify;
 pub(crate) mod link;
 mod listen;
-mod mux;
 mod neighbour;
 mod path;
 pub(crate) mod requests;
-mod same_key;
-pub(crate) mod secret_check;
+pub(crate) mod setup;
 pub(crate) mod substreams;
 #[cfg(test)]
 mod tests;

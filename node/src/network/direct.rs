@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use gossip::identity::secret::ClusterSecret;
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::{PeerLiveness, PeerStatus};
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
@@ -16,9 +17,7 @@ use super::former_neighbours::FormerNeighbours;
 use super::join_history::JoinHistory;
 use super::join_problem::JoinProblem;
 use super::own_addresses::OwnAddresses;
-use super::{Links, Zones};
-use crate::MeshConfig;
-use crate::hub::LocalMeshStatus;
+use super::{Links, LocalMeshStatus, Zones};
 
 /// Maximum number of discovery results that wait for the hub. Each result is the list of addresses from one lookup.
 const FOUND_MAX: usize = 16;
@@ -28,6 +27,19 @@ const REJECTED_PEER_SHOWN_FOR: Duration = Duration::from_secs(300);
 
 /// Maximum number of rejected peers that are shown. A further one replaces the oldest.
 const REJECTED_PEERS_MAX: usize = 8;
+
+/// How a peer finds and accepts other peers.
+#[derive(Clone, Debug)]
+pub struct MeshConfig {
+    /// Addresses on which the peer listens for other peers.
+    pub listen: Vec<SocketAddr>,
+    /// Further addresses of this peer, which a router or a container runtime forwards to those in `listen`.
+    pub advertise: Vec<SocketAddr>,
+    /// The secret that all peers share. Without a secret, anyone who can reach a peer can join the mesh.
+    pub secret: Option<ClusterSecret>,
+    /// Where the peer searches for other peers.
+    pub discovery: discovery::Config,
+}
 
 /// The state of discovery and of the attempts to join.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use tokio::sync::watch;
 use topology::model::clock_offset::{ADVICE, ClockMeasurement};
 use ui::peers::ServiceReport;
 
-use crate::hub::LocalMeshStatus;
+use super::LocalMeshStatus;
 
 /// The state of the connection to a service.
 #[derive(Debug)]

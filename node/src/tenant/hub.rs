@@ -17,8 +17,8 @@ use tokio::task::yield_now;
 use topology::FactKey;
 use tracing::debug;
 
-use crate::hub::{Fetched, GOODBYE_KEY, LocalMeshStatus, MapChannels, MeshMap, MeshTime};
-use crate::network::Links;
+use crate::hub::{Fetched, GOODBYE_KEY, MapChannels, MeshMap, MeshTime};
+use crate::network::{Links, LocalMeshStatus};
 
 /// A turn takes no further event or host after this time.
 const TURN: Duration = Duration::from_millis(2);

@@ -54,8 +54,14 @@ pub use export::{ExportError, ImportError};
 pub use metrics::{Measured, MetricSeries, POINTS_MAX};
 pub use replay::{Moment, Replay, UnknownHost};
 
-use crate::database::{Database, DatabaseError};
+use crate::database::{Database, DatabaseError, Schema};
 use store::Store;
+
+static SCHEMA: Schema = Schema {
+    application_id: i32::from_be_bytes(*b"ScRe"),
+    migrations: &[|file| file.execute_batch(schema::VERSION_1)],
+    delete_oldest: retention::delete_oldest,
+};
 
 /// The file with the recording, and the changes that are not in it yet.
 ///
@@ -84,7 +90,7 @@ impl Recording {
     /// A recording of the peer `own`. The file is opened on first use.
     #[must_use]
     pub fn new(path: PathBuf, bytes_max: u64, own: HostId) -> Self {
-        let database = Database::new(path, bytes_max, &schema::SCHEMA);
+        let database = Database::new(path, bytes_max, &SCHEMA);
         Self { store: Mutex::new(Store::new(database, Some(bytes_max))), own }
     }
 

@@ -25,8 +25,8 @@ use super::TokenSecret;
 use super::socket::{MESSAGE_BYTES_MAX, Side, WebSocketBytes, encrypt};
 use super::token::derive;
 use crate::swarm::requests::Socket;
+use crate::swarm::setup::is_closed;
 use crate::swarm::substreams;
-use crate::swarm::transport::is_closed;
 
 /// The version of this module's protocol. The version message also contains the version of the mesh's frames.
 const PROTOCOL: &str = "/scope/service/1";

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind};
 use libp2p::multiaddr::Multiaddr;
 use libp2p::{TransportError, memory_connection_limits, swarm};
 
-use super::transport::{TransportFailure, is_closed};
+use super::setup::{TransportFailure, is_closed};
 use gossip::PeerId;
 use gossip::identity::key_conflict::KeyConflict;
 

@@ -14,7 +14,7 @@ use libp2p::swarm::{ConnectionError, Stream};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::transport::is_closed;
+use super::setup::is_closed;
 use super::{FRAME_BYTES_MAX, NetworkEvent};
 use gossip::PeerId;
 

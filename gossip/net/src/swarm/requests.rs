@@ -39,7 +39,7 @@ pub use check::{PeerCheck, RemoteTime};
 use connection::{ConnectionRole, ConnectionTask};
 pub use dial_back::{DialBackCall, DialBackCalls};
 use dialer::RequestDialer;
-pub(super) use handover::{ConnectionAcceptor, HandedOver};
+pub(super) use handover::ConnectionAcceptor;
 pub(crate) use handshake::Socket;
 use handshake::{AuthenticatedConnection, Purpose};
 use limits::{ConnectionLimits, STREAMS_MAX, SharedLimits};
@@ -49,7 +49,7 @@ pub(crate) use received::{MonitoredSocket, ReceivedData};
 pub use stream::RequestStream;
 
 use super::path::{MeshSocket, Paths};
-use super::{Config, SwarmStartError, transport};
+use super::{Config, SwarmStartError, setup};
 use gossip::PeerId;
 
 /// Maximum number of pending handshakes of connections that other peers have dialled.
@@ -101,7 +101,7 @@ impl RequestService {
         paths: Paths,
         stop: CancellationToken,
     ) -> Result<RequestParts, SwarmStartError> {
-        let noise = transport::noise(&config.keypair, config.secret.as_ref())
+        let noise = setup::noise(&config.keypair, config.secret.as_ref())
             .map_err(|error| SwarmStartError::Noise(error.to_string()))?;
         let (acceptor, sockets) = ConnectionAcceptor::new();
         let (to_serve, connections) = mpsc::channel(CONNECTIONS_MAX);

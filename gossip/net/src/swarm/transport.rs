@@ -1,34 +1,24 @@
 //! Sets up connections: TCP with its [size test](super::path), then Noise, then Yamux. If a step fails, the error
 //! names the step. Incoming connections for [requests](super::requests) leave the transport after the first step.
 
-use std::error::Error;
-use std::io::{self, ErrorKind};
-use std::time::Duration;
+pub(super) mod mux;
+pub(super) mod same_key;
+pub(crate) mod secret_check;
 
+use gossip::identity::secret::ClusterSecret;
 use libp2p::core::Transport;
 use libp2p::core::muxing::StreamMuxerBox;
 use libp2p::core::transport::Boxed;
-use libp2p::core::transport::timeout::TransportTimeoutError;
-use libp2p::core::upgrade::{NegotiationError, Version};
-use libp2p::swarm::derive_prelude::Either;
-use libp2p::{TransportError, noise};
+use libp2p::core::upgrade::Version;
+use libp2p::noise;
 use libp2p_identity::Keypair;
 
 use super::address::socket_address;
 use super::path::{PathTransport, Paths};
-use super::requests::{ConnectionAcceptor, HandedOver};
-use super::same_key::LocalRun;
-use super::secret_check::SecretCheck;
-use gossip::identity::key_conflict::KeyConflict;
-use gossip::identity::secret::{ClusterSecret, OPEN_PROLOGUE};
-
-/// Timeout for one step of setting up a connection, such as the TCP connection with its size test. While a host is unreachable, TCP
-/// repeats the first packet after 1, 3 and 7 s. This timeout ends the dial before the long pause, and a new dial starts with
-/// short pauses again. So a host that is reachable again is usually noticed within three seconds.
-pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
-
-/// Timeout for all steps of a link together. They take about four round trips, and a slow path can need two seconds for each.
-const LINK_SETUP_MAX: Duration = HANDSHAKE_MAX.saturating_mul(2);
+use super::requests::ConnectionAcceptor;
+use super::setup::{LINK_SETUP_MAX, TransportFailure, noise};
+use super::transport::same_key::LocalRun;
+use super::transport::secret_check::SecretCheck;
 
 /// A TCP transport. On each connection, the other side has proven that it has the private key of its peer id, and that it
 /// knows our secret. Incoming connections for requests go to `requests` and fail with [`TransportFailure::HandedOver`].
@@ -53,93 +43,4 @@ pub(super) fn transport(
         })
         .map_err(TransportFailure::from)
         .boxed())
-}
-
-/// The settings of the Noise handshake, for links and for requests.
-pub(super) fn noise(keypair: &Keypair, secret: Option<&ClusterSecret>) -> Result<noise::Config, noise::Error> {
-    let prologue = secret.map_or_else(|| OPEN_PROLOGUE.to_vec(), |it| it.noise_prologue().to_vec());
-    Ok(noise::Config::new(keypair)?.with_prologue(prologue))
-}
-
-/// The step that failed. libp2p returns this value inside an `io::Error`.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum TransportFailure {
-    #[error("{0}")]
-    Tcp(io::Error),
-    /// The other side does not support the protocol of the next step.
-    #[error("{0}")]
-    Negotiation(String),
-    /// The other side closed the connection during the Noise handshake.
-    #[error("connection closed during the handshake")]
-    NoiseClosed,
-    /// The other side sent a wrong message in the Noise handshake.
-    #[error("{0}")]
-    Noise(String),
-    #[error("no answer within {LINK_SETUP_MAX:?}")]
-    Timeout,
-    /// The other side is another run with our key.
-    #[error(transparent)]
-    SameKey(KeyConflict),
-    /// No failure: the connection is for requests, and the request service has it now.
-    #[error(transparent)]
-    HandedOver(HandedOver),
-}
-
-impl TransportFailure {
-    /// Finds the failure in one of libp2p's errors.
-    pub(super) fn find(error: &TransportError<io::Error>) -> Option<&TransportFailure> {
-        match error {
-            TransportError::Other(error) => error.get_ref()?.downcast_ref(),
-            TransportError::MultiaddrNotSupported(_) => None,
-        }
-    }
-
-    /// Converts libp2p's error of an upgrade, which is the Noise or the Yamux step. The type of the error is private,
-    /// but its source says what went wrong.
-    fn of_upgrade(error: &dyn Error) -> TransportFailure {
-        if let Some(conflict) = error.source().and_then(|cause| cause.downcast_ref()) {
-            return TransportFailure::SameKey(*conflict);
-        }
-        match error.source().and_then(|cause| cause.downcast_ref()) {
-            Some(error) => TransportFailure::of_noise(error),
-            None => TransportFailure::Negotiation(error.to_string()),
-        }
-    }
-
-    pub(super) fn of_noise(error: &noise::Error) -> TransportFailure {
-        match error {
-            noise::Error::Io(error) if is_closed(error.kind()) => TransportFailure::NoiseClosed,
-            // The protocol negotiation fails with an IO error that contains a `NegotiationError` or nothing. The failure appears
-            // here because Noise starts before the negotiation has finished (`V1Lazy`).
-            noise::Error::Io(error)
-                if error.get_ref().is_none_or(<dyn Error + Send + Sync>::is::<NegotiationError>) =>
-            {
-                TransportFailure::Negotiation(error.to_string())
-            }
-            error => TransportFailure::Noise(error.to_string()),
-        }
-    }
-}
-
-/// Whether an error means that the other side closed the connection.
-pub(crate) fn is_closed(kind: ErrorKind) -> bool {
-    use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof, WriteZero};
-    matches!(kind, BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof | WriteZero)
-}
-
-/// Errors of the steps, as libp2p nests them.
-type Nested<Noise, Yamux> = TransportTimeoutError<Either<Either<Either<io::Error, HandedOver>, Noise>, Yamux>>;
-
-impl<Noise: Error, Yamux: Error> From<Nested<Noise, Yamux>> for TransportFailure {
-    fn from(error: Nested<Noise, Yamux>) -> TransportFailure {
-        use Either::{Left, Right};
-        use TransportTimeoutError::{Other, Timeout, TimerError};
-        match error {
-            Timeout => TransportFailure::Timeout,
-            TimerError(error) | Other(Left(Left(Left(error)))) => TransportFailure::Tcp(error),
-            Other(Left(Left(Right(handed_over)))) => TransportFailure::HandedOver(handed_over),
-            Other(Left(Right(error))) => TransportFailure::of_upgrade(&error),
-            Other(Right(error)) => TransportFailure::of_upgrade(&error),
-        }
-    }
 }

@@ -10,11 +10,11 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params_from_iter};
 use topology::Timestamp;
 
-use super::Recording;
 use super::retention::FirstRows;
-use super::schema::{self, Position, SCHEMA};
+use super::schema::{self, Position};
 use super::store::Store;
 use super::timeline::{Run, Timeline};
+use super::{Recording, SCHEMA};
 use crate::database::{Database, DatabaseError, PortableFile};
 
 /// Number of rows that are copied at once. The recorder can take the lock between two such steps.

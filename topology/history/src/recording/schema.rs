@@ -2,9 +2,6 @@
 
 use rusqlite::{Connection, OptionalExtension as _};
 
-use super::retention;
-use crate::database::Schema;
-
 /// The place of a row in the recording: the start of its run plus its [`Offset`].
 pub(super) type Position = i64;
 
@@ -14,13 +11,7 @@ pub(super) type Offset = i64;
 /// Distance between the starts of two runs. A run can last for 34 years.
 pub(super) const RUN_SPACING: i64 = 1 << 40;
 
-pub(super) static SCHEMA: Schema = Schema {
-    application_id: i32::from_be_bytes(*b"ScRe"),
-    migrations: &[|file| file.execute_batch(VERSION_1)],
-    delete_oldest: retention::delete_oldest,
-};
-
-const VERSION_1: &str = "
+pub(super) const VERSION_1: &str = "
 CREATE TABLE runs (
     start INTEGER PRIMARY KEY,
     started_at INTEGER NOT NULL, -- milliseconds since 1970

@@ -12,7 +12,7 @@ use libp2p_identity::Keypair;
 
 use crate::service::HandshakeError;
 use crate::swarm::requests::Socket;
-use crate::swarm::secret_check::SecretCheck;
+use crate::swarm::transport::secret_check::SecretCheck;
 
 /// The two sides of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use super::size_test::{AnsweredTest, connect_and_test, first_that_passes};
 use super::socket::connect;
 use super::table::LimitedPath;
 use crate::swarm::dial::DialError;
-use crate::swarm::transport::{HANDSHAKE_MAX, TransportFailure};
+use crate::swarm::setup::{HANDSHAKE_MAX, TransportFailure};
 
 /// Number of rounds in which the large packets must be lost before a path is reported. If a fifth of all packets is lost at
 /// random, a few rounds in a hundred fail.

@@ -11,7 +11,7 @@ use libp2p::{Multiaddr, Transport, TransportError, tcp};
 
 use super::{MeshSocket, Paths};
 use crate::swarm::address::{multiaddr, socket_address};
-use crate::swarm::transport::HANDSHAKE_MAX;
+use crate::swarm::setup::HANDSHAKE_MAX;
 
 /// Dials and accepts TCP connections, and does their size test.
 pub(in crate::swarm) struct PathTransport {

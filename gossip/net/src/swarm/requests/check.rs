@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use super::handshake::{self, AuthenticatedConnection, Purpose, broken, in_time};
 use crate::swarm::dial::DialError;
 use crate::swarm::path;
-use crate::swarm::transport::{self, HANDSHAKE_MAX};
+use crate::swarm::setup::{self, HANDSHAKE_MAX};
 use gossip::PeerId;
 use gossip::identity::secret::ClusterSecret;
 
@@ -60,7 +60,7 @@ impl PeerCheck {
     /// # Errors
     /// The reason for which a peer with this secret could not dial the address either.
     pub async fn connect(address: SocketAddr, secret: Option<&ClusterSecret>) -> Result<PeerCheck, DialError> {
-        let noise = transport::noise(&Keypair::generate_ed25519(), secret);
+        let noise = setup::noise(&Keypair::generate_ed25519(), secret);
         PeerCheck::connect_with(noise.map_err(|error| DialError::Other(error.to_string()))?, address).await
     }
 

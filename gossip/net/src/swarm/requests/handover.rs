@@ -10,15 +10,11 @@ use super::HANDSHAKES_MAX;
 use super::handshake::PREFACE;
 use crate::swarm::address::socket_address;
 use crate::swarm::path::MeshSocket;
+use crate::swarm::setup::HandedOver;
 
 /// Gives incoming connections to the request service.
 #[derive(Clone)]
 pub(in crate::swarm) struct ConnectionAcceptor(mpsc::Sender<(MeshSocket, SocketAddr)>);
-
-/// The connection is for requests, so the request service has it now. libp2p sees this as a failed connection.
-#[derive(Debug, thiserror::Error)]
-#[error("the connection is for requests")]
-pub(in crate::swarm) struct HandedOver;
 
 impl ConnectionAcceptor {
     /// The acceptor, and the queue for the request service.

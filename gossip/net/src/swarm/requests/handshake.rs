@@ -11,7 +11,7 @@ use libp2p::noise;
 
 use crate::swarm::dial::{DenialReason, DialError};
 use crate::swarm::path::MeshSocket;
-use crate::swarm::transport::{HANDSHAKE_MAX, TransportFailure};
+use crate::swarm::setup::{HANDSHAKE_MAX, TransportFailure};
 use gossip::PeerId;
 
 /// The first bytes in each direction. The connection of a link begins with another byte, 0x13.
