@@ -53,10 +53,8 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
-pub mod backoff;
 pub mod identity;
 pub mod mesh;
-pub mod network;
 mod origin;
 mod publish_queue;
 mod replica;

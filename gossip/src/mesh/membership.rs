@@ -2,6 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use limits::network;
+
 use super::eviction::{Droppable, Eviction, PeerSource, Room};
 use super::roles::Counterpart;
 use super::state::neighbour_link::{AnnouncedPeer, HandleTarget, NeighbourLink};
@@ -9,7 +11,6 @@ use super::state::peer_index::{LOCAL_PEER, PeerIndex};
 use super::state::peer_table::PeerEntry;
 use super::trees::Delivery;
 use super::{DisconnectReason, Mesh, Output, ProtocolViolation, ReachedLimit, Role, Time};
-use crate::network::network;
 use crate::wire::message::{Message, OriginHandle};
 use crate::{OriginId, PeerId};
 

@@ -3,27 +3,29 @@
 
 use std::time::Duration;
 
+use limits::{Rate, TokenBucket};
+
 use super::Priority;
 use crate::mesh::Time;
 
 /// Bytes per second that all hosts together may publish. Each host receives about this much if all hosts are busy.
-const MESH_BYTES_PER_SECOND: f64 = 160_000.0;
+const MESH_BYTES_PER_SECOND: u64 = 160_000;
 
 /// Maximum bytes per second of one host. In a mesh of more than 266 hosts, its share is smaller.
-const HOST_BYTES_PER_SECOND: f64 = 600.0;
+const HOST_BYTES_PER_SECOND: u64 = 600;
 
 /// Size of the bucket. It is enough for the start of several dozen containers.
-const BUCKET_BYTES: f64 = 64_000.0;
+const BUCKET_BYTES: u64 = 64_000;
 
 /// Lazy changes leave this many bytes in the bucket, so that a busy host can still publish new containers at once.
-const RESERVE_BYTES: f64 = 32_000.0;
+const RESERVE_BYTES: u64 = 32_000;
 
 /// Changes wait until the bucket has this many bytes for them. Smaller publications would spend the budget on their overhead.
-const BATCH_BYTES: f64 = 2_000.0;
+const BATCH_BYTES: u64 = 2_000;
 
 /// Bytes that each receiver gets for a publication besides the payload: signature, state hash, announcements by other neighbours, and
 /// the headers of Yamux, Noise, TCP and IP. The value is from the simulator.
-const OVERHEAD_BYTES: f64 = 400.0;
+const OVERHEAD_BYTES: u64 = 400;
 
 /// Interval between two lazy publications of a busy host. Each publication wakes up all other peers.
 const LAZY_INTERVAL: Duration = Duration::from_secs(2);
@@ -36,8 +38,8 @@ const FREE_AFTER_START: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
 pub(super) struct Budget {
-    /// Bytes in the bucket at `now`. Negative after a large value.
-    bytes: f64,
+    /// It is in debt after a large value.
+    bytes: TokenBucket,
     /// Time of the last refill.
     now: Time,
     live_peers: usize,
@@ -48,27 +50,29 @@ pub(super) struct Budget {
 
 impl Budget {
     pub(super) fn new(now: Time) -> Budget {
-        Budget { bytes: BUCKET_BYTES, now, live_peers: 1, free_until: now + FREE_AFTER_START, lazy_at: Time::ZERO }
+        let bytes = TokenBucket::default();
+        Budget { bytes, now, live_peers: 1, free_until: now + FREE_AFTER_START, lazy_at: Time::ZERO }
     }
 
     /// A budget with an empty bucket.
     pub(super) fn used(now: Time) -> Budget {
-        Budget { bytes: 0.0, free_until: now, lazy_at: now, ..Budget::new(now) }
+        let mut budget = Budget { free_until: now, lazy_at: now, ..Budget::new(now) };
+        budget.bytes.take(now, BUCKET_BYTES, budget.rate());
+        budget
     }
 
     pub(super) fn refill(&mut self, now: Time, live_peers: usize) {
         self.live_peers = live_peers.max(1);
-        let earned = now.saturating_sub(self.now).as_secs_f64() * self.bytes_per_second();
-        self.bytes = (self.bytes + earned).min(BUCKET_BYTES);
+        // The rate may be another one at the next refill.
+        self.bytes.take(now, 0, self.rate());
         self.now = now;
     }
 
     /// The time from which a publication can begin with a change of this priority.
     pub(super) fn due(&self, priority: Priority) -> Time {
-        let missing = BATCH_BYTES - self.available(priority);
-        // One more millisecond makes up for rounding errors.
-        let wait = |seconds| Duration::from_secs_f64(seconds) + Duration::from_millis(1);
-        let filled = if missing > 0.0 { self.now + wait(missing / self.bytes_per_second()) } else { self.now };
+        let holds_at = self.reserve(priority).map(|reserve| self.bytes.holds_at(reserve + BATCH_BYTES, self.rate()));
+        // One more millisecond allows for a timer that rounds down.
+        let filled = holds_at.filter(|at| *at > self.now).map_or(self.now, |at| at + Duration::from_millis(1));
         match priority {
             Priority::Punctual | Priority::Urgent(_) => filled,
             Priority::Correction | Priority::Lazy => filled.max(self.lazy_at),
@@ -77,25 +81,27 @@ impl Budget {
 
     /// Whether a publication of `spent` bytes may get another change of this priority.
     pub(super) fn allows(&self, priority: Priority, spent: usize) -> bool {
-        (spent as f64) < self.available(priority)
+        let bytes = self.bytes.tokens(self.now, self.rate());
+        self.reserve(priority).is_none_or(|reserve| bytes > reserve && bytes - reserve >= spent as u64)
     }
 
     /// Pays for a publication. `payload_bytes` is called only if the publication is not free.
     pub(super) fn pay(&mut self, payload_bytes: impl FnOnce() -> usize, is_urgent: bool) {
         if !self.is_free() {
-            self.bytes -= payload_bytes() as f64 + OVERHEAD_BYTES;
+            self.bytes.take(self.now, payload_bytes() as u64 + OVERHEAD_BYTES, self.rate());
         }
         if !is_urgent {
             self.lazy_at = self.lazy_at.max(self.now.saturating_sub(LAZY_INTERVAL * (LAZY_BURST - 1))) + LAZY_INTERVAL;
         }
     }
 
-    fn available(&self, priority: Priority) -> f64 {
+    /// The bytes that a change of this priority must leave in the bucket. `None` if the bucket does not limit it.
+    fn reserve(&self, priority: Priority) -> Option<u64> {
         match priority {
-            _ if self.is_free() => f64::INFINITY,
-            Priority::Punctual => f64::INFINITY,
-            Priority::Urgent(_) | Priority::Correction => self.bytes,
-            Priority::Lazy => self.bytes - RESERVE_BYTES,
+            _ if self.is_free() => None,
+            Priority::Punctual => None,
+            Priority::Urgent(_) | Priority::Correction => Some(0),
+            Priority::Lazy => Some(RESERVE_BYTES),
         }
     }
 
@@ -104,8 +110,10 @@ impl Budget {
         self.live_peers == 1 || self.now < self.free_until
     }
 
-    fn bytes_per_second(&self) -> f64 {
-        HOST_BYTES_PER_SECOND.min(MESH_BYTES_PER_SECOND / self.live_peers as f64)
+    fn rate(&self) -> Rate {
+        let peers = self.live_peers as u64;
+        let tokens = MESH_BYTES_PER_SECOND.min(HOST_BYTES_PER_SECOND * peers);
+        Rate { burst: BUCKET_BYTES, tokens, per: Duration::from_secs(peers) }
     }
 }
 

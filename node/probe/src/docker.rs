@@ -72,10 +72,10 @@ pub use self::exchange::{ExchangeError, error_message, exchange};
 use self::publisher::{DockerPublisher, HubClosed};
 use self::registry::ContainerRegistry;
 use self::session::{DaemonSession, now_unix};
-use super::backoff::Backoff;
 use super::runtime_containers::ABSENT;
 use super::schedule::{supervise, thread_cpu_time};
 use super::{ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
+use limits::Backoff;
 
 /// The daemons that root runs. Each has a probe, even while the daemon does not exist.
 pub const DAEMONS: [SourceId; 2] = [SourceId::Docker, SourceId::Podman];

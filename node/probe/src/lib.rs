@@ -4,7 +4,6 @@
 //! shows fewer facts and the status gives the reason.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
-mod backoff;
 pub mod cgroup;
 pub mod connections;
 pub mod cri;

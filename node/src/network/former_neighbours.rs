@@ -6,10 +6,11 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use gossip::PeerId;
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::PeerStatus;
-use gossip::{PeerId, backoff};
 use gossip_net::discovery;
+use limits::backoff;
 use tracing::debug;
 
 /// Name of the file in the state directory. Its first line has the PEERs and the DNS name. Each further line has the id and
@@ -83,7 +84,7 @@ impl FormerNeighbours {
         current.truncate(NEIGHBOURS_MAX);
         self.neighbours = current;
         self.writes = self.writes.saturating_add(1);
-        self.next_write = now + backoff::pause(self.writes, WRITE_PAUSE_MIN, WRITE_PAUSE_MAX);
+        self.next_write = now + backoff::delay(self.writes, WRITE_PAUSE_MIN, WRITE_PAUSE_MAX);
         let lines: Vec<String> = self.neighbours.iter().map(line).collect();
         Some(format!("{}\n{}", self.first_line, lines.concat()))
     }
@@ -93,7 +94,7 @@ impl FormerNeighbours {
             return Vec::new();
         }
         self.rounds += 1;
-        self.next_round = now + backoff::pause(self.rounds, DIAL_PAUSE_MIN, DIAL_PAUSE_MAX);
+        self.next_round = now + backoff::delay(self.rounds, DIAL_PAUSE_MIN, DIAL_PAUSE_MAX);
         self.neighbours.clone()
     }
 }

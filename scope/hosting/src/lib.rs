@@ -20,7 +20,6 @@
 mod forward;
 mod process_port;
 mod processes;
-mod rate_limit;
 mod refusal;
 mod routes;
 mod running_tenant;

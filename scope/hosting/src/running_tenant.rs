@@ -11,13 +11,13 @@ use axum::response::Response;
 use gossip_net::service::{Authenticated, Keypair, TokenId, TokenSecret, authenticate};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
+use limits::{Rate, TokenBucket};
 use node::tenant::{MapGuard, TenantConfig, TenantMap, TenantPeer};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 use ui::hosted::{RequestPlace, TenantSite, TenantSiteConfig};
 
-use crate::rate_limit::RateLimit;
 use crate::refusal::Refusal;
 
 /// Time for which a site stays after its last use. So a reload of the page does not decode all facts again.
@@ -120,7 +120,7 @@ impl RunningTenant {
             let tenant = self.account.borrow().id;
             let connection =
                 connection.inspect_err(|error| debug!(%tenant, %address, %error, "handshake failed")).ok()?;
-            is_allowed(&self.connections).await.then_some(connection)
+            self.connections.allows().await.then_some(connection)
         };
         place.hold(steps).await?
     }
@@ -137,7 +137,7 @@ impl RunningTenant {
 
     /// Answers a request that has a valid invitation.
     pub(crate) async fn answer(&self, request: Request) -> Result<Response, Refusal> {
-        if !is_allowed(&self.requests).await {
+        if !self.requests.allows().await {
             return Err(Refusal::TooManyRequests(self.limits().requests_per_second));
         }
         let answer = self.stop.run_until_cancelled(async { Some(self.site().await?.answer(request).await) });
@@ -196,11 +196,24 @@ impl RunningTenant {
     }
 }
 
-/// Takes a token. If there is none, returns `false` after a pause.
-async fn is_allowed(limit: &RateLimit) -> bool {
-    let has_token = limit.take(Instant::now());
-    if !has_token {
-        tokio::time::sleep(REFUSAL_PAUSE).await;
+/// Limits the requests or the connections of one tenant.
+struct RateLimit {
+    rate: Rate,
+    started: Instant,
+    bucket: parking_lot::Mutex<TokenBucket>,
+}
+
+impl RateLimit {
+    fn new(started: Instant, per_second: u32, burst: u32) -> Self {
+        Self { rate: Rate::per_second(per_second.into(), burst.max(1).into()), started, bucket: Default::default() }
     }
-    has_token
+
+    /// Takes a token. If there is none, returns `false` after a delay.
+    async fn allows(&self) -> bool {
+        let has_token = self.bucket.lock().try_take(self.started.elapsed(), 1, self.rate);
+        if !has_token {
+            tokio::time::sleep(REFUSAL_PAUSE).await;
+        }
+        has_token
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip::backoff;
+use limits::backoff;
 
 /// Limits for the TTL of an answer. weaveDNS sends a TTL of 1 s, which would cause a query every second from each peer.
 /// A TTL of a day would hide new peers for a day.
@@ -36,7 +36,7 @@ pub(super) fn after_urgent_failure(failures: u32, dice: f64) -> Duration {
 }
 
 fn backoff_up_to(max: Duration, failures: u32, dice: f64) -> Duration {
-    let longest = backoff::pause(failures, BACKOFF_MIN, max);
+    let longest = backoff::delay(failures, BACKOFF_MIN, max);
     longest.mul_f64(1.0 - JITTER * dice).max(BACKOFF_MIN)
 }
 

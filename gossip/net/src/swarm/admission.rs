@@ -17,7 +17,7 @@ use libp2p::swarm::{ConnectionDenied, ConnectionId, NetworkBehaviour, ToSwarm};
 use super::address::socket_address;
 use super::dial::DenialReason;
 use gossip::PeerId;
-use gossip::network::network;
+use limits::network;
 
 /// Maximum number of pending handshakes with one remote host. A handshake takes only milliseconds. A host with more pending
 /// handshakes probably tries to lock out other hosts.

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use limits::backoff;
 use rand::RngExt as _;
 use rand::rngs::ChaCha8Rng;
 
-use crate::backoff;
 use crate::mesh::state::peer_index::PeerIndex;
 use crate::mesh::{PeerLiveness, Time};
 
@@ -151,7 +151,7 @@ impl Dialler {
             _ if silence < LONG => PAUSE_GONE,
             _ => PAUSE_LONG_GONE,
         };
-        self.peer(ix).attempts.fail(now, rng, |failures| backoff::pause(failures, PAUSE_MIN, longest));
+        self.peer(ix).attempts.fail(now, rng, |failures| backoff::delay(failures, PAUSE_MIN, longest));
     }
 
     /// A link to the peer is open. `dialed` says whether this side dialled `address`.

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use limits::backoff;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom as _;
 
 use super::dialler::{Attempts, DIALS_MAX, PAUSE_MIN};
-use crate::backoff;
 use crate::mesh::Time;
 use crate::mesh::state::peer_index::PeerIndex;
 
@@ -155,9 +155,9 @@ impl Hints {
         let shares = u32::try_from(self.hints.len().div_ceil(DIALS_MAX)).unwrap_or(u32::MAX);
         let attempts = &mut self.hints.get_mut(&address)?.attempts;
         let after =
-            |failures: u32, tries| backoff::pause(failures.saturating_sub(tries / shares), PAUSE_MIN, PAUSE_MAX);
+            |failures: u32, tries| backoff::delay(failures.saturating_sub(tries / shares), PAUSE_MIN, PAUSE_MAX);
         attempts.fail(now, rng, |failures| match failure {
-            HintFailure::Itself => backoff::pause(failures, PAUSE_MIN, PAUSE_ITSELF_MAX),
+            HintFailure::Itself => backoff::delay(failures, PAUSE_MIN, PAUSE_ITSELF_MAX),
             HintFailure::WithoutLinks => after(failures, TRIES_ALONE),
             HintFailure::WithLinks => after(failures, TRIES),
         });

@@ -86,7 +86,7 @@ impl EncodedInterval {
 pub(super) struct ReceivedParts {
     pub(super) parts: PartialInterval,
     pub(super) by: Option<PeerIndex>,
-    /// Memory of the parts that each host has sent, by its [`network`](crate::network::network).
+    /// Memory of the parts that each host has sent, by its [`network`](limits::network).
     pub(super) bytes_from: BTreeMap<IpAddr, usize>,
     /// When the last part arrived.
     pub(super) at: Time,

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use limits::network;
+
 use super::origin_queue::OriginQueue;
 use super::peer_index::{LOCAL_PEER, PeerIndex};
 use super::peer_table::OriginVersion;
@@ -11,7 +13,6 @@ use super::timers::next_multiple;
 use crate::mesh::liveness::KeepAlive;
 use crate::mesh::roles::Counterpart;
 use crate::mesh::{LAZY_TICK, Time, Urgency, WINDOW_BYTES_MAX, WINDOW_BYTES_MIN};
-use crate::network::network;
 use crate::wire::message::{Message, OriginHandle, ResumePosition};
 use crate::{Epoch, PeerId};
 

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use limits::{Rate, TokenBucket};
+
 use crate::mesh::Time;
 use crate::wire::PAYLOAD_BYTES_MAX;
 
@@ -14,14 +16,14 @@ use crate::wire::PAYLOAD_BYTES_MAX;
 const ANNOUNCED_PART: usize = 4;
 
 /// Number of new peers per second that a host can announce after it has announced a fourth of the peer table.
-const ANNOUNCED_PER_SECOND: u32 = 1;
+const ANNOUNCED_PER_SECOND: u64 = 1;
 
 /// Memory that a host can take at once with the data that it sends. A new peer may get the facts of the whole mesh from one
 /// neighbour: 500 hosts with many containers take about 300 MB.
 const DATA_BYTES: usize = 400 * 1024 * 1024;
 
 /// Memory per second that a host can take after it has used up [`DATA_BYTES`]. The changes of 1,000 busy hosts take less.
-const DATA_BYTES_PER_SECOND: u32 = 16 * 1024 * 1024;
+const DATA_BYTES_PER_SECOND: u64 = 16 * 1024 * 1024;
 
 /// Received data is compressed. After decompression, ordinary facts take about 15 bytes of memory for each received
 /// byte, and very repetitive facts about 40. If data takes more than this number of bytes of memory for each received
@@ -32,12 +34,11 @@ const MEMORY_PER_RECEIVED_BYTE: usize = 64;
 const EXTRA_BYTES: usize = 16 * 1024 * 1024;
 
 /// Memory beyond [`MEMORY_PER_RECEIVED_BYTE`] that a host can take per second after it has used up [`EXTRA_BYTES`].
-const EXTRA_BYTES_PER_SECOND: u32 = 256 * 1024;
+const EXTRA_BYTES_PER_SECOND: u64 = 256 * 1024;
 
 /// A host can send three needless roll calls at once, and then one per minute. Each peer keeps its own budgets, so a host
-/// with links to many peers can cause more. A roll call costs 60 tokens, and the host gets one token per second.
-const ROLL_CALL_TOKENS: usize = 60;
-const ROLL_CALLS: BucketSize = BucketSize { tokens: 3 * ROLL_CALL_TOKENS, per_second: 1 };
+/// with links to many peers can cause more.
+const ROLL_CALLS: Rate = Rate { burst: 3, tokens: 1, per: Duration::from_secs(60) };
 
 /// Maximum number of stored budgets. If there is no room for another budget, the budget that will be full again first
 /// is dropped. A host without a stored budget has a full budget.
@@ -46,9 +47,9 @@ const BUDGETS_MAX: usize = 4096;
 /// The remaining budget of each host that has used a part of its budget.
 #[derive(Debug)]
 pub(in crate::mesh) struct SenderBudgets {
-    /// The key is the [`network`](crate::network::network) of the host.
+    /// The key is the [`network`](limits::network) of the host.
     used: BTreeMap<IpAddr, SenderBudget>,
-    peers: BucketSize,
+    peers: Rate,
 }
 
 /// The amounts that a host can still use.
@@ -60,41 +61,41 @@ struct SenderBudget {
     roll_calls: TokenBucket,
 }
 
-const DATA: BucketSize = BucketSize { tokens: DATA_BYTES, per_second: DATA_BYTES_PER_SECOND };
-const EXTRA: BucketSize = BucketSize { tokens: EXTRA_BYTES, per_second: EXTRA_BYTES_PER_SECOND };
+const DATA: Rate = Rate::per_second(DATA_BYTES_PER_SECOND, DATA_BYTES as u64);
+const EXTRA: Rate = Rate::per_second(EXTRA_BYTES_PER_SECOND, EXTRA_BYTES as u64);
 
 impl SenderBudgets {
     /// `peers_max` is the size of the peer table.
     pub(in crate::mesh) fn new(peers_max: usize) -> SenderBudgets {
-        let peers = BucketSize { tokens: (peers_max / ANNOUNCED_PART).max(1), per_second: ANNOUNCED_PER_SECOND };
+        let peers = Rate::per_second(ANNOUNCED_PER_SECOND, (peers_max / ANNOUNCED_PART).max(1) as u64);
         SenderBudgets { used: BTreeMap::new(), peers }
     }
 
     /// Uses the budget for one new peer. Returns whether the host may announce it now.
     pub(in crate::mesh) fn take_peer(&mut self, now: Time, host: IpAddr) -> bool {
-        let size = self.peers;
-        self.of(host).peers.try_take(now, 1, size)
+        let rate = self.peers;
+        self.of(host).peers.try_take(now, 1, rate)
     }
 
     /// Uses the budget for one needless roll call. Returns whether the host may send it now.
     pub(in crate::mesh) fn take_roll_call(&mut self, now: Time, host: IpAddr) -> bool {
-        self.of(host).roll_calls.try_take(now, ROLL_CALL_TOKENS, ROLL_CALLS)
+        self.of(host).roll_calls.try_take(now, 1, ROLL_CALLS)
     }
 
     /// Memory that a payload of this length may take now.
     pub(in crate::mesh) fn memory_of_payload(&mut self, now: Time, host: IpAddr, payload_bytes: usize) -> usize {
         let budget = self.of(host);
-        let expanded = payload_bytes * MEMORY_PER_RECEIVED_BYTE + budget.extra_bytes.tokens(now, EXTRA);
-        expanded.min(budget.data_bytes.tokens(now, DATA))
+        let expanded = payload_bytes * MEMORY_PER_RECEIVED_BYTE + budget.extra_bytes.tokens(now, EXTRA) as usize;
+        expanded.min(budget.data_bytes.tokens(now, DATA) as usize)
     }
 
     /// Uses the budget for the memory of a decoded payload.
     pub(in crate::mesh) fn take_memory(&mut self, now: Time, host: IpAddr, payload_bytes: usize, memory_bytes: usize) {
         let budget = self.of(host);
-        budget.data_bytes.take(now, memory_bytes, DATA);
+        budget.data_bytes.take(now, memory_bytes as u64, DATA);
         let extra = memory_bytes.saturating_sub(payload_bytes * MEMORY_PER_RECEIVED_BYTE);
         if extra > 0 {
-            budget.extra_bytes.take(now, extra, EXTRA);
+            budget.extra_bytes.take(now, extra as u64, EXTRA);
         }
     }
 
@@ -102,17 +103,17 @@ impl SenderBudgets {
     /// budget `extra_bytes` stays unchanged. Otherwise, repeated attempts would use it up, and the payload would never
     /// be accepted.
     pub(in crate::mesh) fn take_stopped(&mut self, now: Time, host: IpAddr, memory_max: usize) {
-        self.of(host).data_bytes.take(now, memory_max.min(PAYLOAD_BYTES_MAX), DATA);
+        self.of(host).data_bytes.take(now, memory_max.min(PAYLOAD_BYTES_MAX) as u64, DATA);
     }
 
     /// Drops the budgets that are full again.
     pub(in crate::mesh) fn drop_unused(&mut self, now: Time) {
-        self.used.retain(|_, budget| budget.full_at() > now);
+        self.used.retain(|_, budget| budget.full_at(self.peers) > now);
     }
 
     fn of(&mut self, host: IpAddr) -> &mut SenderBudget {
         if self.used.len() >= BUDGETS_MAX && !self.used.contains_key(&host) {
-            let first = self.used.iter().min_by_key(|(_, budget)| budget.full_at()).map(|(host, _)| *host);
+            let first = self.used.iter().min_by_key(|(_, budget)| budget.full_at(self.peers)).map(|(host, _)| *host);
             first.and_then(|host| self.used.remove(&host));
         }
         self.used.entry(host).or_default()
@@ -120,41 +121,9 @@ impl SenderBudgets {
 }
 
 impl SenderBudget {
-    fn full_at(&self) -> Time {
-        self.peers.full_at.max(self.data_bytes.full_at).max(self.extra_bytes.full_at).max(self.roll_calls.full_at)
-    }
-}
-
-/// Capacity of a [`TokenBucket`], and the number of tokens that flow into it per second.
-#[derive(Debug, Clone, Copy)]
-struct BucketSize {
-    tokens: usize,
-    per_second: u32,
-}
-
-/// A token bucket. The only state is the time at which it is full again, so a new bucket is full.
-#[derive(Debug, Clone, Copy, Default)]
-struct TokenBucket {
-    full_at: Time,
-}
-
-impl TokenBucket {
-    fn tokens(self, now: Time, size: BucketSize) -> usize {
-        let missing = self.full_at.saturating_sub(now).as_secs_f64() * f64::from(size.per_second);
-        size.tokens.saturating_sub(missing as usize)
-    }
-
-    /// Takes the tokens only if the bucket has them. Returns whether it had.
-    fn try_take(&mut self, now: Time, tokens: usize, size: BucketSize) -> bool {
-        let has_them = self.tokens(now, size) >= tokens;
-        if has_them {
-            self.take(now, tokens, size);
-        }
-        has_them
-    }
-
-    fn take(&mut self, now: Time, tokens: usize, size: BucketSize) {
-        self.full_at = self.full_at.max(now) + Duration::from_secs_f64(tokens as f64 / f64::from(size.per_second));
+    fn full_at(&self, peers: Rate) -> Time {
+        let bytes = self.data_bytes.full_at(DATA).max(self.extra_bytes.full_at(EXTRA));
+        bytes.max(self.peers.full_at(peers)).max(self.roll_calls.full_at(ROLL_CALLS))
     }
 }
 

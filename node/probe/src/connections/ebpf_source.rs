@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use flows::EndedConnections;
+use limits::Backoff;
 use parking_lot::Mutex;
 use topology::model::fact::{SourceState, SourceStatus};
 use topology::{Netns, ProcessId};
@@ -14,7 +15,6 @@ use super::ConnectionProbeChannels;
 use super::ebpf::{self, Drained, Tracer, TracerNews, Watcher};
 use super::loss::LOSS_SHOWN;
 use super::netns::{HeldSocket, NAMESPACES_MAX, NetnsScanFocus};
-use crate::backoff::Backoff;
 use crate::schedule::share;
 use crate::{ProbeUpdate, SourceId};
 

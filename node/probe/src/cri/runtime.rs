@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use limits::Backoff;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use topology::model::fact::{self, ContainerState, Fact};
@@ -22,7 +23,6 @@ use super::messages::{
     ListPodSandboxRequest, PodSandbox, PodSandboxStatusRequest, PodSandboxStatusResponse,
 };
 use super::{ANSWER_TIMEOUT, Config, POLL_INTERVAL, events};
-use crate::backoff::Backoff;
 use crate::docker::event::id_of;
 use crate::schedule::{ClockReading, EarlyRoundTrigger};
 use crate::{ContainerInit, ContainerInits, SourceId, image_names};

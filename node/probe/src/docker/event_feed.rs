@@ -7,11 +7,11 @@ use bollard::errors::Error;
 use bollard::models::EventMessage;
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
+use limits::Backoff;
 use tokio::time::{Instant, sleep_until};
 
 use super::client::DaemonClient;
 use super::session::now_unix;
-use crate::backoff::Backoff;
 
 /// First and longest pause before the next attempt to subscribe.
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(300)];

@@ -15,12 +15,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use limits::Backoff;
 use tokio::time::Instant;
 use topology::model::fact::{Container, ContainerState, Fact, Image};
 use topology::{ContainerId, FactKey, ImageId};
 
 use super::event::DockerEventAction;
-use crate::backoff::Backoff;
 use crate::image_names::{self, is_same_name};
 use crate::{ContainerInit, ContainerInits};
 

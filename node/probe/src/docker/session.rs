@@ -15,6 +15,7 @@ use bollard::models::{ContainerSummary, EventMessage};
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use limits::Backoff;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use topology::model::fact::{Container, Image, SourceState, SourceStatus};
 use topology::{ContainerId, ImageId, Timestamp};
@@ -27,7 +28,6 @@ use super::publisher::HubClosed;
 use super::registry::{InspectOutcome, InspectRequest, MissingContainers};
 use super::stats::DockerStatsStreams;
 use super::{DockerProbe, LONG_TIMEOUTS, ShownVariables, convert, is_alive};
-use crate::backoff::Backoff;
 use crate::schedule::thread_cpu_time;
 
 /// The first facts are published when all containers are inspected, but at the latest after this time. In this time, a few

@@ -9,8 +9,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use limits::Backoff;
+
 use super::recent_map::RecentMap;
-use crate::backoff::Backoff;
 
 /// Minimum time between two lookups: ten per second, as in Weave Scope.
 const GAP: Duration = Duration::from_millis(100);

@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use limits::Backoff;
 use tokio::io::unix::AsyncFd;
 use tokio::time::sleep;
 
@@ -12,7 +13,6 @@ use super::dns_message::DnsMessage;
 use super::open_questions::OpenDnsQuestions;
 use super::packet_socket::{CAPTURE_MAX, DnsPacketSocket, PacketSighting, PacketSocketError};
 use super::worker_state::NameWorkerState;
-use crate::backoff::Backoff;
 use crate::schedule::thread_cpu_time;
 
 /// Share of one CPU for reading. It is enough for about 2,000 answers per second, each with its question. A limit in bytes

@@ -13,6 +13,7 @@ use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolverConfi
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
+use limits::Backoff;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
@@ -20,7 +21,6 @@ use tokio_util::sync::CancellationToken;
 use super::reverse_lookup::NextLookup;
 use super::worker_state::NameWorkerState;
 use super::{Config, DnsResolver, dns_message, snoop};
-use crate::backoff::Backoff;
 
 /// Timeout of a lookup, including its retries.
 const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(5);

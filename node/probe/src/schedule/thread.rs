@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use limits::Backoff;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -13,7 +14,6 @@ use tokio_util::sync::CancellationToken;
 use topology::model::fact::{SourceState, SourceStatus};
 
 use super::{ClockReading, ProbeSchedule, RoundScheduler, read_clocks, thread_cpu_time};
-use crate::backoff::Backoff;
 use crate::{ProbeUpdate, SourceId, UpdateSender};
 
 /// The result of one round of a probe.

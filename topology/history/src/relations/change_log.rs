@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use foldhash::HashMap;
+use limits::{Rate, TokenBucket};
 use rusqlite::{Connection, params};
 use topology::Timestamp;
 
@@ -50,11 +51,12 @@ pub struct RecentChanges {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ChangeId(i64);
 
-/// A leaky bucket. Refused changes fill it too, so it stays full while a flood lasts.
+/// Refused changes take tokens too, so the bucket stays empty while a flood lasts.
 #[derive(Debug, Default)]
 struct Budget {
-    /// The uptime at which the bucket will be empty.
-    empty_at: Duration,
+    bucket: TokenBucket,
+    /// The uptime at which the bucket will be full.
+    full_at: Duration,
     summary: Option<Summary>,
 }
 
@@ -69,9 +71,9 @@ struct Summary {
 impl Budget {
     /// Counts a change, and returns whether it is within the budget.
     fn take(&mut self, time: Time, burst: u32, interval: Duration) -> bool {
-        let level = self.empty_at.saturating_sub(time.uptime) + interval;
-        self.empty_at = time.uptime + level.min(interval * (burst + 1));
-        let is_within = level <= interval * burst;
+        let rate = Rate { burst: burst.into(), tokens: 1, per: interval };
+        let is_within = self.bucket.borrow(time.uptime, 1, 1, rate).is_zero();
+        self.full_at = self.bucket.full_at(rate);
         self.summary.take_if(|_| is_within);
         is_within
     }
@@ -195,7 +197,7 @@ impl ChangeLog {
     /// Counts a change in the budgets of its subject and of the host. Returns the one that refuses it.
     fn exceeded_budget(&mut self, change: &Change, time: Time) -> Option<&mut Budget> {
         if self.budgets.len() >= BUDGETS_MAX {
-            self.budgets.retain(|_, budget| budget.empty_at > time.uptime);
+            self.budgets.retain(|_, budget| budget.full_at > time.uptime);
         }
         let (burst, own) = (burst(change.kind), (Some(change.subject.clone()), change.kind));
         let has_own = self.budgets.len() < BUDGETS_MAX || self.budgets.contains_key(&own);

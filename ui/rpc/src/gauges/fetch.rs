@@ -6,6 +6,7 @@ use std::time::Duration;
 use axum::body::BodyDataStream;
 use axum::http::StatusCode;
 use futures_util::StreamExt as _;
+use limits::backoff;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
@@ -64,18 +65,18 @@ pub(super) struct Fetcher {
 impl Fetcher {
     /// Fetches all gauges of the host. Tries again after each failure.
     pub(super) async fn follow_stream(&self) {
-        let mut pause = RETRY_MIN;
+        let mut failures = 0_u32;
         loop {
-            let Err(error) = self.read_stream(&mut pause).await;
+            let Err(error) = self.read_stream(&mut failures).await;
+            failures = failures.saturating_add(1);
             self.store_failure(&error).await;
             let is_refused = matches!(error, FetchError::Refused(_));
-            sleep(if is_refused { RETRY_REFUSED } else { pause }).await;
-            pause = RETRY_MAX.min(pause * 2);
+            sleep(if is_refused { RETRY_REFUSED } else { backoff::delay(failures, RETRY_MIN, RETRY_MAX) }).await;
         }
     }
 
-    /// Opens a stream and reads it until it fails. Resets `retry_pause` if the stream works.
-    async fn read_stream(&self, retry_pause: &mut Duration) -> Result<std::convert::Infallible, FetchError> {
+    /// Opens a stream and reads it until it fails. Resets `failures` if the stream works.
+    async fn read_stream(&self, failures: &mut u32) -> Result<std::convert::Infallible, FetchError> {
         let mut connection = PeerConnection::open(&self.rpc, &self.host).await?;
         let answer =
             timeout(DEADLINE, connection.get("/api/gauges")).await.map_err(|_| FetchError::Silent(DEADLINE))??;
@@ -93,7 +94,7 @@ impl Fetcher {
                 return Err(error);
             }
             self.store(history.clone()).await;
-            *retry_pause = RETRY_MIN;
+            *failures = 0;
             sleep(pause.max(BATCH_INTERVAL / 2)).await;
         }
     }

@@ -10,7 +10,8 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures::io::{AsyncRead, AsyncWrite};
-use parking_lot::{Mutex, MutexGuard};
+use limits::{Rate, TokenBucket};
+use parking_lot::Mutex;
 use tokio::time::{Instant, Sleep, sleep};
 
 use crate::swarm::requests::Socket;
@@ -24,46 +25,42 @@ const BURST: Duration = Duration::from_secs(5);
 /// Maximum wait for one quantum, however low the rate is. So a throttled connection never counts as silent.
 const WAIT_MAX: Duration = Duration::from_secs(4);
 
-/// A token bucket.
+/// The token bucket of several streams.
 #[derive(Debug)]
 pub(in crate::service) struct Throttle {
-    bytes_per_second: usize,
+    rate: Rate,
+    started: Instant,
     state: Mutex<BucketState>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct BucketState {
-    /// The time at which the bucket is full again.
-    full_at: Instant,
+    bytes: TokenBucket,
     /// When a stream last had to wait.
     limited_at: Option<Instant>,
 }
 
 impl Throttle {
     pub(in crate::service) fn new(bytes_per_second: usize) -> Arc<Throttle> {
-        let state = Mutex::new(BucketState { full_at: Instant::now(), limited_at: None });
-        Arc::new(Throttle { bytes_per_second: bytes_per_second.max(1), state })
+        let per_second = bytes_per_second.max(1) as u64;
+        let rate = Rate::per_second(per_second, per_second.saturating_mul(BURST.as_secs()));
+        Arc::new(Throttle { rate, started: Instant::now(), state: Mutex::default() })
     }
 
     /// When a stream last had to wait.
     pub(in crate::service) fn limited_at(&self) -> Option<Instant> {
-        self.state().limited_at
+        self.state.lock().limited_at
     }
 
     /// Takes bytes from the bucket. Returns the time that the stream must wait.
     fn pay(&self, bytes: usize) -> Duration {
-        let cost = Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64);
-        let (mut state, now) = (self.state(), Instant::now());
-        state.full_at = (state.full_at.max(now) + cost).min(now + BURST + WAIT_MAX);
-        let wait = (state.full_at - now).saturating_sub(BURST);
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        let debt_max = self.rate.tokens.saturating_mul(WAIT_MAX.as_secs());
+        let wait = state.bytes.borrow(now - self.started, bytes as u64, debt_max, self.rate);
         if !wait.is_zero() {
             state.limited_at = Some(now);
         }
         wait
-    }
-
-    fn state(&self) -> MutexGuard<'_, BucketState> {
-        self.state.lock()
     }
 }
 

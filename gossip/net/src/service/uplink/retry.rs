@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gossip::backoff;
 use hyper::StatusCode;
+use limits::backoff;
 use tokio::time::Instant;
 
 use super::failure::Failure;
@@ -77,7 +77,7 @@ impl Retries {
     fn next_pause(&mut self, now: Instant) -> Duration {
         self.attempts = self.attempts.saturating_add(1);
         let max = ((now - self.since) / OUTAGE_PER_PAUSE).clamp(EARLY_PAUSE_MAX, PAUSE_MAX);
-        backoff::pause(self.attempts, PAUSE_MIN, max)
+        backoff::delay(self.attempts, PAUSE_MIN, max)
     }
 }
 

@@ -4,10 +4,9 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use limits::network;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
-use gossip::network::network;
 
 /// Maximum number of open streams of a connection. At most 16 of them are terminals and 32 are logs, which can stay
 /// open for hours. One carries metrics. So at least 15 streams remain for short requests.

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use limits::Backoff;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -21,7 +22,6 @@ use topology::model::fact::SourceState;
 
 use super::ConntrackTable;
 use super::new_udp::NewUdpRelations;
-use crate::backoff::Backoff;
 use crate::connections::netlink::DumpExtent;
 use crate::schedule::EarlyRoundTrigger;
 use session::{ConntrackSession, ConntrackSessionError};

@@ -9,9 +9,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use limits::Backoff;
 use topology::model::fact::InterfaceAddress;
 
-use crate::backoff::Backoff;
 use crate::connections::sock_diag::InetSocket;
 use crate::host::networks::{self, NETWORKS_MAX, Networks};
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use limits::Backoff;
 use parking_lot::{Mutex, MutexGuard};
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use rustix::io::Errno;
@@ -18,7 +19,6 @@ use super::{
     DestroyListener, DestroyListenerError, DestroyListenerHealth, DestroyNotification, DestroyedConnection,
     DestroyedConnectionBatch,
 };
-use crate::backoff::Backoff;
 use crate::connections::netns::NetnsProcesses;
 use crate::schedule::{restart_after_panic, thread_cpu_time};
 
