@@ -168,12 +168,12 @@ check-page: $(MODULES)
 .PHONY: compile
 compile: $(PAGE)
 	$(LINTING_CARGO) build --locked --workspace --all-targets
-	$(LINTING_CARGO) build --locked --workspace --test e2e --test probe-cost --test mesh-cost --test service-cost
+	$(LINTING_CARGO) build --locked --workspace --test e2e
 
 .PHONY: lint
 lint: $(PAGE) ## check the lints without compiling
 	cargo clippy --locked --workspace --all-targets -- --deny warnings
-	cargo clippy --locked --workspace --test e2e --test probe-cost --test mesh-cost --test service-cost -- --deny warnings
+	cargo clippy --locked --workspace --test e2e -- --deny warnings
 
 .PHONY: unit
 unit: setup-unit $(PAGE) ## run the unit, property and simulation tests; needs neither root nor Docker
@@ -275,18 +275,24 @@ bench-merge: ## measure how fast a peer merges what other hosts send; OLD=DIR co
 .PHONY: bench-history
 # The allocator gets the settings of a peer, see scope/src/process/memory.rs.
 bench-history: export GLIBC_TUNABLES := glibc.malloc.arena_max=2:glibc.malloc.mmap_threshold=131072:glibc.malloc.trim_threshold=131072
-bench-history: $(PAGE) ## measure the time for past maps, and the cost and size of the recording
-	cargo run --locked --release --package history --example bench-history
-	cargo run --locked --release --package ui --example bench-past
+bench-history: build-costs ## measure the time for past maps, and the cost and size of the recording
+	$(TARGET)/release/bench-history
+	$(TARGET)/release/bench-past
 
 .PHONY: bench
 bench: ## run the benchmarks
 	cargo bench --locked --package benches
 
-# Runs `cargo $(COMMAND)`. The build runs as the normal user, the built program as root.
-.PHONY: as-root
-as-root:
-	cargo --config 'target."cfg(all())".runner = ["sh", "-c", """exec $(AS_ROOT) "$$@" """, "sh"]' $(COMMAND)
+# The programs in benches/costs, and what they run. `traffic` is statically linked, because it runs in containers without libraries.
+.PHONY: build-costs
+build-costs: $(PAGE)
+	cargo build --locked --quiet --release --package scope --package costs
+	cargo rustc --locked --quiet --release --package traffic -- -C target-feature=+crt-static -C strip=symbols
+
+# Runs a program of benches/costs as root.
+.PHONY: cost-as-root
+cost-as-root: setup build-costs
+	@$(AS_ROOT) $(TARGET)/release/$(COMMAND)
 
 $(MODULES): $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --no-audit --no-fund

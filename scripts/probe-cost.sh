@@ -18,7 +18,4 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-make --no-print-directory setup page
-# The program `traffic` is statically linked, because it runs in containers without libraries.
-cargo rustc --locked --quiet --release --package traffic -- -C target-feature=+crt-static -C strip=symbols
-make --no-print-directory as-root COMMAND="test --locked --quiet --release --package scope --test probe-cost -- $*"
+make --no-print-directory cost-as-root COMMAND="probe-cost $*"

@@ -12,5 +12,5 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-make --no-print-directory page
-cargo test --locked --quiet --release --package scope --test service-cost
+make --no-print-directory build-costs
+"${CARGO_TARGET_DIR:-target}/release/service-cost"

@@ -68,7 +68,7 @@ system() {
         --include="$KERNEL,systemd-sysv,udev,dbus,apparmor,docker.io,iproute2,curl" "$suite" "$root" "$mirror"
     echo vm >"$root/etc/hostname"
     echo "nameserver 127.0.0.1" >"$root/etc/resolv.conf"
-    # The second disk is an archive with the files of the test, see scope/tests/e2e/harness/vm.rs.
+    # The second disk is an archive with the files of the test, see scope/testkit/src/hosts/vm.rs.
     cat >"$root/etc/systemd/system/test-agent.service" <<'UNIT'
 [Unit]
 After=docker.service

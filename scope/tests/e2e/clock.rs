@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::Value;
-
-use crate::harness::api::Api;
-use crate::harness::host::Host;
-use crate::harness::lab::{Lab, lab};
-use crate::harness::mesh::{MEET_BOUND, Mesh, lives, stale};
-use crate::harness::peer::{self, Peer};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::Lab;
+use testkit::lab;
+use testkit::peers::api::Api;
+use testkit::peers::mesh::{MEET_BOUND, Mesh, lives, stale};
+use testkit::peers::peer::{self, Peer};
+use testkit::wait::{ensure, wait_for};
 
 /// An hour in seconds.
 const HOUR: i64 = 3600;

@@ -9,11 +9,10 @@ use std::process::Output;
 use std::time::Duration;
 
 use rustix::process::Signal;
-
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::lab;
-use crate::harness::peer::{self, BINARY, Peer};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::lab;
+use testkit::peers::peer::{self, Peer, binary};
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::{ensure, wait_for};
 
 /// Longest time from a signal to the end of the peer.
 const EXIT_BOUND: Duration = Duration::from_secs(2);
@@ -84,7 +83,7 @@ fn scope_stop_stops_a_peer_cleanly_while_a_browser_is_connected() {
     let lab = lab!();
     let host = lab.host("alpha");
     let mut peer = Peer::launch(&host, &[]);
-    let _watch = crate::harness::topology_websocket::TopologyWebSocket::open(&peer.api(), "hosts", "t=1s");
+    let _watch = testkit::peers::topology_websocket::TopologyWebSocket::open(&peer.api(), "hosts", "t=1s");
     let status = peer::run(&host, "status", &[]);
     assert_eq!(status.status.code(), Some(0), "the peer runs: {}", text(&status));
 
@@ -107,7 +106,7 @@ fn launch_with_detach_returns_when_the_peer_answers() {
     let host = lab.host("alpha");
     let launch = peer::run(&host, "launch", &["--detach"]);
     assert_eq!(launch.status.code(), Some(0), "{}", text(&launch));
-    let api = crate::harness::api::Api::at(host.address());
+    let api = testkit::peers::api::Api::at(host.address());
     api.json("/api").expect("the peer answers when launch returns");
 
     let stop = peer::run(&host, "stop", &[]);
@@ -120,7 +119,7 @@ fn the_error_for_a_port_in_use_is_one_line_and_names_the_flag() {
     let lab = lab!();
     let host = lab.host("alpha");
     let _first = Peer::launch(&host, &[]);
-    let mut command = host.namespaces().command(BINARY);
+    let mut command = host.namespaces().command(binary());
     command.args(["launch", "--state-dir", "/run/second"]);
     let mut second = Peer::start(&host, command);
     let status = second.process().wait_exit(Duration::from_secs(10));
@@ -156,7 +155,7 @@ fn without_root_the_map_is_smaller_and_the_sources_give_the_reason() {
     fs::create_dir(&state_dir).expect("a host's own /run is writable");
     chown(&state_dir, Some(NOBODY), Some(NOBODY)).expect("root may change the owner");
     // `nobody` may have no access to the build directory.
-    fs::copy(BINARY, host.namespaces().path("/run/scope-for-nobody")).expect("/run has room");
+    fs::copy(binary(), host.namespaces().path("/run/scope-for-nobody")).expect("/run has room");
 
     let mut command = host.namespaces().command("setpriv");
     command.args(["--reuid=65534", "--regid=65534", "--clear-groups", "/run/scope-for-nobody"]);
@@ -209,7 +208,7 @@ fn version_and_help_print_to_standard_output() {
     let lab = lab!();
     let host = lab.host("alpha");
     for (subcommand, wanted) in [("version", env!("CARGO_PKG_VERSION")), ("help", "launch")] {
-        let output = host.run(BINARY, &[subcommand]);
+        let output = host.run(binary(), &[subcommand]);
         assert!(output.contains(wanted), "{subcommand}: {output}");
     }
 }

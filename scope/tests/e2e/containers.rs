@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use serde_json::Value;
-
-use crate::harness::api::{MAP_BOUND, encoded, parent};
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::topology_websocket::{NodeChange, TopologyWebSocket};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::lab;
+use testkit::peers::api::{MAP_BOUND, encoded, parent};
+use testkit::peers::peer::Peer;
+use testkit::peers::topology_websocket::{NodeChange, TopologyWebSocket};
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::{ensure, wait_for};
 
 /// Longest time from a Docker command to its diff. Docker sends an event for each change. Without events, the peer
 /// would notice a change only after minutes.
@@ -34,7 +33,7 @@ fn each_state_of_a_container_arrives_as_a_diff_in_the_views_that_show_it() {
         (&["start", "job"], [Some("running"), None, Some("running")]),
         (&["rm", "--force", "job"], [None, None, None]),
     ];
-    docker.docker(&["create", "--name", "job", crate::harness::image::IMAGE, "sleep", "100000"]);
+    docker.docker(&["create", "--name", "job", testkit::runtimes::image::IMAGE, "sleep", "100000"]);
     for (command, wanted) in steps {
         docker.docker(command);
         for ((stopped, watch), wanted) in watches.iter_mut().zip(wanted) {
@@ -142,7 +141,7 @@ fn containers_are_grouped_by_the_name_that_their_image_has_now() {
             })
         });
     };
-    docker.docker(&["create", "--name", "base", crate::harness::image::IMAGE, "true"]);
+    docker.docker(&["create", "--name", "base", testkit::runtimes::image::IMAGE, "true"]);
     let old = build("first");
     run("old", "app");
     wait_images(&[("old", "app")]);

@@ -10,6 +10,9 @@ use futures_util::StreamExt as _;
 use node::control::Controls;
 use node::probe::RuntimeContainers;
 use node::state_dir::StateDir;
+use testkit::command::output;
+use testkit::on_docker_host;
+use testkit::runtimes::image::IMAGE;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -17,10 +20,6 @@ use ui::control::{
     ContainerChange, ContainerPhase, ControlError, HostControls as _, LogOptions, OutputChannel, OutputStream, Signal,
     Terminal, TerminalRequest, TerminalSize, TerminalTarget,
 };
-
-use crate::harness::command::output;
-use crate::harness::image::IMAGE;
-use crate::harness::on_host::on_docker_host;
 
 /// Time limit of a wait, long enough for a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);

@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-
-use crate::harness::api::{Api, MAP_BOUND, View, label, parent};
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::lab;
-use crate::harness::mesh::{MEET_BOUND, Mesh, common_graph};
-use crate::harness::peer::Peer;
-use crate::harness::process::Process;
-use crate::harness::sockets::{self, Awaited};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::sockets::{self, Awaited};
+use testkit::lab;
+use testkit::peers::api::{Api, MAP_BOUND, View, label, parent};
+use testkit::peers::mesh::{MEET_BOUND, Mesh, common_graph};
+use testkit::peers::peer::Peer;
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::{ensure, wait_for};
 
 /// Pid of the host's first process, which is in the host's network namespace.
 const INIT: u64 = 1;

@@ -1,10 +1,10 @@
 //! Tests a peer while the Docker daemon stops and starts.
 
-use crate::harness::chain;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::wait::ensure;
+use testkit::hosts::chain;
+use testkit::lab;
+use testkit::peers::peer::Peer;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::ensure;
 
 #[test]
 fn a_killed_daemon_is_reported_and_its_containers_return_after_its_restart() {

@@ -4,15 +4,14 @@
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-
-use crate::harness::api::MAP_BOUND;
-use crate::harness::lab::lab;
-use crate::harness::logs::{Log, measured};
-use crate::harness::process::Process;
-use crate::harness::service::FEW_SOURCES;
-use crate::harness::service_machines::ServiceMachines;
-use crate::harness::topology_websocket::TopologyWebSocket;
-use crate::harness::wait::{ensure, holds_for};
+use testkit::lab;
+use testkit::logs::{Log, measured};
+use testkit::peers::api::MAP_BOUND;
+use testkit::peers::service::FEW_SOURCES;
+use testkit::peers::service_machines::ServiceMachines;
+use testkit::peers::topology_websocket::TopologyWebSocket;
+use testkit::process::Process;
+use testkit::wait::{ensure, holds_for};
 
 const OUTAGE: Duration = Duration::from_secs(60);
 

@@ -3,13 +3,13 @@
 use std::net::Ipv4Addr;
 use std::time::Instant;
 
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::logs::measured;
-use crate::harness::mesh::MEET_BOUND;
-use crate::harness::peer::{Peer, STATE_DIR};
-use crate::harness::scripted_dns::{Reply, serve};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::lab;
+use testkit::logs::measured;
+use testkit::peers::mesh::MEET_BOUND;
+use testkit::peers::peer::{Peer, STATE_DIR};
+use testkit::servers::scripted_dns::{Reply, serve};
+use testkit::wait::{ensure, wait_for};
 
 #[test]
 fn a_peer_joins_through_the_only_live_address_of_its_names() {

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-
-use crate::harness::dns_server::{BindDnsServer, KEY_FILE};
-use crate::harness::host::Host;
-use crate::harness::lab::{lab, v6};
-use crate::harness::logs::measured;
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::{self, Peer};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::v6;
+use testkit::lab;
+use testkit::logs::measured;
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::{self, Peer};
+use testkit::servers::dns_server::{BindDnsServer, KEY_FILE};
+use testkit::wait::{ensure, wait_for};
 
 const NAME: &str = "scope.weave.local";
 

@@ -4,10 +4,10 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::lab;
-use crate::harness::logs::built_by;
-use crate::harness::peer::Peer;
+use testkit::lab;
+use testkit::logs::built_by;
+use testkit::peers::peer::Peer;
+use testkit::runtimes::dockerd::Dockerd;
 
 #[test]
 fn the_program_needs_no_other_file_and_finds_docker_by_name() {

@@ -3,15 +3,16 @@
 use std::fs;
 use std::process::{Command, Output};
 
+use testkit::command::output;
+use testkit::hosts::host::Host;
+use testkit::lab;
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::{self, Peer, binary};
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::servers::dns_server::BindDnsServer;
+use testkit::wait::{ensure, wait_for};
+
 use crate::clock::launch_skewed;
-use crate::harness::command::output;
-use crate::harness::dns_server::BindDnsServer;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::{self, BINARY, Peer};
-use crate::harness::wait::{ensure, wait_for};
 use crate::identity::copy_identity;
 
 /// The result of `scope doctor`.
@@ -87,7 +88,7 @@ fn without_a_peer_argument_the_peers_of_the_running_peer_are_checked() {
 fn the_flags_of_the_running_peer_apply() {
     let lab = lab!();
     let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
-    let (secret, address) = (here.run(BINARY, &["secret", "new"]), there.address().to_string());
+    let (secret, address) = (here.run(binary(), &["secret", "new"]), there.address().to_string());
     fs::write(here.namespaces().path("/run/join.secret"), &secret).expect("/run has room");
     let _other = Peer::without_probes(&there, &["--secret", &secret]);
     let flags = ["--secret-file", "/run/join.secret", "--advertise-addr", "192.0.2.1", &address, "fe80::1%typo"];
@@ -137,7 +138,7 @@ fn a_path_that_drops_large_packets_is_found_in_each_direction() {
 fn another_secret_or_a_missing_one_is_found() {
     let lab = lab!();
     let [here, there] = ["alpha", "beta"].map(|name| lab.host(name));
-    let [right, wrong] = [(); 2].map(|()| here.run(BINARY, &["secret", "new"]));
+    let [right, wrong] = [(); 2].map(|()| here.run(binary(), &["secret", "new"]));
     let _other = Peer::without_probes(&there, &["--secret", &right]);
     let address = there.address().to_string();
     Diagnosis::of_network(&here, &["--no-dns", &address]).says("FAIL", "secret", "this check has none");
@@ -198,7 +199,7 @@ fn missing_permissions_kernel_features_and_runtime_sockets_are_found() {
     let here = lab.host("alpha");
     let _dockerd = Dockerd::start(&here);
     // Other users cannot always reach the directory of the build.
-    fs::copy(BINARY, here.namespaces().path("/run/scope-copy")).expect("/run has room");
+    fs::copy(binary(), here.namespaces().path("/run/scope-copy")).expect("/run has room");
     let run = |mut command: Command| {
         Diagnosis::from(output(command.args(["/run/scope-copy", "doctor", "--no-dns", "--state-dir", "/run/state"])))
     };
@@ -229,7 +230,7 @@ fn ports_that_another_program_uses_are_found() {
     let here = lab.host("alpha");
     // The page of this peer is the other program.
     let _other = Peer::without_probes(&here, &[]);
-    let mut command = here.namespaces().command(BINARY);
+    let mut command = here.namespaces().command(binary());
     command.args(["doctor", "--no-probe", "--no-dns", "--state-dir", "/run/second", "--mesh-addr", "0.0.0.0:4040"]);
     Diagnosis::from(output(&mut command)).says("FAIL", "page port", "--http-addr").says(
         "FAIL",

@@ -5,17 +5,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::Value;
-
-use crate::harness::api::{MAP_BOUND, View, label, parent};
-use crate::harness::chain;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::image::TRAFFIC;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::process::Process;
-use crate::harness::sockets::{self, Awaited};
-use crate::harness::wait::{ensure, holds_for, wait_for};
+use testkit::hosts::chain;
+use testkit::hosts::host::Host;
+use testkit::hosts::sockets::{self, Awaited};
+use testkit::lab;
+use testkit::peers::api::{MAP_BOUND, View, label, parent};
+use testkit::peers::peer::Peer;
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::image::TRAFFIC;
+use testkit::wait::{ensure, holds_for, wait_for};
 
 /// The view of processes that have connections.
 const CONNECTED: &str = "processes?unconnected=hide";

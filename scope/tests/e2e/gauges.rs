@@ -3,13 +3,12 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-
-use crate::harness::api::{Api, parent};
-use crate::harness::lab::lab;
-use crate::harness::logs::measured;
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::Peer;
-use crate::harness::wait::{ensure, holds_for, wait_for};
+use testkit::lab;
+use testkit::logs::measured;
+use testkit::peers::api::{Api, parent};
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::Peer;
+use testkit::wait::{ensure, holds_for, wait_for};
 
 /// Time in which a host reads its gauges several times.
 const SEVERAL_ROUNDS: Duration = Duration::from_secs(5);

@@ -9,20 +9,18 @@ use std::thread;
 use jiff::Timestamp;
 use rustix::process::Signal;
 use serde_json::{Value, json};
-
-use crate::harness::api::{Api, MAP_BOUND, View};
-use crate::harness::browser;
-use crate::harness::command::output;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::image::IMAGE;
-use crate::harness::lab::lab;
-use crate::harness::logs;
-use crate::harness::mesh::{MEET_BOUND, Mesh, lives, stale};
-use crate::harness::peer::{self, BINARY, Peer, STATE_DIR};
-use crate::harness::process::Process;
-use crate::harness::sockets::Awaited;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::command::output;
+use testkit::hosts::host::Host;
+use testkit::hosts::sockets::Awaited;
+use testkit::peers::api::{Api, MAP_BOUND, View};
+use testkit::peers::browser;
+use testkit::peers::mesh::{MEET_BOUND, Mesh, lives, stale};
+use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::image::IMAGE;
+use testkit::wait::{ensure, wait_for};
+use testkit::{lab, logs};
 
 const NEW_IMAGE: &str = "demo/busybox:2";
 
@@ -107,7 +105,7 @@ fn a_full_disk_is_reported_and_does_not_stop_the_peer() {
 
     fill_disk(&host);
     wait_problem(&api, Some("the disk is full"));
-    let status = host.run(BINARY, &["status", "--state-dir", STATE_DIR]);
+    let status = host.run(binary(), &["status", "--state-dir", STATE_DIR]);
     assert!(status.contains("history.sqlite: the disk is full"), "{status}");
     assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None);
     let during = Timestamp::now();
@@ -134,7 +132,7 @@ fn a_peer_restarts_on_a_full_disk_with_its_key_and_its_past() {
         peer = Peer::launch(&host, &FEW_SOURCES);
         assert_eq!(api.json("/api").expect("an answer")["id"], id, "{signal:?}");
         assert_eq!(host.run("cat", &[&format!("{STATE_DIR}/epoch")]).trim(), epoch.to_string(), "{signal:?}");
-        assert!(host.run(BINARY, &["status", "--state-dir", STATE_DIR]).contains("alpha"), "{signal:?}");
+        assert!(host.run(binary(), &["status", "--state-dir", STATE_DIR]).contains("alpha"), "{signal:?}");
         assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None, "{signal:?}");
     }
 }
@@ -166,7 +164,7 @@ fn a_disk_that_becomes_read_only_is_reported_and_keeps_the_past() {
     host.run("sh", &["-c", mount]);
     // Without --state-dir, the commands choose between the disk and /run.
     let launch = || {
-        let mut command = host.namespaces().command(BINARY);
+        let mut command = host.namespaces().command(binary());
         command.arg("launch").args(FEW_SOURCES);
         let mut peer = Peer::start(&host, command);
         peer.wait_serving();
@@ -180,11 +178,11 @@ fn a_disk_that_becomes_read_only_is_reported_and_keeps_the_past() {
     let fail = "echo test > /sys/fs/ext4/$(basename $(findmnt --noheadings --output SOURCE /var/lib | tail -1))/trigger_fs_error";
     host.run("sh", &["-c", fail]);
     wait_problem(&api, Some("the disk is read-only"));
-    let status = host.run(BINARY, &["status"]);
+    let status = host.run(binary(), &["status"]);
     assert!(status.contains("history.sqlite: the disk is read-only"), "{status}");
     assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None);
     // The exit code depends on whether the table of relations has tried to write since the error.
-    let ports = output(host.namespaces().command(BINARY).arg("ports"));
+    let ports = output(host.namespaces().command(binary()).arg("ports"));
     assert!(String::from_utf8_lossy(&ports.stdout).contains("4040/tcp"), "{ports:?}");
 
     peer.process().signal(Signal::TERM);
@@ -288,7 +286,7 @@ pub(crate) fn show(host: &Host, file: &str) -> (Process, Api) {
     let (output, writer) = std::io::pipe().expect("a pipe");
     // A `Process` is the child of another program.
     let mut command = Command::new("unshare");
-    command.args(["--fork", BINARY, "show", "--no-browser"]).arg(copy).stdin(Stdio::null()).stdout(writer);
+    command.args(["--fork", binary(), "show", "--no-browser"]).arg(copy).stdin(Stdio::null()).stdout(writer);
     let program = Process::spawn(command);
     let link = BufReader::new(output).lines().map_while(Result::ok).find(|line| line.contains("#token="));
     let link = link.expect("the program prints a link");

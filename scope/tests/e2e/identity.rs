@@ -5,13 +5,12 @@ use std::fs;
 use std::time::Duration;
 
 use rustix::process::Signal;
-
-use crate::harness::api::Api;
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::mesh::{MEET_BOUND, Mesh, lives};
-use crate::harness::peer::{Peer, STATE_DIR};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::lab;
+use testkit::peers::api::Api;
+use testkit::peers::mesh::{MEET_BOUND, Mesh, lives};
+use testkit::peers::peer::{Peer, STATE_DIR};
+use testkit::wait::{ensure, wait_for};
 
 /// Longest wait for a host to appear or to disappear, on a busy machine.
 const BOUND: Duration = Duration::from_secs(60);

@@ -1,9 +1,9 @@
 //! Tests of peers whose PEER does not answer, or is no longer the same peer.
 
-use crate::harness::lab::lab;
-use crate::harness::mesh::MEET_BOUND;
-use crate::harness::peer::{Peer, STATE_DIR, command};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::lab;
+use testkit::peers::mesh::MEET_BOUND;
+use testkit::peers::peer::{Peer, STATE_DIR, command};
+use testkit::wait::{ensure, wait_for};
 
 const FLAGS: [&str; 2] = ["--no-probe", "--no-dns"];
 

@@ -1,9 +1,9 @@
 //! Runs the eBPF programs on the kernels of Debian, from the oldest to the newest. Each version has another verifier, and other
 //! layouts of its structs. `KERNELS` in the Makefile has the same suites.
 
-use crate::harness::lab::lab;
-use crate::harness::vm::{VM_BOUND, Vm};
-use crate::harness::wait::wait_for;
+use testkit::hosts::vm::{VM_BOUND, Vm};
+use testkit::lab;
+use testkit::wait::wait_for;
 
 const DOCTOR: &str = "scope doctor --no-dns";
 

@@ -4,15 +4,16 @@ use std::io::{self, Write};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::harness::api::{View, label};
-use crate::harness::closed_mesh::{self, control};
-use crate::harness::command::output;
-use crate::harness::host::Host;
-use crate::harness::lab::{lab, v6};
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::{Peer, run};
-use crate::harness::process::Process;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::command::output;
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::v6;
+use testkit::lab;
+use testkit::peers::api::{View, label};
+use testkit::peers::closed_mesh::{self, control};
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::{Peer, run};
+use testkit::process::Process;
+use testkit::wait::{ensure, wait_for};
 
 /// Longest wait for a link to fall silent, or for the next check of a path, on a busy machine.
 const NOTICE_BOUND: Duration = Duration::from_secs(90);

@@ -1,12 +1,12 @@
 //! Tests `scope launch` on a host with Docker: the web page, the views and the report.
 
-use crate::harness::api::MAP_BOUND;
-use crate::harness::chain;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::image::IMAGE;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::chain;
+use testkit::lab;
+use testkit::peers::api::MAP_BOUND;
+use testkit::peers::peer::Peer;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::image::IMAGE;
+use testkit::wait::{ensure, wait_for};
 
 #[test]
 fn launch_shows_the_containers_of_its_host_and_serves_the_page() {

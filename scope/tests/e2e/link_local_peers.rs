@@ -1,10 +1,11 @@
 //! Tests a mesh whose hosts reach each other only at link-local IPv6 addresses.
 
-use crate::harness::host::Host;
-use crate::harness::lab::{ip, lab};
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::{self, Peer};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::ip;
+use testkit::lab;
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::{self, Peer};
+use testkit::wait::{ensure, wait_for};
 
 #[test]
 fn peers_join_and_answer_requests_at_link_local_addresses() {

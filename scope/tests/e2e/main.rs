@@ -1,11 +1,9 @@
 //! End-to-end tests: the real `scope` program on several hosts, with Docker daemons, containers that connect to each other,
 //! and a browser.
 //!
-//! Each test creates its own network and hosts from namespaces (`harness`). This needs root and the packages that `make
+//! Each test creates its own network and hosts from namespaces (the crate `testkit`). This needs root and the packages that `make
 //! setup` installs. `cargo test` does not run these tests. `make e2e` and `make test` do, and `make e2e NAME=published` runs
 //! only the tests whose names contain `published`. The logs and screenshots of a run remain in `target/e2e/`.
-
-mod harness;
 
 mod clock;
 mod command_line;

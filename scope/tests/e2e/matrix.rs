@@ -18,7 +18,8 @@ mod table;
 mod time;
 mod world;
 
-use crate::harness::lab::lab;
+use testkit::lab;
+
 use mode::Mode;
 use row::Row;
 use rows::{between_hosts, one_host, outside_cluster, published, udp};

@@ -5,14 +5,13 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-
-use crate::harness::api::Api;
-use crate::harness::lab::lab;
-use crate::harness::logs::{measured, note};
-use crate::harness::mesh::{MEET_BOUND, Mesh, common_graph, lives};
-use crate::harness::peer::{self, Peer};
-use crate::harness::topology_websocket::{NodeChange, TopologyWebSocket};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::lab;
+use testkit::logs::{measured, note};
+use testkit::peers::api::Api;
+use testkit::peers::mesh::{MEET_BOUND, Mesh, common_graph, lives};
+use testkit::peers::peer::{self, Peer};
+use testkit::peers::topology_websocket::{NodeChange, TopologyWebSocket};
+use testkit::wait::{ensure, wait_for};
 
 /// Longest time from the start of a peer until every map shows its host. On an idle machine it takes two seconds.
 const MEET_TARGET: Duration = Duration::from_secs(10);

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
+use testkit::lab;
+use testkit::peers::peer::Peer;
 
 #[test]
 fn all_metrics_have_the_format_of_openmetrics() {

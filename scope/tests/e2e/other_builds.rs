@@ -4,13 +4,12 @@
 use std::fs;
 
 use memchr::memmem;
-
-use crate::harness::command::output;
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::mesh::MEET_BOUND;
-use crate::harness::peer::{BINARY, Peer, STATE_DIR};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::command::output;
+use testkit::hosts::host::Host;
+use testkit::lab;
+use testkit::peers::mesh::MEET_BOUND;
+use testkit::peers::peer::{Peer, STATE_DIR, binary};
+use testkit::wait::{ensure, wait_for};
 
 const CHANGED: &str = "/run/changed-scope";
 
@@ -30,7 +29,7 @@ fn the_status_names_each_host_with_an_incompatible_version() {
         let (version, name) = (env!("CARGO_PKG_VERSION"), other.namespaces().name());
         let wanted = format!("{} runs scope/{version} (host {name}), which is incompatible", other.address());
         wait_for(&wanted, MEET_BOUND, || {
-            let status = host.run(BINARY, &["status", "--state-dir", STATE_DIR]);
+            let status = host.run(binary(), &["status", "--state-dir", STATE_DIR]);
             ensure(status.contains(&wanted), || status.clone())
         });
     }
@@ -49,8 +48,8 @@ fn the_doctor_tells_a_rejected_bpf_program_from_a_missing_permission() {
     });
     let cases: [(&[&str], &[&str]); 3] = [
         (&[CHANGED], &["the kernel's verifier rejected", "invalid mem access"]),
-        (&["setpriv", "--bounding-set=-all", BINARY], &["no permission", "run as root"]),
-        (&["unshare", "--map-root-user", BINARY], &["although scope has the capabilities", "user namespace"]),
+        (&["setpriv", "--bounding-set=-all", binary()], &["no permission", "run as root"]),
+        (&["unshare", "--map-root-user", binary()], &["although scope has the capabilities", "user namespace"]),
     ];
     for (program, wanted) in cases {
         let mut doctor = host.namespaces().command(program[0]);
@@ -62,7 +61,7 @@ fn the_doctor_tells_a_rejected_bpf_program_from_a_missing_permission() {
 }
 
 fn install_changed(host: &Host, change: impl FnOnce(&mut [u8])) {
-    let mut program = fs::read(BINARY).expect("cargo has built scope");
+    let mut program = fs::read(binary()).expect("cargo has built scope");
     change(&mut program);
     fs::write(host.namespaces().path(CHANGED), program).expect("/run has room");
     host.run("chmod", &["+x", CHANGED]);

@@ -1,9 +1,9 @@
 //! Tests hosts on which most addresses do not lead other peers to them.
 
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::Peer;
+use testkit::hosts::host::Host;
+use testkit::lab;
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::Peer;
 
 #[test]
 fn peers_behind_forwarded_ports_reach_each_other_at_their_advertised_addresses() {

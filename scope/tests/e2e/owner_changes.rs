@@ -1,13 +1,13 @@
 //! Tests the edges of a port whose owner ends while its clients go on.
 
-use crate::harness::api::View;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::image::TRAFFIC;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::process::Process;
-use crate::harness::sockets::Awaited;
-use crate::harness::wait::ensure;
+use testkit::hosts::sockets::Awaited;
+use testkit::lab;
+use testkit::peers::api::View;
+use testkit::peers::peer::Peer;
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::image::TRAFFIC;
+use testkit::wait::ensure;
 
 #[test]
 fn an_idle_connection_does_not_lead_to_the_next_owner_of_a_port_on_another_host() {

@@ -5,15 +5,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::harness::api::Api;
-use crate::harness::command::succeed;
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::logs::Log;
-use crate::harness::peer::{BINARY, Peer};
-use crate::harness::process::Process;
-use crate::harness::systemd::Systemd;
-use crate::harness::wait::wait_for;
+use testkit::command::succeed;
+use testkit::hosts::host::Host;
+use testkit::hosts::systemd::Systemd;
+use testkit::lab;
+use testkit::logs::Log;
+use testkit::peers::api::Api;
+use testkit::peers::peer::{Peer, binary};
+use testkit::process::Process;
+use testkit::wait::wait_for;
 
 /// Where dpkg stores its own files.
 const OF_DPKG: &str = "/var/lib/dpkg/";
@@ -71,7 +71,7 @@ fn an_installed_service_runs_with_few_permissions_and_all_sources() {
     let host = lab.host("alpha");
     let systemd = Systemd::boot(&host);
     let api = Api::at(host.address());
-    fs::copy(BINARY, systemd.path("/usr/local/bin/scope")).expect("the file system of the host has room");
+    fs::copy(binary(), systemd.path("/usr/local/bin/scope")).expect("the file system of the host has room");
     assert!(systemd.run("scope", &["install", "--print", "db1"]).contains("scope launch db1:4030\n"));
 
     let printed = systemd.run("scope", &["install", "--yes", "127.0.0.1"]);
@@ -93,12 +93,12 @@ fn a_peer_on_a_read_only_file_system_runs_and_says_what_it_loses() {
     let lab = lab!();
     let host = lab.host("alpha");
     host.run("mount", &["-t", "tmpfs", "-o", "ro", "tmpfs", "/var/lib"]);
-    let mut command = host.namespaces().command(BINARY);
+    let mut command = host.namespaces().command(binary());
     command.args(["launch", "--no-docker"]);
     let mut peer = Peer::start(&host, command);
     peer.wait_serving();
     assert!(peer.output().contains("/var/lib/scope is read-only"), "{}", peer.output());
-    assert!(host.run(BINARY, &["status"]).contains("alpha"), "other commands find the peer");
+    assert!(host.run(binary(), &["status"]).contains("alpha"), "other commands find the peer");
 }
 
 #[test]
@@ -108,18 +108,18 @@ fn the_script_installs_scope_on_several_hosts_over_ssh() {
     let keys = tempfile::tempdir().expect("a directory");
     let path = |name: &str| keys.path().join(name).to_string_lossy().into_owned();
     succeed(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f", &path("key")]));
-    succeed(Command::new(BINARY).args(["secret", "new", &path("scope")]));
+    succeed(Command::new(binary()).args(["secret", "new", &path("scope")]));
     let _servers = hosts.each_ref().map(|host| ssh_server(host, keys.path()));
 
     let options = "-F none -l root -o BatchMode=yes -o LogLevel=ERROR -o StrictHostKeyChecking=no";
     let addresses = hosts.each_ref().map(|host| host.address().to_string());
     let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/install.sh"));
-    script.args(["--secret-file", &path("scope/join.secret")]).args(&addresses).env("SCOPE", BINARY);
+    script.args(["--secret-file", &path("scope/join.secret")]).args(&addresses).env("SCOPE", binary());
     script.env("SSH", format!("ssh {options} -o UserKnownHostsFile=/dev/null -i {}", path("key")));
     succeed(&mut script);
 
     let login = ["login", "--key", &path("scope/operator.key"), "--level", "view", "--token"];
-    let token = succeed(Command::new(BINARY).args(login));
+    let token = succeed(Command::new(binary()).args(login));
     for host in &hosts {
         let api = Api::at(host.address()).with_token(Some(token.clone()));
         api.wait_view("hosts", |view| view.has(&["alpha", "beta"]));
@@ -129,7 +129,7 @@ fn the_script_installs_scope_on_several_hosts_over_ssh() {
 /// Builds the Debian package of the tested program in an empty directory, and returns its path.
 fn package(directory: &Path) -> PathBuf {
     let program = directory.join("scope");
-    succeed(Command::new("strip").arg("-o").arg(&program).arg(BINARY));
+    succeed(Command::new("strip").arg("-o").arg(&program).arg(binary()));
     let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/package.sh"));
     // Compression would take most of the time of the test.
     succeed(script.arg(&program).arg(directory).arg("-Znone"));

@@ -4,14 +4,13 @@ use std::process::Command;
 use std::thread;
 
 use rustix::process::Signal;
-
-use crate::harness::browser::{self, picture};
-use crate::harness::chain;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::lab;
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::Peer;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::chain;
+use testkit::lab;
+use testkit::peers::browser::{self, picture};
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::Peer;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::{ensure, wait_for};
 
 #[test]
 fn the_page_shows_the_chain_in_a_browser() {

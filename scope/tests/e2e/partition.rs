@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::harness::api::Api;
-use crate::harness::lab::lab;
-use crate::harness::logs::measured;
-use crate::harness::mesh::{MEET_BOUND, Member, Mesh, common_graph, lives};
-use crate::harness::network_partition::NetworkPartition;
-use crate::harness::process::Process;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::network_partition::NetworkPartition;
+use testkit::lab;
+use testkit::logs::measured;
+use testkit::peers::api::Api;
+use testkit::peers::mesh::{MEET_BOUND, Member, Mesh, common_graph, lives};
+use testkit::process::Process;
+use testkit::wait::{ensure, wait_for};
 
 const NAMES: [&str; 5] = ["alpha", "beta", "gamma", "delta", "epsilon"];
 

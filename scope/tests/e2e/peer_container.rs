@@ -9,17 +9,17 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::Value;
-
-use crate::harness::api::{Api, MAP_BOUND};
-use crate::harness::chain;
-use crate::harness::command::output;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::lab::{Lab, lab};
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::{BINARY, STATE_DIR};
-use crate::harness::podman::Podman;
-use crate::harness::wait::{ensure, holds_for, wait_for};
+use testkit::command::output;
+use testkit::hosts::chain;
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::Lab;
+use testkit::lab;
+use testkit::peers::api::{Api, MAP_BOUND};
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::{STATE_DIR, binary};
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::podman::Podman;
+use testkit::wait::{ensure, holds_for, wait_for};
 
 /// The tested program on the hosts, without its debug information, so that its image is only half as large.
 const PROGRAM: &str = "/run/small/scope";
@@ -95,7 +95,7 @@ fn the_commands_on_the_host_work_for_a_peer_in_a_container() {
     let lab = lab!();
     let host = boot(&lab, "alpha");
     let docker = Dockerd::start(&host);
-    let secret = host.run(BINARY, &["secret", "new"]);
+    let secret = host.run(binary(), &["secret", "new"]);
     let first = launch(&host, PROGRAM, &["--secret", &secret]);
     let printed = text(&first);
     assert!(printed.contains("http://localhost:4040/") && printed.contains("docker logs weavescope"), "{printed}");
@@ -181,13 +181,13 @@ fn the_old_peer_runs_again_if_a_newer_one_does_not_work() {
     let lab = lab!();
     let host = boot(&lab, "alpha");
     let docker = Dockerd::start(&host);
-    let secret = host.run(BINARY, &["secret", "new"]);
+    let secret = host.run(binary(), &["secret", "new"]);
     launch(&host, PROGRAM, &["--secret", &secret]);
     let old = docker.engine().inspect(CONTAINER);
 
     fs::write(host.namespaces().path("/run/services.toml"), "nonsense").expect("a host's own /run is writable");
     let newer = newer_program(&host);
-    let other_secret = host.run(BINARY, &["secret", "new"]);
+    let other_secret = host.run(binary(), &["secret", "new"]);
     for flags in [&[][..], &["--secret", &other_secret]] {
         let mut launch = command(&host, &newer, "launch");
         let refused = output(launch.args(["--container", "--services", "/run/services.toml"]).args(flags));
@@ -393,7 +393,7 @@ fn a_peer_that_cannot_start_in_a_container_is_removed_and_its_reason_shown() {
 fn boot(lab: &Lab, name: &str) -> Host {
     let host = lab.host(name);
     host.run("mkdir", &["/run/small"]);
-    host.run("strip", &["-o", PROGRAM, BINARY]);
+    host.run("strip", &["-o", PROGRAM, binary()]);
     host
 }
 

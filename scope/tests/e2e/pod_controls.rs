@@ -14,6 +14,9 @@ use node::state_dir::StateDir;
 use prost::Message;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use testkit::hosts::host::Host;
+use testkit::on_host;
+use testkit::runtimes::containerd::Containerd;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -25,9 +28,6 @@ use ui::control::{
 use crate::controls::{
     PATIENCE, STUBBORN, exec, read_all, read_until, running, state_dir, wait_until, wait_until_ended,
 };
-use crate::harness::containerd::Containerd;
-use crate::harness::host::Host;
-use crate::harness::on_host::on_host;
 
 /// Asks containerd whether it knows a command in a container. Without `exec_id`, the request is about the main process.
 #[derive(Clone, PartialEq, Message)]

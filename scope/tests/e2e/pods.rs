@@ -1,11 +1,11 @@
 //! Tests of the map with pods, as Kubernetes creates them. They use a real containerd.
 
-use crate::harness::api::{Api, View, encoded, label};
-use crate::harness::containerd::Containerd;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::wait::ensure;
+use testkit::lab;
+use testkit::peers::api::{Api, View, encoded, label};
+use testkit::peers::peer::Peer;
+use testkit::runtimes::containerd::Containerd;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::ensure;
 
 /// Keeps a connection to a server, given by its address and port. `nc` ends when its standard input ends, and containers of pods
 /// have an empty standard input. So `sleep` keeps the input of `nc` open.

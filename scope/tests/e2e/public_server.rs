@@ -4,15 +4,14 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::process::Command;
 
 use serde_json::Value;
+use testkit::hosts::sockets::{self, Awaited};
+use testkit::lab;
+use testkit::peers::api::{Api, MAP_BOUND, encoded};
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::process::Process;
+use testkit::runtimes::image::TRAFFIC;
+use testkit::wait::{ensure, wait_for};
 use tokio::net::TcpSocket;
-
-use crate::harness::api::{Api, MAP_BOUND, encoded};
-use crate::harness::image::TRAFFIC;
-use crate::harness::lab::lab;
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::process::Process;
-use crate::harness::sockets::{self, Awaited};
-use crate::harness::wait::{ensure, wait_for};
 
 const CLIENTS: u64 = 300;
 

@@ -5,17 +5,17 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use serde_json::Value;
-
-use crate::harness::api::MAP_BOUND;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::image::TRAFFIC;
-use crate::harness::lab::{ip, lab};
-use crate::harness::logs::Log;
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer;
-use crate::harness::process::Process;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::ip;
+use testkit::lab;
+use testkit::logs::Log;
+use testkit::peers::api::MAP_BOUND;
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer;
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::image::TRAFFIC;
+use testkit::wait::{ensure, wait_for};
 
 /// An address in the Internet. The lab's router has it.
 const OUTSIDE: &str = "203.0.113.9";

@@ -7,20 +7,20 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use serde_json::Value;
-
-use crate::harness::api::{Api, MAP_BOUND, View};
-use crate::harness::browser::{self, picture};
-use crate::harness::closed_mesh::{self, OPERATOR_KEY, control};
-use crate::harness::command::output;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::{Host, Namespaces};
-use crate::harness::lab::{Lab, OUTSIDE, lab};
-use crate::harness::logs::{Log, measured};
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::{self, BINARY, Peer, STATE_DIR};
-use crate::harness::process::Process;
-use crate::harness::recorded_socket::{RECORDED_STATE_DIR, RecordedSocket};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::command::output;
+use testkit::hosts::host::{Host, Namespaces};
+use testkit::hosts::lab::{Lab, OUTSIDE};
+use testkit::lab;
+use testkit::logs::{Log, measured};
+use testkit::peers::api::{Api, MAP_BOUND, View};
+use testkit::peers::browser::{self, picture};
+use testkit::peers::closed_mesh::{self, OPERATOR_KEY, control};
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::{self, Peer, STATE_DIR, binary};
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::recorded_socket::{RECORDED_STATE_DIR, RecordedSocket};
+use testkit::wait::{ensure, wait_for};
 
 /// Controls a container in a browser.
 const SCRIPT: &str = "live-controls.mjs";
@@ -67,7 +67,7 @@ impl Cluster {
 fn a_browser_controls_a_container_through_the_page_of_another_host() {
     let lab = lab!();
     let cluster = Cluster::start(&lab);
-    let printed = cluster.alpha().run(BINARY, &["login", "--key", OPERATOR_KEY, "--expires", "1h"]);
+    let printed = cluster.alpha().run(binary(), &["login", "--key", OPERATOR_KEY, "--expires", "1h"]);
     let link = printed.split_whitespace().find(|word| word.starts_with("https://HOST:")).expect("a link");
     let link = link.replace("HOST", &cluster.alpha().address().to_string());
     use_controls(browser::script(SCRIPT), &link, "controls-remote.png");
@@ -176,7 +176,7 @@ fn a_machine_without_a_probe_controls_hosts_with_requests_that_work_only_once() 
 
     let recorded = RecordedSocket::create(laptop.namespaces());
     let change = |change: &str, state_dir: &str| {
-        let mut command = laptop.namespaces().command(BINARY);
+        let mut command = laptop.namespaces().command(binary());
         command.args(["container", change, "--state-dir", state_dir, "--key", OPERATOR_KEY, "gamma/web"]);
         let output = output(&mut command);
         assert!(output.status.success(), "{change}: {}", String::from_utf8_lossy(&output.stderr));

@@ -4,13 +4,12 @@ use std::fs;
 use std::process::Command;
 
 use jiff::Timestamp;
-
-use crate::harness::browser::{self, picture};
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::logs::Log;
-use crate::harness::peer::Peer;
-use crate::harness::process::Process;
+use testkit::hosts::host::Host;
+use testkit::lab;
+use testkit::logs::Log;
+use testkit::peers::browser::{self, picture};
+use testkit::peers::peer::Peer;
+use testkit::process::Process;
 
 /// The documentation, which contains the settings for both proxies.
 const DOCS: &str = include_str!("../../../docs/operating.md");

@@ -1,10 +1,10 @@
 //! Tests of a host with several container runtimes.
 
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::podman::Podman;
-use crate::harness::wait::ensure;
+use testkit::lab;
+use testkit::peers::peer::Peer;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::podman::Podman;
+use testkit::wait::ensure;
 
 #[test]
 fn a_stopped_docker_hides_neither_its_own_running_containers_nor_those_of_podman() {

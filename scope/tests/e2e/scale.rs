@@ -3,13 +3,13 @@
 use std::thread;
 use std::time::Duration;
 
-use crate::harness::dockerd::Dockerd;
-use crate::harness::engine::Engine;
-use crate::harness::image::IMAGE;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::topology_websocket::TopologyWebSocket;
-use crate::harness::wait::ensure;
+use testkit::lab;
+use testkit::peers::peer::Peer;
+use testkit::peers::topology_websocket::TopologyWebSocket;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::engine::Engine;
+use testkit::runtimes::image::IMAGE;
+use testkit::wait::ensure;
 
 const CONTAINERS: usize = 200;
 

@@ -3,11 +3,11 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::mesh::MEET_BOUND;
-use crate::harness::peer::{self, BINARY, Peer};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::lab;
+use testkit::peers::mesh::MEET_BOUND;
+use testkit::peers::peer::{self, Peer, binary};
+use testkit::wait::{ensure, wait_for};
 
 /// Longest time from the start of a peer until the log reports that it cannot join.
 const COMPLAINT_BOUND: Duration = Duration::from_secs(20);
@@ -19,8 +19,8 @@ const SECRET_FILE: &str = "/run/secret";
 fn only_peers_with_the_secret_join_and_both_ends_log_why_others_cannot() {
     let lab = lab!();
     let [alpha, beta, gamma, delta] = ["alpha", "beta", "gamma", "delta"].map(|name| lab.host(name));
-    let secret = alpha.run(BINARY, &["secret", "new"]);
-    let other_secret = alpha.run(BINARY, &["secret", "new"]);
+    let secret = alpha.run(binary(), &["secret", "new"]);
+    let other_secret = alpha.run(binary(), &["secret", "new"]);
     assert_ne!(secret, other_secret);
     fs::write(alpha.namespaces().path(SECRET_FILE), format!("{secret}\n")).expect("a host's own /run is writable");
 
@@ -75,7 +75,7 @@ fn only_peers_with_the_secret_join_and_both_ends_log_why_others_cannot() {
 fn an_invalid_secret_is_refused_with_a_hint() {
     let lab = lab!();
     let host = lab.host("alpha");
-    let secret = host.run(BINARY, &["secret", "new"]);
+    let secret = host.run(binary(), &["secret", "new"]);
     let short = &secret[..secret.len() - 5];
     let file = host.namespaces().path(SECRET_FILE);
     let cases = [

@@ -7,19 +7,18 @@
 use std::process::Output;
 
 use rustix::process::Signal;
-
-use crate::harness::api::{MAP_BOUND, encoded};
-use crate::harness::browser;
-use crate::harness::closed_mesh::{OPERATOR_KEY, control};
-use crate::harness::command::output;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::lab::{Lab, lab};
-use crate::harness::logs;
-use crate::harness::peer::{self, BINARY, Peer};
-use crate::harness::service::{PORT, Service, Tenant, write_private};
-use crate::harness::site::Site;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::command::output;
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::Lab;
+use testkit::hosts::site::Site;
+use testkit::peers::api::{MAP_BOUND, encoded};
+use testkit::peers::browser;
+use testkit::peers::closed_mesh::{OPERATOR_KEY, control};
+use testkit::peers::peer::{self, Peer, binary};
+use testkit::peers::service::{PORT, Service, Tenant, write_private};
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::{ensure, wait_for};
+use testkit::{lab, logs};
 
 /// The container `web` runs on alpha, and `client` on beta connects to it. Only alpha knows the operator's key. Only beta redacts.
 struct World {
@@ -163,7 +162,7 @@ fn check_that_the_service_refuses_controls(world: &World) {
         ])
         .collect();
 
-    let login = world.laptop.run(BINARY, &["login", "--key", OPERATOR_KEY, "--level", "host", "--token"]);
+    let login = world.laptop.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", "host", "--token"]);
     let operator = world.service.api("acme").with_token(Some(login));
     for (who, api) in [("the invitation", &world.tenant.api), ("the operator's login", &operator)] {
         for (method, path) in &requests {
@@ -209,8 +208,8 @@ fn a_host_that_redacts_sends_no_environment_arguments_or_labels() {
 /// Creates an operator key in `directory`, and returns its public half.
 #[track_caller]
 fn new_public_key(machine: &Host, directory: &str) -> String {
-    machine.run(BINARY, &["secret", "new", directory]);
-    machine.run(BINARY, &["secret", "public", &format!("{directory}/operator.key")])
+    machine.run(binary(), &["secret", "new", directory]);
+    machine.run(binary(), &["secret", "public", &format!("{directory}/operator.key")])
 }
 
 /// All that a command has printed.

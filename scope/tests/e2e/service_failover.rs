@@ -6,15 +6,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-
-use crate::harness::api::MAP_BOUND;
-use crate::harness::browser;
-use crate::harness::lab::lab;
-use crate::harness::logs::{Log, measured};
-use crate::harness::process::Process;
-use crate::harness::service::{Marker, Tenant};
-use crate::harness::service_machines::ServiceMachines;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::lab;
+use testkit::logs::{Log, measured};
+use testkit::peers::api::MAP_BOUND;
+use testkit::peers::browser;
+use testkit::peers::service::{Marker, Tenant};
+use testkit::peers::service_machines::ServiceMachines;
+use testkit::process::Process;
+use testkit::wait::{ensure, wait_for};
 
 /// Interval of the requests that measure an outage.
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);

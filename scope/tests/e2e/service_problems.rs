@@ -6,16 +6,16 @@ use std::time::Instant;
 use node::service::ServiceToken;
 use rustix::process::Signal;
 use serde_json::Value;
-
-use crate::harness::api::MAP_BOUND;
-use crate::harness::host::Host;
-use crate::harness::http_proxy;
-use crate::harness::lab::{OUTSIDE, lab};
-use crate::harness::logs::{measured, note};
-use crate::harness::peer::{self, Peer};
-use crate::harness::service::{FEW_SOURCES, Marker, Service};
-use crate::harness::topology_websocket::TopologyWebSocket;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::OUTSIDE;
+use testkit::lab;
+use testkit::logs::{measured, note};
+use testkit::peers::api::MAP_BOUND;
+use testkit::peers::peer::{self, Peer};
+use testkit::peers::service::{FEW_SOURCES, Marker, Service};
+use testkit::peers::topology_websocket::TopologyWebSocket;
+use testkit::servers::http_proxy;
+use testkit::wait::{ensure, wait_for};
 
 #[test]
 fn a_host_says_what_is_wrong_with_its_token() {

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use serde_json::{Value, json};
-
-use crate::harness::api::label;
-use crate::harness::browser::{self, picture};
-use crate::harness::dockerd::Dockerd;
-use crate::harness::image::IMAGE;
-use crate::harness::lab::lab;
-use crate::harness::peer::Peer;
-use crate::harness::wait::ensure;
+use testkit::lab;
+use testkit::peers::api::label;
+use testkit::peers::browser::{self, picture};
+use testkit::peers::peer::Peer;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::image::IMAGE;
+use testkit::wait::ensure;
 
 const WEB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/web");
 

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use crate::harness::lab::lab;
-use crate::harness::logs::measured;
-use crate::harness::peer::Peer;
-use crate::harness::scripted_dns::{Reply, serve};
+use testkit::lab;
+use testkit::logs::measured;
+use testkit::peers::peer::Peer;
+use testkit::servers::scripted_dns::{Reply, serve};
 
 #[test]
 fn one_slow_answer_is_enough_to_join() {

@@ -2,12 +2,11 @@
 //! Docker. One test uses Debian 11. `make test-vm` runs these tests.
 
 use serde_json::Value;
-
-use crate::harness::image::IMAGE;
-use crate::harness::lab::lab;
-use crate::harness::logs::{built_by, note};
-use crate::harness::vm::{VM_BOUND, Vm};
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::vm::{VM_BOUND, Vm};
+use testkit::lab;
+use testkit::logs::{built_by, note};
+use testkit::runtimes::image::IMAGE;
+use testkit::wait::{ensure, wait_for};
 
 const SOURCES: [&str; 7] = ["connections", "conntrack", "docker", "ebpf", "host", "names", "process"];
 

@@ -5,15 +5,15 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use rustix::process::Signal;
+use testkit::hosts::host::Host;
+use testkit::lab;
+use testkit::logs::{self, built_by};
+use testkit::peers::api::{Api, MAP_BOUND, View};
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::{Peer, STATE_DIR, binary};
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::{WATCH_PAUSE, ensure, wait_for};
 
-use crate::harness::api::{Api, MAP_BOUND, View};
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::lab::lab;
-use crate::harness::logs::{self, built_by};
-use crate::harness::mesh::{MEET_BOUND, Mesh};
-use crate::harness::peer::{BINARY, Peer, STATE_DIR};
-use crate::harness::wait::{WATCH_PAUSE, ensure, wait_for};
 use crate::history::{at, recorded, show};
 
 const HOSTS: [&str; 3] = ["alpha", "beta", "gamma"];
@@ -69,7 +69,7 @@ fn three_hosts_are_upgraded_one_by_one_and_keep_the_map_the_history_and_the_toke
             let stopped = Instant::now();
             mesh.peers[number].process().signal(Signal::TERM);
             assert!(mesh.peers[number].process().wait_exit(MEET_BOUND).success());
-            mesh.peers[number] = launch(&mesh.hosts[number], BINARY);
+            mesh.peers[number] = launch(&mesh.hosts[number], binary());
             mesh.wait_met(MEET_BOUND);
             let away = stopped.elapsed();
             check_mesh(&mesh, &dockers, number);

@@ -5,17 +5,16 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use crate::harness::browser;
-use crate::harness::closed_mesh::{self, OPERATOR_KEY};
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::image::traffic;
-use crate::harness::lab::lab;
-use crate::harness::logs;
-use crate::harness::mesh::MEET_BOUND;
-use crate::harness::peer::{self, BINARY};
-use crate::harness::process::Process;
-use crate::harness::wait::{ensure, wait_for};
+use testkit::hosts::host::Host;
+use testkit::peers::browser;
+use testkit::peers::closed_mesh::{self, OPERATOR_KEY};
+use testkit::peers::mesh::MEET_BOUND;
+use testkit::peers::peer::{self, binary};
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::image::traffic;
+use testkit::wait::{ensure, wait_for};
+use testkit::{lab, logs};
 
 /// A browser test serves a page here that shows the map in a frame.
 const EMBEDDING_SITE: &str = "http://10.77.0.1:8099";
@@ -100,7 +99,7 @@ fn check_diagrams(hosts: &[Host]) {
 }
 
 fn login_link(host: &Host, level: &str) -> String {
-    let printed = host.run(BINARY, &["login", "--key", OPERATOR_KEY, "--level", level]);
+    let printed = host.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", level]);
     let link = printed.split_whitespace().find(|word| word.starts_with("https://HOST:")).expect("a link");
     link.replace("HOST", &host.address().to_string())
 }

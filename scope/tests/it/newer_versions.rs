@@ -6,14 +6,14 @@ use std::net::SocketAddr;
 use gossip::EntryKey;
 use gossip_net::swarm::{self, NetworkCommand};
 use serde_json::Value;
+use testkit::synthetic::host::MeshDriver;
+use testkit::synthetic::{in_time, wait_for};
 use tokio_util::sync::CancellationToken;
 use topology::model::codec;
 use topology::model::fact::{Fact, Host};
 
 use crate::command::{launch, run, scope};
 use crate::older_versions::mesh;
-use crate::service::harness::host::MeshDriver;
-use crate::service::harness::{in_time, wait_for};
 
 #[tokio::test]
 async fn unknown_kinds_of_facts_are_relayed_and_not_logged() {

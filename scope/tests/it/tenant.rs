@@ -1,8 +1,5 @@
 //! `scope tenant`, without a running service.
 
-#[path = "../../accounts/tests/it/postgres.rs"]
-mod postgres;
-
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -12,7 +9,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::command::{run, said, scope};
-use postgres::{PASSWORD, Postgres};
+use testkit::servers::postgres::{PASSWORD, Postgres};
 
 const URL: &str = "https://scope.example.org";
 

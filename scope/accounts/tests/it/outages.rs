@@ -1,10 +1,10 @@
 //! PostgreSQL does not answer, or refuses the connection.
 
 use accounts::{Accounts, AccountsError, Database, Directory, ProcessList, TenantLimits};
+use testkit::servers::postgres::{PASSWORD, Postgres};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::postgres::{PASSWORD, Postgres};
 use crate::{by_hand, open, wait_until};
 
 #[tokio::test]

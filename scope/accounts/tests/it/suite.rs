@@ -25,7 +25,7 @@ macro_rules! with_both_databases {
 
             #[tokio::test]
             async fn postgres() {
-                let server = crate::postgres::Postgres::start();
+                let server = testkit::servers::postgres::Postgres::start();
                 super::$test(&Database::Postgres(server.url())).await;
             }
         }

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::Value;
+use testkit::hosts::lab::Lab;
+use testkit::peers::api::{Api, MAP_BOUND, View, label, parent};
+use testkit::peers::peer::Peer;
+use testkit::wait::{ensure, holds_for, wait_for};
 
 use super::mode::{Mode, SWITCHES};
 use super::row::{Edge, Expect, Row};
 use super::world::World;
-use crate::harness::api::{Api, MAP_BOUND, View, label, parent};
-use crate::harness::lab::Lab;
-use crate::harness::peer::Peer;
-use crate::harness::wait::{ensure, holds_for, wait_for};
 
 /// Process name of the peers.
 const PEER: &str = "scope";

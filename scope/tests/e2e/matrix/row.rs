@@ -2,9 +2,10 @@
 //! the peers have started, and the edges that are expected in each mode. The tests and the table in `docs/edges.md` use
 //! the same rows.
 
+use testkit::hosts::lab::Lab;
+
 use super::mode::Mode;
 use super::world::World;
-use crate::harness::lab::Lab;
 
 /// An edge, as the names of its client and its server. In the containers view, a name is the name of a container, or
 /// `host/uncontained` for all processes outside containers. In the processes view, a name is `container/process` or

@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use testkit::lab;
+use testkit::logs::note;
+use testkit::peers::api::MAP_BOUND;
+use testkit::wait::{ensure, wait_for};
 
 use super::check::edge_between;
 use super::mode::Mode;
 use super::row::Row;
 use super::rows::one_host::SHORT_LIVED;
-use crate::harness::api::MAP_BOUND;
-use crate::harness::lab::lab;
-use crate::harness::logs::note;
-use crate::harness::wait::{ensure, wait_for};
 
 /// Largest allowed error of the count, in percent. The count is too low if connections are missed, and too high if some are
 /// counted twice.

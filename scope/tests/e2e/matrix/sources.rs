@@ -2,18 +2,19 @@
 
 use rustix::process::Signal;
 use serde_json::Value;
+use testkit::hosts::lab::OUTSIDE;
+use testkit::hosts::sockets::Awaited;
+use testkit::lab;
+use testkit::peers::api::{Api, MAP_BOUND};
+use testkit::peers::peer;
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::{ensure, wait_for};
 
 use super::check::{container_edges, edge_between};
 use super::mode::Mode;
 use super::rows::visits;
 use super::world::{World, run_server};
-use crate::harness::api::{Api, MAP_BOUND};
-use crate::harness::dockerd::Dockerd;
-use crate::harness::lab::{OUTSIDE, lab};
-use crate::harness::peer;
-use crate::harness::process::Process;
-use crate::harness::sockets::Awaited;
-use crate::harness::wait::{ensure, wait_for};
 
 /// The kernel's type information (BTF). The eBPF program cannot be loaded without it.
 const BTF: &str = "/sys/kernel/btf";

@@ -2,13 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use testkit::lab;
+use testkit::logs::measured;
+use testkit::peers::api::Api;
+use testkit::wait::{ensure, holds_for, wait_for};
+
 use super::check::{container_edges, edge_between};
 use super::mode::Mode;
 use super::world::{World, run_server};
-use crate::harness::api::Api;
-use crate::harness::lab::lab;
-use crate::harness::logs::measured;
-use crate::harness::wait::{ensure, holds_for, wait_for};
 
 /// Duration of the only connection of an edge, in seconds.
 const OPEN_S: u64 = 3;

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::Lab;
+use testkit::hosts::sockets::{self, Awaited};
+use testkit::peers::mesh::Mesh;
+use testkit::peers::peer::Peer;
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+
 use super::mode::Mode;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::lab::Lab;
-use crate::harness::mesh::Mesh;
-use crate::harness::peer::Peer;
-use crate::harness::process::Process;
-use crate::harness::sockets::{self, Awaited};
 
 /// Pid of the host's first process, which is in the host's network namespace.
 const INIT: u64 = 1;

@@ -9,15 +9,15 @@ use hyper::Method;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use serde_json::Value;
+use testkit::synthetic::client::{compressed, get_over, websocket};
+use testkit::synthetic::host::peer_id;
+use testkit::synthetic::process::Service;
+use testkit::synthetic::{in_time, wait_for};
 use topology::ViewKind;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{Container, Fact};
 use topology::model::graph::FactChange;
 
-use super::harness::client::{compressed, get_over, websocket};
-use super::harness::host::peer_id;
-use super::harness::process::Service;
-use super::harness::{in_time, wait_for};
 use attempt::{Attempt, Credentials, OTHER, TRANSPORTS, Transport, attempts};
 use twins::{Twin, twins};
 

@@ -2,14 +2,13 @@
 
 use accounts::TenantLimits;
 use serde_json::Value;
+use testkit::synthetic::client::{get, websocket};
+use testkit::synthetic::host::{HostContent, TestHost};
+use testkit::synthetic::process::{Service, TestTenant};
+use testkit::synthetic::{random, wait_for};
 use topology::ProcessId;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{Fact, Process};
-
-use super::harness::client::{get, websocket};
-use super::harness::host::{HostContent, TestHost};
-use super::harness::process::{Service, TestTenant};
-use super::harness::{random, wait_for};
 
 /// Two tenants with the same limits. The test takes the first one to its limit.
 async fn start(limits: TenantLimits) -> (Service, TestTenant, TestTenant) {

@@ -5,12 +5,11 @@ use accounts::TenantLimits;
 use gossip_net::service::{Keypair, ServiceToken, TokenId, TokenSecret, UplinkConfig, UplinkRole};
 use hyper::Request;
 use jiff::{SignedDuration, Timestamp};
+use testkit::synthetic::client::{MessageStream, get, websocket};
+use testkit::synthetic::host::TestHost;
+use testkit::synthetic::process::{Service, TestTenant, view_login};
+use testkit::synthetic::{in_time, random, wait_for};
 use topology::demo::synthetic::SyntheticHost;
-
-use super::harness::client::{MessageStream, get, websocket};
-use super::harness::host::TestHost;
-use super::harness::process::{Service, TestTenant, view_login};
-use super::harness::{in_time, random, wait_for};
 
 async fn start() -> (Service, TestTenant, TestTenant) {
     let service = Service::start().await;

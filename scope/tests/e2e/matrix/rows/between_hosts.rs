@@ -1,9 +1,10 @@
 //! Connections between two hosts.
 
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::{Lab, v6};
+use testkit::runtimes::dockerd::Dockerd;
+
 use super::visits;
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::lab::{Lab, v6};
 use crate::matrix::row::{CONFIRMED, Case, Processes, Row};
 use crate::matrix::world::{World, run_server};
 

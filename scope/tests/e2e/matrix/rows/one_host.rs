@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use testkit::hosts::lab::Lab;
+use testkit::hosts::sockets::Awaited;
+use testkit::process::Process;
+use testkit::wait::{ensure, wait_for};
+
 use super::visits;
-use crate::harness::lab::Lab;
-use crate::harness::process::Process;
-use crate::harness::sockets::Awaited;
-use crate::harness::wait::{ensure, wait_for};
 use crate::matrix::row::{CONFIRMED, Case, Processes, Row};
 use crate::matrix::world::{World, run_server};
 

@@ -1,10 +1,11 @@
 //! Connections to published ports and balanced addresses.
 
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::Lab;
+use testkit::hosts::sockets::Awaited;
+use testkit::runtimes::dockerd::Dockerd;
+
 use super::{one_sided, visits};
-use crate::harness::dockerd::Dockerd;
-use crate::harness::host::Host;
-use crate::harness::lab::Lab;
-use crate::harness::sockets::Awaited;
 use crate::matrix::row::{CONFIRMED, Case, Edge, Expect, Processes, Row};
 use crate::matrix::world::{World, run_server};
 

@@ -1,7 +1,8 @@
 //! Connections over UDP.
 
-use crate::harness::dockerd::Dockerd;
-use crate::harness::sockets::Awaited;
+use testkit::hosts::sockets::Awaited;
+use testkit::runtimes::dockerd::Dockerd;
+
 use crate::matrix::row::{Case, Expect, Processes, Row};
 use crate::matrix::world::World;
 

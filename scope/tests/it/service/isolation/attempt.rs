@@ -4,12 +4,12 @@ use hyper::http::request::Builder;
 use hyper::{Method, Request};
 use proptest::prelude::*;
 use proptest::sample::select;
+use testkit::synthetic::client::{Answer, Client, compressed, websocket};
+use testkit::synthetic::{in_time, random};
 use topology::ViewKind;
 
 use super::routes;
 use super::twins::Twin;
-use crate::service::harness::client::{Answer, Client, compressed, websocket};
-use crate::service::harness::{in_time, random};
 
 /// The plain forms of a request's target. `{own}` is the name of the asking tenant. `{path}` starts with a slash.
 pub(super) const OWN: &str = "/t/{own}{path}";

@@ -5,12 +5,11 @@ use access::Login;
 use accounts::TenantLimits;
 use gossip::PeerId;
 use gossip_net::service::{Keypair, UplinkRole};
+use testkit::synthetic::host::{HostContent, TestHost};
+use testkit::synthetic::process::{Service, TestTenant, view_login};
+use testkit::synthetic::{random, wait_for};
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::{Container, Fact, ProbeStatus, SourceState, SourceStatus};
-
-use crate::service::harness::host::{HostContent, TestHost};
-use crate::service::harness::process::{Service, TestTenant, view_login};
-use crate::service::harness::{random, wait_for};
 
 /// One of the two tenants.
 pub(super) struct Twin {

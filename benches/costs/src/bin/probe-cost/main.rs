@@ -1,0 +1,83 @@
+//! Measures how much CPU and memory a peer uses. `scripts/probe-cost.sh` runs this program. Its arguments are names of
+//! [`LOADS`], `starts`, `controls`, names of a [`SoakPart`], or `soak` for all parts of the soak test.
+//!
+//! Each load runs on its own test host, with its own Docker daemon and real containers. The peer is the release build. CPU
+//! is the user and system time of the peer's process, in percent of one core. The peer's eBPF program runs inside other
+//! processes, so its time has a separate column. High costs are only printed. They are not treated as a failure. But the
+//! program fails if a part of the soak test needs too much memory.
+
+mod controls;
+mod cost;
+mod soak;
+mod starts;
+mod table;
+
+use std::time::Duration;
+
+use costs::load::{LOADS, Load};
+use costs::setting;
+use testkit::hosts::lab::Lab;
+use testkit::peers::peer::Peer;
+
+use soak::SoakPart;
+
+/// Default time between the start of a peer and its measurement, in seconds. By then, the expensive first scans are over,
+/// and the sources have used up the extra CPU time that they may spend at the start.
+const WARM_UP_SECS: u64 = 30;
+
+fn main() {
+    let named: Vec<String> = std::env::args().skip(1).collect();
+    let is_named = |name: &str| named.iter().any(|argument| argument == name);
+    let wanted = |name: &str| named.is_empty() || is_named(name);
+    let known = || {
+        LOADS
+            .iter()
+            .map(|load| load.name)
+            .chain(SoakPart::ALL.map(SoakPart::name))
+            .chain(["starts", "controls", "soak"])
+    };
+    if let Some(unknown) = named.iter().find(|name| !known().any(|known| known == **name)) {
+        panic!("unknown load {unknown}: choose from {}", known().collect::<Vec<_>>().join(", "));
+    }
+    if LOADS.iter().any(|load| wanted(load.name)) {
+        table::head();
+    }
+    for load in LOADS.iter().filter(|load| wanted(load.name)) {
+        // Each load needs a new thread, because a thread remains in the network namespace that it created.
+        on_a_thread(|| measure(load));
+    }
+    if wanted("starts") {
+        on_a_thread(|| starts::measure(setting("STARTS", 100)));
+    }
+    if wanted("controls") {
+        on_a_thread(|| controls::measure(setting("KEYS", 500), setting("LOG_MB", 200)));
+    }
+    // The soak test takes long, so it runs only if it is named.
+    let length = Duration::from_secs(60 * setting("MINUTES", 30));
+    let parts = SoakPart::ALL.into_iter().filter(|part| is_named("soak") || is_named(part.name()));
+    let failed: Vec<_> = parts.filter(|part| !on_a_thread(|| part.run(length))).map(SoakPart::name).collect();
+    if !failed.is_empty() {
+        eprintln!("the peer needed too much memory: {}", failed.join(", "));
+        std::process::exit(1);
+    }
+}
+
+fn on_a_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    std::thread::scope(|scope| scope.spawn(work).join().unwrap_or_else(|_| std::process::exit(1)))
+}
+
+/// Starts the load on a host. Then starts and measures one peer after another, each with other flags.
+fn measure(load: &Load) {
+    let duration = Duration::from_secs(setting("DURATION", 60));
+    let warm_up = Duration::from_secs(setting("WARM_UP", WARM_UP_SECS));
+    let lab = Lab::named(&format!("probe-cost.{}", load.name));
+    let host = lab.host("alpha");
+    let world = load.put_on(&host);
+    for flags in load.modes {
+        let mut peer = Peer::launch(&host, flags);
+        world.wait_seen(&peer.api());
+        std::thread::sleep(warm_up);
+        let cost = cost::over(duration, &mut peer, &world);
+        table::row(load, flags, &cost);
+    }
+}

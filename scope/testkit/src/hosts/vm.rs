@@ -1,0 +1,223 @@
+//! A virtual machine with a kernel of Debian. QEMU emulates it in software, so it needs no KVM. It has no network card: the test sends
+//! shell commands over a serial port (`vm-agent.sh`). `scripts/vm-image.sh` downloads what it boots.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::thread;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::command::succeed;
+use crate::logs::{self, Log};
+use crate::peers::api::{View, edge_path};
+use crate::peers::peer::binary;
+use crate::runtimes::image;
+use crate::wait::{ensure, wait_for};
+
+/// Longest wait for a boot, a command or a change of the map. Emulation is about ten times slower than this machine.
+pub const VM_BOUND: Duration = Duration::from_secs(300);
+
+/// The agent prints this after a boot and after each command, followed by the exit status.
+const END_OF_OUTPUT: &str = "@@status ";
+
+/// A running machine. Dropping it discards all changes of its disk.
+pub struct Vm {
+    qemu: Child,
+    lines: Receiver<String>,
+    _console: Log,
+    _files: TempDir,
+}
+
+impl Vm {
+    /// Boots only the kernel of a suite, with busybox, `traffic` and the `scope` of this build.
+    pub fn with_kernel(suite: &str) -> Self {
+        let files = tempfile::tempdir().expect("a directory");
+        let root = files.path().join("root");
+        add_test_files(&root, &[]);
+        image::fill(&root);
+        let pack = r#"strip -o bin/scope "$0" && cp --parents $(ldd "$0" | grep -o '/[^ ]*') . && find . | busybox cpio -o -H newc >../initrd"#;
+        succeed(Command::new("sh").args(["-c", pack, binary()]).current_dir(&root));
+        let kernel = downloaded(&format!("{suite}.vmlinuz"));
+        let vm = Self::boot(qemu(&kernel, Path::new("initrd"), "rdinit=/bin/sh -- /test/agent"), files);
+        vm.run(
+            "mount -t sysfs sysfs /sys && mount -t cgroup2 cgroup2 /sys/fs/cgroup && hostname vm && ip link set lo up",
+        );
+        vm
+    }
+
+    /// Boots a whole system with systemd, AppArmor and Docker. `/test` has copies of `copied`, and `/test/image` the files of
+    /// [`image::IMAGE`].
+    pub fn with_system(suite: &str, copied: &[&Path]) -> Self {
+        let files = tempfile::tempdir().expect("a directory");
+        add_test_files(files.path(), copied);
+        image::fill(&files.path().join("test/image"));
+        succeed(Command::new("tar").args(["--create", "--file", "files.tar", "test"]).current_dir(&files));
+        let system = downloaded(suite);
+        let mut qemu = qemu(&system.join("vmlinuz"), &system.join("initrd"), "root=/dev/vda rw");
+        for disk in [system.join("disk"), "files.tar".into()] {
+            qemu.arg("-drive").arg(format!("file={},format=raw,if=virtio,snapshot=on", disk.display()));
+        }
+        Self::boot(qemu, files)
+    }
+
+    fn boot(mut qemu: Command, files: TempDir) -> Self {
+        let console = Log::create("console");
+        qemu.args([
+            "-chardev",
+            "file,id=console,path=/dev/stderr,append=on",
+            "-serial",
+            "chardev:console",
+            "-serial",
+            "stdio",
+        ]);
+        qemu.current_dir(&files).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(console.writer());
+        let mut qemu = qemu.spawn().expect("`make setup` installs QEMU");
+        let output = BufReader::new(qemu.stdout.take().expect("stdout is a pipe"));
+        let (sender, lines) = mpsc::channel();
+        thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+        let vm = Self { qemu, lines, _console: console, _files: files };
+        vm.read_output("the boot").expect("the agent runs");
+        logs::note(&vm.run("uname -sr"));
+        vm
+    }
+
+    /// Runs one line of shell commands as root. Returns its output and errors, as `Err` unless the exit status is 0.
+    pub fn try_run(&self, command: &str) -> Result<String, String> {
+        writeln!(self.qemu.stdin.as_ref().expect("stdin is a pipe"), "{command}").expect("QEMU runs");
+        self.read_output(command)
+    }
+
+    /// Like [`Vm::try_run`], but panics if the command fails.
+    #[track_caller]
+    pub fn run(&self, command: &str) -> String {
+        self.try_run(command).unwrap_or_else(|output| panic!("{command}: {output}"))
+    }
+
+    fn read_output(&self, command: &str) -> Result<String, String> {
+        let mut output = String::new();
+        loop {
+            let line = self.lines.recv_timeout(VM_BOUND).unwrap_or_else(|error| panic!("{command}: {error}: {output}"));
+            match line.strip_prefix(END_OF_OUTPUT) {
+                Some("0") => return Ok(output.trim().to_owned()),
+                Some(_) => return Err(output),
+                None => output.extend([&line, "\n"]),
+            }
+        }
+    }
+
+    /// Shuts the system down in order, and waits until it has booted again.
+    pub fn reboot(&self) {
+        let boot_id = || self.run("cat /proc/sys/kernel/random/boot_id");
+        let before = boot_id();
+        // The agent ends before this command does. So the status comes from the agent of the next boot.
+        self.run("trap '' TERM; systemctl reboot && kill -KILL $PPID");
+        assert_ne!(boot_id(), before);
+    }
+
+    /// Reads a route of the peer on this machine.
+    pub fn json(&self, path: &str) -> Result<Value, String> {
+        let body = self.try_run(&format!("/test/busybox wget -qO- 'http://127.0.0.1:4040{path}'"))?;
+        serde_json::from_str(&body).map_err(|error| format!("{path}: {error}: {body}"))
+    }
+
+    pub fn view(&self, topology: &str) -> Result<View, String> {
+        View::parse(&self.json(&format!("/api/topology/{topology}"))?)
+    }
+
+    /// Waits until the sources with these names work.
+    #[track_caller]
+    pub fn wait_sources(&self, names: &[&str]) {
+        wait_for(&format!("the sources {names:?}"), VM_BOUND, || {
+            let sources = self.sources()?;
+            let works = |name: &&str| sources.iter().any(|source| source["name"] == *name && source["state"] == "ok");
+            ensure(names.iter().all(works), || format!("{sources:?}"))
+        });
+    }
+
+    fn sources(&self) -> Result<Vec<Value>, String> {
+        let probes = self.json("/api/probes")?;
+        probes[0]["sources"].as_array().cloned().ok_or_else(|| format!("no sources in {probes}"))
+    }
+
+    /// Runs a command that makes `made` connections, and waits until their edge has counted them. The kernel skips a run of the eBPF
+    /// program that interrupts another one, which happens often under emulation. So some may be missing if the source reports the loss.
+    /// One connection must stay open. Otherwise the edge can disappear before a slow machine has served it.
+    #[track_caller]
+    pub fn check_count(&self, topology: &str, (client, server): (&str, &str), made: u64, command: &str) {
+        let lost_before = wait_for("the number of losses", VM_BOUND, || self.lost_events());
+        self.run(command);
+        wait_for(&format!("{made} connections"), VM_BOUND, || {
+            let opened = self.traced_edge(topology, client, server)?["opened"].as_u64().ok_or("no count")?;
+            let lost = self.lost_events()? - lost_before;
+            let both = format!("{opened} of {made} connections are counted, and {lost} events are lost");
+            ensure((made.saturating_sub(lost)..=made).contains(&opened), || both.clone())?;
+            logs::note(&both);
+            Ok(())
+        });
+    }
+
+    fn lost_events(&self) -> Result<u64, String> {
+        let ebpf = self.sources()?.into_iter().find(|source| source["name"] == "ebpf");
+        ebpf.and_then(|source| source["lost"].as_u64()).ok_or_else(|| "no number of losses".to_owned())
+    }
+
+    /// The edge between the nodes with these labels, if eBPF has reported it.
+    fn traced_edge(&self, topology: &str, client: &str, server: &str) -> Result<Value, String> {
+        let view = self.view(topology)?;
+        let id = |label| view.find(label).map(|node| node["id"].as_str().unwrap_or_default());
+        let edge = self.json(&edge_path(topology, id(client)?, id(server)?))?;
+        let is_traced = edge["seenBy"].as_array().is_some_and(|sources| sources.contains(&"eBPF".into()));
+        ensure(is_traced, || edge.to_string()).map(|()| edge)
+    }
+}
+
+impl Drop for Vm {
+    fn drop(&mut self) {
+        // Fails only if QEMU has already ended.
+        let _ = self.qemu.kill();
+        let _ = self.qemu.wait();
+    }
+}
+
+fn qemu(kernel: &Path, initrd: &Path, parameters: &str) -> Command {
+    let mut qemu = Command::new("qemu-system-x86_64");
+    // Newer CPU models have vector instructions that are slow to emulate.
+    // With a thread for each CPU, QEMU 7.2 can keep executing the breakpoint that the kernel sets while it patches a static key. The
+    // guest then hangs without a message.
+    qemu.args([
+        "-accel",
+        "tcg,thread=single",
+        "-cpu",
+        "Nehalem",
+        "-smp",
+        "2",
+        "-m",
+        "2G",
+        "-nodefaults",
+        "-nic",
+        "none",
+        "-display",
+        "none",
+    ]);
+    qemu.arg("-kernel").arg(kernel).arg("-initrd").arg(initrd);
+    // On a busy machine, the kernel's check of the timer can fail and stop the boot.
+    qemu.arg("-append")
+        .arg(format!("console=ttyS0 quiet no_timer_check mitigations=off cryptomgr.notests {parameters}"));
+    qemu
+}
+
+fn add_test_files(root: &Path, copied: &[&Path]) {
+    let directory = root.join("test");
+    fs::create_dir_all(&directory).expect("a new directory is writable");
+    fs::write(directory.join("agent"), include_str!("../../scripts/vm-agent.sh")).expect("a new directory is writable");
+    succeed(Command::new("cp").arg("--recursive").arg(image::busybox()).args(copied).arg(directory));
+}
+
+fn downloaded(name: &str) -> PathBuf {
+    logs::built_by("make test-vm", &format!("vm/{name}"))
+}

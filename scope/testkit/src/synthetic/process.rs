@@ -1,0 +1,178 @@
+//! The process of the service, and its tenants.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::SocketAddr;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use access::{Level, Login, LoginId, LoginKey};
+use accounts::{Accounts, Database, TenantLimits};
+use gossip_net::service::{Keypair, ServiceToken, ServiceUrl, UplinkConfig, UplinkRole};
+use hyper::http::request::Builder;
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::client::{Client, MessageStream, get, websocket};
+use super::host::{HostContent, TestHost};
+use super::{in_time, random};
+
+/// The file of SQLite in the state directory.
+const DATABASE: &str = "service.db";
+
+/// The file in the state directory that gets the log of the service.
+const LOG: &str = "test.log";
+
+/// A running `scope serve`. Dropping it kills the process.
+pub struct Service {
+    pub address: SocketAddr,
+    /// `None` without TLS.
+    certificate: Option<String>,
+    /// Much faster than `scope tenant`, which counts if there are a thousand tenants.
+    accounts: Accounts,
+    program: String,
+    process: Child,
+    state_dir: TempDir,
+}
+
+/// A tenant, with everything that its hosts and people need.
+pub struct TestTenant {
+    pub name: String,
+    pub token: ServiceToken,
+    /// The token of an invitation.
+    pub login: String,
+    /// The key that signs invitations.
+    pub key: LoginKey,
+    address: SocketAddr,
+    certificate: Option<String>,
+}
+
+impl Service {
+    /// Starts this build without TLS.
+    pub async fn start() -> Self {
+        Self::start_program(crate::peers::peer::binary(), false).await
+    }
+
+    /// Returns when the service is ready.
+    pub async fn start_program(program: &str, has_tls: bool) -> Self {
+        let state_dir = tempfile::tempdir().expect("a directory");
+        let database = Database::Sqlite(state_dir.path().join(DATABASE));
+        let accounts = Accounts::open(&database).await.expect("a new database");
+        let mut command = scope(program, &["serve", "--http-addr", "127.0.0.1:0"], state_dir.path());
+        let certificate = has_tls.then(|| add_certificate(&mut command, state_dir.path()));
+        let log = File::create(state_dir.path().join(LOG)).expect("a new file");
+        let mut process = command.stdout(Stdio::piped()).stderr(log).spawn().expect("the program exists");
+        let output = BufReader::new(process.stdout.take().expect("a pipe"));
+        let address = SocketAddr::from(([0; 4], 0));
+        let mut service = Self { address, certificate, accounts, program: program.to_owned(), process, state_dir };
+        let line = output.lines().next().and_then(Result::ok).expect("the service prints its address");
+        service.address = line.rsplit('/').next().and_then(|address| address.parse().ok()).expect("an address");
+        service
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.process.id()
+    }
+
+    pub fn client(&self) -> Client {
+        Client::new(self.address, self.certificate.as_deref())
+    }
+
+    /// The URL of this service, if `address` leads to it.
+    pub fn url_at(&self, address: SocketAddr) -> ServiceUrl {
+        let scheme = if self.certificate.is_some() { "https" } else { "http" };
+        format!("{scheme}://{address}").parse().expect("a valid URL")
+    }
+
+    pub async fn add_tenant(&self, name: &str, limits: TenantLimits) -> TestTenant {
+        let key = self.accounts.add(name, limits).await.expect("a new name").login_key();
+        let token = self.accounts.token(name).await.expect("a known name").for_service(self.url_at(self.address));
+        let (login, certificate) = (key.sign(&view_login()), self.certificate.clone());
+        TestTenant { name: name.to_owned(), token, login, key, address: self.address, certificate }
+    }
+
+    /// Runs `scope tenant`, and returns its standard output.
+    pub async fn tenant_command(&self, arguments: &[&str]) -> String {
+        let mut command = scope(&self.program, &[&["tenant"], arguments].concat(), self.state_dir.path());
+        let output = tokio::task::spawn_blocking(move || command.output().expect("the program exists"));
+        let output = output.await.expect("no panic");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).trim().to_owned()
+    }
+}
+
+impl Drop for Service {
+    fn drop(&mut self) {
+        // Both fail only if the process has ended already.
+        _ = (self.process.kill(), self.process.wait());
+        if std::thread::panicking() {
+            let log = fs::read_to_string(self.state_dir.path().join(LOG)).unwrap_or_default();
+            eprintln!("The log of the service:\n{log}");
+        }
+    }
+}
+
+fn scope(program: &str, arguments: &[&str], state_dir: &Path) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SCOPE_")) {
+        command.env_remove(name);
+    }
+    command.args(arguments).arg("--state-dir").arg(state_dir).stdin(Stdio::null());
+    command
+}
+
+/// Creates a certificate, adds its flags to `serve`, and returns it.
+fn add_certificate(serve: &mut Command, directory: &Path) -> String {
+    let tls = ui::Tls::create(&["127.0.0.1".to_owned()], Timestamp::now()).expect("a certificate");
+    for (flag, name, text) in [("--tls-cert", "test.crt", &tls.certificate), ("--tls-key", "test.key", &tls.key)] {
+        let path = directory.join(name);
+        let file = File::options().write(true).create_new(true).mode(0o600).open(&path);
+        file.and_then(|mut file| file.write_all(text.as_bytes())).expect("a new file");
+        serve.arg(flag).arg(path);
+    }
+    tls.certificate
+}
+
+/// The content of a new invitation.
+pub fn view_login() -> Login {
+    let (id, expires) = (LoginId(u64::from_le_bytes(random())), Timestamp::now() + SignedDuration::from_hours(24));
+    Login { id, level: Level::View, expires, hosts: Vec::new(), request: None }
+}
+
+impl TestTenant {
+    /// A request with the invitation. `path` is relative to the tenant.
+    pub fn get(&self, path: &str) -> Builder {
+        get(&format!("/t/{}{path}", self.name), &self.login)
+    }
+
+    pub fn uplink(&self, keypair: Keypair, role: UplinkRole) -> UplinkConfig {
+        UplinkConfig { token: self.token.clone(), keypair, role, ca: self.certificate.clone(), proxy: None }
+    }
+
+    /// Starts a host with a new key.
+    pub fn start_host(&self, content: impl Into<HostContent>) -> TestHost {
+        TestHost::start(self.uplink(Keypair::generate_ed25519(), UplinkRole::Publisher), content.into())
+    }
+
+    /// Opens the live stream of the page on a new connection. The error has the status and the text of a refusal.
+    pub async fn open_live(&self, topology: &str) -> Result<MessageStream, String> {
+        let request = websocket(self.get(&format!("/api/live?topology={topology}")));
+        Client::new(self.address, self.certificate.as_deref()).send(request).await.into_stream()
+    }
+
+    /// Opens the live stream of the containers, and reads it until it has shown `count` of them.
+    pub async fn watch_containers(&self, count: usize) -> MessageStream {
+        let mut stream = self.open_live("containers").await.expect("a live stream");
+        let mut shown = BTreeSet::new();
+        while shown.len() < count {
+            let message = in_time(&format!("{count} containers, after {}", shown.len()), stream.next()).await;
+            let message: Value = serde_json::from_str(&message.expect("the stream stays open")).expect("JSON");
+            let ids = message["nodes"].as_array().into_iter().flatten().filter_map(|node| node["id"].as_str());
+            shown.extend(ids.filter(|id| id.ends_with(";<container>")).map(str::to_owned));
+        }
+        stream
+    }
+}

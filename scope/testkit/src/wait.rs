@@ -1,0 +1,51 @@
+//! Waits for conditions, with a time limit.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// Shortest and longest pause between two attempts. The pause is a tenth of the time since the first attempt, because attempts take
+/// CPU time from the programs that the tests wait for.
+const PAUSES: [Duration; 2] = [Duration::from_millis(25), Duration::from_millis(500)];
+
+/// Repeats `attempt` until it succeeds, and returns its result.
+///
+/// # Panics
+/// After `bound`. The message contains `what` and the error of the last attempt.
+#[track_caller]
+pub fn wait_for<T>(what: &str, bound: Duration, attempt: impl FnMut() -> Result<T, String>) -> T {
+    poll(bound, attempt).unwrap_or_else(|why| panic!("{what}: not within {bound:?}: {why}"))
+}
+
+/// Like [`wait_for`], but returns the error of the last attempt and does not panic. For use in `drop`.
+pub fn poll<T>(bound: Duration, mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
+    let start = Instant::now();
+    loop {
+        match attempt() {
+            Err(_) if start.elapsed() < bound => thread::sleep((start.elapsed() / 10).clamp(PAUSES[0], PAUSES[1])),
+            result => return result,
+        }
+    }
+}
+
+/// Interval between two checks of [`holds_for`]. A change that lasts for a shorter time can be missed.
+pub const WATCH_PAUSE: Duration = Duration::from_millis(250);
+
+/// Checks during `length` that `attempt` never fails. Use it for something that must not appear or must not disappear.
+///
+/// # Panics
+/// At the first failure. The message contains `what`.
+#[track_caller]
+pub fn holds_for(what: &str, length: Duration, mut attempt: impl FnMut() -> Result<(), String>) {
+    let start = Instant::now();
+    while start.elapsed() < length {
+        if let Err(why) = attempt() {
+            panic!("{what}: no longer true after {:?}: {why}", start.elapsed());
+        }
+        thread::sleep(WATCH_PAUSE);
+    }
+}
+
+/// Returns `Ok` if `condition` is true, else the error `why()`.
+pub fn ensure(condition: bool, why: impl FnOnce() -> String) -> Result<(), String> {
+    if condition { Ok(()) } else { Err(why()) }
+}
