@@ -19,8 +19,8 @@ use crate::model::fact::{
 };
 use crate::model::graph::FactChange;
 use crate::model::id::{HostId, ImageId, Netns, ProcessId, Timestamp};
+use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
-use crate::view::options::image_name;
 use container::DemoContainer;
 use services::{CONTAINERS, Course, OUTSIDE};
 

@@ -2,4 +2,3 @@
 
 pub mod diagram;
 pub mod report;
-pub mod stable_name;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use topology::model::fact::{Container, Fact, Image};
-use topology::view::options::image_name;
+use topology::model::image_name::image_name;
 use topology::{FactKey, ImageId};
 
 /// Number of digits that stand for an image without a name, as in `docker ps`.

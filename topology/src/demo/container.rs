@@ -10,7 +10,7 @@ use crate::model::fact::{
     Protocol,
 };
 use crate::model::id::{ContainerId, Netns, ProcessId, Timestamp};
-use crate::view::options::image_name;
+use crate::model::image_name::image_name;
 
 /// Number of containers after which the services repeat.
 const COPY: u32 = CONTAINERS.len() as u32;

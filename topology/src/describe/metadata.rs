@@ -17,8 +17,9 @@ use crate::model::fact::{
     Container, ContainerHealth, ContainerState, Host, Mount, Port, Process, SourceState, SourceStatus,
 };
 use crate::model::id::Timestamp;
+use crate::model::image_name::{image_name, image_tag};
+use crate::model::workload::labels;
 use crate::view::node::{Node, NodeSubject};
-use crate::view::options::{image_name, image_tag};
 
 /// One row of a node's metadata.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -206,12 +207,12 @@ fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> 
 fn of_orchestrator(container: &Container) -> impl Iterator<Item = MetadataRow> {
     container.labels.iter().filter_map(|(label, value)| {
         let (id, name, priority) = match label.as_str() {
-            "io.kubernetes.pod.namespace" => ("kubernetes_namespace", "Namespace", 3.1),
-            "io.kubernetes.pod.name" => ("kubernetes_pod", "Pod", 3.2),
-            "com.docker.stack.namespace" => ("swarm_stack", "Stack", 3.3),
-            "com.docker.swarm.service.name" => ("swarm_service", "Service", 3.4),
-            "com.docker.compose.project" => ("compose_project", "Compose project", 3.5),
-            "com.docker.compose.service" => ("compose_service", "Compose service", 3.6),
+            labels::POD_NAMESPACE => ("kubernetes_namespace", "Namespace", 3.1),
+            labels::POD_NAME => ("kubernetes_pod", "Pod", 3.2),
+            labels::SWARM_STACK => ("swarm_stack", "Stack", 3.3),
+            labels::SWARM_SERVICE => ("swarm_service", "Service", 3.4),
+            labels::COMPOSE_PROJECT => ("compose_project", "Compose project", 3.5),
+            labels::COMPOSE_SERVICE => ("compose_service", "Compose service", 3.6),
             _ => return None,
         };
         Some(row(id, name, value, priority, TEXT))

@@ -9,10 +9,11 @@ use crate::describe::metadata::{self, MetadataRow, MetadataTable};
 use crate::describe::metric::{self, MetricRow, SampleSelection};
 use crate::model::fact::{Container, Host, Process};
 use crate::model::id::{HostId, Timestamp};
+use crate::model::image_name::image_name;
 use crate::model::liveness::StaleSince;
 use crate::model::services::Service;
+use crate::model::workload::labels;
 use crate::view::node::{Node, NodeId, NodeSubject};
-use crate::view::options::image_name;
 pub use compact::{CompactWriter, RowKind};
 
 /// A node with its labels and rows. Empty lists are omitted in JSON, because Weave Scope's page fails on them.
@@ -199,8 +200,8 @@ pub(crate) fn container_label(container: &Container) -> &str {
     let label = |name: &str| container.labels.get(name).map(String::as_str);
     let marathon = container.env.get("MARATHON_APP_ID").and_then(Option::as_deref);
     [
-        label("com.amazonaws.ecs.container-name"),
-        label("io.kubernetes.container.name"),
+        label(labels::ECS_CONTAINER),
+        label(labels::POD_CONTAINER),
         marathon,
         Some(container.name.as_str()),
         Some(container.hostname.as_str()),

@@ -20,9 +20,9 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::describe::metadata::{self, weave_scope};
 use crate::model::id::{HostId, Timestamp};
+use crate::model::image_name::{image_name, image_tag};
 use crate::model::key::FactKey;
 use crate::view::node::{NodeId, NodeSubject};
-use crate::view::options::{image_name, image_tag};
 use node::ReportNode;
 use templates::Templates;
 

@@ -2,6 +2,7 @@
 
 use super::text::Matching;
 use super::units::Unit;
+use crate::model::workload::labels;
 
 /// A field, such as `host` in `host:db1`.
 #[derive(Debug)]
@@ -79,12 +80,12 @@ const fn neighbour(name: &'static str, end: Neighbour, example: &'static str, de
 
 /// Labels with the name of a project: of Compose, Swarm and Kubernetes.
 const PROJECT: TextField =
-    TextField::LabelValue(&["com.docker.compose.project", "com.docker.stack.namespace", "io.kubernetes.pod.namespace"]);
+    TextField::LabelValue(&[labels::COMPOSE_PROJECT, labels::SWARM_STACK, labels::POD_NAMESPACE]);
 
 /// Labels with the name of a service: of Compose and Swarm.
-const SERVICE: TextField = TextField::LabelValue(&["com.docker.compose.service", "com.docker.swarm.service.name"]);
+const SERVICE: TextField = TextField::LabelValue(&[labels::COMPOSE_SERVICE, labels::SWARM_SERVICE]);
 
-const POD: TextField = TextField::LabelValue(&["io.kubernetes.pod.name"]);
+const POD: TextField = TextField::LabelValue(&[labels::POD_NAME]);
 
 /// All fields. A word without a field is searched in this order, and the first field that contains it is the reason.
 pub(super) static FIELDS: [Field; 36] = [

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 use super::ViewKind;
 use crate::model::fact::Container;
+use crate::model::image_name::image_name;
+use crate::model::workload::labels;
 
 /// Selects containers by their role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -175,11 +177,8 @@ const SYSTEM_IMAGES: [&str; 10] = [
 ];
 
 /// Labels of system containers, with their values.
-const SYSTEM_LABELS: [(&str, &str); 3] = [
-    ("works.weave.role", "system"),
-    ("io.kubernetes.docker.type", "podsandbox"),
-    ("io.kubernetes.pod.namespace", "kube-system"),
-];
+const SYSTEM_LABELS: [(&str, &str); 3] =
+    [("works.weave.role", "system"), labels::POD_SANDBOX, (labels::POD_NAMESPACE, "kube-system")];
 
 fn is_system(container: &Container) -> bool {
     let image = image_name(&container.image);
@@ -190,21 +189,6 @@ fn is_system(container: &Container) -> bool {
         || image.ends_with("/pause")
         // Unlike a lookup, this reads only the texts that have the right length.
         || container.labels.iter().any(|(name, value)| SYSTEM_LABELS.contains(&(name, value)))
-}
-
-/// The name of an image without tag and digest. The registry and its port are kept.
-#[must_use]
-pub fn image_name(image: &str) -> &str {
-    let name = image.split_once('@').map_or(image, |(name, _)| name);
-    match name.rsplit_once(':') {
-        Some((name, tag)) if !tag.contains('/') => name,
-        _ => name,
-    }
-}
-
-/// The tag of an image. Empty if it has none.
-pub(crate) fn image_tag(image: &str) -> &str {
-    image[image_name(image).len()..].split('@').next().unwrap_or_default().trim_start_matches(':')
 }
 
 #[cfg(test)]
@@ -258,19 +242,6 @@ mod tests {
             let (id, labels) = (ContainerId::new("a").expect("an id"), [(name.into(), value.into())].into());
             let container = Container { image: image.into(), labels, ..Container::new(id) };
             assert_eq!(is_system(&container), want, "{image} with {name}={value}");
-        }
-    }
-
-    #[test]
-    fn an_image_name_has_no_tag_and_no_digest() {
-        let cases = [
-            ("nginx", "nginx"),
-            ("nginx:1.27", "nginx"),
-            ("registry:5000/team/web", "registry:5000/team/web"),
-            ("registry:5000/team/web:v1@sha256:00ff", "registry:5000/team/web"),
-        ];
-        for (image, want) in cases {
-            assert_eq!(image_name(image), want);
         }
     }
 }

@@ -6,13 +6,14 @@ use foldhash::HashMap;
 
 use super::ViewKind;
 use super::join::{NodeShare, VertexIndex, ViewJoin};
-use super::options::{ViewOptions, image_name};
+use super::options::ViewOptions;
 use crate::cluster::HostEntry;
 use crate::cluster::claims::Party;
 use crate::cluster::resolve::EdgeList;
 use crate::model::fact::{Container, Process};
 use crate::model::graph::HostGraph;
 use crate::model::id::HostId;
+use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
 use crate::view::node::{ImageHost, NodeId, NodeSubject};
 

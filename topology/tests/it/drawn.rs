@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::Container;
-use topology::view::options::{ContainerStateFilter, ViewOptions, image_name};
+use topology::model::image_name::image_name;
+use topology::view::options::{ContainerStateFilter, ViewOptions};
 use topology::{Cluster, NodeId, Party, View, ViewKind};
 
 use crate::fixture::{cluster, relations, write};

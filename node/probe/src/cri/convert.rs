@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use topology::model::fact::{self, ContainerState, OmittedEntries, Port, Protocol};
+use topology::model::workload::labels::{POD_CONTAINER, POD_NAME, POD_NAMESPACE, POD_SANDBOX, POD_UID};
 use topology::{ContainerId, Timestamp};
 
 use super::Config;
@@ -16,17 +17,6 @@ use crate::docker::convert::{MOUNTS_MAX, NAME_BYTES_MAX, PATH_BYTES_MAX, command
 use crate::docker::event::id_of;
 use crate::docker::ports::bounded;
 use crate::limits::first;
-
-/// Labels with the names of a pod and a container. Kubernetes sets them on most containers. If another program created the pod,
-/// the labels are missing, so the probe adds them.
-const POD_NAME: &str = "io.kubernetes.pod.name";
-const POD_NAMESPACE: &str = "io.kubernetes.pod.namespace";
-const POD_UID: &str = "io.kubernetes.pod.uid";
-const CONTAINER_NAME: &str = "io.kubernetes.container.name";
-
-/// Label of a sandbox, the container that keeps the namespaces of a pod. Kubernetes sets this label only if Docker is the runtime.
-/// The probe sets it on all sandboxes, so that the map treats them as system containers.
-const SANDBOX: (&str, &str) = ("io.kubernetes.docker.type", "podsandbox");
 
 /// Annotation of Kubernetes with the ports of a container, as JSON.
 const CONTAINER_PORTS: &str = "io.kubernetes.container.ports";
@@ -71,7 +61,7 @@ impl Pod {
         let addresses = network
             .flat_map(|network| std::iter::once(&network.ip).chain(network.additional_ips.iter().map(|ip| &ip.ip)));
         let addresses: Vec<IpAddr> = addresses.filter_map(|address| address.parse().ok()).collect();
-        let (labels, omitted_labels) = with_names(&status.labels, &names, SANDBOX);
+        let (labels, omitted_labels) = with_names(&status.labels, &names, POD_SANDBOX);
         let sandbox = (info.pid > 0).then(|| fact::Container {
             name: cut(&names.name, NAME_BYTES_MAX).to_owned(),
             image: cut(&info.image, NAME_BYTES_MAX).to_owned(),
@@ -134,7 +124,7 @@ pub(super) fn container(
     let omitted = &mut container.omitted;
     (container.ports, omitted.ports) = ports_in(status.and_then(|status| status.annotations.get(CONTAINER_PORTS)));
     (container.mounts, omitted.mounts) = mounts(status.map(|status| status.mounts.as_slice()).unwrap_or_default());
-    (container.labels, omitted.labels) = with_names(&listed.labels, &names, (CONTAINER_NAME, &metadata.name));
+    (container.labels, omitted.labels) = with_names(&listed.labels, &names, (POD_CONTAINER, &metadata.name));
     (container.env, omitted.env) = env(&process.env, config.variables);
     container
 }
@@ -213,7 +203,8 @@ fn mounts(mounts: &[Mount]) -> (Vec<fact::Mount>, usize) {
     first(mounts, MOUNTS_MAX)
 }
 
-/// Labels of a container, with the names of its pod and one more label. Also returns the number of labels that did not fit.
+/// Labels of a container, with the names of its pod and one more label. Kubernetes sets these labels, but other programs that create pods
+/// do not. Also returns the number of labels that did not fit.
 fn with_names(
     of_runtime: &HashMap<String, String>,
     pod: &PodSandboxMetadata,

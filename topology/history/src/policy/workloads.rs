@@ -5,11 +5,9 @@ use std::net::IpAddr;
 
 use topology::model::fact::Container;
 use topology::model::graph::HostGraph;
+use topology::model::workload::labels;
 
 use crate::relations::{End, EndKind};
-
-/// Compose sets this label on its containers. Other containers can inherit it from their image, and then have another project.
-const PROJECT_LABEL: &str = "com.docker.compose.project";
 
 /// The names of the default network in Docker and in podman.
 const DEFAULT_BRIDGES: [&str; 2] = ["bridge", "podman"];
@@ -50,7 +48,7 @@ impl Workloads {
         let mut workloads = BTreeMap::<End, Workload>::new();
         for container in graph.containers.values() {
             let end = End::of_container(graph.name(), container);
-            let is_composed = container.labels.get(PROJECT_LABEL) == Some(&end.project);
+            let is_composed = container.labels.get(labels::COMPOSE_PROJECT) == Some(&end.project);
             let workload = workloads.entry(end).or_default();
             workload.is_composed |= is_composed;
             workload.publishes |= container.ports.iter().any(|port| port.published.is_some());

@@ -8,9 +8,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use topology::Cluster;
 use topology::cluster::sums::OTHER_ADDRESSES;
-use topology::export::stable_name::StableName;
 use topology::model::fact::{Container, Listener, Process};
 use topology::model::graph::HostGraph;
+use topology::model::workload::{Workload, WorkloadKind};
 
 /// The start of the name of [`End::several_clients`].
 const SEVERAL_CLIENTS: &str = "several clients on ";
@@ -54,13 +54,14 @@ impl End {
     /// the id is known is named by this id.
     #[must_use]
     pub fn of_container(host_name: &str, container: &Container) -> Self {
-        match StableName::of(container) {
-            StableName::Service { project, name } => {
+        let Workload { kind, project, name } = Workload::of(container);
+        match kind {
+            WorkloadKind::Orchestrated(_) => {
                 Self { project: project.to_owned(), ..Self::new(EndKind::Service, name, host_name) }
             }
-            StableName::Unit(name) => Self::new(EndKind::Program, name, host_name),
-            StableName::Image(name) => Self::new(EndKind::Image, name, host_name),
-            StableName::Container(name) => Self::new(EndKind::Container, name, host_name),
+            WorkloadKind::Unit => Self::new(EndKind::Program, name, host_name),
+            WorkloadKind::Image => Self::new(EndKind::Image, name, host_name),
+            WorkloadKind::Container => Self::new(EndKind::Container, name, host_name),
         }
     }
 

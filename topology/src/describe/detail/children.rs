@@ -6,9 +6,9 @@ use super::{ChildTable, TableColumn, column};
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::summary::Summary;
 use crate::model::id::{HostId, Timestamp};
+use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
 use crate::view::node::{Node, NodeId, NodeSubject};
-use crate::view::options::image_name;
 use crate::view::{ViewKind, part};
 
 const NUMBER: &str = "number";

@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use super::{MetadataRow, MetadataTable, NUMBER, TEXT, join, partial_table, port, row, table, with_more};
 use crate::cluster::Cluster;
 use crate::model::fact::{Container, Host, InterfaceAddress, Port};
+use crate::model::image_name::{image_name, image_tag};
 use crate::view::node::{Node, NodeId, NodeSubject};
-use crate::view::options::{image_name, image_tag};
 
 /// Id and title of the table that describes the image of a container.
 pub(crate) const IMAGE_TABLE: (&str, &str) = ("image_table", "Image");

@@ -13,9 +13,8 @@ use super::Group;
 use crate::cluster::Cluster;
 use crate::cluster::claims::Party;
 use crate::model::fact::InterfaceAddress;
+use crate::model::workload::labels;
 use crate::view::node::NodeId;
-
-const SWARM_SERVICE: &str = "com.docker.swarm.service.id";
 
 /// Maximum number of addresses of a member that are compared. A container has one for each IP version, but another peer can send
 /// thousands, and all containers in its namespace repeat them.
@@ -71,7 +70,8 @@ fn with_same_service(networks: &[Group<'_>], cluster: &Cluster) -> Vec<(usize, u
     let mut first_networks = HashMap::default();
     let mut pairs = Vec::new();
     for (index, network) in networks.iter().enumerate() {
-        let mut services = network.members.iter().filter_map(|it| it.container.labels.get(SWARM_SERVICE)).peekable();
+        let mut services =
+            network.members.iter().filter_map(|it| it.container.labels.get(labels::SWARM_SERVICE_ID)).peekable();
         if services.peek().is_some() && host_interfaces(network, cluster).next().is_none() {
             let firsts = services.map(|service| *first_networks.entry((service, network.name)).or_insert(index));
             pairs.extend(firsts.filter(|first| networks[*first].peer != network.peer).map(|first| (first, index)));

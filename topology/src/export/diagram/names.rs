@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::Grouping;
 use crate::describe::summary;
-use crate::export::stable_name::StableName;
 use crate::model::fact::{Container, Host};
+use crate::model::workload::{Workload, WorkloadKind};
 use crate::view::node::{Node, NodeId, NodeSubject};
 
 /// Maximum number of characters of a name. Longer names are cut.
@@ -88,10 +88,8 @@ impl NodeName {
 }
 
 fn of_container<'a>(container: &'a Container, host: &'a Host) -> (&'a str, Place<'a>) {
-    let (name, project) = match StableName::of(container) {
-        StableName::Service { project, name } => (name, Some(project)),
-        StableName::Unit(name) | StableName::Image(name) | StableName::Container(name) => (name, None),
-    };
+    let Workload { kind, project, name } = Workload::of(container);
+    let project = matches!(kind, WorkloadKind::Orchestrated(_)).then_some(project);
     (or_unnamed(name), Place { project, host })
 }
 

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use topology::model::fact::{Container, ContainerState, SourceState};
 use topology::model::graph::HostGraph;
+use topology::model::workload::{is_sandbox, replica_name};
 use topology::{ImageId, Timestamp};
 
 use crate::relations::open_ports::is_described;
@@ -10,8 +11,7 @@ use crate::relations::{End, EndKind};
 
 /// Whether the history follows this container. Services of systemd and the sandboxes of pods are no containers for their users.
 pub(in crate::relations) fn is_tracked(container: &Container) -> bool {
-    let is_sandbox = container.labels.get("io.kubernetes.docker.type").is_some_and(|kind| kind == "podsandbox");
-    is_described(container) && !container.id.is_service() && !is_sandbox
+    is_described(container) && !container.id.is_service() && !is_sandbox(container)
 }
 
 /// Whether a container runtime answers, so that its list of containers is complete. `None` if there is no such source.
@@ -58,7 +58,7 @@ impl KnownContainer {
         };
         Self {
             subject: End::of_container(graph.name(), container),
-            place: place(container),
+            place: replica_name(container),
             image: old.map(|old| &old.image).filter(|image| !image.is_empty()).unwrap_or(&container.image).clone(),
             image_id: container.image_id.clone().or_else(|| old?.image_id.clone()),
             source: source(graph, container, old),
@@ -110,20 +110,6 @@ impl KnownContainer {
         let (name, host) = (repository(&self.image).to_owned(), self.subject.host.clone());
         End { kind: EndKind::Image, name, project: String::new(), host }
     }
-}
-
-fn place(container: &Container) -> String {
-    let name = container.name.as_str();
-    if let Some(pod) = container.labels.get("io.kubernetes.pod.name") {
-        return format!("{pod}/{}", container.labels.get("io.kubernetes.container.name").map_or(name, String::as_str));
-    }
-    if container.labels.contains_key("com.docker.swarm.service.name") {
-        // The name ends with the id of the task.
-        return name.rsplit_once('.').map_or(name, |(slot, _)| slot).to_owned();
-    }
-    // While Compose replaces a container, one of the two has a short id before its name.
-    let is_id = |text: &str| text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    name.split_once('_').filter(|(prefix, _)| is_id(prefix)).map_or(name, |(_, name)| name).to_owned()
 }
 
 /// The source has the name of the runtime. The exception is podman, which can also answer at Docker's socket.

@@ -1,0 +1,108 @@
+//! Workloads: what people name. A workload outlives its containers, and its replicas can run on several hosts.
+
+mod generated_names;
+pub mod labels;
+
+use crate::model::fact::Container;
+use crate::model::image_name::image_name;
+use generated_names::{is_generated, workload};
+
+/// The workload of a container. Its replicas and its replacements have the same one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Workload<'a> {
+    /// Who has given the name.
+    pub kind: WorkloadKind,
+    /// The Compose project, Swarm stack, ECS task definition or Kubernetes namespace. Empty if there is none.
+    pub project: &'a str,
+    /// The name within the project.
+    pub name: &'a str,
+}
+
+/// The source of the name of a [`Workload`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WorkloadKind {
+    /// An orchestrator. All containers of a pod have one workload, and so has its sandbox.
+    Orchestrated(Orchestrator),
+    /// A systemd unit, without the ending `.service`.
+    Unit,
+    /// The image, without its tag. The name of the container is generated or missing.
+    Image,
+    /// A single container with a name that somebody has chosen. Its short ID, if nothing else is known.
+    Container,
+}
+
+/// A program that starts containers, and describes them with [`labels`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "names of products")]
+pub enum Orchestrator {
+    Kubernetes,
+    Swarm,
+    Ecs,
+    Compose,
+}
+
+/// The labels with the project and the name. An image that Compose has built has the labels of Compose, so Compose comes last.
+const ORCHESTRATORS: [(Orchestrator, &str, &str); 4] = [
+    (Orchestrator::Kubernetes, labels::POD_NAMESPACE, labels::POD_NAME),
+    (Orchestrator::Swarm, labels::SWARM_STACK, labels::SWARM_SERVICE),
+    (Orchestrator::Ecs, labels::ECS_FAMILY, labels::ECS_CONTAINER),
+    (Orchestrator::Compose, labels::COMPOSE_PROJECT, labels::COMPOSE_SERVICE),
+];
+
+impl<'a> Workload<'a> {
+    /// The workload of a container.
+    #[must_use]
+    pub fn of(container: &'a Container) -> Self {
+        Self::orchestrated(container).unwrap_or_else(|| Self::single(container))
+    }
+
+    fn orchestrated(container: &'a Container) -> Option<Self> {
+        let label = |name: &str| container.labels.get(name).map(String::as_str).filter(|value| !value.is_empty());
+        ORCHESTRATORS.into_iter().find_map(|(orchestrator, project, name)| {
+            let (name, project) = (label(name)?, label(project).unwrap_or_default());
+            let name = match orchestrator {
+                Orchestrator::Kubernetes => workload(name),
+                Orchestrator::Swarm => {
+                    name.strip_prefix(project).and_then(|rest| rest.strip_prefix('_')).unwrap_or(name)
+                }
+                Orchestrator::Ecs | Orchestrator::Compose => name,
+            };
+            Some(Self { kind: WorkloadKind::Orchestrated(orchestrator), project, name })
+        })
+    }
+
+    fn single(container: &'a Container) -> Self {
+        let (name, image) = (container.name.as_str(), image_name(&container.image));
+        let (kind, name) = if container.id.is_service() {
+            (WorkloadKind::Unit, name.strip_suffix(".service").unwrap_or(name))
+        } else if !image.is_empty() && (name.is_empty() || is_generated(name)) {
+            (WorkloadKind::Image, image)
+        } else {
+            (WorkloadKind::Container, if name.is_empty() { container.id.short() } else { name })
+        };
+        Self { kind, project: "", name }
+    }
+}
+
+/// Whether the container only keeps the namespaces of a pod.
+#[must_use]
+pub fn is_sandbox(container: &Container) -> bool {
+    let (label, value) = labels::POD_SANDBOX;
+    container.labels.get(label).is_some_and(|kind| kind == value)
+}
+
+/// The name of a container among the replicas of its workload. A container that replaces this one has the same name.
+#[must_use]
+pub fn replica_name(container: &Container) -> String {
+    let name = container.name.as_str();
+    if let Some(pod) = container.labels.get(labels::POD_NAME) {
+        return format!("{pod}/{}", container.labels.get(labels::POD_CONTAINER).map_or(name, String::as_str));
+    }
+    if container.labels.contains_key(labels::SWARM_SERVICE) {
+        // The name ends with the id of the task.
+        return name.rsplit_once('.').map_or(name, |(slot, _)| slot).to_owned();
+    }
+    // While Compose replaces a container, one of the two has a short id before its name.
+    let is_id = |text: &str| text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    name.split_once('_').filter(|(prefix, _)| is_id(prefix)).map_or(name, |(_, name)| name).to_owned()
+}

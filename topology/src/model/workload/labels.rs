@@ -1,0 +1,28 @@
+//! The labels that orchestrators set on containers.
+
+/// The Compose project. Other containers can inherit the labels of Compose from their image.
+pub const COMPOSE_PROJECT: &str = "com.docker.compose.project";
+/// The Compose service.
+pub const COMPOSE_SERVICE: &str = "com.docker.compose.service";
+/// The Swarm stack.
+pub const SWARM_STACK: &str = "com.docker.stack.namespace";
+/// The Swarm service. In a stack, it begins with the name of the stack.
+pub const SWARM_SERVICE: &str = "com.docker.swarm.service.name";
+/// The ID of the Swarm service.
+pub const SWARM_SERVICE_ID: &str = "com.docker.swarm.service.id";
+/// The task definition of Amazon ECS.
+pub const ECS_FAMILY: &str = "com.amazonaws.ecs.task-definition-family";
+/// The name of the container in this task definition.
+pub const ECS_CONTAINER: &str = "com.amazonaws.ecs.container-name";
+/// The Kubernetes namespace.
+pub const POD_NAMESPACE: &str = "io.kubernetes.pod.namespace";
+/// The name of the pod.
+pub const POD_NAME: &str = "io.kubernetes.pod.name";
+/// The UID of the pod.
+pub const POD_UID: &str = "io.kubernetes.pod.uid";
+/// The name of the container in its pod.
+pub const POD_CONTAINER: &str = "io.kubernetes.container.name";
+
+/// The label and its value on a sandbox, the container that keeps the namespaces of a pod. Kubernetes sets it only if Docker is the
+/// runtime. The probe sets it on all sandboxes.
+pub const POD_SANDBOX: (&str, &str) = ("io.kubernetes.docker.type", "podsandbox");
