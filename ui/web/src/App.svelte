@@ -5,7 +5,7 @@
   import { Panes } from "./control/panes.svelte";
   import { strings } from "./strings";
   import type { MapView } from "./scene/map";
-  import { Session } from "./session.svelte";
+  import { Session } from "./session";
   import { Theme } from "./theme.svelte";
   import MapPane from "./views/MapPane.svelte";
   import Outdated from "./views/Outdated.svelte";
@@ -62,7 +62,7 @@
   $effect(() => {
     void account.epoch;
     if (account.isBusy || account.isShutOut) return undefined;
-    return untrack(() => session.start(() => void account.refresh()));
+    return untrack(() => session.requests.start(() => void account.refresh()));
   });
 
   // The scripts of the details and the table are not needed for the first map. They are loaded soon after it, before the first click.
@@ -153,7 +153,7 @@
       {/if}
       {#if session.state.link.status === "lost" && screen === ""}
         <p class="stale" role="alert">
-          {#if session.isRefused}
+          {#if session.requests.isRefused}
             <RefusedMap {isHosted} />
           {:else}
             {strings.staleMap}

@@ -28,7 +28,7 @@ test("a chart above the limit replaces the oldest, and a second toggle closes it
   const charts = new OpenCharts({
     hasPast: false,
     setting: (name) => settings.get(name) ?? "",
-    setSetting: (name, value) => void settings.set(name, value),
+    go: { setSetting: (name, value) => void settings.set(name, value) },
   });
   for (const id of "abcdefgc") charts.toggle({ topologyId: "t", metricId: "m", id });
   expect(charts.list.map(({ id }) => id).join("")).toBe("bdefg");

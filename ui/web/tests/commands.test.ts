@@ -6,7 +6,7 @@ import { Keyboard, opensPalette } from "../src/commands/keyboard.svelte";
 import { commandOfKey, keyLabel } from "../src/commands/keys";
 import { entryOf, rank } from "../src/commands/ranking";
 import { Panes } from "../src/control/panes.svelte";
-import { Session } from "../src/session.svelte";
+import { Session } from "../src/session";
 import { Theme } from "../src/theme.svelte";
 
 function command(title: string, more: Partial<Command> = {}): Command {

@@ -1,6 +1,6 @@
 <script lang="ts" generics="Row">
   import type { Snippet } from "svelte";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Prose from "../views/Prose.svelte";
   import type { Inquiry } from "./inquiry.svelte";
   import { notesOf } from "./notes";

@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { ChangeMark } from "../model/change-marks";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Answer from "./Answer.svelte";
   import type { Change } from "./answers";
   import type { Inquiry } from "./inquiry.svelte";

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { untrack } from "svelte";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Outdated from "../views/Outdated.svelte";
   import { parseChanges, parseMissing } from "./answers";
   import { Inquiry } from "./inquiry.svelte";

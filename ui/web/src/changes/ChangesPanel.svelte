@@ -1,6 +1,6 @@
 <script lang="ts">
   import { onMount } from "svelte";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { strings } from "../strings";
   import { viewStrings } from "../views/strings";
   import Icon from "../views/Icon.svelte";
@@ -51,7 +51,7 @@
     const next = place === undefined || event.altKey ? undefined : TABS.at(place);
     if (!next) return;
     event.preventDefault();
-    session.setPanel("changes", next);
+    session.go.setPanel("changes", next);
     buttonOf(next)?.focus();
   }
 </script>
@@ -68,7 +68,7 @@
           aria-selected={one === tab}
           aria-controls="changes-body"
           tabindex={one === tab ? 0 : -1}
-          onclick={() => session.setPanel("changes", one)}
+          onclick={() => session.go.setPanel("changes", one)}
           {onkeydown}
         >
           {changeStrings.tabs[one]}
@@ -85,7 +85,7 @@
           label={changeStrings.periodLabel}
           choices={periods}
           chosen={[period]}
-          onchoose={(value) => session.setPeriod(value)}
+          onchoose={(value) => session.go.setPeriod(value)}
         />
       {/if}
     </div>

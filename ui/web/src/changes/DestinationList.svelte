@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Answer from "./Answer.svelte";
   import type { Change } from "./answers";
   import type { Inquiry } from "./inquiry.svelte";

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import { changeStrings } from "./strings";
 
@@ -14,7 +14,7 @@
   const ARRIVAL_MS = 2000;
 
   function show(): void {
-    session.setMoments(
+    session.go.setMoments(
       { at: new Date(Math.min(nowMs, atMs + ARRIVAL_MS)).toISOString(), compare: "" },
       "push",
     );

@@ -1,7 +1,7 @@
 <script lang="ts">
   import Section from "../panels/Section.svelte";
   import { panelWidth } from "../panels/width";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { parseChanges } from "./answers";
   import { Inquiry } from "./inquiry.svelte";
   import { notesOf } from "./notes";
@@ -40,9 +40,9 @@
   const notes = $derived(report ? notesOf(report, PERIOD) : []);
 
   function showAll(): void {
-    session.setPanel("changes", "outside");
+    session.go.setPanel("changes", "outside");
     // On narrow screens the details would cover the panel.
-    if (panelWidth(innerWidth) === 0) session.closeAll();
+    if (panelWidth(innerWidth) === 0) session.go.closeAll();
   }
 </script>
 

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { saveFile } from "../control/logs/download";
   import { rfc3339 } from "../history/times";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { fileName } from "../share/file-name";
   import { csvFile } from "../table/csv";
   import { tableStrings } from "../table/strings";

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import { sameCard } from "../model/url";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import type { RowNodes } from "./answers";
   import { cardOf } from "./on-map";
 
@@ -26,7 +26,7 @@
     type="button"
     class="link"
     aria-current={sameCard(card, session.card) || undefined}
-    onclick={() => session.open(card, true)}>{label}</button
+    onclick={() => session.go.open(card, true)}>{label}</button
   >
 {:else}{label}{/if}
 

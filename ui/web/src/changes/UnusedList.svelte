@@ -1,7 +1,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import { formatBytes } from "../model/format";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import Answer from "./Answer.svelte";
   import { parseUnused } from "./answers";
@@ -62,7 +62,7 @@
         type="button"
         class="button"
         aria-pressed={onlyUnused}
-        onclick={() => session.setOnlyUnused(!onlyUnused)}
+        onclick={() => session.go.setOnlyUnused(!onlyUnused)}
         ><Icon name="filter" size={13} />{changeStrings.onlyUnused}</button
       >
     {/if}

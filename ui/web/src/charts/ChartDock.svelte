@@ -6,7 +6,7 @@
   import type { Metric } from "../model/protocol";
   import { cardKey } from "../model/url";
   import { sampleAt } from "../panels/sparkline";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import Icon from "../views/Icon.svelte";
   import { CHARTS_MAX, keyOf, OpenCharts, parseChartIds, type ChartId } from "./address";
@@ -135,7 +135,7 @@
             {cursorMs}
             palette={theme.palette}
             hasTimes={i === rows.length - 1}
-            onopen={() => session.open(feed.card, true)}
+            onopen={() => session.go.open(feed.card, true)}
             onclose={() => close(chart)}
           />
         {/each}

@@ -2,7 +2,7 @@
 import { DAY_MS, HOUR_MS } from "../history/times";
 import type { NodeCard } from "../model/url";
 import { RECENT_MS } from "../panels/sparkline";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 
 /** One metric of one node. */
 export interface ChartId extends NodeCard {
@@ -45,7 +45,11 @@ function unescape(text: string): string {
 
 /** Reads and changes the charts in the address. It has no state of its own. */
 export class OpenCharts {
-  constructor(private readonly session: Pick<Session, "setting" | "setSetting" | "hasPast">) {}
+  constructor(
+    private readonly session: Pick<Session, "setting" | "hasPast"> & {
+      readonly go: Pick<Session["go"], "setSetting">;
+    },
+  ) {}
 
   /** The oldest is first. */
   get list(): ChartId[] {
@@ -63,7 +67,7 @@ export class OpenCharts {
   }
 
   setRange(range: string): void {
-    this.session.setSetting("range", range);
+    this.session.go.setSetting("range", range);
   }
 
   has(chart: ChartId): boolean {
@@ -80,6 +84,6 @@ export class OpenCharts {
   }
 
   private show(charts: readonly ChartId[]): void {
-    this.session.setSetting("charts", charts.slice(-CHARTS_MAX).map(keyOf).join(), "push");
+    this.session.go.setSetting("charts", charts.slice(-CHARTS_MAX).map(keyOf).join(), "push");
   }
 }

@@ -61,12 +61,12 @@
       id: `node-${id}`,
       title: label,
       group: [session.title, labelMinor].filter(Boolean).join(" · "),
-      run: () => session.choose(id),
+      run: () => session.go.choose(id),
     }));
   }
 
   function searchCommand(): Command[] {
-    const run = (): void => session.setQuery(text);
+    const run = (): void => session.go.setQuery(text);
     return topologyId !== ""
       ? [{ id: "search-for", title: texts.searchFor(text), group: texts.groups.search, run }]
       : [];

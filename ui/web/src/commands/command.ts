@@ -2,7 +2,7 @@
 import type { Account } from "../account.svelte";
 import type { Panes } from "../control/panes.svelte";
 import type { MapView } from "../scene/map";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 import type { Theme } from "../theme.svelte";
 
 export interface Command {

@@ -2,7 +2,7 @@
 import type { MetricChoice } from "../model/metrics";
 import { HOP_CHOICES, LINE_MODES } from "../model/url";
 import { metricIdOf, resourceOf } from "../resources/usage";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 import { groupingName } from "../views/grouping-name";
 import { viewStrings } from "../views/strings";
 import { inGroup, type Command, type CommandContext } from "./command";
@@ -20,12 +20,12 @@ export function mapCommands({ session, map }: CommandContext): Command[] {
       keys: ["a"],
       run: () => map?.tidy(),
     },
-    { id: "lines-next", title: texts.nextLines, keys: ["l"], run: () => session.nextLineMode() },
+    { id: "lines-next", title: texts.nextLines, keys: ["l"], run: () => session.go.nextLineMode() },
     ...LINE_MODES.map((lines) => ({
       id: `lines-${lines}`,
       title: texts.lines(viewStrings.lines[lines]),
       isChosen: session.lines === lines,
-      run: () => session.setLineMode(lines),
+      run: () => session.go.setLineMode(lines),
     })),
   ]);
   return commands.map((command) => ({ ...command, isDisabled: session.mode !== "map" }));
@@ -39,7 +39,7 @@ export function groupingCommands({ session }: CommandContext): Command[] {
     words: "group",
     isChosen: session.grouping === grouping,
     isDisabled: session.mode !== "map" && session.mode !== "honeycomb",
-    run: () => session.setGrouping(grouping),
+    run: () => session.go.setGrouping(grouping),
   }));
 }
 
@@ -47,7 +47,7 @@ export function groupingCommands({ session }: CommandContext): Command[] {
 export function metricCommands({ session }: CommandContext): Command[] {
   const { metrics, at } = metricsOf(session);
   const choose = (index: number) => (): void =>
-    session.setMetric(metrics.at(index % metrics.length)?.id ?? "");
+    session.go.setMetric(metrics.at(index % metrics.length)?.id ?? "");
   const commands = inGroup(texts.groups.metrics, [
     ...metrics.map(({ id, label }, i) => ({
       id: `metric-${id}`,
@@ -57,7 +57,7 @@ export function metricCommands({ session }: CommandContext): Command[] {
     })),
     { id: "previous-metric", title: texts.previousMetric, keys: ["<"], run: choose(Math.max(at, 0) - 1) },
     { id: "next-metric", title: texts.nextMetric, keys: [">"], run: choose(at + 1) },
-    { id: "no-metric", title: texts.noMetric, keys: ["q"], run: () => session.setMetric("") },
+    { id: "no-metric", title: texts.noMetric, keys: ["q"], run: () => session.go.setMetric("") },
   ]);
   return commands.map((command) => ({ ...command, isDisabled: session.mode === "table" }));
 }
@@ -89,14 +89,14 @@ export function selectionCommands({ session }: CommandContext): Command[] {
       title: texts.hops(viewStrings.hops(hops)),
       isChosen: session.hops === hops && session.pathTo === "",
       isDisabled,
-      run: () => session.setFocus({ hops, pathTo: "" }),
+      run: () => session.go.setFocus({ hops, pathTo: "" }),
     })),
     { id: "path", title: viewStrings.pathTo, isDisabled, run: () => (session.isChoosingPath = true) },
     {
       id: "unfold",
       title: viewStrings.openStack(session.mapNodes.get(id)?.label ?? ""),
       isDisabled: isDisabled || !session.isStack(id),
-      run: () => session.openStack(id),
+      run: () => session.go.openStack(id),
     },
   ]);
 }

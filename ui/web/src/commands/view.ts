@@ -3,7 +3,7 @@ import { TABS } from "../changes/questions";
 import { afterChoosing, chosenValues, optionChoices } from "../model/options";
 import { MODES, type Panel } from "../model/url";
 import { closePanel, hasFocus } from "../panels/close";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 import { MODE_KEYS } from "../views/mode-keys";
 import { inGroup, type Command, type CommandContext } from "./command";
 import { commandStrings as texts } from "./strings";
@@ -15,13 +15,13 @@ export function modeCommands({ session }: CommandContext): Command[] {
       title: texts.modes[mode],
       keys: [MODE_KEYS[mode]],
       isChosen: session.mode === mode,
-      run: () => session.setMode(mode),
+      run: () => session.go.setMode(mode),
     })),
     {
       id: "mode-toggle",
       title: texts.toggleMode,
       keys: ["v"],
-      run: () => session.setMode(session.mode === "map" ? "table" : "map"),
+      run: () => session.go.setMode(session.mode === "map" ? "table" : "map"),
     },
   ]);
 }
@@ -38,7 +38,7 @@ export function topologyCommands({ session }: CommandContext): Command[] {
       id: `topology-${id}`,
       title: name,
       isChosen: id === view.topologyId,
-      run: () => session.openTopology(id),
+      run: () => session.go.openTopology(id),
     }));
   const options = (session.topology?.options ?? []).flatMap((group) =>
     optionChoices(group).map(({ value, label }) => ({
@@ -46,7 +46,7 @@ export function topologyCommands({ session }: CommandContext): Command[] {
       title: texts.option(group.id, label),
       isChosen: chosenValues(group, view).includes(value),
       isDisabled: session.mode === "resources",
-      run: () => session.setOption(group.id, afterChoosing(group, view, value)),
+      run: () => session.go.setOption(group.id, afterChoosing(group, view, value)),
     })),
   );
   return [...inGroup(texts.groups.topology, topologies), ...inGroup(texts.groups.options, options)];
@@ -67,20 +67,20 @@ export function searchCommands({ session }: CommandContext): Command[] {
       title: texts.onlyFound,
       isChosen: onlyFound,
       isDisabled: query === "",
-      run: () => session.setOnlyFound(!onlyFound),
+      run: () => session.go.setOnlyFound(!onlyFound),
     },
     {
       id: "search-clear",
       title: texts.clearSearch,
       isDisabled: query === "",
-      run: () => session.setQuery(""),
+      run: () => session.go.setQuery(""),
     },
   ]);
 }
 
 export function panelCommands({ session }: CommandContext): Command[] {
   const toggle = (panel: Panel) => (): void =>
-    session.state.view.panel === panel ? closePanel(session) : session.setPanel(panel);
+    session.state.view.panel === panel ? closePanel(session) : session.go.setPanel(panel);
   const isDisabled = !session.hasChanges;
   return inGroup(texts.groups.panels, [
     { id: "peers", title: texts.peers, keys: ["p"], isChosen: session.peersOpen, run: toggle("peers") },
@@ -96,7 +96,7 @@ export function panelCommands({ session }: CommandContext): Command[] {
       id: `changes-${tab}`,
       title: texts.tabs[tab],
       isDisabled,
-      run: () => session.setPanel("changes", tab),
+      run: () => session.go.setPanel("changes", tab),
     })),
     {
       id: "sources",
@@ -123,7 +123,7 @@ function escape(session: Session): void {
   const { panel } = session.state.view;
   const inside = session.mode === "resources" ? session.setting("inside") : "";
   if (panel !== "" && (hasFocus(panel) || !session.card)) closePanel(session);
-  else if (session.card) session.closeTop();
-  else if (inside !== "") session.setSetting("inside", /^([^/]*)\//.exec(inside)?.[1] ?? "", "push");
-  else session.setQuery("");
+  else if (session.card) session.go.closeTop();
+  else if (inside !== "") session.go.setSetting("inside", /^([^/]*)\//.exec(inside)?.[1] ?? "", "push");
+  else session.go.setQuery("");
 }

@@ -1,6 +1,6 @@
 <!-- Lies over the lower edge of the map. Says what is unknown, and lists the differences between two moments. -->
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import DifferenceList from "./DifferenceList.svelte";
   import type { Past } from "./past.svelte";
@@ -43,7 +43,7 @@
   {#if past.comparison}
     <DifferenceList
       differences={past.comparison.differences}
-      onopen={({ of }) => session.open({ topologyId: session.state.view.topologyId, ...of }, true)}
+      onopen={({ of }) => session.go.open({ topologyId: session.state.view.topologyId, ...of }, true)}
     />
   {/if}
 </div>

@@ -4,7 +4,7 @@
   import { inGroup } from "../commands/command";
   import { offerCommands } from "../commands/offers.svelte";
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import { frameShowing } from "./axis";
   import Bars from "./Bars.svelte";
@@ -55,7 +55,7 @@
   // A file has no present.
   $effect(() => {
     if (fileEnd !== "" && !session.isPast)
-      untrack(() => session.setMoments({ ...LIVE, at: fileEnd }, "replace"));
+      untrack(() => session.go.setMoments({ ...LIVE, at: fileEnd }, "replace"));
   });
   $effect(() => {
     if (map) map.reserve = session.isPast ? (request, last) => reservations.complete(request, last) : null;

@@ -9,7 +9,7 @@ import { fields } from "../model/parse";
 import { INITIAL } from "../model/state";
 import type { Card, View } from "../model/url";
 import { get, messageOf, pathUrl, type Answer, type Options } from "../net/api";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 import { compare, type Comparison } from "./compare";
 import { MomentReader, type Moment } from "./moment";
 import { historyStrings } from "./strings";
@@ -117,7 +117,7 @@ export class Past {
     this.rest();
     this.steps = [];
     this.place({ ...this.markers, ...change });
-    this.session.setMoments(this.markers, "push");
+    this.session.go.setMoments(this.markers, "push");
   }
 
   /** Continues a movement that has begun with {@link jump}. */
@@ -128,7 +128,7 @@ export class Past {
 
   /** Writes the end of a movement into the address now. */
   rest(): void {
-    if (this.restTimer !== undefined) this.session.setMoments(this.markers, "replace");
+    if (this.restTimer !== undefined) this.session.go.setMoments(this.markers, "replace");
     clearTimeout(this.restTimer);
     this.restTimer = undefined;
   }

@@ -1,7 +1,7 @@
 /** The period that the strip shows, and what the peer knows about it. */
 import { untrack } from "svelte";
 import { get, pathUrl, poll } from "../net/api";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 import { barsOf, FIRST_FRAME, spanOf, stepOf, type Span } from "./axis";
 import { parseOverview, type Overview } from "./overview";
 import { rfc3339 } from "./times";

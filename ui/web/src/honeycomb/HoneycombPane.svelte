@@ -7,7 +7,7 @@
   import type { NodeSummary } from "../model/protocol";
   import { statusOf } from "../model/status";
   import { shortName } from "../model/short-name";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { strings } from "../strings";
   import type { Theme } from "../theme.svelte";
   import EmptyState from "../views/EmptyState.svelte";
@@ -146,7 +146,7 @@
       <select
         class="field"
         value={metric?.id ?? ""}
-        onchange={({ currentTarget }) => session.setMetric(currentTarget.value)}
+        onchange={({ currentTarget }) => session.go.setMetric(currentTarget.value)}
       >
         <option value="">{words.state}</option>
         {#each session.metrics as { id, label } (id)}<option value={id}>{label}</option>{/each}
@@ -174,8 +174,8 @@
         {describeGroup}
         label={words.cells(session.title)}
         selected={session.selected}
-        oncell={(id) => (id === null ? session.closeAll() : session.open({ topologyId, id }, true))}
-        ongroup={(group) => group !== "" && session.toggleFilter(searchForGroup(grouping, group))}
+        oncell={(id) => (id === null ? session.go.closeAll() : session.go.open({ topologyId, id }, true))}
+        ongroup={(group) => group !== "" && session.go.toggleFilter(searchForGroup(grouping, group))}
       />
     {:else if session.shown.loaded && nodes.length === 0}
       <EmptyState {session} {isHosted} {covered} />

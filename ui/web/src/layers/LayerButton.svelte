@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import { layerOf, showNextLayer } from "./choice";
   import { layerStrings } from "./strings";

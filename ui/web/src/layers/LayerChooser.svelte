@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import SegmentedControl from "../views/SegmentedControl.svelte";
   import { layerOf, LAYERS, setLayer } from "./choice";
   import { layerStrings } from "./strings";

@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import { layerOf, setLayer } from "./choice";
   import GroupList from "./GroupList.svelte";

@@ -1,7 +1,7 @@
 <script lang="ts">
   import Section from "../panels/Section.svelte";
   import { panelWidth } from "../panels/width";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import { setLayer, TOPOLOGY } from "./choice";
   import { layerWith } from "./groups";
@@ -34,11 +34,11 @@
   }
 
   function show(group: Group): void {
-    session.showInTopology({ topologyId: TOPOLOGY, id });
-    session.setMode("map");
+    session.go.showInTopology({ topologyId: TOPOLOGY, id });
+    session.go.setMode("map");
     setLayer(session, layerWith(group), group.id);
     // On narrow screens the details would cover the map.
-    if (panelWidth(innerWidth) === 0) session.closeAll();
+    if (panelWidth(innerWidth) === 0) session.go.closeAll();
   }
 </script>
 
@@ -63,7 +63,8 @@
               <button
                 type="button"
                 class="link"
-                onclick={() => session.open({ topologyId: TOPOLOGY, id: member.id })}>{member.label}</button
+                onclick={() => session.go.open({ topologyId: TOPOLOGY, id: member.id })}
+                >{member.label}</button
               >
             {/if}
             <span class="minor path" title={member.detail}>{member.detail}</span>

@@ -1,5 +1,5 @@
 /** The layer that the user has chosen. The address has it as `layer=`, and its pinned group as `pin=`. */
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 
 /** The empty text is the map without a layer. */
 export const LAYERS = ["", "networks", "volumes"] as const;
@@ -24,6 +24,6 @@ export function showNextLayer(session: Session): void {
 
 /** Shows a layer. `pin` is the id of the group that stands out. */
 export function setLayer(session: Session, layer: string, pin = ""): void {
-  session.setSetting("layer", layer);
-  session.setSetting("pin", pin);
+  session.go.setSetting("layer", layer);
+  session.go.setSetting("pin", pin);
 }

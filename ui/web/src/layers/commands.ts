@@ -7,8 +7,8 @@ export function commands({ session }: CommandContext): Command[] {
   const group = commandStrings.groups.map;
   const chosen = layerOf(session);
   const show = (layer: string): void => {
-    session.openTopology(TOPOLOGY);
-    session.setMode("map");
+    session.go.openTopology(TOPOLOGY);
+    session.go.setMode("map");
     setLayer(session, layer);
   };
   return [

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { keepClear } from "../scene/cards";
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { FillLayer } from "./layer";
   import { textAt } from "./legend";
   import { fillOf } from "./scale";

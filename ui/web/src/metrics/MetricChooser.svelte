@@ -1,6 +1,6 @@
 <!-- Chooses the metric that fills the nodes. The map previews the metric that has the pointer or the focus. -->
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import { metricStrings } from "./strings";
 
@@ -24,7 +24,7 @@
   }
 
   function pin(id: string): void {
-    session.setMetric(id);
+    session.go.setMetric(id);
     menu?.hidePopover();
   }
 

@@ -21,7 +21,7 @@
   import type { MapView } from "../scene/map";
   import { outlineOf } from "../scene/shapes";
   import type { Theme } from "../theme.svelte";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import NodeIcon from "../views/NodeIcon.svelte";
   import Outdated from "../views/Outdated.svelte";
@@ -139,7 +139,7 @@
             class="icon-button"
             aria-label={panelStrings.back}
             title={panelStrings.back}
-            onclick={() => session.closeTop()}
+            onclick={() => session.go.closeTop()}
           >
             <Icon name="back" />
           </button>
@@ -158,7 +158,7 @@
           />
         {/if}
         {#if ends}
-          <EdgeTitle {...ends} onopen={(id) => session.open({ topologyId: card.topologyId, id })} />
+          <EdgeTitle {...ends} onopen={(id) => session.go.open({ topologyId: card.topologyId, id })} />
         {:else}
           <div class="names">
             <h2 title={summary?.label}>{name}</h2>
@@ -193,7 +193,7 @@
           class="icon-button"
           aria-label={strings.close}
           title="{strings.close} (esc)"
-          onclick={() => session.closeAll()}
+          onclick={() => session.go.closeAll()}
         >
           <Icon name="close" />
         </button>
@@ -204,7 +204,7 @@
             {@const topology = session.find(parent.topologyId)}
             {@const parentCard = { topologyId: parent.topologyId, id: parent.id }}
             <span class="parent">
-              <button type="button" title={parent.label} onclick={() => session.open(parentCard)}
+              <button type="button" title={parent.label} onclick={() => session.go.open(parentCard)}
                 ><span class="kind">{kindOf(parent.topologyId)}</span>
                 {parent.label}</button
               >
@@ -213,12 +213,12 @@
                   class="show"
                   aria-label={panelStrings.showOnMap(parent.label, topology.name)}
                   title={panelStrings.showOnMap(parent.label, topology.name)}
-                  onclick={() => session.showInTopology(parentCard)}><Icon name="map" size={13} /></button
+                  onclick={() => session.go.showInTopology(parentCard)}><Icon name="map" size={13} /></button
                 >{/if}
             </span>
           {/each}
           {#if elsewhere}
-            <button type="button" class="elsewhere" onclick={() => session.showInTopology(card)}>
+            <button type="button" class="elsewhere" onclick={() => session.go.showInTopology(card)}>
               <Icon name="map" size={13} />{panelStrings.showIn(elsewhere.name)}
             </button>
           {/if}
@@ -261,7 +261,7 @@
             {nowMs}
             {charts}
             onchart={() => (wantsMap = width === 0)}
-            onopen={(next) => session.open(next)}
+            onopen={(next) => session.go.open(next)}
           >
             {#snippet history()}
               {#if hasDestinations && target}
@@ -277,7 +277,7 @@
         {/key}
       {:else if edge}
         {#key cardKey(card)}
-          <EdgeDetails {edge} {nowMs} onopen={(next) => session.open(next)} />
+          <EdgeDetails {edge} {nowMs} onopen={(next) => session.go.open(next)} />
         {/key}
       {:else if detail.status === "loading"}
         <p class="note" role="status">{edgeCard ? panelStrings.edgeLoading : panelStrings.detailsLoading}</p>

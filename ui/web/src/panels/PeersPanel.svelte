@@ -3,7 +3,7 @@
   import { strings } from "../strings";
   import { formatAge, formatBytes, formatNumber } from "../model/format";
   import { shortId, versionOf, type MeshPeer } from "../model/mesh";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { unwatchedStrings } from "../unwatched/strings";
   import { unwatched } from "../unwatched/watch.svelte";
   import Icon from "../views/Icon.svelte";
@@ -100,7 +100,7 @@
                     <button
                       type="button"
                       class="link"
-                      onclick={() => session.open({ topologyId: "hosts", id: `${peer.id};<host>` }, true)}
+                      onclick={() => session.go.open({ topologyId: "hosts", id: `${peer.id};<host>` }, true)}
                       >{peer.host}</button
                     >
                   {/if}

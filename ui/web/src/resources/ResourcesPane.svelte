@@ -4,7 +4,7 @@
   import { offerCommands } from "../commands/offers.svelte";
   import type { NodeSummary } from "../model/protocol";
   import { GroupColours, PALETTES } from "../scene/palette";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import MetricsNotes from "../views/MetricsNotes.svelte";
   import SegmentedControl from "../views/SegmentedControl.svelte";
@@ -128,7 +128,7 @@
   }
 
   function zoom(...ids: string[]): void {
-    session.setSetting("inside", ids.join("/"), "push");
+    session.go.setSetting("inside", ids.join("/"), "push");
     // The button that had the focus is gone.
     scroller?.focus();
   }
@@ -157,7 +157,7 @@
     scale={isHead ? (usage.capacity ?? usage.value ?? 0) : scale}
     absence={absenceOf(usage)}
     colourOf={({ rank }) => palette.groups[colours.indexOf(rank)] ?? palette.neutral}
-    onopen={({ id, kind }) => session.open({ topologyId: TOPOLOGIES[kind], id }, true)}
+    onopen={({ id, kind }) => session.go.open({ topologyId: TOPOLOGIES[kind], id }, true)}
     onzoom={(target, wanted) => void zoomInto(target, host, wanted)}
   />
 {/snippet}
@@ -184,14 +184,15 @@
       label={words.resource}
       choices={RESOURCES}
       chosen={[resource]}
-      onchoose={(value) => session.setMetric(metricIdOf(value === "cpu" ? value : "memory", session.metrics))}
+      onchoose={(value) =>
+        session.go.setMetric(metricIdOf(value === "cpu" ? value : "memory", session.metrics))}
     />
     <button
       type="button"
       class="button"
       title={words.onlyContainersHint}
       aria-pressed={onlyContainers}
-      onclick={() => session.setSetting("boxes", onlyContainers ? "" : "containers")}
+      onclick={() => session.go.setSetting("boxes", onlyContainers ? "" : "containers")}
       >{words.onlyContainers}</button
     >
     <button type="button" class="button" title={words.sortHint} onclick={() => (sortCount += 1)}

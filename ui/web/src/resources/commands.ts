@@ -11,14 +11,14 @@ export function commands({ session }: CommandContext): Command[] {
       title: "Show only containers",
       group,
       isChosen: onlyContainers,
-      run: () => session.setSetting("boxes", onlyContainers ? "" : "containers"),
+      run: () => session.go.setSetting("boxes", onlyContainers ? "" : "containers"),
     },
     {
       id: "resources-all-hosts",
       title: "Zoom out to all hosts",
       group,
       isDisabled: session.setting("inside") === "",
-      run: () => session.setSetting("inside", "", "push"),
+      run: () => session.go.setSetting("inside", "", "push"),
     },
   ];
 }

@@ -9,7 +9,7 @@ import { parseDetail, type NodeDetail } from "../model/node-details";
 import type { NodeSummary } from "../model/protocol";
 import { detailUrl, get, liveUrl, optionsAt, PAST_INTERVAL_MS, pathUrl, poll } from "../net/api";
 import { watchMembers } from "../net/members";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 
 /** The details of a host can be large. So the pause between two rounds grows with the number of hosts on the screen. */
 const PAUSE_PER_HOST_MS = 1000;

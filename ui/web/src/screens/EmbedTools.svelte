@@ -1,6 +1,6 @@
 <!-- The link from a frame to the full page. Also leaves the wheel to the page around the frame. -->
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "../views/Icon.svelte";
   import { fullPageHash } from "./kiosk";
   import { screenStrings } from "./strings";

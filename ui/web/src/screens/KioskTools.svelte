@@ -3,7 +3,7 @@
   import { untrack } from "svelte";
   import { parseHash } from "../model/url";
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { leaveScreen } from "./kiosk";
   import { screenStrings } from "./strings";
   import { keepAwake, watchIdle } from "./unattended";
@@ -32,7 +32,7 @@
   });
 
   function reset(): void {
-    session.restore({ ...parseHash(ownHash), cards: [], spot: "" });
+    session.go.restore({ ...parseHash(ownHash), cards: [], spot: "" });
     map?.viewpoint.fit();
   }
 

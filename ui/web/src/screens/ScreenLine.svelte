@@ -5,7 +5,7 @@
   import { formatClock, formatMoment } from "../history/times";
   import { currentToken, screenToken } from "../net/token";
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { strings } from "../strings";
   import type { Theme } from "../theme.svelte";
   import EmbedTools from "./EmbedTools.svelte";

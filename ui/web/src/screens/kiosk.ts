@@ -2,12 +2,12 @@
 import { withToken } from "../model/login";
 import { formatHash, parseHash } from "../model/url";
 import { screenToken } from "../net/token";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 
 export function enterKiosk(session: Session): void {
-  session.closeAll();
-  session.setPanel("");
-  session.setSetting("screen", "kiosk", "push");
+  session.go.closeAll();
+  session.go.setPanel("");
+  session.go.setSetting("screen", "kiosk", "push");
 }
 
 /** The page is loaded again, because the screen may have another login than the browser. */

@@ -4,7 +4,7 @@
   import { isLocal } from "../model/login";
   import { SCREENS, type Screen } from "../model/url";
   import { enterKiosk } from "../screens/kiosk";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Prose from "../views/Prose.svelte";
   import SegmentedControl from "../views/SegmentedControl.svelte";
   import { frameHtml, parsePasted, screenLink } from "./links";

@@ -8,7 +8,7 @@ import { sentence } from "../model/format";
 import { nodeTraffic } from "../model/node-traffic";
 import { errorOf, optionsAt, pathUrl, type Options } from "../net/api";
 import { authorization } from "../net/token";
-import type { Session } from "../session.svelte";
+import type { Session } from "../session";
 import { columnsOf, elapsedSince, nodeRows } from "../table/columns";
 import { csvFile } from "../table/csv";
 import { fileName } from "./file-name";

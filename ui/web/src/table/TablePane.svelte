@@ -9,7 +9,7 @@
   import { statusOf } from "../model/status";
   import { outlineOf } from "../scene/shapes";
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { fileName } from "../share/file-name";
   import { strings } from "../strings";
   import { viewStrings } from "../views/strings";
@@ -102,7 +102,7 @@
 
   function open(id: string): void {
     active = id;
-    session.open({ topologyId: session.shown.view.topologyId, id }, true);
+    session.go.open({ topologyId: session.shown.view.topologyId, id }, true);
   }
 
   /** Makes a row the active one and scrolls to it. */
@@ -171,7 +171,7 @@
       {available}
       shown={columns}
       isDefault={table.columns.length === 0}
-      onchange={(ids) => session.changeTable({ columns: ids })}
+      onchange={(ids) => session.go.changeTable({ columns: ids })}
     />
     <button type="button" class="button" onclick={download}>{tableStrings.csv}</button>
   </div>
@@ -198,7 +198,7 @@
         <col />
         {#each columns as column (column.id)}<col style:inline-size="{stretchedWidthOf(column)}px" />{/each}
       </colgroup>
-      <SortHead {heads} sort={order} onsort={(next) => session.changeTable({ sort: formatOrder(next) })} />
+      <SortHead {heads} sort={order} onsort={(next) => session.go.changeTable({ sort: formatOrder(next) })} />
       <tbody>
         {#if first > 0}<tr class="gap" aria-hidden="true" style:block-size="{first * ROW_PX}px"></tr>{/if}
         {#each visible as node, i (node.id)}

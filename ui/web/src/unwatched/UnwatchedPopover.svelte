@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Outdated from "../views/Outdated.svelte";
   import { unwatchedStrings } from "./strings";
   import { unwatched } from "./watch.svelte";

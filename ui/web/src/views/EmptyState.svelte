@@ -1,7 +1,7 @@
 <script lang="ts">
   import { viewStrings } from "./strings";
   import { disabledSources, sourceProblems } from "../model/sources";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "./Icon.svelte";
   import Prose from "./Prose.svelte";
 
@@ -34,7 +34,7 @@
       <h2>{needsHost ? viewStrings.noHostTitle : viewStrings.emptyTitle(name)}</h2>
       {#if session.hiddenCount > 0}
         <p>{viewStrings.emptySearch(session.hiddenCount, session.state.view.onlyUnused)}</p>
-        <button type="button" class="button" onclick={() => session.setOnlyFound(false)}
+        <button type="button" class="button" onclick={() => session.go.setOnlyFound(false)}
           >{viewStrings.showAll}</button
         >
       {/if}

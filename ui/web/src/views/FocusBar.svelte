@@ -3,7 +3,7 @@
   import Links from "../links/Links.svelte";
   import { linksOf } from "../links/urls";
   import { HOP_CHOICES } from "../model/url";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import SegmentedControl from "./SegmentedControl.svelte";
   import { viewStrings } from "./strings";
 
@@ -48,7 +48,7 @@
     label={viewStrings.hopsLabel}
     choices={hops}
     chosen={session.pathTo === "" ? [String(session.hops)] : []}
-    onchoose={(count) => session.setFocus({ hops: Number(count), pathTo: "" })}
+    onchoose={(count) => session.go.setFocus({ hops: Number(count), pathTo: "" })}
   />
   <button
     type="button"
@@ -58,7 +58,7 @@
     onclick={() => (session.isChoosingPath = !session.isChoosingPath)}>{viewStrings.pathTo}</button
   >
   {#if session.isStack(id)}
-    <button type="button" class="button" onclick={() => session.openStack(id)}
+    <button type="button" class="button" onclick={() => session.go.openStack(id)}
       >{viewStrings.openStack(session.mapNodes.get(id)?.label ?? "")}</button
     >
   {/if}

@@ -2,7 +2,7 @@
   import { viewStrings } from "./strings";
   import { NO_PEERS } from "../model/peer-counts";
   import { groupProblems, sourceProblems } from "../model/sources";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { unwatchedStrings } from "../unwatched/strings";
   import UnwatchedPopover from "../unwatched/UnwatchedPopover.svelte";
   import { unwatched } from "../unwatched/watch.svelte";
@@ -34,12 +34,12 @@
   );
   /** The time strip says whether the page is live or shows the past. Then the footer only reports problems. */
   const isInStrip = $derived(
-    session.isPast || (session.past && link.status === "live" && !session.socketsBlocked),
+    session.isPast || (session.past && link.status === "live" && !session.requests.socketsBlocked),
   );
   const status = $derived.by(() => {
     if (isInStrip) return "";
     if (link.status === "live")
-      return session.socketsBlocked ? viewStrings.liveWithoutSockets : viewStrings.live;
+      return session.requests.socketsBlocked ? viewStrings.liveWithoutSockets : viewStrings.live;
     if (link.status === "connecting") return viewStrings.connecting;
     return viewStrings.retryIn(Math.max(0, Math.ceil((link.retryAtMs - nowMs) / 1000)));
   });
@@ -50,7 +50,9 @@
     ><span class="state-dot" aria-hidden="true"></span>{status}</span
   >
   {#if link.status === "lost"}
-    <button type="button" class="retry" onclick={() => session.retryNow()}>{viewStrings.retryNow}</button>
+    <button type="button" class="retry" onclick={() => session.requests.retryNow()}
+      >{viewStrings.retryNow}</button
+    >
   {/if}
   {#if session.state.probes}
     <button
@@ -60,7 +62,7 @@
       aria-expanded={session.peersOpen}
       aria-controls={session.peersOpen ? "peers" : undefined}
       title="{viewStrings.peersHint} (p)"
-      onclick={() => session.setPanel(session.peersOpen ? "" : "peers")}
+      onclick={() => session.go.setPanel(session.peersOpen ? "" : "peers")}
     >
       {#if silent > 0}
         <span class="silent"><Icon name="warn" size={13} />{viewStrings.hostsSilent(silent, hosts)}</span>

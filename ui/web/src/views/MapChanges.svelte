@@ -2,7 +2,7 @@
   import { foldMarks, type ChangeMarks } from "../model/change-marks";
   import { changeLayer } from "../scene/change-layer";
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
 
   interface Props {
     session: Session;

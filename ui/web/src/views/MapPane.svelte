@@ -4,7 +4,7 @@
   import { searchForGroup } from "../model/grouping";
   import { layoutOf } from "../model/url";
   import { MapView, type MapElement } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import Outdated from "./Outdated.svelte";
   import EmptyState from "./EmptyState.svelte";
@@ -91,8 +91,8 @@
       onPlaced: (placesNow, gainNow, outsideNow) =>
         ([places, gain, outside] = [placesNow, gainNow, outsideNow]),
       onFit: () => (outside = 0),
-      onSpot: (spot) => session.setSpot(spot),
-      onTidy: () => session.closeStacks(),
+      onSpot: (spot) => session.go.setSpot(spot),
+      onTidy: () => session.go.closeStacks(),
     });
     map = view;
     const observer = new ResizeObserver(([entry]) => {
@@ -161,17 +161,17 @@
   });
 
   function select(what: MapElement | null): void {
-    if (what === null) session.closeAll();
-    else if ("id" in what) session.choose(what.id);
+    if (what === null) session.go.closeAll();
+    else if ("id" in what) session.go.choose(what.id);
     else if ("source" in what) selectEdge(what);
-    else if (searchOfBox(what.title) !== "") session.toggleFilter(searchOfBox(what.title));
+    else if (searchOfBox(what.title) !== "") session.go.toggleFilter(searchOfBox(what.title));
   }
 
   /** Only edges between single nodes have details of their own. The details of an end list all its connections. */
   function selectEdge({ source, target }: { source: string; target: string }): void {
     const [hasSource, hasTarget] = [session.nodes.has(source), session.nodes.has(target)];
-    if (hasSource && hasTarget) session.open({ topologyId, source, target }, true);
-    else session.choose(hasSource ? source : target);
+    if (hasSource && hasTarget) session.go.open({ topologyId, source, target }, true);
+    else session.go.choose(hasSource ? source : target);
   }
 
   /** Empty for the box of the nodes that have no group. */

@@ -5,7 +5,7 @@
   import { liveUrl } from "../net/api";
   import { watchMembers } from "../net/members";
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { viewStrings } from "./strings";
   import Icon from "./Icon.svelte";
   import MetricsNotes from "./MetricsNotes.svelte";
@@ -74,11 +74,12 @@
 
   function show(finding: Finding): void {
     // A group is stale only if all its members are. So the search would find nothing among the groups.
-    if (finding.kind === "silent" && finding.search !== session.filterQuery) session.openTopology(topologyId);
-    if ("search" in finding) return session.toggleFilter(finding.search);
-    session.open({ topologyId, id: finding.id }, true);
-    session.setQuery("");
-    if (!members) session.setMetric(finding.metricId);
+    if (finding.kind === "silent" && finding.search !== session.filterQuery)
+      session.go.openTopology(topologyId);
+    if ("search" in finding) return session.go.toggleFilter(finding.search);
+    session.go.open({ topologyId, id: finding.id }, true);
+    session.go.setQuery("");
+    if (!members) session.go.setMetric(finding.metricId);
   }
 </script>
 
@@ -91,7 +92,11 @@
 >
   {#if missingEdges.length > 0}
     {@const text = viewStrings.missingEdges(missingEdges)}
-    <button type="button" class="trouble" title={text} onclick={() => session.setPanel("changes", "missing")}
+    <button
+      type="button"
+      class="trouble"
+      title={text}
+      onclick={() => session.go.setPanel("changes", "missing")}
       ><Icon name="edge" size={13} /><span>{text}</span></button
     >
   {/if}

@@ -5,7 +5,7 @@
   import { strings } from "../strings";
   import { viewStrings } from "./strings";
   import type { MapView } from "../scene/map";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { LINE_MODES } from "../model/url";
   import Icon from "./Icon.svelte";
   import SegmentedControl from "./SegmentedControl.svelte";
@@ -43,7 +43,7 @@
         label={viewStrings.linesLabel}
         choices={lines}
         chosen={[session.lines]}
-        onchoose={(value) => session.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain")}
+        onchoose={(value) => session.go.setLineMode(LINE_MODES.find((one) => one === value) ?? "plain")}
       />
     </div>
   {/if}

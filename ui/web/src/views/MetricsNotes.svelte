@@ -5,7 +5,7 @@
   import type { NodeSummary } from "../model/protocol";
   import { HOSTS_MAX, largestHosts, parseSummaries, type Summaries } from "../model/screen";
   import { get, pathUrl, poll } from "../net/api";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { viewStrings } from "./strings";
 
   interface Props {

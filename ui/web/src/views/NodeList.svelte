@@ -7,7 +7,7 @@
   import type { NodeSummary } from "../model/protocol";
   import { NEW_SLICE, type Steps } from "../model/steps";
   import { outlineOf } from "../scene/shapes";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { viewStrings } from "./strings";
 
   interface Props {

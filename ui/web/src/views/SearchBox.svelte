@@ -2,7 +2,7 @@
   import { isComposing } from "../commands/keyboard.svelte";
   import { strings } from "../strings";
   import { QUERY_CHARS_MAX } from "../model/url";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "./Icon.svelte";
   import SearchHints from "./SearchHints.svelte";
   import SearchResult from "./SearchResult.svelte";
@@ -26,7 +26,7 @@
     if (event.key !== "Escape") return;
     event.stopPropagation();
     if (query === "") input?.blur();
-    else session.setQuery("");
+    else session.go.setQuery("");
   }
 </script>
 
@@ -49,7 +49,7 @@
     value={query}
     oninput={(event) => {
       isOpen = true;
-      session.setQuery(event.currentTarget.value);
+      session.go.setQuery(event.currentTarget.value);
     }}
     onfocus={() => (isOpen = true)}
     onblur={() => (isOpen = false)}

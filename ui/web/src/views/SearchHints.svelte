@@ -1,7 +1,7 @@
 <script lang="ts">
   import { sentence } from "../model/format";
   import { suggest, type SearchField } from "../model/search";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { viewStrings } from "./strings";
   import Prose from "./Prose.svelte";
 
@@ -31,7 +31,7 @@
     suggest(query, fields).map((one, i): Hint => ({
       ...one,
       id: `suggestion-${i}`,
-      choose: () => session.setQuery(one.query),
+      choose: () => session.go.setQuery(one.query),
     })),
   );
   const found = $derived.by(() => {
@@ -40,7 +40,7 @@
       const node = session.nodes.get(id);
       if (hints.length === NODES_MAX) break;
       if (!node) continue;
-      const choose = (): void => session.choose(id);
+      const choose = (): void => session.go.choose(id);
       hints.push({ id: `found-${hints.length}`, label: node.label, description: reasons.join(", "), choose });
     }
     return hints;
@@ -49,7 +49,7 @@
 
   $effect(() => {
     const off = new AbortController();
-    void session.searchFields(off.signal).then((known) => {
+    void session.requests.searchFields(off.signal).then((known) => {
       // An aborted request has no fields. The suggestions would disappear until the next answer.
       if (!off.signal.aborted) fields = known;
     });

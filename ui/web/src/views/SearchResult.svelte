@@ -1,6 +1,6 @@
 <!-- The number of found nodes and the buttons in the search box. -->
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import Icon from "./Icon.svelte";
   import { viewStrings } from "./strings";
 
@@ -21,11 +21,11 @@
   aria-label={viewStrings.searchOnlyFound}
   title={viewStrings.searchOnlyFound}
   aria-pressed={onlyFound}
-  onclick={() => session.setOnlyFound(!onlyFound)}
+  onclick={() => session.go.setOnlyFound(!onlyFound)}
 >
   <Icon name="filter" size={13} />
 </button>
-<button type="button" aria-label={viewStrings.searchClear} onclick={() => session.setQuery("")}>
+<button type="button" aria-label={viewStrings.searchClear} onclick={() => session.go.setQuery("")}>
   <Icon name="close" size={13} />
 </button>
 

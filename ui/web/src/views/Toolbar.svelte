@@ -48,7 +48,7 @@
   }
 
   function choose(group: OptionGroup, value: string): void {
-    session.setOption(group.id, afterChoosing(group, session.state.view, value));
+    session.go.setOption(group.id, afterChoosing(group, session.state.view, value));
   }
 
   /** Removes the name of the topology from a label: "Stopped containers" becomes "Stopped". */
@@ -75,7 +75,7 @@
         label={viewStrings.subNav}
         choices={groupings}
         chosen={[session.topology?.id ?? ""]}
-        onchoose={(id) => session.openTopology(id)}
+        onchoose={(id) => session.go.openTopology(id)}
       />
     </div>
   {/if}
@@ -86,7 +86,7 @@
       class="button changes"
       title={viewStrings.changesHint}
       aria-expanded={session.changesOpen}
-      onclick={() => session.setPanel(session.changesOpen ? "" : "changes")}
+      onclick={() => session.go.setPanel(session.changesOpen ? "" : "changes")}
       ><Icon name="changes" size={14} /><span>{viewStrings.changes}</span></button
     >
   {/if}
@@ -97,7 +97,7 @@
       <select
         class="field"
         value={grouping}
-        onchange={(event) => session.setGrouping(event.currentTarget.value)}
+        onchange={(event) => session.go.setGrouping(event.currentTarget.value)}
       >
         {#each session.groupings as value (value)}<option {value}>{groupingName(value)}</option>{/each}
       </select>

@@ -2,7 +2,7 @@
   import { strings } from "../strings";
   import type { Account } from "../account.svelte";
   import type { Dialog } from "../commands/keyboard.svelte";
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import SearchBox from "./SearchBox.svelte";
   import PageTools from "./PageTools.svelte";
@@ -36,7 +36,7 @@
         type="button"
         aria-current={main.id === session.family?.id ? "page" : undefined}
         title={strings.tabTitle(main.name, session.countOf(main), main.edgeCount, main.filteredCount)}
-        onclick={() => session.openTopology(main.id)}
+        onclick={() => session.go.openTopology(main.id)}
       >
         {main.name}<span class="count">{session.countOf(main)}</span>
       </button>

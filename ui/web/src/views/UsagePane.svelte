@@ -1,6 +1,6 @@
 <!-- Loads the resources view or the honeycomb. -->
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import Outdated from "./Outdated.svelte";
 

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Session } from "../session.svelte";
+  import type { Session } from "../session";
   import { viewStrings } from "./strings";
   import Icon from "./Icon.svelte";
   import { MODE_KEYS } from "./mode-keys";
@@ -23,7 +23,7 @@
       type="button"
       aria-pressed={session.mode === mode}
       title="{label} ({MODE_KEYS[mode]})"
-      onclick={() => session.setMode(mode)}><Icon name={icon} size={14} /><span>{label}</span></button
+      onclick={() => session.go.setMode(mode)}><Icon name={icon} size={14} /><span>{label}</span></button
     >
   {/each}
 </div>

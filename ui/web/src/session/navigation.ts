@@ -1,0 +1,209 @@
+/** Changes what the user looks at. The URL contains the whole view, so each change goes through the URL. */
+import type { Options } from "../net/api";
+import { isFramed, screenToken } from "../net/token";
+import type { Grouping } from "../model/grouping";
+import { withToken } from "../model/login";
+import { defaultTopology } from "../model/state";
+import { DEFAULT_TABLE, type TableView } from "../model/table-view";
+import {
+  formatHash,
+  layoutOf,
+  LINE_MODES,
+  openCard,
+  parseHash,
+  sameCard,
+  topCard,
+  UNFOLDED_MAX,
+  type Card,
+  type LineMode,
+  type Mode,
+  type Panel,
+  type Setting,
+  type View,
+} from "../model/url";
+import type { Store } from "./store.svelte";
+
+export class Navigation {
+  /** Last options of each visited topology, by topology id. */
+  private remembered: Readonly<Record<string, Options>> = {};
+  private readonly store: Store;
+
+  constructor(store: Store) {
+    this.store = store;
+  }
+
+  openTopology(topologyId: string): void {
+    const { view } = this.store.state;
+    if (topologyId === view.topologyId) return;
+    this.remembered = { ...this.remembered, [view.topologyId]: view.options };
+    const related =
+      this.store.family?.id === topologyId ||
+      this.store.family?.subTopologies.some((sub) => sub.id === topologyId);
+    const options = related ? view.options : (this.remembered[topologyId] ?? {});
+    // Other nodes have other columns.
+    this.navigate({ ...view, topologyId, options, cards: [], unfolded: [], table: DEFAULT_TABLE });
+  }
+
+  setOption(groupId: string, value: string): void {
+    const { view } = this.store.state;
+    this.navigate({ ...view, options: { ...view.options, [groupId]: value } });
+  }
+
+  /** Opens the details of a node of the current topology, or shows the path to it. */
+  choose(id: string): void {
+    const card = this.store.cardOf(id);
+    if (card && this.store.isChoosingPath)
+      this.setFocus({ hops: 1, pathTo: this.store.isStack(id) ? card.id : id });
+    else if (card) this.open(card, true);
+    this.store.isChoosingPath = false;
+  }
+
+  /** Opens a card on top of the others. With `alone`, the card replaces the others. */
+  open(card: Card, alone = false): void {
+    const { view } = this.store.state;
+    this.navigate(openCard(alone ? { ...view, cards: [] } : view, card));
+  }
+
+  /** Switches to the topology of `card`. Keeps this card open and closes the others. */
+  showInTopology(card: Card): void {
+    this.openTopology(card.topologyId);
+    this.navigate(openCard({ ...this.store.state.view, cards: [] }, card), "replace");
+  }
+
+  closeTop(): void {
+    const { view } = this.store.state;
+    this.navigate({ ...view, cards: view.cards.slice(0, -1) });
+  }
+
+  closeAll(): void {
+    if (this.store.state.view.cards.length > 0) this.navigate({ ...this.store.state.view, cards: [] });
+  }
+
+  /** Opens a panel below the map instead of the open one. `tab` is a tab of the panel "Changes". */
+  setPanel(panel: Panel, tab = ""): void {
+    this.navigate({ ...this.store.state.view, panel, tab, period: "", onlyUnused: false });
+  }
+
+  setPeriod(period: string): void {
+    this.navigate({ ...this.store.state.view, period }, "replace");
+  }
+
+  setOnlyUnused(onlyUnused: boolean): void {
+    this.navigate({ ...this.store.state.view, onlyUnused, onlyFound: false, cards: [] });
+  }
+
+  /** Shows the view in the URL, after the user has changed it. */
+  followUrl(): void {
+    this.store.dispatch({ type: "view", view: this.withTopology(parseHash(location.hash)) });
+  }
+
+  /** Replaces an unknown topology in the URL by the default one. */
+  correctUrl(): void {
+    const view = parseHash(location.hash);
+    const settled = this.withTopology(view);
+    if (settled !== view) this.navigate(settled, "replace");
+  }
+
+  /** Replaces the whole view. */
+  restore(view: View): void {
+    this.navigate(this.withTopology(view), "replace");
+  }
+
+  setMode(mode: Mode): void {
+    this.navigate({ ...this.store.state.view, mode });
+  }
+
+  setSetting(name: Setting, value: string, how: "push" | "replace" = "replace"): void {
+    const { view } = this.store.state;
+    this.navigate({ ...view, settings: { ...view.settings, [name]: value } }, how);
+  }
+
+  /** Changes the order or the columns of the table. */
+  changeTable(change: Partial<TableView>): void {
+    this.navigate(
+      { ...this.store.state.view, table: { ...this.store.state.view.table, ...change } },
+      "replace",
+    );
+  }
+
+  setQuery(query: string): void {
+    const { view } = this.store.state;
+    this.navigate({ ...view, query, onlyFound: view.onlyFound && query !== "" }, "replace");
+  }
+
+  /** Shows only the nodes that a search finds. If it is the current search, shows all nodes again. */
+  toggleFilter(search: string): void {
+    const query = search === this.store.filterQuery ? "" : search;
+    this.navigate({ ...this.store.state.view, query, onlyFound: query !== "", cards: [] });
+  }
+
+  /** Chooses what is highlighted around the selected node. */
+  setFocus(focus: Pick<View, "hops" | "pathTo">): void {
+    this.navigate({ ...this.store.state.view, ...focus });
+  }
+
+  setOnlyFound(onlyFound: boolean): void {
+    this.navigate({ ...this.store.state.view, onlyFound, onlyUnused: false }, "replace");
+  }
+
+  setLineMode(lines: LineMode): void {
+    this.navigate({ ...this.store.state.view, lines }, "replace");
+  }
+
+  /** Switches to the next line mode. */
+  nextLineMode(): void {
+    this.setLineMode(LINE_MODES[(LINE_MODES.indexOf(this.store.lines) + 1) % LINE_MODES.length] ?? "plain");
+  }
+
+  setGrouping(grouping: Grouping): void {
+    this.navigate({ ...this.store.state.view, grouping, unfolded: [] }, "replace");
+  }
+
+  setSpot(spot: string): void {
+    this.navigate({ ...this.store.state.view, spot }, "replace");
+  }
+
+  /** Shows the nodes of a stack one by one. */
+  openStack(id: string): void {
+    const { view } = this.store.state;
+    this.navigate({ ...view, unfolded: [...view.unfolded, id].slice(-UNFOLDED_MAX) });
+  }
+
+  closeStacks(): void {
+    this.navigate({ ...this.store.state.view, unfolded: [] }, "replace");
+  }
+
+  setMetric(metricId: string): void {
+    this.navigate({ ...this.store.state.view, metricId }, "replace");
+  }
+
+  /** Goes to a past moment, compares two, or returns to the present. */
+  setMoments(moments: Pick<View, "at" | "compare">, how: "push" | "replace"): void {
+    this.navigate({ ...this.store.state.view, ...moments }, how);
+  }
+
+  private navigate(wanted: View, how: "push" | "replace" = "push"): void {
+    // A path belongs to the node at which it begins.
+    const pathTo = sameCard(topCard(wanted), this.store.card) ? wanted.pathTo : "";
+    const view = {
+      ...wanted,
+      pathTo,
+      onlyUnused: wanted.onlyUnused && !wanted.onlyFound,
+      spot: layoutOf(wanted) === layoutOf(this.store.state.view) ? wanted.spot : "",
+    };
+    const hash = withToken(formatHash(view), screenToken);
+    if (hash === location.hash) return;
+    // A frame shares the history of the page around it.
+    if (how === "push" && !isFramed) history.pushState(null, "", hash);
+    else history.replaceState(null, "", hash);
+    this.store.dispatch({ type: "view", view });
+  }
+
+  /** Chooses a topology if the view has none or an unknown one. */
+  private withTopology(view: View): View {
+    const known = this.store.find(view.topologyId) !== undefined;
+    return known || this.store.topologies.length === 0
+      ? view
+      : { ...view, topologyId: defaultTopology(this.store.topologies) };
+  }
+}
