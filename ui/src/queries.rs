@@ -1,23 +1,16 @@
-//! Questions about the history of all hosts: what has changed, what is missing, who uses a port. See [`history::relations`].
+//! Questions about the history of all hosts: what has changed, what is missing, who uses a port. See [`rpc::queries`].
 //!
 //! ```text
 //! clients ─▶ shared answers ─▶ fan-out ══ streams of the mesh ══▶ each host reads its own table
 //!                                 └─▶ merged rows, and the hosts that did not answer
 //! ```
-//!
-//! No answer of a host is trusted. It has a size limit, and its rows are always about this host (`rows`).
 
-mod ask;
 mod error;
 mod events;
-mod fan_out;
 mod own_table;
 mod policy;
-mod question;
 pub(crate) mod routes;
-mod rows;
 mod shared_answers;
-mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,27 +21,22 @@ use axum::response::{IntoResponse as _, Response};
 use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, Relations, UnusedContainer};
 use history::rfc3339;
 use rpc::Rpc;
+use rpc::queries::{AskedHost, Coverage, MergedAnswer, Query, Question, Row, RowNodes, Tables, ask_all};
 use serde::Serialize;
-use tokio::sync::Semaphore;
-use topology::{HostId, Timestamp, ViewKind};
+use topology::{Cluster, HostId, Timestamp, ViewKind};
 
 use crate::auth::Auth;
 use crate::http::client::Client;
 use crate::http::encoding::shared_json::SharedJson;
-use crate::http::error::{ApiError, bad_parameter};
+use crate::http::error::{ApiError, bad_parameter, quoted};
 use crate::http::params::Params;
 use crate::http::time_parameter::parse_time;
 use crate::server::clock::now;
 use crate::server::{MapHosts, Server};
 use crate::views::params::kind;
-use ask::AskedHost;
 use error::QuestionError;
 use events::FeedSlot;
-use fan_out::{Coverage, MergedAnswer, ask_all};
-use question::Question;
-use rows::{Row, RowNodes};
 use shared_answers::{AnswerKey, SharedAnswer, SharedAnswers};
-use turns::COMMON_TURNS;
 
 /// Time for which equal requests share an answer.
 const ANSWER_LIFETIME: Duration = Duration::from_secs(2);
@@ -56,28 +44,19 @@ const ANSWER_LIFETIME: Duration = Duration::from_secs(2);
 /// Time for which the missing relations are shared. Each open page asks for them once a minute, and they change slowly.
 const MISSING_LIFETIME: Duration = Duration::from_secs(60);
 
-/// Maximum number of requests that read the table of this host at the same time. Further ones wait.
-const READERS_MAX: usize = 2;
-
 /// The table knows in which hours of this many days a relation was seen.
 const DAYS_MAX: u32 = 30;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-type Query = BTreeMap<String, String>;
-
 /// The limits, answers and events that all questions of a server share.
 pub(crate) struct QueryApi {
     server: Arc<Server>,
     auth: Arc<Auth>,
-    rpc: Arc<Rpc>,
-    /// The table of relations of this host.
-    table: Option<Arc<Relations>>,
+    tables: Tables,
     answers: SharedAnswers<AnswerKey, SharedAnswer>,
     /// The missing relations of a list of hosts, for all topologies.
     missing: SharedAnswers<Vec<HostId>, Arc<MergedAnswer<MissingRelation>>>,
-    turns: Semaphore,
-    readers: Arc<Semaphore>,
     feed: FeedSlot,
 }
 
@@ -86,12 +65,9 @@ impl QueryApi {
         Self {
             server: auth.server.clone(),
             auth: auth.clone(),
-            rpc: rpc.clone(),
-            table,
+            tables: Tables::new(rpc.clone(), table),
             answers: SharedAnswers::new(ANSWER_LIFETIME),
             missing: SharedAnswers::new(MISSING_LIFETIME),
-            turns: Semaphore::new(COMMON_TURNS),
-            readers: Arc::new(Semaphore::new(READERS_MAX)),
             feed: FeedSlot::default(),
         }
     }
@@ -185,7 +161,7 @@ async fn answer<R: Row>(
     question: Question,
     query: &Query,
 ) -> Result<Response, ApiError> {
-    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(api, question, hosts).await.merge())) };
+    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(&api.tables, question, hosts).await.merge())) };
     respond(api, client, query, ask).await
 }
 
@@ -195,7 +171,7 @@ async fn missing(
     hosts: Vec<AskedHost>,
 ) -> Result<Arc<MergedAnswer<MissingRelation>>, QuestionError> {
     let ids = hosts.iter().map(|host| host.id.clone()).collect();
-    let ask = async { Ok(Arc::new(ask_all(api, Question::Missing, hosts).await.merge())) };
+    let ask = async { Ok(Arc::new(ask_all(&api.tables, Question::Missing, hosts).await.merge())) };
     api.missing.get(ids, client, ask).await
 }
 
@@ -208,7 +184,7 @@ async fn respond<R: Row, Asked: Future<Output = Result<Arc<MergedAnswer<R>>, Que
 ) -> Result<Response, ApiError> {
     api.check_possible()?;
     let kind = query.get("topology").map(|id| kind(id)).transpose()?;
-    let hosts = AskedHost::selected(&api.server.cluster.borrow(), query.get("host").map(String::as_str))?;
+    let hosts = selected_hosts(&api.server.cluster.borrow(), query.get("host").map(String::as_str))?;
     let create = async {
         let merged = ask(hosts).await?;
         Ok(SharedAnswer::Json(api.server.renders.run(|| document(api, &merged, kind)).await))
@@ -233,4 +209,12 @@ fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, A
     let (text, now) = (query.get(name).map_or(default, String::as_str), now());
     let start = parse_time(name, text, now)?;
     if start > now { Err(bad_parameter(name, text, "the period must not begin in the future")) } else { Ok(start) }
+}
+
+/// The hosts with this name or id. All hosts if `wanted` is `None`.
+fn selected_hosts(cluster: &Cluster, wanted: Option<&str>) -> Result<Vec<AskedHost>, QuestionError> {
+    let all = cluster.hosts().map(|(id, entry)| AskedHost::new(id, entry));
+    let Some(wanted) = wanted else { return Ok(all.collect()) };
+    let hosts: Vec<_> = all.filter(|host| host.name == wanted || host.id.as_str() == wanted).collect();
+    if hosts.is_empty() { Err(QuestionError::NoHost(quoted(wanted))) } else { Ok(hosts) }
 }

@@ -13,8 +13,8 @@ use tokio::time::timeout;
 use topology::HostId;
 use tracing::debug;
 
-use crate::Rpc;
 use crate::streams::{PeerStreamFuture, PeerUnreachable};
+use crate::{Rpc, quoted};
 
 /// Time limit for opening a stream to another peer.
 const OPEN_DEADLINE: Duration = Duration::from_secs(10);
@@ -28,9 +28,6 @@ const CALLED_HOSTS_MAX: usize = 128;
 
 /// Maximum size of the headers of a response, and of the part of a request that waits in memory.
 const BUFFER_BYTES_MAX: usize = 32 * 1024;
-
-/// Maximum length of the reason in an error. It can contain text from the other peer.
-const REASON_CHARS_MAX: usize = 120;
 
 /// Why a request to another peer got no response.
 #[derive(Debug, thiserror::Error)]
@@ -117,5 +114,5 @@ impl<'a> PeerConnection<'a> {
 }
 
 fn no_answer(host: &HostId, reason: &dyn std::error::Error) -> RpcError {
-    RpcError::NoResponse { host: host.to_string(), reason: reason.to_string().chars().take(REASON_CHARS_MAX).collect() }
+    RpcError::NoResponse { host: host.to_string(), reason: quoted(&reason.to_string()) }
 }

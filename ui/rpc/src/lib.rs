@@ -1,5 +1,5 @@
-//! The requests that a peer sends to other peers: for metrics ([`gauges`]), for the time ([`clocks`]), and for the addresses behind
-//! aggregated flows ([`summed_addresses`]).
+//! The requests that a peer sends to other peers: for metrics ([`gauges`]), for the time ([`clocks`]), for their history
+//! ([`queries`]), and for the addresses behind aggregated flows ([`summed_addresses`]).
 //!
 //! A request is HTTP/1.1 ([`connection`]) on a stream of the mesh ([`streams`]). The other host may be hostile, so each response has a size
 //! limit and a time limit. This crate knows no routes and no clients: the web server calls it.
@@ -9,6 +9,7 @@ pub mod clocks;
 pub mod connection;
 pub mod deflate;
 pub mod gauges;
+pub mod queries;
 pub mod streams;
 pub mod summed_addresses;
 
@@ -33,4 +34,12 @@ pub struct Rpc {
     pub tasks: TaskTracker,
     /// Ends these tasks.
     pub stop: CancellationToken,
+}
+
+/// Maximum number of characters from outside that an error message repeats.
+const QUOTED_CHARS_MAX: usize = 120;
+
+/// The start of a text from a client or another peer, short enough for an error message.
+pub fn quoted(text: &str) -> String {
+    text.chars().take(QUOTED_CHARS_MAX).collect()
 }

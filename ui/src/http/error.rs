@@ -6,10 +6,8 @@ use axum::Json;
 use axum::http::header::{HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
+pub(crate) use rpc::quoted;
 use serde::Serialize;
-
-/// Maximum number of characters of client input that an error message repeats.
-const QUOTED_CHARS_MAX: usize = 120;
 
 /// Time after which a client may try again if the server was busy.
 const RETRY_AFTER_SECS: &str = "5";
@@ -107,11 +105,6 @@ impl From<RequestError> for ApiError {
         };
         Self::new(status, &error)
     }
-}
-
-/// The start of a text from a client, short enough for an error message.
-pub(crate) fn quoted(text: &str) -> String {
-    text.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
 /// The error for a parameter with an invalid value. `expected` says what is valid.

@@ -1,8 +1,9 @@
 //! Why a question has no answer.
 
 use axum::http::StatusCode;
+use rpc::queries::TableError;
 
-use crate::http::error::ApiError;
+use crate::http::error::{ApiError, bad_parameter};
 
 /// Why a question has no answer. A host that does not answer is no error: the answer names it. Only a policy needs at least one host.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -19,10 +20,6 @@ pub(crate) enum QuestionError {
     NoHost(String),
     #[error("{0}; rules of nftables are for one host, so name it with host= or --host, by its name or its id")]
     WhichHost(&'static str),
-    #[error("the host keeps no table of relations; start it without --relations 0")]
-    NoTable,
-    #[error("the host cannot read its table of relations: {0}")]
-    Unreadable(String),
     #[error("{0} questions are being answered, which is the limit; try again later")]
     Busy(usize),
 }
@@ -31,13 +28,22 @@ impl From<QuestionError> for ApiError {
     fn from(error: QuestionError) -> Self {
         let status = match error {
             QuestionError::Hosted => StatusCode::FORBIDDEN,
-            QuestionError::File | QuestionError::Demo | QuestionError::NoTable => StatusCode::CONFLICT,
+            QuestionError::File | QuestionError::Demo => StatusCode::CONFLICT,
             QuestionError::AllSilent(_) => StatusCode::BAD_GATEWAY,
             QuestionError::NoHost(_) => StatusCode::NOT_FOUND,
             QuestionError::WhichHost(_) => StatusCode::BAD_REQUEST,
-            QuestionError::Unreadable(_) => StatusCode::INTERNAL_SERVER_ERROR,
             QuestionError::Busy(_) => StatusCode::SERVICE_UNAVAILABLE,
         };
         Self::new(status, &error)
+    }
+}
+
+impl From<TableError> for ApiError {
+    fn from(error: TableError) -> Self {
+        match &error {
+            TableError::NoTable => Self::new(StatusCode::CONFLICT, &error),
+            TableError::Unreadable(_) => Self::new(StatusCode::INTERNAL_SERVER_ERROR, &error),
+            TableError::BadParameter { name, value, expected } => bad_parameter(name, value, expected),
+        }
     }
 }

@@ -1,158 +1,26 @@
-//! Answers questions from the table of this host. Other peers and this peer get the same bytes.
+//! The routes by which other peers read the table of this host.
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use history::database::DatabaseError;
-use history::relations::{HostAnswer, ROWS_MAX, RecentChanges, Relations};
-use serde::Serialize;
-use tokio::task::spawn_blocking;
-use topology::Timestamp;
+use rpc::queries::TableRoute;
 
-use super::question::{Question, number};
-use super::{Query, QuestionError};
+use super::QueryApi;
 use crate::http::error::ApiError;
 use crate::http::params::Params;
-use crate::queries::QueryApi;
-use crate::server::clock::now;
-
-/// Average size that the rows of an answer may have. A usual row has 500 bytes.
-const ROW_BYTES: usize = 2 * 1024;
-
-/// Size of an answer without its rows, at most.
-const FRAME_BYTES_MAX: usize = 8 * 1024;
-
-/// Maximum number of changes in the answer to a poll.
-pub(super) const BATCH_CHANGES_MAX: usize = 512;
-
-/// The routes of a host for its table, below `/api/hosts/{host}/history/`.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum TableRoute {
-    /// Answers a [`Question`] with a [`HostAnswer`].
-    Answer,
-    /// Answers with [`RecentChanges`].
-    Events,
-}
-
-/// Maximum size of an answer with this many rows.
-pub(super) fn answer_bytes_max(rows_max: usize) -> usize {
-    FRAME_BYTES_MAX + rows_max * ROW_BYTES
-}
 
 /// `GET /api/hosts/{host}/history/answer`.
 pub(crate) async fn answer(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
-    TableRoute::Answer.read(&api, &query).await.map(json)
+    Ok(json(TableRoute::Answer.read(&api.tables, &query).await?))
 }
 
 /// `GET /api/hosts/{host}/history/events`.
 pub(crate) async fn events(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
-    TableRoute::Events.read(&api, &query).await.map(json)
+    Ok(json(TableRoute::Events.read(&api.tables, &query).await?))
 }
 
 fn json(body: Vec<u8>) -> Response {
     ([(CONTENT_TYPE, "application/json")], body).into_response()
-}
-
-impl TableRoute {
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Answer => "answer",
-            Self::Events => "events",
-        }
-    }
-
-    /// The answer of this host, as JSON.
-    pub(super) async fn read(self, api: &QueryApi, query: &Query) -> Result<Vec<u8>, ApiError> {
-        match self {
-            Self::Answer => read_answer(api, query).await,
-            Self::Events => read_events(api, query).await,
-        }
-    }
-}
-
-async fn read_answer(api: &QueryApi, query: &Query) -> Result<Vec<u8>, ApiError> {
-    let question = Question::parse(query)?;
-    let rows = number(query, "rows")?.and_then(|rows| usize::try_from(rows).ok()).unwrap_or(ROWS_MAX).min(ROWS_MAX);
-    let cluster = api.server.cluster.borrow().clone();
-    // SQLite stores signed numbers.
-    let end = |until: Option<Timestamp>| until.unwrap_or(Timestamp(i64::MAX.unsigned_abs()));
-    let read = move |table: &Relations| match question {
-        Question::Changes { since, until } => table.changes(since, end(until), rows).map(|it| encode(it, rows)),
-        Question::NewOutside { since, until } => table.new_outside(since, end(until), rows).map(|it| encode(it, rows)),
-        Question::Missing => table.missing(now(), &cluster, rows).map(|it| encode(it, rows)),
-        Question::Ports { since } => table.ports(since, &cluster, rows).map(|it| encode(it, rows)),
-        Question::Unused { since } => table.unused(since, &cluster, rows).map(|it| encode(it, rows)),
-        Question::Relations { since } => table.relations(since, now(), rows).map(|it| encode(it, rows)),
-    };
-    with_table(api, read).await
-}
-
-/// A reader continues at the position `after`. A new reader has none, and gets the changes since the time `since`.
-async fn read_events(api: &QueryApi, query: &Query) -> Result<Vec<u8>, ApiError> {
-    let (after, since) = (number(query, "after")?.unwrap_or(0), number(query, "since")?.unwrap_or(0));
-    with_table(api, move |table| Ok(encode_recent(table.changes_after(Some(after)), Timestamp(since)))).await
-}
-
-/// Waits for a turn, and reads the table on a thread that may block.
-async fn with_table(
-    api: &QueryApi,
-    read: impl FnOnce(&Relations) -> Result<Vec<u8>, DatabaseError> + Send + 'static,
-) -> Result<Vec<u8>, ApiError> {
-    let table = api.table.clone().ok_or(QuestionError::NoTable)?;
-    let turn = api.readers.clone().acquire_owned().await.expect("the semaphore is never closed");
-    // The thread keeps the turn, because it continues if the client leaves.
-    let read = spawn_blocking(move || {
-        let _turn = turn;
-        read(&table).map_err(|error| error.to_string())
-    });
-    Ok(read.await.unwrap_or_else(|error| Err(error.to_string())).map_err(QuestionError::Unreadable)?)
-}
-
-/// Leaves out the rows that would exceed [`answer_bytes_max`].
-fn encode<R: Serialize>(mut answer: HostAnswer<R>, rows_max: usize) -> Vec<u8> {
-    let kept = fitting(answer.rows.iter(), rows_max);
-    answer.omitted += answer.rows.drain(kept..).count() as u64;
-    to_json(&answer)
-}
-
-/// Leaves out the changes before `since`, and the oldest ones if the answer would be too large.
-fn encode_recent(mut recent: RecentChanges, since: Timestamp) -> Vec<u8> {
-    if recent.changes.iter().any(|change| change.at < since) {
-        // The lost changes are even older.
-        recent.missed = 0;
-        recent.changes.retain(|change| change.at >= since);
-    }
-    let kept = fitting(recent.changes.iter().rev(), BATCH_CHANGES_MAX);
-    recent.missed += recent.changes.drain(..recent.changes.len() - kept).count() as u64;
-    to_json(&recent)
-}
-
-/// How many of the first rows fit into an answer.
-fn fitting<R: Serialize>(rows: impl Iterator<Item = R>, rows_max: usize) -> usize {
-    let mut bytes = 0;
-    let fits = |row: &R| {
-        bytes += to_json(row).len() + ",".len();
-        bytes <= rows_max * ROW_BYTES
-    };
-    rows.take(rows_max).take_while(fits).count()
-}
-
-fn to_json(value: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(value).expect("plain data with string keys can be serialized")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_host_omits_the_rows_that_would_make_its_answer_too_large() {
-        let rows = vec!["x".repeat(3 * ROW_BYTES); 10];
-        let bytes = encode(HostAnswer { known_since: Timestamp(0), rows, omitted: 1, problem: None }, 10);
-        let answer: HostAnswer<String> = serde_json::from_slice(&bytes).expect("an answer");
-        assert_eq!((answer.rows.len(), answer.omitted), (3, 8));
-        assert!(bytes.len() <= answer_bytes_max(10));
-    }
 }

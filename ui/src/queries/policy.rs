@@ -6,14 +6,11 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use history::policy::{Evidence, HostRelations, compose, nftables};
 use history::relations::SeenRelation;
+use rpc::queries::{AskedHost, Coverage, HostAnswers, Question, Row as _, ask_all};
 use topology::Timestamp;
 
-use super::ask::AskedHost;
-use super::fan_out::{Coverage, HostAnswers, ask_all};
-use super::question::Question;
-use super::rows::Row as _;
 use super::shared_answers::{AnswerKey, SharedAnswer};
-use super::{QuestionError, time};
+use super::{QuestionError, selected_hosts, time};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
@@ -40,7 +37,7 @@ pub(crate) async fn policy(
     let since = time(&query, "since", "7d")?;
     let hosts = hosts(&api, format, query.get("host").map(String::as_str))?;
     let create = async {
-        let HostAnswers { rows, coverage } = ask_all(&api, Question::Relations { since }, hosts).await;
+        let HostAnswers { rows, coverage } = ask_all(&api.tables, Question::Relations { since }, hosts).await;
         let cluster = api.server.cluster.borrow().clone();
         // A host without an answer gets no rules. They would forbid everything.
         let answered = rows.into_iter().filter_map(|(id, rows)| {
@@ -62,7 +59,7 @@ pub(crate) async fn policy(
 
 /// The hosts of a policy. For nftables this is exactly one, by default this host.
 fn hosts(api: &QueryApi, format: Format, wanted: Option<&str>) -> Result<Vec<AskedHost>, QuestionError> {
-    let selected = |wanted| AskedHost::selected(&api.server.cluster.borrow(), wanted);
+    let selected = |wanted| selected_hosts(&api.server.cluster.borrow(), wanted);
     let hosts = match (format, wanted) {
         (Format::Compose, _) => return selected(wanted),
         (Format::Nftables, Some(_)) => selected(wanted)?,

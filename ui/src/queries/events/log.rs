@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use axum::body::Bytes;
 use history::relations::{Change, RelationKey};
+use rpc::queries::AskedHost;
 use serde::Serialize;
 use serde_json::{Value, json};
 use topology::HostId;
-
-use crate::queries::ask::AskedHost;
 
 /// Maximum size of the events in the log. This is room for about 3,000.
 const BYTES_MAX: usize = 2 << 20;

@@ -6,15 +6,13 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use history::relations::RecentChanges;
+use rpc::queries::{AskedHost, BATCH_CHANGES_MAX, NoAnswer, Row as _, TableRoute};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use topology::{HostId, Timestamp};
 
 use super::log::EventLog;
 use crate::queries::QueryApi;
-use crate::queries::ask::{AskedHost, NoAnswer};
-use crate::queries::own_table::{BATCH_CHANGES_MAX, TableRoute};
-use crate::queries::rows::Row as _;
 use crate::server::clock::now;
 
 /// Maximum number of hosts that are polled at the same time.
@@ -87,7 +85,7 @@ impl HostPoll<'_> {
             None => format!("since={}", host.clock.theirs(self.since).0),
         };
         let turn = async { Ok(self.turns.acquire().await.expect("the semaphore is never closed")) };
-        let asked = host.ask(self.api, turn, (TableRoute::Events, &query), BATCH_CHANGES_MAX);
+        let asked = host.ask(&self.api.tables, turn, (TableRoute::Events, &query), BATCH_CHANGES_MAX);
         let RecentChanges { position, mut changes, missed } = asked.await?;
         let sent = changes.len();
         changes.truncate(BATCH_CHANGES_MAX);

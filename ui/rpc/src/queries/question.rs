@@ -2,12 +2,13 @@
 
 use topology::{ClockOffset, Timestamp};
 
-use super::Query;
-use crate::http::error::{ApiError, bad_parameter};
+use super::{Query, TableError};
+use crate::quoted;
 
 /// A question to the table of one host. Each variant is a method of [`history::relations::Relations`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Question {
+#[expect(missing_docs, reason = "the methods explain the variants")]
+pub enum Question {
     Changes { since: Timestamp, until: Option<Timestamp> },
     NewOutside { since: Timestamp, until: Option<Timestamp> },
     Missing,
@@ -33,7 +34,7 @@ impl Question {
     }
 
     /// Reads what [`Question::query`] has written.
-    pub(super) fn parse(query: &Query) -> Result<Self, ApiError> {
+    pub(super) fn parse(query: &Query) -> Result<Self, TableError> {
         let since = Timestamp(number(query, "since")?.unwrap_or_default());
         let until = number(query, "until")?.map(Timestamp);
         Ok(match query.get("question").map_or("changes", String::as_str) {
@@ -49,9 +50,13 @@ impl Question {
 }
 
 /// An optional parameter.
-pub(super) fn number(query: &Query, name: &'static str) -> Result<Option<u64>, ApiError> {
+pub(super) fn number(query: &Query, name: &'static str) -> Result<Option<u64>, TableError> {
     let parse = |text: &String| text.parse().map_err(|_| bad_parameter(name, text, "it is a whole number"));
     query.get(name).map(parse).transpose()
+}
+
+fn bad_parameter(name: &'static str, value: &str, expected: &'static str) -> TableError {
+    TableError::BadParameter { name, value: quoted(value), expected }
 }
 
 #[cfg(test)]

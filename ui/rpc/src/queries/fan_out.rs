@@ -9,13 +9,13 @@ use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 use topology::{HostId, Timestamp};
 
+use super::Tables;
 use super::ask::{AskedHost, HOST_DEADLINE, NoAnswer};
-use super::own_table::TableRoute;
 use super::question::Question;
 use super::rows::Row;
+use super::table::TableRoute;
 use super::turns::QuestionTurns;
-use crate::http::error::quoted;
-use crate::queries::QueryApi;
+use crate::quoted;
 
 /// Time limit for all hosts together. A request may take 30 seconds.
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -25,49 +25,55 @@ const MERGED_ROWS_MAX: usize = 10_000;
 
 /// The answers of several hosts. Times are by our clock.
 #[derive(Debug)]
-pub(super) struct HostAnswers<R> {
+pub struct HostAnswers<R> {
     /// The rows of each host that answered.
-    pub(super) rows: Vec<(HostId, Vec<R>)>,
-    pub(super) coverage: Coverage,
+    pub rows: Vec<(HostId, Vec<R>)>,
+    /// Which hosts the rows cover.
+    pub coverage: Coverage,
 }
 
 /// The rows of several hosts in one list.
 #[derive(Debug)]
-pub(super) struct MergedAnswer<R> {
-    pub(super) rows: Vec<R>,
-    pub(super) coverage: Coverage,
+pub struct MergedAnswer<R> {
+    /// The merged rows.
+    pub rows: Vec<R>,
+    /// Which hosts the rows cover.
+    pub coverage: Coverage,
 }
 
 /// How complete the answers of several hosts are.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Coverage {
+pub struct Coverage {
     /// Number of rows that did not fit into the share of their host.
-    pub(super) omitted: u64,
+    pub omitted: u64,
     /// From this time on, all hosts that answered have a history. `None` if no host answered.
     #[serde(with = "rfc3339::option")]
-    pub(super) known_since: Option<Timestamp>,
+    pub known_since: Option<Timestamp>,
     /// Number of hosts that answered.
-    pub(super) hosts: usize,
-    pub(super) silent_hosts: Vec<HostNote>,
+    pub hosts: usize,
+    /// The hosts that gave no response.
+    pub silent_hosts: Vec<HostNote>,
     /// The hosts whose answers are incomplete.
-    pub(super) problems: Vec<HostNote>,
+    pub problems: Vec<HostNote>,
 }
 
 /// A host, and what is wrong with its answer.
 #[derive(Debug, Serialize)]
-pub(super) struct HostNote {
+pub struct HostNote {
     id: HostId,
-    pub(super) name: String,
-    pub(super) reason: String,
+    /// The name of the host.
+    pub name: String,
+    /// A sentence for people.
+    pub reason: String,
 }
 
 /// Returns when all hosts have answered or failed, at the latest after [`DEADLINE`]. `R` must be the row of this question.
-pub(super) async fn ask_all<R: Row>(api: &QueryApi, question: Question, mut hosts: Vec<AskedHost>) -> HostAnswers<R> {
+pub async fn ask_all<R: Row>(tables: &Tables, question: Question, mut hosts: Vec<AskedHost>) -> HostAnswers<R> {
     hosts.sort_by(|one, other| one.name.cmp(&other.name));
     let share = (MERGED_ROWS_MAX / hosts.len().max(1)).clamp(1, ROWS_MAX);
-    let (turns, last_turn) = (QuestionTurns::new(&api.turns), Instant::now() + DEADLINE - HOST_DEADLINE);
-    let asked = hosts.iter().map(|host| ask_one(api, question, host, share, (&turns, last_turn)));
+    let (turns, last_turn) = (QuestionTurns::new(&tables.turns), Instant::now() + DEADLINE - HOST_DEADLINE);
+    let asked = hosts.iter().map(|host| ask_one(tables, question, host, share, (&turns, last_turn)));
     let mut all = HostAnswers { rows: Vec::new(), coverage: Coverage::default() };
     for (host, answer) in hosts.iter().zip(join_all(asked).await) {
         match answer {
@@ -79,7 +85,7 @@ pub(super) async fn ask_all<R: Row>(api: &QueryApi, question: Question, mut host
 }
 
 async fn ask_one<R: Row>(
-    api: &QueryApi,
+    tables: &Tables,
     question: Question,
     host: &AskedHost,
     share: usize,
@@ -87,7 +93,7 @@ async fn ask_one<R: Row>(
 ) -> Result<HostAnswer<R>, NoAnswer> {
     let query = format!("{}&rows={share}", question.query(host.clock));
     let turn = async { timeout_at(last_turn, turns.wait()).await.map_err(|_| NoAnswer::NotAsked) };
-    let mut answer: HostAnswer<R> = host.ask(api, turn, (TableRoute::Answer, &query), share).await?;
+    let mut answer: HostAnswer<R> = host.ask(tables, turn, (TableRoute::Answer, &query), share).await?;
     answer.omitted = answer.omitted.saturating_add(answer.rows.len().saturating_sub(share) as u64);
     answer.rows.truncate(share);
     answer.rows.shrink_to_fit();
@@ -95,7 +101,8 @@ async fn ask_one<R: Row>(
 }
 
 impl<R: Row> HostAnswers<R> {
-    pub(super) fn merge(self) -> MergedAnswer<R> {
+    /// Merges the rows of all hosts.
+    pub fn merge(self) -> MergedAnswer<R> {
         let rows = self.rows.into_iter().flat_map(|(_, rows)| rows).collect();
         MergedAnswer { rows: R::merge(rows), coverage: self.coverage }
     }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use axum::body::{Bytes, to_bytes};
 use axum::extract::Query;
 use axum::http::{StatusCode, Uri};
-use rpc::connection::{PeerConnection, RpcError};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::SemaphorePermit;
@@ -13,25 +12,29 @@ use tokio::time::timeout;
 use topology::cluster::HostEntry;
 use topology::{ClockOffset, Cluster, HostId};
 
-use super::QuestionError;
-use super::own_table::{TableRoute, answer_bytes_max};
-use crate::http::error::{ApiError, quoted};
-use crate::queries::QueryApi;
+use super::table::{TableRoute, answer_bytes_max};
+use super::{TableError, Tables};
+use crate::connection::{PeerConnection, RpcError};
+use crate::quoted;
 
 /// Time for which a host may keep its turn. It is long enough for a host behind NAT to dial back.
 pub(super) const HOST_DEADLINE: Duration = Duration::from_secs(6);
 
 /// A host, as the map shows it when it is asked.
 #[derive(Clone, Debug)]
-pub(super) struct AskedHost {
-    pub(super) id: HostId,
-    pub(super) name: String,
-    pub(super) clock: ClockOffset,
+pub struct AskedHost {
+    /// Its peer ID.
+    pub id: HostId,
+    /// Its name on the map.
+    pub name: String,
+    /// Converts its times.
+    pub clock: ClockOffset,
 }
 
 /// Why a host gave no answer. People see the text beside the name of the host.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum NoAnswer {
+#[expect(missing_docs, reason = "the messages explain the variants")]
+pub enum NoAnswer {
     #[error("the mesh has lost contact with it")]
     Lost,
     #[error("it did not answer within {} s", .0.as_secs())]
@@ -46,8 +49,8 @@ pub(super) enum NoAnswer {
     Failed(String),
 }
 
-impl From<ApiError> for NoAnswer {
-    fn from(error: ApiError) -> Self {
+impl From<TableError> for NoAnswer {
+    fn from(error: TableError) -> Self {
         Self::Failed(error.to_string())
     }
 }
@@ -59,41 +62,34 @@ impl From<RpcError> for NoAnswer {
 }
 
 impl AskedHost {
-    pub(super) fn new(id: &HostId, entry: &HostEntry) -> Self {
+    /// The host with this entry of the cluster.
+    pub fn new(id: &HostId, entry: &HostEntry) -> Self {
         Self { id: id.clone(), name: entry.graph.name().to_owned(), clock: entry.clock }
-    }
-
-    /// The hosts with this name or id. All hosts if `wanted` is `None`.
-    pub(super) fn selected(cluster: &Cluster, wanted: Option<&str>) -> Result<Vec<Self>, QuestionError> {
-        let all = cluster.hosts().map(|(id, entry)| Self::new(id, entry));
-        let Some(wanted) = wanted else { return Ok(all.collect()) };
-        let hosts: Vec<_> = all.filter(|host| host.name == wanted || host.id.as_str() == wanted).collect();
-        if hosts.is_empty() { Err(QuestionError::NoHost(quoted(wanted))) } else { Ok(hosts) }
     }
 
     /// Waits for `turn`, and asks the host for an answer with at most `rows_max` rows. Returns as soon as the mesh loses the host. The own
     /// host needs no connection, and so no turn.
-    pub(super) async fn ask<'a, T: DeserializeOwned>(
+    pub async fn ask<'a, T: DeserializeOwned>(
         &self,
-        api: &QueryApi,
+        tables: &Tables,
         turn: impl Future<Output = Result<SemaphorePermit<'a>, NoAnswer>>,
         (route, query): (TableRoute, &str),
         rows_max: usize,
     ) -> Result<T, NoAnswer> {
         let path = format!("/api/hosts/{}/history/{}?{query}", self.id, route.name());
         let is_lost = |cluster: &Cluster| !cluster.host(&self.id).is_some_and(|entry| entry.life.is_live());
-        if is_lost(&api.server.cluster.borrow()) {
+        if is_lost(&tables.rpc.cluster.borrow()) {
             return Err(NoAnswer::Lost);
         }
-        let is_own = self.id.as_str() == api.server.about.id;
+        let is_own = self.id.as_str() == tables.rpc.own;
         let answer = async {
             if is_own {
-                return read_own(api, route, &path).await;
+                return read_own(tables, route, &path).await;
             }
-            let mut cluster = api.server.cluster.clone();
+            let mut cluster = tables.rpc.cluster.clone();
             tokio::select! {
                 true = async { cluster.wait_for(is_lost).await.is_ok() } => Err(NoAnswer::Lost),
-                answer = self.fetch(api, &path, answer_bytes_max(rows_max)) => answer,
+                answer = self.fetch(tables, &path, answer_bytes_max(rows_max)) => answer,
             }
         };
         let _turn = if is_own { None } else { Some(turn.await?) };
@@ -101,14 +97,14 @@ impl AskedHost {
         serde_json::from_slice(&bytes).map_err(|_| NoAnswer::Malformed)
     }
 
-    async fn fetch(&self, api: &QueryApi, path: &str, bytes_max: usize) -> Result<Bytes, NoAnswer> {
+    async fn fetch(&self, tables: &Tables, path: &str, bytes_max: usize) -> Result<Bytes, NoAnswer> {
         #[derive(Deserialize)]
         struct Refusal {
             error: String,
         }
         // The box keeps the futures of the waiting hosts small.
         let answer =
-            Box::pin(async { PeerConnection::open_for_poll(&api.rpc, &self.id).await?.get(path).await }).await?;
+            Box::pin(async { PeerConnection::open_for_poll(&tables.rpc, &self.id).await?.get(path).await }).await?;
         let status = answer.status();
         let body = to_bytes(answer.into_body(), bytes_max).await.map_err(|_| NoAnswer::Malformed)?;
         match status {
@@ -122,8 +118,8 @@ impl AskedHost {
     }
 }
 
-async fn read_own(api: &QueryApi, route: TableRoute, path: &str) -> Result<Bytes, NoAnswer> {
+async fn read_own(tables: &Tables, route: TableRoute, path: &str) -> Result<Bytes, NoAnswer> {
     let query = path.parse::<Uri>().ok().and_then(|uri| Query::try_from_uri(&uri).ok());
     let Query(query) = query.ok_or(NoAnswer::Malformed)?;
-    Ok(route.read(api, &query).await?.into())
+    Ok(route.read(tables, &query).await?.into())
 }

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use super::ask::AskedHost;
 
 /// A row in the answer of a host.
-pub(super) trait Row: Serialize + DeserializeOwned + Send + Sync {
+pub trait Row: Serialize + DeserializeOwned + Send + Sync {
     /// The name of the list in an answer of the API.
     const FIELD: &'static str;
 
@@ -35,7 +35,7 @@ pub(super) trait Row: Serialize + DeserializeOwned + Send + Sync {
 
 /// The ids of the nodes of a row.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct RowNodes {
+pub struct RowNodes {
     subject: Vec<String>,
     client: Vec<String>,
     server: Vec<String>,

@@ -1,0 +1,59 @@
+//! Sends one query about the history to all hosts, and merges their responses. Each host reads its own table, see
+//! [`history::relations`].
+//!
+//! No response of a host is trusted. It has a size limit, and its rows are always about this host ([`Row`]).
+
+mod ask;
+mod fan_out;
+mod question;
+mod rows;
+mod table;
+mod turns;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use history::relations::Relations;
+use tokio::sync::Semaphore;
+
+pub use ask::{AskedHost, NoAnswer};
+pub use fan_out::{Coverage, HostAnswers, HostNote, MergedAnswer, ask_all};
+pub use question::Question;
+pub use rows::{Row, RowNodes};
+pub use table::{BATCH_CHANGES_MAX, TableRoute};
+
+use crate::Rpc;
+use turns::COMMON_TURNS;
+
+/// Maximum number of requests that read the table of this host at the same time. Further ones wait.
+const READERS_MAX: usize = 2;
+
+/// The parameters of a request.
+pub type Query = BTreeMap<String, String>;
+
+/// The tables of relations of all hosts, and the limits on reading them.
+pub struct Tables {
+    rpc: Arc<Rpc>,
+    own: Option<Arc<Relations>>,
+    turns: Semaphore,
+    readers: Arc<Semaphore>,
+}
+
+impl Tables {
+    /// `own` is the table of this host, if it keeps one.
+    pub fn new(rpc: Arc<Rpc>, own: Option<Arc<Relations>>) -> Self {
+        Self { rpc, own, turns: Semaphore::new(COMMON_TURNS), readers: Arc::new(Semaphore::new(READERS_MAX)) }
+    }
+}
+
+/// Why this host cannot respond from its table.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain the variants")]
+pub enum TableError {
+    #[error("the host keeps no table of relations; start it without --relations 0")]
+    NoTable,
+    #[error("the host cannot read its table of relations: {0}")]
+    Unreadable(String),
+    #[error("{name}={value:?} is not valid; {expected}")]
+    BadParameter { name: &'static str, value: String, expected: &'static str },
+}
