@@ -26,7 +26,7 @@ pub const CONTROL_SOCKET: &str = "control.sock";
 /// The audit log. It has one line of JSON for each action on this host. The second file has the actions that only read.
 const AUDIT_FILES: [&str; 2] = ["audit.log", "audit.reads.log"];
 
-/// The withdrawn logins, as JSON.
+/// The revoked logins, as JSON.
 const REVOKED_FILE: &str = "revoked.json";
 
 /// The certificate that this peer has created, as JSON.
@@ -47,9 +47,9 @@ pub enum ControlSetupError {
     /// A file cannot be used.
     #[error(transparent)]
     File(#[from] StateDirError),
-    /// The list of withdrawn logins is damaged. Without it, withdrawn logins would be valid again.
+    /// The list of revoked logins is damaged. Without it, revoked logins would be valid again.
     #[error(
-        "cannot read the withdrawn logins: {0}; if you remove {REVOKED_FILE} from the state directory, they are valid again"
+        "cannot read the revoked logins: {0}; if you remove {REVOKED_FILE} from the state directory, they are valid again"
     )]
     RevokedLogins(io::Error),
     /// The certificate of the web page cannot be used.

@@ -1,4 +1,4 @@
-//! Spreads withdrawn logins over the mesh. To withdraw a login on all hosts, the operator key signs a statement. Each peer
+//! Spreads revoked logins over the mesh. To revoke a login on all hosts, the operator key signs a statement. Each peer
 //! publishes all statements that it knows. So a new peer gets all of them, even if the peers that published them first have
 //! ended. In the mesh, a statement is an entry like a fact. But it does not describe a host, so the map does not use it.
 
@@ -17,7 +17,7 @@ use super::Hub;
 /// Start of the keys of these entries. The rest of a key is the number of the login.
 const KEY_PREFIX: &str = "revoked-login/";
 
-/// The withdrawn logins of this peer, and which of them are published.
+/// The revoked logins of this peer, and which of them are published.
 #[derive(Debug)]
 pub(crate) struct RevokedLoginSync {
     logins: RevokedLogins,
@@ -34,13 +34,13 @@ impl RevokedLoginSync {
         Self { logins, verifier, changes, published: BTreeSet::new() }
     }
 
-    /// Waits until a login is withdrawn. Cancel safe.
+    /// Waits until a login is revoked. Cancel safe.
     pub(super) async fn changed(&mut self) {
         // `logins` holds the sender, so the channel does not close.
         let _ = self.changes.changed().await;
     }
 
-    /// Learns withdrawn logins from the entries of another peer.
+    /// Learns revoked logins from the entries of another peer.
     pub(super) fn learn(&self, changes: &[EntryChange]) {
         let entries = changes.iter().filter(|change| change.key.as_bytes().starts_with(KEY_PREFIX.as_bytes()));
         let statements = entries.filter_map(|change| str::from_utf8(change.value.as_deref()?).ok());
@@ -66,12 +66,12 @@ fn entry_key(LoginId(login): LoginId) -> EntryKey {
 }
 
 impl Hub {
-    /// Publishes the withdrawn logins. Entries that are already published cost nothing.
+    /// Publishes the revoked logins. Entries that are already published cost nothing.
     pub(super) fn publish_revoked_logins(&mut self) {
         let Some(member) = &mut self.member else { return };
         let changes = member.revoked_logins.take_changes();
         if let Err(error) = self.mesh.publish(self.now(), changes) {
-            warn!(%error, "some hosts may not learn of a withdrawn login: withdraw it there too");
+            warn!(%error, "some hosts may not learn of a revoked login: revoke it there too");
         }
     }
 }

@@ -242,7 +242,7 @@ fn a_closed_peer_that_only_showed_the_map_is_no_silent_host() {
 }
 
 #[test]
-fn withdrawn_logins_reach_other_peers_and_are_passed_on() {
+fn revoked_logins_reach_other_peers_and_are_passed_on() {
     let statement = operator_key().sign(&RevokedLogins::statement(LoginId(5), LoginTime::MAX));
     let change = gossip::EntryChange {
         version: Version(1),
@@ -254,5 +254,5 @@ fn withdrawn_logins_reach_other_peers_and_are_passed_on() {
     hub.publish_revoked_logins();
     let published = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("this peer");
     assert_eq!(published.get(change.key.as_bytes()), Some(statement.as_bytes()));
-    assert_eq!(cluster.borrow().hosts().count(), 0, "a peer that only withdraws logins is no host of the map");
+    assert_eq!(cluster.borrow().hosts().count(), 0, "a peer that only revokes logins is no host of the map");
 }

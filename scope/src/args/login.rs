@@ -28,11 +28,11 @@ pub(crate) struct LoginArgs {
 /// Subcommands of `scope login`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LoginCommand {
-    /// Withdraw a login before it expires
+    /// Revoke a login before it expires
     ///
-    /// The page shows the ID of the login. `scope login --key` prints the ID too. With --key, this withdraws a login
+    /// The page shows the ID of the login. `scope login --key` prints the ID too. With --key, this revokes a login
     /// that the operator key has signed. All hosts then refuse the login. This needs a running peer on this machine,
-    /// for example from `scope open`. Without --key, this withdraws a login that this host has created.
+    /// for example from `scope open`. Without --key, this revokes a login that this host has created.
     ///
     /// Example: `sudo scope login revoke 4f5e6a7b8c9d0e1f`.
     Revoke(RevokeArgs),

@@ -1,4 +1,4 @@
-//! `scope login`: creates logins for the web page and for scripts, and withdraws them.
+//! `scope login`: creates logins for the web page and for scripts, and revokes them.
 
 mod links;
 
@@ -21,10 +21,10 @@ use crate::output::stdout::print_line;
 
 pub(crate) use links::{LoginCode, login_links};
 
-/// The route that withdraws logins.
+/// The route that revokes logins.
 const REVOKE_ROUTE: &str = "/api/logins/revoked";
 
-/// Creates or withdraws a login.
+/// Creates or revokes a login.
 pub(crate) fn login(args: &LoginArgs) -> Result<()> {
     match &args.command {
         Some(LoginCommand::Revoke(args)) => revoke(args),
@@ -73,7 +73,7 @@ fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
     })?;
     hosts.iter().try_for_each(|host| print_line(format_args!("  https://{host}:{HTTP_PORT}/#token={token}")))?;
     print_line(format_args!(
-        "Everyone who has the link can use the login until {:.0}, so send it only in private. To withdraw it, run this \
+        "Everyone who has the link can use the login until {:.0}, so send it only in private. To revoke it, run this \
          while `scope open` runs:",
         login.expires
     ))?;
@@ -97,7 +97,7 @@ fn token_of_this_host(args: &NewLoginArgs, peer: &LocalPeer) -> Result<()> {
 /// Prints the ID of a login to standard error, because standard output contains only the token.
 fn print_id(id: LoginId) {
     // An error here is ignored, because the user still needs the token.
-    let _ = writeln!(io::stderr(), "Login {id}. `scope login revoke {id}` withdraws it.");
+    let _ = writeln!(io::stderr(), "Login {id}. `scope login revoke {id}` revokes it.");
 }
 
 fn revoke(args: &RevokeArgs) -> Result<()> {

@@ -29,7 +29,7 @@ fn a_login_of_this_host_is_a_link_or_a_token() {
 }
 
 #[test]
-fn a_login_of_the_operator_needs_no_peer_and_can_be_withdrawn_everywhere() {
+fn a_login_of_the_operator_needs_no_peer_and_can_be_revoked_everywhere() {
     let peer = FakePeer::start(|_| FakeAnswer::Json(200, Value::Null));
     let path = peer.state_dir().join("operator.key");
     let key = OperatorKey::generate().expect("random bytes");
@@ -49,7 +49,7 @@ fn a_login_of_the_operator_needs_no_peer_and_can_be_withdrawn_everywhere() {
     assert_eq!(login.level, Level::View);
     assert_eq!((login.expires - SignedDuration::from_hours(24 * 89)).duration_since(Timestamp::now()).as_hours(), 23);
     assert!(verifier("db2").verify(token.trim(), Timestamp::now()).is_err());
-    assert!(said(&output).contains(&login.id.to_string()), "the ID is needed to withdraw it: {}", said(&output));
+    assert!(said(&output).contains(&login.id.to_string()), "the ID is needed to revoke it: {}", said(&output));
 
     let mut revoke = std::process::Command::new(env!("CARGO_BIN_EXE_scope"));
     revoke

@@ -33,7 +33,7 @@ pub struct Controls {
     /// The operator key, if this peer belongs to one person. The peer then signs each request of this person to another host. The
     /// peer of `scope open` does this. Peers that several people use must not have the key.
     pub operator: Option<LoginKey>,
-    /// Logins that were withdrawn before their end.
+    /// Logins that were revoked before their end.
     pub revoked: RevokedLogins,
     /// Where to record the actions. `None`: nowhere.
     pub audit: Option<AuditLog>,

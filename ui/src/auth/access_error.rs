@@ -12,7 +12,7 @@ pub(crate) enum AccessError {
     NeedsLogin { host: String },
     #[error(transparent)]
     BadToken(TokenError),
-    #[error("this login was withdrawn; run `scope login` for a new one")]
+    #[error("this login was revoked; run `scope login` for a new one")]
     Revoked,
     #[error(
         "this signed request was sent before, or its number is older than a minute; send it again with a new number"

@@ -1,4 +1,4 @@
-//! Routes to log in, to create login links, and to withdraw logins.
+//! Routes to log in, to create login links, and to revoke logins.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,20 +148,20 @@ pub(crate) async fn create(
     }))
 }
 
-/// A login to withdraw.
+/// A login to revoke.
 #[derive(Deserialize)]
-pub(crate) struct WithdrawnLogin {
+pub(crate) struct LoginToRevoke {
     id: LoginId,
     /// End of the login, if the caller knows it.
     expires: Option<Timestamp>,
 }
 
-/// `POST /api/logins/revoked`: withdraws a login. If the token of the request is a statement that the operator key has signed, the
-/// withdrawal is valid on all hosts, and the body is ignored.
+/// `POST /api/logins/revoked`: revokes a login. If the token of the request is a statement that the operator key has signed, the
+/// revocation is valid on all hosts, and the body is ignored.
 pub(crate) async fn revoke(
     State(auth): State<Arc<Auth>>,
     request: Parts,
-    body: Body<WithdrawnLogin>,
+    body: Body<LoginToRevoke>,
 ) -> Result<StatusCode, ApiError> {
     auth::check_origin(&auth, &request)?;
     let token = credentials::token(&request.headers)?;
@@ -177,7 +177,7 @@ pub(crate) async fn revoke(
                 // Root needs no token for this host. So the token is a statement for all hosts, and root must learn why it is not valid.
                 auth.verify(&token, caller.client)?;
             }
-            (caller, withdrawn_here(&auth, &read(body)?))
+            (caller, revocation_here(&auth, &read(body)?))
         }
     };
     let target = match revoked.statement {
@@ -193,9 +193,9 @@ pub(crate) async fn revoke(
     result.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, &error)).map(|_| StatusCode::NO_CONTENT)
 }
 
-/// The withdrawal of a login. It is valid on all hosts if this peer has the operator key.
-fn withdrawn_here(auth: &Auth, login: &WithdrawnLogin) -> RevokedLogin {
-    let WithdrawnLogin { id, expires } = *login;
+/// The revocation of a login. It is valid on all hosts if this peer has the operator key.
+fn revocation_here(auth: &Auth, login: &LoginToRevoke) -> RevokedLogin {
+    let LoginToRevoke { id, expires } = *login;
     let expires = expires.unwrap_or(Timestamp::MAX);
     let statement = auth.operator.as_ref().map(|key| key.sign(&RevokedLogins::statement(id, expires)));
     RevokedLogin { id, expires, statement }

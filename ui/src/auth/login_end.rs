@@ -36,18 +36,18 @@ impl LoginEnd {
         Self { login, revoked: auth.revoked.changes() }
     }
 
-    /// Waits until the login has expired or was withdrawn. Returns the reason. Waits for ever if the caller has no login.
+    /// Waits until the login has expired or was revoked. Returns the reason. Waits for ever if the caller has no login.
     pub(crate) async fn reached(mut self) -> AccessError {
         let Some((id, expires)) = self.login else { return pending().await };
-        let withdrawn = async {
-            // Fails if the list of withdrawn logins no longer exists. Then the server is about to end.
+        let revoked = async {
+            // Fails if the list of revoked logins no longer exists. Then the server is about to end.
             if self.revoked.wait_for(|revoked| revoked.contains_key(&id)).await.is_err() {
                 pending::<()>().await;
             }
         };
         tokio::select! {
             () = expiry(expires) => AccessError::BadToken(TokenError::Expired(expires)),
-            () = withdrawn => AccessError::Revoked,
+            () = revoked => AccessError::Revoked,
         }
     }
 }

@@ -1,7 +1,7 @@
-//! Logins that were withdrawn before their end. The list is in memory and, if the caller names a file, also in this file.
+//! Logins that were revoked before their end. The list is in memory and, if the caller names a file, also in this file.
 //!
-//! A login of the operator key is valid on all hosts. So its withdrawal must reach all hosts. For this, the operator key signs a
-//! **statement**. This is a token that allows only the withdrawal of this login. Without the operator key, no host can withdraw logins on
+//! A login of the operator key is valid on all hosts. So its revocation must reach all hosts. For this, the operator key signs a
+//! **statement**. This is a token that allows only the revocation of this login. Without the operator key, no host can revoke logins on
 //! other hosts. Anyone may pass a statement on, so it also reaches hosts that were switched off.
 //!
 //! ```text
@@ -24,42 +24,42 @@ use tracing::warn;
 
 use crate::server::clock::login_time;
 
-/// Maximum number of withdrawn logins that have not expired. A withdrawal needs a login with the level `host`, the operator key or root. So
+/// Maximum number of revoked logins that have not expired. A revocation needs a login with the level `host`, the operator key or root. So
 /// only a faulty script reaches this limit.
 pub(crate) const REVOKED_MAX: usize = 4096;
 
-/// The route that accepts withdrawals.
+/// The route that accepts revocations.
 pub(crate) const REVOKE_ROUTE: &str = "/api/logins/revoked";
 
 /// A statement has this text instead of the nonce of a signed request, because it can be used any number of times.
 const STATEMENT: &str = "revoke";
 
-/// A withdrawn login.
+/// A revoked login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokedLogin {
     /// Number of the login.
     pub id: LoginId,
-    /// End of the login. After it, the withdrawal is forgotten.
+    /// End of the login. After it, the revocation is forgotten.
     pub expires: Timestamp,
-    /// The statement that withdraws the login on other hosts. `None` if the login is valid on this host only.
+    /// The statement that revokes the login on other hosts. `None` if the login is valid on this host only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
 }
 
-/// Why a login cannot be withdrawn.
+/// Why a login cannot be revoked.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RevokeError {
     #[error(
-        "{REVOKED_MAX} logins are withdrawn, which is the limit; create a new secret with `scope secret new` instead"
+        "{REVOKED_MAX} logins are revoked, which is the limit; create a new secret with `scope secret new` instead"
     )]
     Full,
-    #[error("the login is withdrawn until the peer restarts, but it cannot be stored: {0}")]
+    #[error("the login is revoked until the peer restarts, but it cannot be stored: {0}")]
     NotStored(io::Error),
 }
 
 type Entries = BTreeMap<LoginId, RevokedLogin>;
 
-/// The withdrawn logins. All clones share them.
+/// The revoked logins. All clones share them.
 #[derive(Clone, Debug)]
 pub struct RevokedLogins {
     entries: Arc<watch::Sender<Entries>>,
@@ -78,7 +78,7 @@ impl RevokedLogins {
     /// The list in a file. Without the file, the list is empty.
     ///
     /// # Errors
-    /// If the file exists but cannot be read. A peer must not start without the list, because withdrawn logins would be valid again.
+    /// If the file exists but cannot be read. A peer must not start without the list, because revoked logins would be valid again.
     pub fn open(file: PathBuf) -> io::Result<Self> {
         let entries = match std::fs::read(&file) {
             Ok(bytes) => serde_json::from_slice::<Vec<RevokedLogin>>(&bytes)?,
@@ -89,7 +89,7 @@ impl RevokedLogins {
         Ok(Self { entries: Arc::new(watch::Sender::new(entries)), file: Some(Arc::new(Mutex::new(file))) })
     }
 
-    /// The token that withdraws a login on all hosts, if the operator key signs it. `expires` is the end of the login, or a later time.
+    /// The token that revokes a login on all hosts, if the operator key signs it. `expires` is the end of the login, or a later time.
     #[must_use]
     pub fn statement(id: LoginId, expires: Timestamp) -> Login {
         let request = SignedRequest::new(STATEMENT, "POST", REVOKE_ROUTE);
@@ -113,7 +113,7 @@ impl RevokedLogins {
         if !revoked.is_empty()
             && let Err(error) = self.add_all(revoked, login_time())
         {
-            warn!(%error, "cannot withdraw some logins");
+            warn!(%error, "cannot revoke some logins");
         }
     }
 
@@ -138,19 +138,19 @@ impl RevokedLogins {
         self.entries.borrow().contains_key(&id)
     }
 
-    /// Withdraws a login. Returns whether this has changed the list.
+    /// Revokes a login. Returns whether this has changed the list.
     pub(crate) fn add(&self, revoked: RevokedLogin, now: Timestamp) -> Result<bool, RevokeError> {
         self.add_all(vec![revoked], now).map(|added| added > 0)
     }
 
-    /// Withdraws logins. Returns the number of new and changed entries. The file is written once, after the list in memory has changed. So
+    /// Revokes logins. Returns the number of new and changed entries. The file is written once, after the list in memory has changed. So
     /// a check of a login, which reads this list, does not wait for the disk.
     fn add_all(&self, revoked: Vec<RevokedLogin>, now: Timestamp) -> Result<usize, RevokeError> {
         let (mut added, mut is_full) = (0, false);
         self.entries.send_if_modified(|entries| {
             entries.retain(|_, entry| entry.expires > now);
             for revoked in revoked {
-                // An entry with a statement replaces one without, so that other hosts learn of the withdrawal.
+                // An entry with a statement replaces one without, so that other hosts learn of the revocation.
                 let is_better = |known: &RevokedLogin| {
                     known.expires < revoked.expires || (known.statement.is_none() && revoked.statement.is_some())
                 };
@@ -185,7 +185,7 @@ impl RevokedLogins {
     }
 }
 
-/// The login that a [statement](RevokedLogins::statement) withdraws.
+/// The login that a [statement](RevokedLogins::statement) revokes.
 ///
 /// # Errors
 /// If the text is no statement that is valid here.
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn withdrawn_logins_survive_a_restart_until_they_expire() {
+    fn revoked_logins_survive_a_restart_until_they_expire() {
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("revoked.json");
         let logins = RevokedLogins::open(file.clone()).expect("an empty list");
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_operator_key_withdraws_logins_on_other_hosts() {
+    fn only_the_operator_key_revokes_logins_on_other_hosts() {
         let operator = |seed| LoginKey::new(&[seed; 32], Issuer::Operator { mesh: [7; 16] });
         let host = LoginKey::new(&[1; 32], Issuer::Host("a".to_owned()));
         let verifier = LoginVerifier::new(&host, Some(([7; 16], operator(2).public())), Vec::new()).expect("a key");
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_of_withdrawn_logins_is_limited() {
+    fn the_number_of_revoked_logins_is_limited() {
         let logins = RevokedLogins::default();
         for id in 0..REVOKED_MAX {
             assert!(logins.add(revoked(id as u64, 100), at(0)).expect("room"));

@@ -1,4 +1,4 @@
-//! Logging in, withdrawing logins, and what happens on connections that others can read.
+//! Logging in, revoking logins, and what happens on connections that others can read.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -193,7 +193,7 @@ async fn a_signed_request_can_be_sent_once() {
 }
 
 #[tokio::test]
-async fn a_withdrawn_login_is_refused_on_all_hosts() {
+async fn a_revoked_login_is_refused_on_all_hosts() {
     let mesh = TestMesh::default();
     let [a, b] = ["peer-a", "peer-b"].map(|id| TestHost::start(id, &mesh, HostOptions::default()));
     let (a, b) = tokio::join!(a, b);
@@ -202,7 +202,7 @@ async fn a_withdrawn_login_is_refused_on_all_hosts() {
         async |host: &TestHost| host.served.ask("GET", "/api", &[("authorization", &token)]).await.status.as_u16();
     assert_eq!((ask(&a).await, ask(&b).await), (200, 200));
 
-    // The operator signs the withdrawal, and sends it to one host.
+    // The operator signs the revocation, and sends it to one host.
     let id = login(Level::Exec).id;
     let statement = operator_key(MESH).sign(&RevokedLogins::statement(id, Timestamp::MAX));
     for _ in 0..2 {
@@ -219,7 +219,7 @@ async fn a_withdrawn_login_is_refused_on_all_hosts() {
     b.revoked.learn(known.iter().map(String::as_str), &verifier.expect("a key"));
     assert_eq!((ask(&a).await, ask(&b).await), (401, 401));
 
-    // Root withdraws a login on this host only.
+    // Root revokes a login on this host only.
     let id = LoginId(7);
     let mine = bearer(&b.key.sign(&Login { id, ..login(Level::Exec) }));
     let ask = async || b.served.ask("GET", "/api", &[("authorization", &mine)]).await.status.as_u16();
@@ -229,7 +229,7 @@ async fn a_withdrawn_login_is_refused_on_all_hosts() {
 }
 
 #[tokio::test]
-async fn root_learns_that_a_withdrawal_for_all_hosts_is_not_valid() {
+async fn root_learns_that_a_revocation_for_all_hosts_is_not_valid() {
     let host = start(HostOptions::default()).await;
     let id = LoginId(7);
     let statement = bearer(&operator_key([8; 16]).sign(&RevokedLogins::statement(id, Timestamp::MAX)));
@@ -265,7 +265,7 @@ async fn everything_that_a_login_has_opened_ends_with_it() {
     assert_eq!(map.next().await, None);
     host.fake.wait_for_programs(0).await;
     let end = terminal.0.next().await.expect("the result").expect("a message").into_data();
-    assert!(String::from_utf8_lossy(&end).contains("this login was withdrawn"), "{end:?}");
+    assert!(String::from_utf8_lossy(&end).contains("this login was revoked"), "{end:?}");
     assert!(to_bytes(Body::new(logs.into_body()), usize::MAX).await.is_err(), "the logs do not end normally");
     host.served.put(extra("redis"));
     assert!(map_of_other.next().await.is_some(), "other logins are still valid");

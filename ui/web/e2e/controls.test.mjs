@@ -72,7 +72,7 @@ test("a login link also works in a tab that already shows the map", async () => 
   assert.equal(page.url(), before);
 });
 
-test("a closed mesh shows its map after a login, and hides it when the login is withdrawn", async () => {
+test("a closed mesh shows its map after a login, and hides it when the login is revoked", async () => {
   mock.controls.isClosed = true;
   await page.goto(url);
   await page.getByRole("heading", { name: "This mesh shows its map only after a login" }).waitFor();
@@ -84,7 +84,7 @@ test("a closed mesh shows its map after a login, and hides it when the login is 
   await page.getByText("Live", { exact: true }).waitFor();
   mock.controls.tokens.delete(token);
   await page.reload();
-  await page.getByText("This login was withdrawn").waitFor();
+  await page.getByText("This login was revoked").waitFor();
   assert.equal(await page.locator("canvas").count(), 0);
   ignoreErrors("status of 401");
   ignoreErrors("HTTP Authentication failed");

@@ -44,7 +44,7 @@ test("a kiosk shows no map after its login has ended, and says why", async () =>
   await open(`#/containers?screen=kiosk&token=${mock.controls.createToken("view")}`);
   mock.controls.tokens.clear();
   await askPeerNow();
-  await page.getByRole("alert").getByText("This login was withdrawn").waitFor();
+  await page.getByRole("alert").getByText("This login was revoked").waitFor();
   assert.equal(await page.locator("canvas").count(), 0);
   await assertAccessible();
   ignoreErrors("401");

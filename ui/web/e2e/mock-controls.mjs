@@ -199,7 +199,7 @@ export class MockControls {
     const token = encoded ? Buffer.from(encoded, "base64url").toString() : headers["x-scope-token"];
     if (!token) return { level: this.isClosed ? null : "view", isLoggedIn: false };
     const level = this.tokens.get(token);
-    if (!level) throw new Refusal(401, "this login was withdrawn; run `scope login` for a new one");
+    if (!level) throw new Refusal(401, "this login was revoked; run `scope login` for a new one");
     if (level !== "view" && !this.isEncrypted)
       throw new Refusal(
         403,

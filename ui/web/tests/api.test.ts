@@ -62,7 +62,7 @@ test("an answer about an older login does not end a newer one", async () => {
   setToken("old");
   const refreshed = new Account().refresh();
   setToken("new");
-  answers[0]?.(new Response('{"error":"this login was withdrawn"}', { status: 401 }));
+  answers[0]?.(new Response('{"error":"this login was revoked"}', { status: 401 }));
   await refreshed;
   expect(currentToken()).toBe("new");
 });
