@@ -1,4 +1,4 @@
-//! Embeds the page: generates the list of files in `web/dist` that `src/assets.rs` includes.
+//! Embeds the page: generates the list of files in `web/dist` that `src/page.rs` includes.
 //!
 //! It does not build the page and needs no network. If the page was not built, a notice is embedded instead, so that this
 //! crate compiles with Rust alone.

@@ -108,7 +108,7 @@ impl Auth {
         self.check(self.verifier.verify(token, login_time()), client)
     }
 
-    /// Like [`Logins::verify`], for a request to another host. `names` are the peer ID and the name of that host.
+    /// Like [`Auth::verify`], for a request to another host. `names` are the peer ID and the name of that host.
     pub(crate) fn verify_for(&self, names: &[&str], token: &str, client: Client) -> Result<VerifiedLogin, AccessError> {
         self.check(self.verifier.verify_for(names, token, login_time()), client)
     }

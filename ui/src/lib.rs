@@ -10,7 +10,7 @@
 //! | `app` | connects the features, merges their routes, accepts connections |
 //! | `map`, `past`, `queries`, `host_api`, `peer_api`, `status`, `page` | the features |
 //! | `views` | cached views and live views |
-//! | `auth` | tokens, roles and the audit log |
+//! | `auth` | tokens, levels and the audit log |
 //! | `server` | what all features share: cluster, clock, limits, shutdown |
 //! | `http`, [`control`], [`peers`] | building blocks, and the types that the crate `node` provides |
 //!
@@ -25,9 +25,9 @@
 //! containers, processes and hosts. The peer of the target host checks the token and acts. All other peers forward the request to it.
 //!
 //! ```text
-//! HTTP, HTTPS ──┐                              ┌─ map
-//! local socket ─┼─▶ router ─▶ token and role ──┼─ controls of this host ─▶ HostControls
-//! other peers ──┘                              └─ other hosts ─▶ PeerStreams
+//! HTTP, HTTPS ──┐                               ┌─ map
+//! local socket ─┼─▶ router ─▶ token and level ──┼─ controls of this host ─▶ HostControls
+//! other peers ──┘                               └─ other hosts ─▶ PeerStreams
 //! ```
 //!
 //! Everything that clients can use up has a limit: connections, WebSockets, live views, cached views, concurrent renders,

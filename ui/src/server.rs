@@ -79,7 +79,7 @@ impl Default for ServerLimits {
 #[derive(Clone, Debug)]
 pub(crate) struct Https {
     pub(crate) port: u16,
-    /// See [`Tls::fingerprint`].
+    /// See [`Tls::fingerprint`](crate::Tls::fingerprint).
     pub(crate) fingerprint: String,
 }
 

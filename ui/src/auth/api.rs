@@ -187,6 +187,7 @@ pub(crate) async fn revoke(
     let result = auth.revoked.add(revoked, login_time()).map_err(|error| error.to_string());
     // Anyone can send a statement again. This changes nothing, so it is not recorded.
     if result != Ok(false) {
+        // The name of the action is part of the format of the audit log.
         let action = AuditedAction::new(auth.audit.as_ref(), &caller, "withdraw login", &target);
         action.end(result.as_ref().map(|_| ()).map_err(String::as_str));
     }

@@ -23,7 +23,7 @@ const UNITS: [(&str, f64); 9] = [
 /// Parses the parameter `name`: a time in RFC 3339, or a duration before `now`, such as `10m` or `7d`. A time before 1970 becomes 1970.
 ///
 /// # Errors
-/// [`RequestError::BadParameter`], which names both forms.
+/// [`bad_parameter`], which names both forms.
 pub(crate) fn parse_time(name: &'static str, text: &str, now: Timestamp) -> Result<Timestamp, ApiError> {
     let before_now = |ago: Duration| Timestamp(now.0.saturating_sub(ago.as_millis().try_into().unwrap_or(u64::MAX)));
     // The `+` of an offset arrives as a space if the client did not escape it.

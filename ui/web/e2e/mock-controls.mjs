@@ -6,7 +6,7 @@
 const LEVELS = ["view", "logs", "lifecycle", "exec", "host"];
 const includes = (level, needed) => LEVELS.indexOf(level) >= LEVELS.indexOf(needed);
 
-/** Sub-protocols of WebSockets: `logins/credentials.rs`, `terminal.rs`. */
+/** Sub-protocols of WebSockets: `auth/credentials.rs`, `terminal.rs`. */
 const TOKEN_PROTOCOL = "base64url.bearer.authorization.scope.";
 const TERMINAL_PROTOCOL = "v5.channel.k8s.io";
 
@@ -67,7 +67,7 @@ const NEXT_STATE = {
 const EXIT_CODES = { HUP: 129, INT: 130, QUIT: 131, KILL: 137, USR1: 138, USR2: 140, TERM: 143 };
 const SIGNALS = [...Object.keys(EXIT_CODES), "STOP", "CONT"];
 
-/** An answer with a status and `{"error": message}`: `error.rs`, `logins/access_error.rs`. */
+/** An answer with a status and `{"error": message}`: `http/error.rs`, `auth/access_error.rs`. */
 class Refusal extends Error {
   constructor(status, message) {
     super(message);
@@ -229,7 +229,7 @@ export class MockControls {
     if (refusal) throw refusal;
   }
 
-  /** Like `login_api.rs`. */
+  /** Like `auth/api.rs`. */
   async login(request, response) {
     if (request.method === "POST") {
       const { code } = JSON.parse(await body(request));
