@@ -27,7 +27,7 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 pub use join::ViewDiff;
-pub use kind::ViewKind;
+pub use kind::{ViewDescriptor, ViewKind, ViewMembers};
 pub use options::ViewOptions;
 pub use part::{client_id, server_id};
 

@@ -6,8 +6,8 @@ use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Container, Host, Process};
 use crate::model::gauges::{ByteRate, ContainerGauges, GaugeHistory, GaugeSummary, TimedValue};
 use crate::model::id::{ContainerId, Timestamp};
-use crate::view::ViewKind;
 use crate::view::node::NodeSubject;
+use crate::view::{ViewKind, ViewMembers};
 
 /// One metric of a node.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -118,12 +118,10 @@ pub(crate) enum Measured {
 impl Measured {
     /// The kind of the nodes of a view, or of the members of its groups.
     pub(crate) fn in_view(kind: ViewKind) -> Option<Self> {
-        match kind {
-            ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
-                Some(Self::Containers)
-            }
-            ViewKind::Processes | ViewKind::ProcessesByName => Some(Self::Processes),
-            ViewKind::Hosts => None,
+        match kind.members() {
+            ViewMembers::Containers => Some(Self::Containers),
+            ViewMembers::Processes => Some(Self::Processes),
+            ViewMembers::Hosts => None,
         }
     }
 

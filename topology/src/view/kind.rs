@@ -1,4 +1,4 @@
-//! The kinds of views.
+//! The kinds of views, and the table that describes them.
 
 /// The kind of a view: what its nodes stand for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -17,6 +17,30 @@ pub enum ViewKind {
     Hosts,
 }
 
+/// What the nodes of a view are, or the members of its groups. It decides which options and metrics the view has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names say it all")]
+pub enum ViewMembers {
+    Processes,
+    Containers,
+    Hosts,
+}
+
+/// The description of a view.
+#[derive(Clone, Copy, Debug)]
+pub struct ViewDescriptor {
+    /// The id in URLs.
+    pub id: &'static str,
+    /// The name for people. The page writes the name of the parent before it.
+    pub name: &'static str,
+    /// What it shows.
+    pub members: ViewMembers,
+    /// The view below which it is listed.
+    pub parent: Option<ViewKind>,
+    /// Orders the views without a parent, as in Weave Scope.
+    pub rank: u8,
+}
+
 impl ViewKind {
     /// All kinds, ordered by id.
     pub const ALL: [Self; 6] = [
@@ -28,17 +52,33 @@ impl ViewKind {
         Self::ProcessesByName,
     ];
 
+    /// The table of views.
+    #[must_use]
+    pub fn descriptor(self) -> ViewDescriptor {
+        use ViewMembers::{Containers, Hosts, Processes};
+        let (id, name, members, parent, rank) = match self {
+            Self::Processes => ("processes", "Processes", Processes, None, 1),
+            Self::ProcessesByName => ("processes-by-name", "by name", Processes, Some(Self::Processes), 0),
+            Self::Containers => ("containers", "Containers", Containers, None, 2),
+            Self::ContainersByImage => ("containers-by-image", "by image", Containers, Some(Self::Containers), 0),
+            Self::ContainersByHostname => {
+                ("containers-by-hostname", "by DNS name", Containers, Some(Self::Containers), 0)
+            }
+            Self::Hosts => ("hosts", "Hosts", Hosts, None, 4),
+        };
+        ViewDescriptor { id, name, members, parent, rank }
+    }
+
     /// The id in URLs.
     #[must_use]
     pub fn id(self) -> &'static str {
-        match self {
-            Self::Processes => "processes",
-            Self::ProcessesByName => "processes-by-name",
-            Self::Containers => "containers",
-            Self::ContainersByImage => "containers-by-image",
-            Self::ContainersByHostname => "containers-by-hostname",
-            Self::Hosts => "hosts",
-        }
+        self.descriptor().id
+    }
+
+    /// What the view shows.
+    #[must_use]
+    pub fn members(self) -> ViewMembers {
+        self.descriptor().members
     }
 
     /// The kind with this id.

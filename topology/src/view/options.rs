@@ -10,6 +10,7 @@ use super::ViewKind;
 use crate::model::fact::Container;
 use crate::model::image_name::image_name;
 use crate::model::workload::labels;
+use crate::view::ViewMembers;
 
 /// Selects containers by their role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -94,12 +95,10 @@ impl ViewOptions {
     /// The options that a view offers.
     #[must_use]
     pub fn groups(kind: ViewKind) -> &'static [ViewOptionGroup] {
-        match kind {
-            ViewKind::Processes | ViewKind::ProcessesByName => &[UNCONNECTED],
-            ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
-                &[SYSTEM, STOPPED, PSEUDO]
-            }
-            ViewKind::Hosts => &[],
+        match kind.members() {
+            ViewMembers::Processes => &[UNCONNECTED],
+            ViewMembers::Containers => &[SYSTEM, STOPPED, PSEUDO],
+            ViewMembers::Hosts => &[],
         }
     }
 
@@ -134,14 +133,10 @@ impl ViewOptions {
 
     /// Resets the options that have no effect on a view, so that equal views have equal options.
     pub(crate) fn of(self, kind: ViewKind) -> Self {
-        match kind {
-            ViewKind::Processes | ViewKind::ProcessesByName => {
-                Self { unconnected: self.unconnected, ..Self::default() }
-            }
-            ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
-                Self { unconnected: UnconnectedNodes::Show, ..self }
-            }
-            ViewKind::Hosts => Self::default(),
+        match kind.members() {
+            ViewMembers::Processes => Self { unconnected: self.unconnected, ..Self::default() },
+            ViewMembers::Containers => Self { unconnected: UnconnectedNodes::Show, ..self },
+            ViewMembers::Hosts => Self::default(),
         }
     }
 

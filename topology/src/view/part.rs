@@ -15,6 +15,7 @@ use crate::model::graph::HostGraph;
 use crate::model::id::HostId;
 use crate::model::image_name::image_name;
 use crate::model::liveness::HostLiveness;
+use crate::view::ViewMembers;
 use crate::view::node::{ImageHost, NodeId, NodeSubject};
 
 /// Position of a node id in [`HostPart::ids`].
@@ -37,12 +38,12 @@ impl HostPart {
     pub(super) fn of(kind: ViewKind, options: ViewOptions, entry: &HostEntry) -> Self {
         let part = Self { edges: Vec::with_capacity(entry.edges.iter().len()), life: entry.life, ..Self::default() };
         let mut builder = PartBuilder { kind, part, inside: HashMap::default(), outside: HashMap::default() };
-        match kind {
-            ViewKind::Processes | ViewKind::ProcessesByName => builder.take_processes(&entry.graph),
-            ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => {
+        match kind.members() {
+            ViewMembers::Processes => builder.take_processes(&entry.graph),
+            ViewMembers::Containers => {
                 builder.take_containers(options, &entry.graph);
             }
-            ViewKind::Hosts => builder.take_host(&entry.graph),
+            ViewMembers::Hosts => builder.take_host(&entry.graph),
         }
         builder.take_edges(&entry.edges);
         builder.part

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 use topology::ViewKind;
-use topology::view::ViewStats;
 use topology::view::options::{ViewOptionGroup, ViewOptions};
+use topology::view::{ViewDescriptor, ViewMembers, ViewStats};
 
 /// One topology of the list.
 #[derive(Debug, Serialize)]
@@ -43,35 +43,26 @@ struct TopologyStats {
     filtered_nodes: usize,
 }
 
-/// All topologies, sorted by name. `stats` returns the size of each.
+/// All topologies, sorted by id. `stats` returns the size of each.
 pub(crate) fn topologies(mut stats: impl FnMut(ViewKind) -> ViewStats) -> Vec<TopologyEntry> {
-    let mut views =
-        |kinds: &[ViewKind]| kinds.iter().map(|kind| TopologyEntry::of(*kind, stats(*kind))).collect::<Vec<_>>();
-    let [by_hostname_and_image, by_name] =
-        [views(&[ViewKind::ContainersByHostname, ViewKind::ContainersByImage]), views(&[ViewKind::ProcessesByName])];
-    let mut top = views(&[ViewKind::Containers, ViewKind::Hosts, ViewKind::Processes]);
-    top[0].sub_topologies = by_hostname_and_image;
-    top[2].sub_topologies = by_name;
-    top
+    below(None, &mut stats)
+}
+
+fn below(parent: Option<ViewKind>, stats: &mut impl FnMut(ViewKind) -> ViewStats) -> Vec<TopologyEntry> {
+    let kinds = ViewKind::ALL.into_iter().filter(|kind| kind.descriptor().parent == parent);
+    kinds.map(|kind| TopologyEntry::of(kind, stats(kind), below(Some(kind), stats))).collect()
 }
 
 impl TopologyEntry {
-    fn of(kind: ViewKind, stats: ViewStats) -> Self {
-        let (name, rank) = match kind {
-            ViewKind::Processes => ("Processes", 1),
-            ViewKind::ProcessesByName => ("by name", 0),
-            ViewKind::Containers => ("Containers", 2),
-            ViewKind::ContainersByHostname => ("by DNS name", 0),
-            ViewKind::ContainersByImage => ("by image", 0),
-            ViewKind::Hosts => ("Hosts", 4),
-        };
+    fn of(kind: ViewKind, stats: ViewStats, sub_topologies: Vec<Self>) -> Self {
+        let ViewDescriptor { id, name, members, rank, .. } = kind.descriptor();
         Self {
             name,
             rank,
-            hide_if_empty: matches!(kind, ViewKind::Processes | ViewKind::ProcessesByName),
-            url: format!("/api/topology/{}", kind.id()),
+            hide_if_empty: members == ViewMembers::Processes,
+            url: format!("/api/topology/{id}"),
             options: ViewOptions::groups(kind).iter().map(OptionGroup::of).collect(),
-            sub_topologies: Vec::new(),
+            sub_topologies,
             stats: TopologyStats {
                 node_count: stats.nodes,
                 nonpseudo_node_count: stats.nonpseudo_nodes,

@@ -9,7 +9,7 @@ use foldhash::{HashMap, HashSet};
 use topology::cluster::HostEntry;
 use topology::cluster::resolve::{Edge, EdgeList};
 use topology::model::graph::HostGraph;
-use topology::view::{client_id, server_id};
+use topology::view::{ViewMembers, client_id, server_id};
 use topology::{FactKey, ViewKind};
 
 /// The views of single things. A view of groups changes when the view of their members does.
@@ -19,10 +19,10 @@ const ALL_LEVELS: u8 = 0b111;
 
 /// The bit of a view in a set of levels.
 pub(super) fn level(kind: ViewKind) -> u8 {
-    match kind {
-        ViewKind::Hosts => 0b001,
-        ViewKind::Containers | ViewKind::ContainersByImage | ViewKind::ContainersByHostname => 0b010,
-        ViewKind::Processes | ViewKind::ProcessesByName => 0b100,
+    match kind.members() {
+        ViewMembers::Hosts => 0b001,
+        ViewMembers::Containers => 0b010,
+        ViewMembers::Processes => 0b100,
     }
 }
 
