@@ -67,11 +67,11 @@ pub(crate) struct HostApi {
     /// Acts on the containers and processes of this host.
     host: Arc<dyn HostControls>,
     /// Logs that clients are reading.
-    logs: Arc<FairLimit>,
+    logs: FairLimit,
     container_states: ContainerStates,
     /// Changes of containers that have not ended.
     changes: Arc<RunningChanges>,
-    terminals: Arc<TerminalPlaces>,
+    terminals: TerminalPlaces,
     pipes: Arc<Pipes>,
 }
 
@@ -85,7 +85,7 @@ impl HostApi {
             logs: FairLimit::new(logs::LOGS_MAX),
             container_states: ContainerStates::default(),
             changes: Arc::default(),
-            terminals: Arc::default(),
+            terminals: TerminalPlaces::default(),
             pipes: Arc::default(),
         }
     }

@@ -88,7 +88,7 @@ pub(crate) struct Past {
     recording: Arc<Recording>,
     turns: Turns,
     replays: Arc<Replays>,
-    playbacks: Arc<FairLimit>,
+    playbacks: FairLimit,
     /// `None` if there is no directory for temporary files.
     exports: Option<Exports>,
 }

@@ -28,7 +28,7 @@ pub(crate) struct PeerApi {
     pub(crate) server: Arc<Server>,
     pub(crate) gauges: Arc<GaugeExchange>,
     /// Other peers that get the gauges of this host.
-    pub(crate) gauge_readers: Arc<FairLimit>,
+    pub(crate) gauge_readers: FairLimit,
     pub(crate) summed_addresses: Arc<SummedAddressLists>,
 }
 

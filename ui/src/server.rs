@@ -108,13 +108,13 @@ pub(crate) struct Server {
     pub(crate) metrics: Arc<HttpMetrics>,
     pub(crate) renders: RenderLimiter,
     /// Open WebSockets.
-    pub(crate) sockets: Arc<FairLimit>,
+    pub(crate) sockets: FairLimit,
     /// Open connections without WebSockets.
-    pub(crate) connections: Arc<FairLimit>,
+    pub(crate) connections: FairLimit,
     /// See [`ServerLimits::headers_deadline`].
     pub(crate) headers_deadline: Duration,
     /// API requests that are being answered (`answer_limit`).
-    pub(crate) answers: Arc<FairLimit>,
+    pub(crate) answers: FairLimit,
     /// `None` if the peer has no certificate.
     pub(crate) https: Option<Https>,
     pub(crate) proxies: TrustedProxies,

@@ -25,7 +25,7 @@ const PER_CLIENT_MAX: usize = 256;
 #[derive(Clone)]
 pub(super) struct RequestLimit {
     front: Arc<Server>,
-    places: Arc<FairLimit>,
+    places: FairLimit,
 }
 
 /// The place of a request in the limit. Each request has one in its extensions. Work that continues after the answer keeps a clone.

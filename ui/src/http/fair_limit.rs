@@ -2,10 +2,7 @@
 //! alone can take all places. But when no place is free and another client needs one, the client with the most places loses
 //! its oldest place.
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
-
-use parking_lot::Mutex;
+use limits::{Holders, KeyedLimit};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use crate::http::client::Client;
@@ -15,33 +12,24 @@ use crate::http::client::Client;
 const RESERVED_FOR_THIS_MACHINE: usize = 16;
 
 /// A limited number of places, for example of open connections.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct FairLimit {
     max: usize,
-    places: Mutex<TakenPlaces>,
-}
-
-#[derive(Debug, Default)]
-struct TakenPlaces {
-    taken: usize,
-    next_number: u64,
-    /// The places of each client, by number. A newer place has a higher number. The token of a place is cancelled when the
-    /// client loses the place.
-    by_client: HashMap<Client, BTreeMap<u64, CancellationToken>>,
+    /// The token of a place is cancelled when its client loses the place.
+    places: KeyedLimit<Client, CancellationToken>,
 }
 
 /// A place that a client has taken. Dropping this value frees the place.
 #[derive(Debug)]
 pub(crate) struct Place {
-    limit: Arc<FairLimit>,
-    client: Client,
-    number: u64,
+    limit: FairLimit,
+    _held: limits::Permit<Client, CancellationToken>,
     lost: CancellationToken,
 }
 
 impl FairLimit {
-    pub(crate) fn new(max: usize) -> Arc<Self> {
-        Arc::new(Self { max, places: Mutex::default() })
+    pub(crate) fn new(max: usize) -> Self {
+        Self { max, places: KeyedLimit::default() }
     }
 
     /// Number of places.
@@ -51,64 +39,46 @@ impl FairLimit {
 
     /// Number of places in use.
     pub(crate) fn taken(&self) -> usize {
-        self.places.lock().taken
+        self.places.total()
     }
 
     /// Number of places that `client` has taken.
     pub(crate) fn taken_by(&self, client: Client) -> usize {
-        self.places.lock().by_client.get(&client).map_or(0, BTreeMap::len)
+        self.places.of(&client)
     }
 
     /// Takes a place for `client`. If all places are taken, another client may lose one. `None` if no client may lose a
     /// place to `client`.
-    pub(crate) fn take(self: &Arc<Self>, client: Client) -> Option<Place> {
+    pub(crate) fn take(&self, client: Client) -> Option<Place> {
         self.take_until(client, CancellationToken::new())
     }
 
     /// Like [`FairLimit::take`]. `lost` is cancelled when the client loses the place.
-    pub(crate) fn take_until(self: &Arc<Self>, client: Client, lost: CancellationToken) -> Option<Place> {
-        let mut places = self.places.lock();
-        if places.taken >= self.max {
-            places.take_from_the_greediest(client)?;
-        }
-        places.taken += 1;
-        places.next_number += 1;
-        let number = places.next_number;
-        places.by_client.entry(client).or_default().insert(number, lost.clone());
-        Some(Place { limit: self.clone(), client, number, lost })
+    pub(crate) fn take_until(&self, client: Client, lost: CancellationToken) -> Option<Place> {
+        let held = self.places.acquire(client, lost.clone(), |holders| {
+            if holders.total() < self.max { Ok(()) } else { evict_the_greediest(holders, client).ok_or(()) }
+        });
+        Some(Place { limit: self.clone(), _held: held.ok()?, lost })
     }
 }
 
-impl TakenPlaces {
-    /// Frees a place for `client`. The client with the most places loses its oldest one. Returns `None` and frees nothing if
-    /// `client` would then have more places than that client. Exception: this machine always gets its first
-    /// [`RESERVED_FOR_THIS_MACHINE`] places, and never loses them. Only if the limit is so small that the local socket would have no
-    /// place at all, the local socket takes a reserved one.
-    fn take_from_the_greediest(&mut self, client: Client) -> Option<()> {
-        let has_reserved = |of: &Client, places: usize| of.is_this_machine() && places <= RESERVED_FOR_THIS_MACHINE;
-        let others = self.by_client.iter().filter(|(of, _)| **of != client).map(|(of, places)| (*of, places.len()));
-        let own = self.by_client.get(&client).map_or(0, BTreeMap::len);
-        let unreserved = others.clone().filter(|(of, count)| !has_reserved(of, *count)).max_by_key(|(_, count)| *count);
-        let is_root_locked_out = client == Client::LOCAL_SOCKET && own == 0;
-        let (greediest, most) = unreserved.or_else(|| others.clone().next().filter(|_| is_root_locked_out))?;
-        let is_reserved = client.is_this_machine() && own < RESERVED_FOR_THIS_MACHINE;
-        if !is_reserved && most < own + 2 {
-            return None;
-        }
-        let (number, lost) = self.by_client.get(&greediest)?.first_key_value()?;
-        lost.cancel();
-        let number = *number;
-        self.give_back(greediest, number);
-        Some(())
+/// Frees a place for `client`. The client with the most places loses its oldest one. Returns `None` and frees nothing if
+/// `client` would then have more places than that client. Exception: this machine always gets its first
+/// [`RESERVED_FOR_THIS_MACHINE`] places, and never loses them. Only if the limit is so small that the local socket would have no
+/// place at all, the local socket takes a reserved one.
+fn evict_the_greediest(holders: &mut Holders<Client, CancellationToken>, client: Client) -> Option<()> {
+    let has_reserved = |of: &Client, places: usize| of.is_this_machine() && places <= RESERVED_FOR_THIS_MACHINE;
+    let others = holders.counts().filter(|(of, _)| **of != client).map(|(of, count)| (*of, count));
+    let own = holders.of(&client);
+    let unreserved = others.clone().filter(|(of, count)| !has_reserved(of, *count)).max_by_key(|(_, count)| *count);
+    let is_root_locked_out = client == Client::LOCAL_SOCKET && own == 0;
+    let any = others.last().filter(|_| is_root_locked_out);
+    let (greediest, most) = unreserved.or(any)?;
+    let is_reserved = client.is_this_machine() && own < RESERVED_FOR_THIS_MACHINE;
+    if !is_reserved && most < own + 2 {
+        return None;
     }
-
-    fn give_back(&mut self, client: Client, number: u64) {
-        let Some(places) = self.by_client.get_mut(&client) else { return };
-        self.taken -= usize::from(places.remove(&number).is_some());
-        if places.is_empty() {
-            self.by_client.remove(&client);
-        }
-    }
+    holders.evict_oldest(&greediest).map(|lost| lost.cancel())
 }
 
 impl Place {
@@ -120,12 +90,6 @@ impl Place {
     /// Waits until the place is given to another client. The code that uses the place must then stop.
     pub(crate) fn lost(&self) -> WaitForCancellationFutureOwned {
         self.lost.clone().cancelled_owned()
-    }
-}
-
-impl Drop for Place {
-    fn drop(&mut self) {
-        self.limit.places.lock().give_back(self.client, self.number);
     }
 }
 
@@ -153,7 +117,6 @@ mod tests {
         assert_eq!(limit.taken(), 4, "a lost place is not given back twice");
         drop(others);
         assert_eq!(limit.taken(), 0);
-        assert!(limit.places.lock().by_client.is_empty());
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub(super) struct Exports {
     /// It exists only while a file is written.
     directory: PathBuf,
     /// Decides which client may export.
-    place: Arc<FairLimit>,
+    place: FairLimit,
     /// Taken while a file exists. This can be a little longer than its client has the place.
     disk: Arc<Semaphore>,
 }

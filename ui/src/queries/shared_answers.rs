@@ -61,7 +61,7 @@ type AnswerCell<Answer> = Arc<OnceCell<(Instant, Answer)>>;
 /// The answers that are being created, and the recent ones.
 pub(super) struct SharedAnswers<Key, Answer> {
     cells: Mutex<BTreeMap<Key, AnswerCell<Answer>>>,
-    running: Arc<FairLimit>,
+    running: FairLimit,
     /// Time for which a finished answer is shared.
     lifetime: Duration,
 }

@@ -90,7 +90,7 @@ pub(crate) struct LiveViews {
     owners: Arc<LiveViewTasks>,
     tasks: TaskTracker,
     metrics: Arc<HttpMetrics>,
-    custom_views: Arc<FairLimit>,
+    custom_views: FairLimit,
     renders: Arc<RenderLimiter>,
 }
 

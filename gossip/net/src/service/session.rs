@@ -69,7 +69,7 @@ impl Session {
         socket: impl Socket + 'static,
         side: Side,
         remote: IpAddr,
-        frame_blocks: Arc<NetworkLimit>,
+        frame_blocks: NetworkLimit,
         calls: StreamCalls,
     ) -> Session {
         let mut config = yamux::Config::default();

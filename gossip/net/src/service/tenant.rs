@@ -70,7 +70,7 @@ pub(super) struct Tenant {
     config: TenantNetworkConfig,
     links: Arc<Links>,
     stream_limits: StreamLimits,
-    frame_blocks: Arc<NetworkLimit>,
+    frame_blocks: NetworkLimit,
     /// Streams are throttled one by one, so a busy stream does not delay the other streams of its connection.
     stream_throttle: Arc<Throttle>,
     socket_throttle: Arc<Throttle>,

@@ -26,7 +26,6 @@ mod stream;
 mod tests;
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use libp2p::noise;
@@ -139,7 +138,7 @@ impl RequestService {
     }
 
     /// Starts the handshake of a connection that another peer has dialled.
-    fn authenticate(&self, socket: MeshSocket, address: SocketAddr, handshakes: &Arc<NetworkLimit>) {
+    fn authenticate(&self, socket: MeshSocket, address: SocketAddr, handshakes: &NetworkLimit) {
         let Some(place) = handshakes.take(address.ip()) else {
             return debug!(%address, "connection for requests refused: too many handshakes are pending");
         };
@@ -156,7 +155,7 @@ impl RequestService {
     }
 
     /// Starts to accept the streams of a connection.
-    fn serve(&self, connection: AuthenticatedConnection, connections: &Arc<NetworkLimit>, limits: &SharedLimits) {
+    fn serve(&self, connection: AuthenticatedConnection, connections: &NetworkLimit, limits: &SharedLimits) {
         let Some(place) = connections.take(connection.address.ip()) else {
             return debug!(address = %connection.address, "connection for requests refused: too many are open");
         };

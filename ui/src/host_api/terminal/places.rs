@@ -1,10 +1,7 @@
 //! Limits the number of terminal sessions. An open session never loses its place to a new one, because somebody may
 //! work in it.
 
-use std::collections::HashMap;
-use std::sync::Arc;
-
-use parking_lot::Mutex;
+use limits::KeyedLimit;
 
 use crate::control::SESSIONS_MAX;
 use crate::host_api::error::HostApiError;
@@ -15,41 +12,25 @@ pub(crate) const SESSIONS_PER_CALLER_MAX: usize = 12;
 
 /// The number of sessions of each caller.
 #[derive(Debug, Default)]
-pub(crate) struct TerminalPlaces(Mutex<HashMap<String, usize>>);
+pub(crate) struct TerminalPlaces(KeyedLimit<String>);
 
-/// The place of a session. Dropping this value frees the place.
-#[derive(Debug)]
-pub(crate) struct TerminalPlace {
-    places: Arc<TerminalPlaces>,
-    caller: String,
-}
+/// The place of a session.
+pub(crate) type TerminalPlace = limits::Permit<String>;
 
 impl TerminalPlaces {
     /// Takes a place. `host` is the name of this host.
-    pub(crate) fn take(self: &Arc<Self>, caller: &str, host: &str) -> Result<TerminalPlace, ApiError> {
+    pub(crate) fn take(&self, caller: &str, host: &str) -> Result<TerminalPlace, ApiError> {
         let too_many = |max, for_whom| HostApiError::TooManyTerminals { host: host.to_owned(), max, for_whom };
-        let mut places = self.0.lock();
-        if places.values().sum::<usize>() >= SESSIONS_MAX {
-            return Err(too_many(SESSIONS_MAX, "all logins together").into());
-        }
-        let own = places.entry(caller.to_owned()).or_default();
-        if *own >= SESSIONS_PER_CALLER_MAX {
-            return Err(too_many(SESSIONS_PER_CALLER_MAX, "one login").into());
-        }
-        *own += 1;
-        Ok(TerminalPlace { places: self.clone(), caller: caller.to_owned() })
-    }
-}
-
-impl Drop for TerminalPlace {
-    fn drop(&mut self) {
-        let mut places = self.places.0.lock();
-        if let Some(own) = places.get_mut(&self.caller) {
-            *own -= 1;
-            if *own == 0 {
-                places.remove(&self.caller);
+        let caller = caller.to_owned();
+        self.0.acquire(caller.clone(), (), |holders| {
+            if holders.total() >= SESSIONS_MAX {
+                Err(too_many(SESSIONS_MAX, "all logins together").into())
+            } else if holders.of(&caller) >= SESSIONS_PER_CALLER_MAX {
+                Err(too_many(SESSIONS_PER_CALLER_MAX, "one login").into())
+            } else {
+                Ok(())
             }
-        }
+        })
     }
 }
 
@@ -59,7 +40,7 @@ mod tests {
 
     #[test]
     fn one_caller_leaves_places_for_others() {
-        let places = Arc::new(TerminalPlaces::default());
+        let places = TerminalPlaces::default();
         let take_all = |caller: &str| std::iter::from_fn(|| places.take(caller, "db1").ok()).collect::<Vec<_>>();
         let first = take_all("a");
         let second = take_all("b");
@@ -67,6 +48,6 @@ mod tests {
         let error = places.take("b", "db1").expect_err("full").to_string();
         assert_eq!(error, "db1 has 16 open terminals, which is the limit for all logins together; close one");
         drop((first, second));
-        assert!(places.0.lock().is_empty());
+        assert_eq!(places.0.total(), 0);
     }
 }

@@ -1,11 +1,9 @@
 //! Limits on the number of connections and streams.
 
-use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use limits::network;
-use parking_lot::{Mutex, MutexGuard};
+use limits::{KeyedLimit, network};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Maximum number of open streams of a connection. At most 16 of them are terminals and 32 are logs, which can stay
@@ -21,66 +19,35 @@ pub(crate) const FRAME_BLOCKS_MAX: usize = 256;
 /// A limited number of places, for example for streams. Each open stream takes one place. A [`network`] gets another
 /// place only if more places are free than this network has already taken. So one network can take at most half of all
 /// places, and some places stay free for other networks.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct NetworkLimit {
     max: usize,
-    taken: Mutex<TakenPlaces>,
-}
-
-#[derive(Debug, Default)]
-struct TakenPlaces {
-    total: usize,
-    by_network: HashMap<IpAddr, usize>,
+    taken: KeyedLimit<IpAddr>,
 }
 
 /// A place that a network has taken. Dropping it frees the place.
-#[derive(Debug)]
-pub(super) struct NetworkPlace {
-    limit: Arc<NetworkLimit>,
-    network: IpAddr,
-}
+pub(super) type NetworkPlace = limits::Permit<IpAddr>;
 
 impl NetworkLimit {
-    pub(crate) fn new(max: usize) -> Arc<NetworkLimit> {
-        Arc::new(NetworkLimit { max, taken: Mutex::default() })
+    pub(crate) fn new(max: usize) -> NetworkLimit {
+        NetworkLimit { max, taken: KeyedLimit::default() }
     }
 
     /// Takes a place for a host. `None` if its network has too many already.
-    pub(super) fn take(self: &Arc<NetworkLimit>, host: IpAddr) -> Option<NetworkPlace> {
+    pub(super) fn take(&self, host: IpAddr) -> Option<NetworkPlace> {
         let network = network(host);
-        let mut taken = self.taken();
-        let own = taken.by_network.get(&network).copied().unwrap_or(0);
-        if own >= self.max - taken.total {
-            return None;
-        }
-        taken.total += 1;
-        taken.by_network.insert(network, own + 1);
-        Some(NetworkPlace { limit: self.clone(), network })
-    }
-
-    fn taken(&self) -> MutexGuard<'_, TakenPlaces> {
-        self.taken.lock()
-    }
-}
-
-impl Drop for NetworkPlace {
-    fn drop(&mut self) {
-        let mut taken = self.limit.taken();
-        taken.total -= 1;
-        if let Some(own) = taken.by_network.get_mut(&self.network) {
-            *own -= 1;
-            if *own == 0 {
-                taken.by_network.remove(&self.network);
-            }
-        }
+        let permit = self.taken.acquire(network, (), |holders| {
+            if holders.of(&network) < self.max - holders.total() { Ok(()) } else { Err(()) }
+        });
+        permit.ok()
     }
 }
 
 /// The limits that several connections share.
 #[derive(Clone, Debug)]
 pub(super) struct SharedLimits {
-    streams: Arc<NetworkLimit>,
-    pub(super) frame_blocks: Arc<NetworkLimit>,
+    streams: NetworkLimit,
+    pub(super) frame_blocks: NetworkLimit,
 }
 
 impl SharedLimits {
@@ -139,7 +106,6 @@ mod tests {
             ["10.0.0.1", "::ffff:10.0.0.1", "10.0.0.2", "2001:db8::1", "2001:db8::2", "10.0.0.3"].map(&mut take_all);
         assert_eq!(taken, [32, 0, 16, 8, 0, 4]);
         drop(places);
-        assert_eq!(limit.taken().total, 0);
-        assert!(limit.taken().by_network.is_empty());
+        assert_eq!(limit.taken.total(), 0);
     }
 }

@@ -35,7 +35,7 @@ const TYPE_GO_AWAY: u8 = 3;
 pub(crate) struct ReceivedData {
     bytes: AtomicU64,
     host: IpAddr,
-    blocks_limit: Arc<NetworkLimit>,
+    blocks_limit: NetworkLimit,
     unread: Mutex<UnreadFrames>,
 }
 
@@ -58,7 +58,7 @@ struct UnreadData {
 
 impl ReceivedData {
     /// Creates the counters for a connection with `host`.
-    pub(crate) fn new(host: IpAddr, blocks_limit: Arc<NetworkLimit>) -> Arc<ReceivedData> {
+    pub(crate) fn new(host: IpAddr, blocks_limit: NetworkLimit) -> Arc<ReceivedData> {
         Arc::new(ReceivedData { bytes: AtomicU64::new(0), host, blocks_limit, unread: Mutex::default() })
     }
 
