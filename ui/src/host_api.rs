@@ -39,7 +39,7 @@ use crate::http::fair_limit::FairLimit;
 use crate::http::params::{Params, path_parameters};
 use crate::server::Server;
 use actions::{Action, container_actions, host_actions, process_actions};
-use terminal::TerminalPlaces;
+use terminal::TerminalPermits;
 
 /// Time until an unfinished change is answered with the status 202. Stopping a container takes ten seconds if it ignores the signal
 /// `TERM`, and longer if it has a longer stop timeout. Proxies and clients usually wait for half a minute.
@@ -71,7 +71,7 @@ pub(crate) struct HostApi {
     container_states: ContainerStates,
     /// Changes of containers that have not ended.
     changes: Arc<RunningChanges>,
-    terminals: TerminalPlaces,
+    terminals: TerminalPermits,
     pipes: Arc<Pipes>,
 }
 
@@ -85,7 +85,7 @@ impl HostApi {
             logs: FairLimit::new(logs::LOGS_MAX),
             container_states: ContainerStates::default(),
             changes: Arc::default(),
-            terminals: TerminalPlaces::default(),
+            terminals: TerminalPermits::default(),
             pipes: Arc::default(),
         }
     }

@@ -34,7 +34,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-pub use request_limit::RequestPlace;
+pub use request_limit::RequestPermit;
 use request_limit::{RequestLimit, limit_requests};
 pub use tenant_site::{TenantSite, TenantSiteConfig};
 
@@ -116,9 +116,9 @@ impl Front {
             // The other processes limit their own clients. So no client can use up the connections between processes.
             let (address, unlimited) = (IpAddr::from(Ipv4Addr::LOCALHOST), FairLimit::new(usize::MAX));
             while let Some(stream) = from_processes.recv().await
-                && let Some(place) = unlimited.take(Client::at(address))
+                && let Some(permit) = unlimited.take(Client::at(address))
             {
-                connections.serve(stream, Source::Network { address, is_encrypted: false }, place);
+                connections.serve(stream, Source::Network { address, is_encrypted: false }, permit);
             }
             std::future::pending::<()>().await;
         };
@@ -131,9 +131,9 @@ impl Front {
         serve::finish(&self.public.server).await;
     }
 
-    /// A place for work that a stranger at this address has started without a request. `None` if the limit is reached.
+    /// A permit for work that a stranger at this address has started without a request. `None` if the limit is reached.
     #[must_use]
-    pub fn place(&self, address: IpAddr) -> Option<RequestPlace> {
+    pub fn permit(&self, address: IpAddr) -> Option<RequestPermit> {
         self.requests.take(Client::at(address))
     }
 

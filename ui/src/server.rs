@@ -27,7 +27,7 @@ use topology::{Cluster, HostId, Timestamp};
 use crate::http::client::{Client, TrustedProxies};
 use crate::http::encoding::etag;
 use crate::http::error::RequestError;
-use crate::http::fair_limit::{FairLimit, Place};
+use crate::http::fair_limit::{FairLimit, Permit};
 use crate::http::source::Source;
 use crate::server::clock::ViewClock;
 use crate::server::connection::HEADERS_DEADLINE;
@@ -139,7 +139,7 @@ impl Server {
     }
 
     /// Counts a WebSocket or an event stream of this client.
-    pub(crate) fn admit_socket(&self, client: Client) -> Result<Place, RequestError> {
+    pub(crate) fn admit_socket(&self, client: Client) -> Result<Permit, RequestError> {
         self.sockets.take(client).ok_or_else(|| RequestError::TooManySockets(self.sockets.max()))
     }
 

@@ -32,10 +32,10 @@ pub(crate) async fn accept(
                 continue;
             }
         };
-        let Some(place) = front.place(from.ip()) else { continue };
+        let Some(permit) = front.permit(from.ip()) else { continue };
         _ = socket.set_nodelay(true);
         let (secret, accepted) = (secret.clone(), accepted.clone());
-        tokio::spawn(place.hold(async move {
+        tokio::spawn(permit.hold(async move {
             match secure_incoming(socket, &secret).await {
                 Ok(stream) => _ = accepted.send(Box::new(stream)).await,
                 Err(error) => debug!(%from, %error, "refused a connection to the port for processes"),

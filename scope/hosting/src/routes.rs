@@ -14,7 +14,7 @@ use axum::routing::{any, get};
 use axum::{Json, Router};
 use gossip_net::service::{ServiceUrl, TenantId, TokenId, websocket_accept};
 use serde_json::{Value, json};
-use ui::hosted::{Front, RequestPlace};
+use ui::hosted::{Front, RequestPermit};
 
 use crate::forward::ForwardedRequest;
 use crate::processes::{NoAnswer, Processes};
@@ -100,8 +100,8 @@ impl Routes {
             return answer;
         }
         let address = self.front.sender(&request).address;
-        let place = request.extensions_mut().remove::<RequestPlace>().expect("the front adds it to each request");
-        let peer = NewPeer { upgrade: hyper::upgrade::on(request), place, address, token, secret };
+        let permit = request.extensions_mut().remove::<RequestPermit>().expect("the front adds it to each request");
+        let peer = NewPeer { upgrade: hyper::upgrade::on(request), permit, address, token, secret };
         tokio::spawn(self.tenants.get(&tenant).serve_peer(peer));
         let upgrade = [(CONNECTION, "upgrade"), (UPGRADE, "websocket")];
         Ok((StatusCode::SWITCHING_PROTOCOLS, upgrade, [(SEC_WEBSOCKET_ACCEPT, accept)]).into_response())

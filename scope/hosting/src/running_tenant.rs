@@ -16,7 +16,7 @@ use node::tenant::{MapGuard, TenantConfig, TenantMap, TenantPeer};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
-use ui::hosted::{RequestPlace, TenantSite, TenantSiteConfig};
+use ui::hosted::{RequestPermit, TenantSite, TenantSiteConfig};
 
 use crate::refusal::Refusal;
 
@@ -56,7 +56,7 @@ pub(crate) struct RunningTenant {
 pub(crate) struct NewPeer {
     pub(crate) upgrade: OnUpgrade,
     /// The handshake counts as a request in progress.
-    pub(crate) place: RequestPlace,
+    pub(crate) permit: RequestPermit,
     pub(crate) address: IpAddr,
     pub(crate) token: TokenId,
     pub(crate) secret: TokenSecret,
@@ -113,7 +113,7 @@ impl RunningTenant {
     }
 
     /// Only peers that know the secret count for the limit of the tenant, because proxies log the address of the WebSocket.
-    async fn handshake(&self, NewPeer { upgrade, place, address, secret, .. }: NewPeer) -> Option<Authenticated> {
+    async fn handshake(&self, NewPeer { upgrade, permit, address, secret, .. }: NewPeer) -> Option<Authenticated> {
         let steps = async {
             let socket = TokioIo::new(upgrade.await.ok()?);
             let connection = authenticate(socket, &self.keypair, &secret).await;
@@ -122,7 +122,7 @@ impl RunningTenant {
                 connection.inspect_err(|error| debug!(%tenant, %address, %error, "handshake failed")).ok()?;
             self.connections.allows().await.then_some(connection)
         };
-        place.hold(steps).await?
+        permit.hold(steps).await?
     }
 
     /// Waits until a token is revoked, or is gone because a backup was restored.

@@ -109,8 +109,8 @@ pub(crate) fn acceptor(tls: &Tls) -> Result<TlsAcceptor, CertificateError> {
 pub(crate) async fn accept_network(listener: &TcpListener, tls: Option<&TlsAcceptor>, connections: &Connections) {
     loop {
         match listener.accept().await {
-            Ok((stream, from)) => match connections.place(Client::at(from.ip())) {
-                Some(place) => connections.serve_tcp(stream, from.ip(), tls.cloned(), place),
+            Ok((stream, from)) => match connections.permit(Client::at(from.ip())) {
+                Some(permit) => connections.serve_tcp(stream, from.ip(), tls.cloned(), permit),
                 None => refuse(stream.into_std()),
             },
             Err(error) => failed_to_accept(&error).await,
@@ -122,8 +122,8 @@ async fn accept_local(listener: Option<&UnixListener>, connections: &Connections
     let Some(listener) = listener else { return pending().await };
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => match connections.place(Client::LOCAL_SOCKET) {
-                Some(place) => connections.serve(Box::new(stream), Source::LocalSocket, place),
+            Ok((stream, _)) => match connections.permit(Client::LOCAL_SOCKET) {
+                Some(permit) => connections.serve(Box::new(stream), Source::LocalSocket, permit),
                 None => refuse(stream.into_std()),
             },
             Err(error) => failed_to_accept(&error).await,
@@ -146,9 +146,9 @@ async fn failed_to_accept(error: &io::Error) {
 async fn accept_peers(streams: Option<mpsc::Receiver<IncomingStream>>, connections: &Connections) {
     let Some(mut streams) = streams else { return pending().await };
     while let Some(IncomingStream { peer, address, stream }) = streams.recv().await {
-        // Without a place the stream is closed. The other peer then tells its client that this host did not answer.
-        if let Some(place) = connections.place(Client::at(address.ip())) {
-            connections.serve(stream, Source::Peer { id: peer, address: address.ip() }, place);
+        // Without a permit the stream is closed. The other peer then tells its client that this host did not answer.
+        if let Some(permit) = connections.permit(Client::at(address.ip())) {
+            connections.serve(stream, Source::Peer { id: peer, address: address.ip() }, permit);
         }
     }
     // The mesh has ended. The other sources remain.

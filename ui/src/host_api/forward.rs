@@ -47,7 +47,7 @@ use crate::host_api::{HostApi, MULTIPLEXED, weave_scope};
 use crate::http::PLAIN_TEXT;
 use crate::http::client::Client;
 use crate::http::error::{ApiError, quoted};
-use crate::http::fair_limit::Place;
+use crate::http::fair_limit::Permit;
 use crate::http::source::{RequestConnection, Source};
 
 /// Size of the buffers for each direction of an upgraded connection.
@@ -112,8 +112,8 @@ async fn forward(
     }
     let is_upgrade = parts.headers.contains_key(UPGRADE);
     // An upgraded connection no longer counts in the limit for HTTP connections, so it counts as a WebSocket.
-    let place = is_upgrade.then(|| api.server.admit_socket(client));
-    let place = place.transpose()?;
+    let permit = is_upgrade.then(|| api.server.admit_socket(client));
+    let permit = permit.transpose()?;
     let mut peer = match PeerConnection::open(&api.rpc, host).await {
         // The full reason contains addresses of the mesh, which this client may not see.
         Err(_) if !may_view(api, &parts) => {
@@ -147,10 +147,10 @@ async fn forward(
     RequestConnection::of(&parts.extensions).write_limit.set(IDLE_MAX);
     parts.extensions.clear();
     let mut answer = peer.send(Request::from_parts(parts, body)).await?;
-    match place {
-        Some(place) if answer.status() == StatusCode::SWITCHING_PROTOCOLS => {
+    match permit {
+        Some(permit) if answer.status() == StatusCode::SWITCHING_PROTOCOLS => {
             let peer_upgrade = hyper::upgrade::on(&mut answer);
-            api.server.tasks.spawn(copy(api.server.stop.clone(), client_upgrade, peer_upgrade, place));
+            api.server.tasks.spawn(copy(api.server.stop.clone(), client_upgrade, peer_upgrade, permit));
             *answer.headers_mut() = selected(answer.headers(), |name, _| OF_WEBSOCKETS.contains(name));
         }
         _ => *answer.headers_mut() = headers_of_data(answer.headers()),
@@ -283,8 +283,8 @@ fn authorization(token: &str) -> Result<HeaderValue, AccessError> {
     Ok(value)
 }
 
-/// Copies the bytes of an upgraded connection until both ends have closed it, or another client needs the place.
-async fn copy(stop: CancellationToken, client: OnUpgrade, peer: OnUpgrade, place: Place) {
+/// Copies the bytes of an upgraded connection until both ends have closed it, or another client needs the permit.
+async fn copy(stop: CancellationToken, client: OnUpgrade, peer: OnUpgrade, permit: Permit) {
     let copied = async {
         let (client, peer) = tokio::try_join!(client, peer)?;
         let (mut client, mut peer) = (TokioIo::new(client), TokioIo::new(peer));
@@ -293,7 +293,7 @@ async fn copy(stop: CancellationToken, client: OnUpgrade, peer: OnUpgrade, place
     };
     tokio::select! {
         copied = copied => debug!(?copied, "forwarded connection closed"),
-        () = place.lost() => debug!("closed a forwarded connection, because another client needs it"),
+        () = permit.lost() => debug!("closed a forwarded connection, because another client needs it"),
         () = stop.cancelled() => {}
     }
 }

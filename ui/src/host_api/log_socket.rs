@@ -21,7 +21,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::http::fair_limit::Place;
+use crate::http::fair_limit::Permit;
 use crate::http::websocket::{self, say_goodbye};
 use crate::views::live::socket::INCOMING_BYTES_MAX;
 
@@ -34,25 +34,25 @@ const PING: Duration = Duration::from_secs(30);
 /// Time for the client to read the rest of the log, and to close the WebSocket.
 const FAREWELL_DEADLINE: Duration = Duration::from_secs(60);
 
-/// Time for closing the WebSocket at shutdown, and if another client needs the place.
+/// Time for closing the WebSocket at shutdown, and if another client needs the permit.
 const SHUTDOWN_DEADLINE: Duration = Duration::from_millis(250);
 
 /// A log whose WebSocket is about to open.
 pub(super) struct LogSocket<L> {
     /// The content of the messages.
     pub(super) log: L,
-    pub(super) place: Place,
+    pub(super) permit: Permit,
     pub(super) stop: CancellationToken,
 }
 
 impl<L: Stream<Item = io::Result<Bytes>> + Unpin> LogSocket<L> {
-    /// Sends the log until it ends, the client leaves, the peer shuts down, or another client needs the place.
+    /// Sends the log until it ends, the client leaves, the peer shuts down, or another client needs the permit.
     pub(super) async fn run(self, upgraded: Upgraded) {
-        let Self { mut log, place, stop } = self;
+        let Self { mut log, permit, stop } = self;
         let mut socket = websocket::open(upgraded, INCOMING_BYTES_MAX).await;
         let end = tokio::select! {
             end = send(&mut log, &mut socket) => end,
-            () = place.lost() => Err("another client needs the connection"),
+            () = permit.lost() => Err("another client needs the connection"),
             () = stop.cancelled() => Err("the peer is shutting down"),
         };
         drop(log);
@@ -62,7 +62,7 @@ impl<L: Stream<Item = io::Result<Bytes>> + Unpin> LogSocket<L> {
             end.map_or_else(|reason| (CloseCode::Away, reason), |()| (CloseCode::Normal, "the log has ended"));
         tokio::select! {
             _ = timeout(FAREWELL_DEADLINE, say_goodbye(&mut socket, code, reason)) => {}
-            () = async { place.lost().await; sleep(SHUTDOWN_DEADLINE).await } => {}
+            () = async { permit.lost().await; sleep(SHUTDOWN_DEADLINE).await } => {}
             () = async { stop.cancelled().await; sleep(SHUTDOWN_DEADLINE).await } => {}
         }
     }

@@ -56,7 +56,7 @@ pub(crate) async fn logs(
     if caller.forwarded_by().is_some() && api.logs.taken_by(caller.client) >= LOGS_PER_PEER_MAX {
         return Err(HostApiError::TooManyLogs(LOGS_PER_PEER_MAX).into());
     }
-    let place = api.logs.take_until(caller.client, end.clone()).ok_or(HostApiError::TooManyLogs(api.logs.max()))?;
+    let permit = api.logs.take_until(caller.client, end.clone()).ok_or(HostApiError::TooManyLogs(api.logs.max()))?;
     let action = AuditedAction::new(api.auth.audit.as_ref(), &caller, "logs", &id);
     let output = action.record(api.host.logs(&id, options).await)?;
     // People may read slowly, for example with a pager.
@@ -64,7 +64,7 @@ pub(crate) async fn logs(
     let output = until_login_ends(output, LoginEnd::of(&caller, &api.auth));
     if let Ok(accepted) = create_response(&request) {
         let log = Box::pin(output.map(|piece| piece.map(|piece| frame(&piece))));
-        let socket = LogSocket { log, place, stop: api.server.stop.clone() };
+        let socket = LogSocket { log, permit, stop: api.server.stop.clone() };
         api.server.tasks.spawn(async move {
             match upgrade.await {
                 Ok(upgraded) => socket.run(upgraded).await,
@@ -79,7 +79,7 @@ pub(crate) async fn logs(
     let is_multiplexed = accepted.into_iter().any(|value| value.contains(MULTIPLEXED));
     let media_type = if is_multiplexed { MULTIPLEXED } else { PLAIN_TEXT };
     let body = output.map(move |piece: io::Result<Output>| {
-        let _ = &place; // moves the place into the body, so that both end together
+        let _ = &permit; // moves the permit into the body, so that both end together
         piece.map(|piece| if is_multiplexed { frame(&piece) } else { piece.bytes })
     });
     Ok(([(CONTENT_TYPE, media_type)], Body::from_stream(body)).into_response())

@@ -11,7 +11,7 @@
 //! has drawn. Its parameter `?window=` limits the number of bytes that are sent but not acknowledged.
 
 mod messages;
-mod places;
+mod permits;
 mod session;
 
 use std::sync::Arc;
@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 pub(crate) use messages::Framing;
-pub(crate) use places::TerminalPlaces;
+pub(crate) use permits::TerminalPermits;
 
 use crate::auth::audit::AuditedAction;
 use crate::auth::login_end::LoginEnd;
@@ -151,7 +151,7 @@ pub(crate) fn start(
     options: TerminalOptions,
     mut request: Request,
 ) -> Result<Response, ApiError> {
-    let place = api.terminals.take(&caller.name(), &api.server.hostname())?;
+    let permit = api.terminals.take(&caller.name(), &api.server.hostname())?;
     let upgrade = hyper::upgrade::on(&mut request);
     let request = request.map(|_| ());
     let is_expected = options.framing == Framing::Raw || credentials::offers_protocol(request.headers(), PROTOCOL);
@@ -163,7 +163,7 @@ pub(crate) fn start(
     let host_access = caller.host_access(&api.auth);
     let login_end = LoginEnd::of(caller, &api.auth);
     let client = caller.client;
-    let session = TerminalSession { api: api.clone(), client, wanted, host_access, options, place, action, login_end };
+    let session = TerminalSession { api: api.clone(), client, wanted, host_access, options, permit, action, login_end };
     api.server.tasks.spawn(async move {
         match upgrade.await {
             Ok(upgraded) => session.run(upgraded).await,

@@ -11,7 +11,7 @@ use axum::response::Response;
 
 use crate::http::client::Client;
 use crate::http::error::{ApiError, RequestError};
-use crate::http::fair_limit::{FairLimit, Place};
+use crate::http::fair_limit::{FairLimit, Permit};
 use crate::http::source::Source;
 use crate::server::Server;
 
@@ -25,28 +25,28 @@ const PER_CLIENT_MAX: usize = 256;
 #[derive(Clone)]
 pub(super) struct RequestLimit {
     front: Arc<Server>,
-    places: FairLimit,
+    permits: FairLimit,
 }
 
-/// The place of a request in the limit. Each request has one in its extensions. Work that continues after the answer keeps a clone.
+/// The permit of a request in the limit. Each request has one in its extensions. Work that continues after the answer keeps a clone.
 #[derive(Clone, Debug)]
-pub struct RequestPlace(Arc<Place>);
+pub struct RequestPermit(Arc<Permit>);
 
 impl RequestLimit {
     pub(super) fn new(front: Arc<Server>) -> Self {
-        Self { places: FairLimit::new(front.connections.max() / CONNECTIONS_PER_REQUEST), front }
+        Self { permits: FairLimit::new(front.connections.max() / CONNECTIONS_PER_REQUEST), front }
     }
 
-    pub(super) fn take(&self, client: Client) -> Option<RequestPlace> {
-        if self.places.taken_by(client) >= PER_CLIENT_MAX {
+    pub(super) fn take(&self, client: Client) -> Option<RequestPermit> {
+        if self.permits.taken_by(client) >= PER_CLIENT_MAX {
             return None;
         }
-        self.places.take(client).map(|place| RequestPlace(Arc::new(place)))
+        self.permits.take(client).map(|permit| RequestPermit(Arc::new(permit)))
     }
 }
 
-impl RequestPlace {
-    /// Does `work`. `None` if another client needs the place before the work is done.
+impl RequestPermit {
+    /// Does `work`. `None` if another client needs the permit before the work is done.
     pub async fn hold<T>(self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             result = work => Some(result),
@@ -55,14 +55,14 @@ impl RequestPlace {
     }
 }
 
-/// Answers a request if its client gets a place.
+/// Answers a request if its client gets a permit.
 pub(super) async fn limit_requests(
     State(limit): State<RequestLimit>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
     let client = Source::of(request.extensions()).client(&limit.front.proxies, request.headers());
-    let place = limit.take(client).ok_or(RequestError::TooManyRequests)?;
-    request.extensions_mut().insert(place.clone());
-    place.hold(next.run(request)).await.ok_or(RequestError::TooManyRequests.into())
+    let permit = limit.take(client).ok_or(RequestError::TooManyRequests)?;
+    request.extensions_mut().insert(permit.clone());
+    permit.hold(next.run(request)).await.ok_or(RequestError::TooManyRequests.into())
 }

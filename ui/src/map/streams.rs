@@ -95,7 +95,7 @@ async fn subscribe(
     since: Option<StatePosition>,
 ) -> Result<ViewSubscriber, ApiError> {
     let client = caller.client;
-    let place = api.server.admit_socket(client)?;
+    let permit = api.server.admit_socket(client)?;
     let (live, playback) = match time.0 {
         Some(from) => past::play(&api.past, client, from).await.map(|(views, playback)| (views, Some(playback)))?,
         None => (api.live.clone(), None),
@@ -105,7 +105,16 @@ async fn subscribe(
         gauges::fetch_for_live_view(&api.gauges);
     }
     let login_end = LoginEnd::of(caller, &api.auth);
-    Ok(ViewSubscriber { live, key, feed, stop: api.server.stop.clone(), client, login_end, place, _playback: playback })
+    Ok(ViewSubscriber {
+        live,
+        key,
+        feed,
+        stop: api.server.stop.clone(),
+        client,
+        login_end,
+        permit,
+        _playback: playback,
+    })
 }
 
 /// Accepts a WebSocket. `accepted` is the answer to its request.

@@ -28,7 +28,7 @@ use topology::Timestamp;
 use super::{PastError, Period};
 use crate::http::client::Client;
 use crate::http::error::ApiError;
-use crate::http::fair_limit::{FairLimit, Place};
+use crate::http::fair_limit::{FairLimit, Permit};
 use crate::http::params::Params;
 use crate::http::source::RequestConnection;
 use crate::past::PastApi;
@@ -46,13 +46,13 @@ const SPARE_BYTES: u64 = 16 << 20;
 /// Size of the parts in which the file is read and sent.
 const PART_BYTES: u64 = 128 * 1024;
 
-/// The place for the one export.
+/// The permit for the one export.
 pub(super) struct Exports {
     /// It exists only while a file is written.
     directory: PathBuf,
     /// Decides which client may export.
-    place: FairLimit,
-    /// Taken while a file exists. This can be a little longer than its client has the place.
+    permit: FairLimit,
+    /// Taken while a file exists. This can be a little longer than its client has the permit.
     disk: Arc<Semaphore>,
 }
 
@@ -60,7 +60,7 @@ pub(super) struct Exports {
 #[derive(Debug)]
 struct ExportPermit {
     _disk: OwnedSemaphorePermit,
-    _place: Place,
+    _permit: Permit,
 }
 
 /// A complete file that has no name any more.
@@ -76,14 +76,14 @@ impl Exports {
     pub(super) fn new(parent: &Path) -> Self {
         let directory = parent.join("export.tmp");
         let _ = fs::remove_dir_all(&directory);
-        Self { directory, place: FairLimit::new(1), disk: Arc::new(Semaphore::new(1)) }
+        Self { directory, permit: FairLimit::new(1), disk: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Takes the place, and waits until the previous file is gone. `lost` is cancelled if another client gets the place.
+    /// Takes the permit, and waits until the previous file is gone. `lost` is cancelled if another client gets the permit.
     async fn permit(&self, client: Client, lost: CancellationToken) -> Result<ExportPermit, PastError> {
-        let place = self.place.take_until(client, lost).ok_or(PastError::ExportInProgress)?;
+        let permit = self.permit.take_until(client, lost).ok_or(PastError::ExportInProgress)?;
         let disk = self.disk.clone().acquire_owned().await.expect("the semaphore is never closed");
-        Ok(ExportPermit { _disk: disk, _place: place })
+        Ok(ExportPermit { _disk: disk, _permit: permit })
     }
 }
 
@@ -179,7 +179,7 @@ mod tests {
         let exports = Exports::new(directory.path());
         let [one, other] = [1, 2].map(|last| Client::at([10, 0, 0, last].into()));
         let lost = CancellationToken::new();
-        let running = exports.permit(one, lost.clone()).await.expect("a free place");
+        let running = exports.permit(one, lost.clone()).await.expect("a free permit");
         let refused = exports.permit(other, CancellationToken::new()).await;
         assert_eq!((refused.err(), lost.is_cancelled()), (Some(PastError::ExportInProgress), false));
 
@@ -187,6 +187,6 @@ mod tests {
         assert!((&mut of_root).now_or_never().is_none(), "the other file still exists");
         assert!(lost.is_cancelled());
         drop(running);
-        of_root.await.expect("the place");
+        of_root.await.expect("the permit");
     }
 }

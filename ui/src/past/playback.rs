@@ -24,7 +24,7 @@ pub(super) const PLAYBACKS_MAX: usize = 4;
 const STEP: Duration = Duration::from_secs(1);
 
 /// Starts a playback at `from`. Returns its views, and a guard that ends it. The views also end if the recording cannot be read, or if
-/// another client needs the place.
+/// another client needs the permit.
 pub(crate) async fn play(
     api: &Arc<PastApi>,
     client: Client,
@@ -32,12 +32,12 @@ pub(crate) async fn play(
 ) -> Result<(Arc<LiveViews>, DropGuard), PastError> {
     let past = api.past()?.clone();
     let stop = api.server.stop.child_token();
-    let place = past.playbacks.take_until(client, stop.clone()).ok_or(PastError::TooManyPlaybacks(PLAYBACKS_MAX))?;
+    let permit = past.playbacks.take_until(client, stop.clone()).ok_or(PastError::TooManyPlaybacks(PLAYBACKS_MAX))?;
     let (replay, first) = step(&past, client, Replay::new(past.recording.clone()), from).await?;
     let (clusters, reader) = watch::channel(first);
     let clock = api.server.clock.playing_from(from);
     let playing = stop.clone().run_until_cancelled_owned(async move {
-        let _place = place;
+        let _permit = permit;
         let Err(error) = publish(&past, client, replay, clock, &clusters).await;
         debug!(%error, "a playback has ended");
     });

@@ -121,8 +121,8 @@ impl PeerStreams for Network {
             match self {
                 Self::Server(connections) => {
                     let address = [192, 0, 2, 1].into();
-                    let place = connections.place(Client::at(address)).expect("a free place");
-                    connections.serve(Box::new(theirs), Source::Peer { id: host("a"), address }, place);
+                    let permit = connections.permit(Client::at(address)).expect("a free permit");
+                    connections.serve(Box::new(theirs), Source::Peer { id: host("a"), address }, permit);
                 }
                 Self::Answer(body) => {
                     let answer = [b"HTTP/1.1 200 OK\r\n\r\n", &body[..]].concat();
@@ -182,7 +182,7 @@ async fn a_live_view_gets_the_first_metrics_at_once_and_keeps_the_streams_open()
         format: LiveFormat::WeaveScope,
         metrics_interval: Duration::from_secs(60),
     };
-    let subscription = a.features.map.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free place");
+    let subscription = a.features.map.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free permit");
     let mut subscription = subscription.await.expect("a subscription");
     fetch_for_live_view(&a.features.map.gauges);
     let first_metrics = timeout(key.metrics_interval / 2, subscription.diffs.recv()).await;

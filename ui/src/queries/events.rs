@@ -47,19 +47,19 @@ const NO_BUFFERING: (HeaderName, &str) = (HeaderName::from_static("x-accel-buffe
 #[derive(Default)]
 pub(super) struct FeedSlot(Mutex<Option<watch::Sender<EventLog>>>);
 
-/// `GET /api/events`. The stream ends with the login, at shutdown, or if another client needs its place.
+/// `GET /api/events`. The stream ends with the login, at shutdown, or if another client needs its permit.
 pub(crate) async fn events(
     State(api): State<Arc<QueryApi>>,
     caller: Caller,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     api.check_possible()?;
-    let place = api.server.admit_socket(caller.client)?;
+    let permit = api.server.admit_socket(caller.client)?;
     let (stop, login_end) = (api.server.stop.clone(), LoginEnd::of(&caller, &api.auth));
     let end = async move {
         tokio::select! {
             () = stop.cancelled() => {}
-            () = place.lost() => {}
+            () = permit.lost() => {}
             _ = login_end.reached() => {}
         }
     };

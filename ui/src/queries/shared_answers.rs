@@ -82,10 +82,10 @@ impl<Key: Ord, Answer: Clone> SharedAnswers<Key, Answer> {
         self.sweep();
         let cell = self.cells.lock().entry(key).or_default().clone();
         let create = async {
-            let place = self.running.take(client).ok_or(QuestionError::Busy(RUNNING_MAX))?;
+            let permit = self.running.take(client).ok_or(QuestionError::Busy(RUNNING_MAX))?;
             tokio::select! {
                 answer = create => answer.map(|answer| (Instant::now(), answer)),
-                () = place.lost() => Err(QuestionError::Busy(RUNNING_MAX)),
+                () = permit.lost() => Err(QuestionError::Busy(RUNNING_MAX)),
             }
         };
         Ok(cell.get_or_try_init(|| create).await?.1.clone())

@@ -19,16 +19,16 @@ use crate::server::Server;
 /// Maximum size of a short answer. It fits into the buffers of the connection.
 const SHORT_BYTES: u64 = 64 * 1024;
 
-/// An answer takes one more place for each time that its stored document has this size. Clients can ask for different documents, for
+/// An answer takes one more permit for each time that its stored document has this size. Clients can ask for different documents, for
 /// example with different searches. Then they share no memory.
-const PLACE_BYTES: usize = 256 * 1024;
+const PERMIT_BYTES: usize = 256 * 1024;
 
 /// Applies the limit to these routes.
 pub(crate) fn limited(routes: Router, server: &Arc<Server>) -> Router {
     routes.route_layer(from_fn_with_state(server.clone(), limit_answers))
 }
 
-/// Answers a request if a place is free. If another client needs the place before the answer is sent, the connection is closed.
+/// Answers a request if a permit is free. If another client needs the permit before the answer is sent, the connection is closed.
 async fn limit_answers(
     State(server): State<Arc<Server>>,
     client: Client,
@@ -36,20 +36,20 @@ async fn limit_answers(
     next: Next,
 ) -> Result<Response, ApiError> {
     let end = RequestConnection::of(request.extensions()).end.clone();
-    let take_place = || server.answers.take_until(client, end.clone()).ok_or(RequestError::TooManyAnswers);
-    let mut places = vec![take_place()?];
+    let take_permit = || server.answers.take_until(client, end.clone()).ok_or(RequestError::TooManyAnswers);
+    let mut permits = vec![take_permit()?];
     let response = next.run(request).await;
     if response.body().size_hint().upper().is_some_and(|bytes| bytes <= SHORT_BYTES) {
         return Ok(response);
     }
     let bytes = response.extensions().get().map_or(0, |StoredBytes(bytes)| *bytes);
     // Even the largest document must fit into the fair share of one client.
-    for _ in 0..(bytes / PLACE_BYTES).min(server.answers.max() / 4) {
-        places.push(take_place()?);
+    for _ in 0..(bytes / PERMIT_BYTES).min(server.answers.max() / 4) {
+        permits.push(take_permit()?);
     }
     Ok(response.map(|body| {
         Body::from_stream(body.into_data_stream().inspect(move |_| {
-            let _ = &places; // moves the places into the body, so that they end together
+            let _ = &permits; // moves the permits into the body, so that they end together
         }))
     }))
 }

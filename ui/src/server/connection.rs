@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use crate::http::client::Client;
-use crate::http::fair_limit::Place;
+use crate::http::fair_limit::Permit;
 use crate::http::source::{RequestConnection, Source};
 use crate::http::write_deadline::{WriteDeadline, WriteLimit};
 use crate::server::Server;
@@ -63,23 +63,23 @@ impl Connections {
         Self { server, router }
     }
 
-    /// A place for a new connection. `None` if there are too many connections.
-    pub(crate) fn place(&self, client: Client) -> Option<Place> {
+    /// A permit for a new connection. `None` if there are too many connections.
+    pub(crate) fn permit(&self, client: Client) -> Option<Permit> {
         self.server.connections.take(client)
     }
 
     /// Serves HTTP or, if `tls` exists and the client starts a handshake, HTTPS.
-    pub(crate) fn serve_tcp(&self, stream: TcpStream, from: IpAddr, tls: Option<TlsAcceptor>, place: Place) {
+    pub(crate) fn serve_tcp(&self, stream: TcpStream, from: IpAddr, tls: Option<TlsAcceptor>, permit: Permit) {
         let this = self.clone();
         self.server.tasks.spawn(async move {
             let opened = tokio::select! {
                 opened = timeout(HEADERS_DEADLINE, open(stream, tls)) => opened,
-                () = place.lost() => return,
+                () = permit.lost() => return,
                 () = this.server.stop.cancelled() => return,
             };
             match opened {
                 Ok(Ok((stream, is_encrypted))) => {
-                    this.run(stream, Source::Network { address: from, is_encrypted }, place).await;
+                    this.run(stream, Source::Network { address: from, is_encrypted }, permit).await;
                 }
                 Ok(Err(error)) => debug!(%from, %error, "connection failed"),
                 Err(_) => debug!(%from, "closed a connection, because the client is silent"),
@@ -88,13 +88,13 @@ impl Connections {
     }
 
     /// Serves HTTP.
-    pub(crate) fn serve(&self, stream: Box<dyn ByteStream>, source: Source, place: Place) {
-        drop(self.server.tasks.spawn(self.clone().run(stream, source, place)));
+    pub(crate) fn serve(&self, stream: Box<dyn ByteStream>, source: Source, permit: Permit) {
+        drop(self.server.tasks.spawn(self.clone().run(stream, source, permit)));
     }
 
-    /// Serves one connection until it ends or another client needs its place (see `FairLimit`). At shutdown, only the current answer
+    /// Serves one connection until it ends or another client needs its permit (see `FairLimit`). At shutdown, only the current answer
     /// is finished.
-    async fn run(self, stream: Box<dyn ByteStream>, source: Source, place: Place) {
+    async fn run(self, stream: Box<dyn ByteStream>, source: Source, permit: Permit) {
         let write_limit = WriteLimit::new(WRITE_DEADLINE);
         let stream = WriteDeadline::new(stream, write_limit.clone());
         let service = TowerToHyperService::new(self.router);
@@ -115,7 +115,7 @@ impl Connections {
         tokio::pin!(connection);
         let ended = tokio::select! {
             ended = connection.as_mut() => ended,
-            () = place.lost() => return debug!(?source, "closed a connection, because another client needs it"),
+            () = permit.lost() => return debug!(?source, "closed a connection, because another client needs it"),
             () = end.cancelled() => return debug!(?source, "closed a connection, because another client needs an answer"),
             () = self.server.stop.cancelled() => {
                 connection.as_mut().graceful_shutdown();

@@ -30,7 +30,7 @@ pub(crate) use numbered::{NumberedMessages, StatePosition};
 
 use crate::http::client::Client;
 use crate::http::error::{ApiError, RequestError};
-use crate::http::fair_limit::{FairLimit, Place};
+use crate::http::fair_limit::{FairLimit, Permit};
 use crate::server::SOCKETS_MAX;
 use crate::server::clock::ViewClock;
 use crate::server::metrics::HttpMetrics;
@@ -132,11 +132,11 @@ impl LiveViews {
             Err(TrySendError::Full(_)) => return Err(RequestError::TooManySockets(SOCKETS_MAX).into()),
             // The task does not exist yet, or it has failed.
             Err(TrySendError::Closed(ask)) => {
-                let place = match key.has_default_options() {
+                let permit = match key.has_default_options() {
                     true => None,
                     false => Some(self.custom_views.take(client).ok_or(ViewError::TooManyViews(CUSTOM_VIEWS_MAX))?),
                 };
-                owners.insert(key, self.start(key, place, ask));
+                owners.insert(key, self.start(key, permit, ask));
             }
         }
         Ok(feed)
@@ -152,12 +152,17 @@ impl LiveViews {
         self.owners.lock().keys().any(|key| kinds.contains(&key.kind))
     }
 
-    fn start(&self, key: LiveViewKey, place: Option<Place>, first: SubscribeRequest) -> mpsc::Sender<SubscribeRequest> {
+    fn start(
+        &self,
+        key: LiveViewKey,
+        permit: Option<Permit>,
+        first: SubscribeRequest,
+    ) -> mpsc::Sender<SubscribeRequest> {
         let (asks, inbox) = mpsc::channel(SOCKETS_MAX);
         asks.try_send(first).expect("a new queue has room");
         let owner = LiveViewTask::new(
             key,
-            place,
+            permit,
             self.cluster.clone(),
             self.clock,
             inbox,

@@ -51,7 +51,7 @@ const NO_ANSWER: u8 = 4;
 /// As with TLS, the last written bytes may stay in a buffer until the stream is flushed or shut down.
 pub struct ServiceStream {
     socket: Box<dyn Socket>,
-    _places: Vec<StreamPlace>,
+    _permits: Vec<StreamPermit>,
 }
 
 /// A stream that the service or a viewer has opened to this host.
@@ -81,8 +81,8 @@ pub(super) struct StreamLimits {
     circuits: Arc<Semaphore>,
 }
 
-/// The place of an open stream in a limit. Dropping it frees the place.
-pub(super) type StreamPlace = OwnedSemaphorePermit;
+/// The permit of an open stream in a limit. Dropping it frees the permit.
+pub(super) type StreamPermit = OwnedSemaphorePermit;
 
 impl StreamLimits {
     /// The limits of this number of connections together.
@@ -91,7 +91,7 @@ impl StreamLimits {
         StreamLimits { requests: limit(REQUESTS_PER_CONNECTION_MAX), circuits: limit(CIRCUITS_PER_CONNECTION_MAX) }
     }
 
-    pub(super) fn take(&self, kind: StreamKind) -> Result<StreamPlace, OpenError> {
+    pub(super) fn take(&self, kind: StreamKind) -> Result<StreamPermit, OpenError> {
         let limit = if kind == StreamKind::Request { &self.requests } else { &self.circuits };
         limit.clone().try_acquire_owned().map_err(|_| OpenError::Busy)
     }
@@ -126,14 +126,14 @@ pub(super) async fn answer(stream: &mut SessionStream, refusal: Option<&OpenErro
 /// The prologue contains the tenant and no secret, because the viewer and the host can have different tokens.
 pub(super) async fn encrypt_circuit(
     stream: SessionStream,
-    place: StreamPlace,
+    permit: StreamPermit,
     side: Side,
     keypair: &Keypair,
     tenant: TenantId,
 ) -> Result<(PeerId, ServiceStream), HandshakeError> {
     let prologue = derive(&tenant.0, b"scope circuit prologue 1");
     let (peer, socket) = encrypt(stream, side, keypair, prologue, MESSAGE_BYTES_MAX).await?;
-    Ok((peer, ServiceStream::new(socket, vec![place])))
+    Ok((peer, ServiceStream::new(socket, vec![permit])))
 }
 
 /// Encrypts a connection that this process of the service has opened to another one.
@@ -160,8 +160,8 @@ async fn secure_process(socket: TcpStream, side: Side, secret: &TokenSecret) -> 
 }
 
 impl ServiceStream {
-    pub(super) fn new(socket: Box<dyn Socket>, places: Vec<StreamPlace>) -> ServiceStream {
-        ServiceStream { socket, _places: places }
+    pub(super) fn new(socket: Box<dyn Socket>, permits: Vec<StreamPermit>) -> ServiceStream {
+        ServiceStream { socket, _permits: permits }
     }
 
     fn socket(self: Pin<&mut Self>) -> Pin<&mut dyn Socket> {

@@ -139,7 +139,7 @@ impl RequestService {
 
     /// Starts the handshake of a connection that another peer has dialled.
     fn authenticate(&self, socket: MeshSocket, address: SocketAddr, handshakes: &NetworkLimit) {
-        let Some(place) = handshakes.take(address.ip()) else {
+        let Some(permit) = handshakes.take(address.ip()) else {
             return debug!(%address, "connection for requests refused: too many handshakes are pending");
         };
         let (noise, opener) = (self.noise.clone(), self.opener.clone());
@@ -150,13 +150,13 @@ impl RequestService {
                 Ok((connection, Purpose::Check)) => check::answer(noise, connection).await,
                 Err(reason) => debug!(%address, %reason, "incoming connection for requests failed"),
             }
-            drop(place);
+            drop(permit);
         }));
     }
 
     /// Starts to accept the streams of a connection.
     fn serve(&self, connection: AuthenticatedConnection, connections: &NetworkLimit, limits: &SharedLimits) {
-        let Some(place) = connections.take(connection.address.ip()) else {
+        let Some(permit) = connections.take(connection.address.ip()) else {
             return debug!(address = %connection.address, "connection for requests refused: too many are open");
         };
         let role = ConnectionRole::Acceptor(self.incoming.clone());
@@ -164,7 +164,7 @@ impl RequestService {
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
             task.run(stop).await;
-            drop(place);
+            drop(permit);
         });
     }
 }

@@ -30,7 +30,7 @@ const RETRY_MIN: Duration = Duration::from_secs(1);
 /// Longest pause between two attempts.
 const RETRY_MAX: Duration = Duration::from_secs(16);
 
-/// Pause after a refusal. It lets the idle connection close, which frees a place on the other host.
+/// Pause after a refusal. It lets the idle connection close, which frees a permit on the other host.
 const RETRY_REFUSED: Duration = Duration::from_secs(90);
 
 /// Maximum number of blocks in a batch. A whole history has three kinds of blocks and one block of flows. The rest is room for kinds

@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tracing::debug;
 
 use super::messages::{ClientMessage, Framing, SessionEnd};
-use super::places::TerminalPlace;
+use super::permits::TerminalPermit;
 use super::{IDLE_MAX, TerminalOptions};
 use crate::auth::audit::AuditedAction;
 use crate::auth::login_end::LoginEnd;
@@ -70,7 +70,7 @@ pub(super) struct TerminalSession {
     pub(super) wanted: TerminalRequest,
     pub(super) host_access: HostAccess,
     pub(super) options: TerminalOptions,
-    pub(super) place: TerminalPlace,
+    pub(super) permit: TerminalPermit,
     pub(super) action: AuditedAction,
     pub(super) login_end: LoginEnd,
 }
@@ -92,7 +92,7 @@ struct ClientProgress {
 impl TerminalSession {
     /// Runs the program until it ends or the client leaves.
     pub(super) async fn run(self, upgraded: Upgraded) {
-        let Self { api, client, wanted, host_access, options, place, action, login_end } = self;
+        let Self { api, client, wanted, host_access, options, permit, action, login_end } = self;
         let (mut to_client, mut from_client) = websocket::open(upgraded, MESSAGE_BYTES_MAX).await.split();
         // In all cases, the program is killed before the client learns about the end.
         let end = tokio::select! {
@@ -101,7 +101,7 @@ impl TerminalSession {
             () = options.end.cancelled() => SessionEnd::Left("the client has closed the pipe"),
             () = api.server.stop.cancelled() => SessionEnd::Failed("the peer is shutting down".to_owned()),
         };
-        drop(place);
+        drop(permit);
         debug!(?end, "terminal closed");
         action.end(match &end {
             SessionEnd::Exited(_) => Ok(()),
@@ -118,10 +118,10 @@ impl TerminalSession {
             say_goodbye(&mut socket, CloseCode::Normal, "the session has ended").await;
         };
         // The session no longer counts as a terminal. Until its client has left, it counts as a WebSocket like those of the map.
-        let place = api.server.sockets.take(client);
+        let permit = api.server.sockets.take(client);
         let must_end = async {
-            match &place {
-                Some(place) => place.lost().await,
+            match &permit {
+                Some(permit) => permit.lost().await,
                 None => sleep(SHUTDOWN_DEADLINE).await,
             }
         };

@@ -169,7 +169,7 @@ async fn a_live_view_of_containers_has_the_top_entries_of_all_hosts() {
         let (options, metrics_interval) = (ViewOptions::default(), Duration::from_secs(2));
         let key = LiveViewKey { kind, options, format: LiveFormat::Numbered, metrics_interval };
         let _subscription =
-            viewer.features.map.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free place").await;
+            viewer.features.map.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free permit").await;
         sleep(LINGER * 2).await;
         let cpu = viewer.gauges_of_b().container(&container_id(1), |block| &block.cpu).next_back();
         assert_eq!(cpu.map(|(_, cpu)| cpu), want, "{kind:?}");

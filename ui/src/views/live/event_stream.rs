@@ -61,7 +61,7 @@ impl Encoding {
 
 impl ViewSubscriber {
     /// Answers a request with events, until the client disconnects, its login or the view ends, the peer shuts down, or another
-    /// client needs the place. Also returns the task that sends the events.
+    /// client needs the permit. Also returns the task that sends the events.
     pub(crate) fn event_stream(self, request: &HeaderMap) -> (Response, impl Future<Output = ()> + Send + use<>) {
         let encoding = Encoding::accepted(request);
         // The channel has no room for waiting parts, so a client that does not read uses the memory of one part.

@@ -39,7 +39,7 @@ const CLOSE_DEADLINE: Duration = Duration::from_millis(250);
 
 impl ViewSubscriber {
     /// Sends messages until the client disconnects, its login or the view ends, the peer shuts down, or another client needs the
-    /// place.
+    /// permit.
     pub(crate) async fn serve_socket(mut self, upgraded: Upgraded) {
         let mut socket = websocket::open(upgraded, INCOMING_BYTES_MAX).await;
         let reason = tokio::select! {

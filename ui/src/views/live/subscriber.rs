@@ -9,7 +9,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::{LiveMessage, LiveViewKey, LiveViews, StatePosition, ViewSubscription};
 use crate::auth::login_end::LoginEnd;
 use crate::http::client::Client;
-use crate::http::fair_limit::Place;
+use crate::http::fair_limit::Permit;
 
 /// A subscriber whose connection is about to open.
 pub(crate) struct ViewSubscriber {
@@ -20,8 +20,8 @@ pub(crate) struct ViewSubscriber {
     /// The client that subscribed.
     pub(crate) client: Client,
     pub(crate) login_end: LoginEnd,
-    /// The place of this connection in the limit of [`SOCKETS_MAX`](super::SOCKETS_MAX) (see `FairLimit`).
-    pub(crate) place: Place,
+    /// The permit of this connection in the limit of [`SOCKETS_MAX`](super::SOCKETS_MAX) (see `FairLimit`).
+    pub(crate) permit: Permit,
     /// Ends the playback that the view follows. `None` for a view of the present.
     pub(crate) _playback: Option<DropGuard>,
 }
@@ -29,7 +29,7 @@ pub(crate) struct ViewSubscriber {
 impl ViewSubscriber {
     /// Waits until the subscription has to end although the client is still there. Returns the reason.
     pub(super) fn end(&self) -> impl Future<Output = &'static str> + Send + use<> {
-        let (stop, lost, login_end) = (self.stop.clone(), self.place.lost(), self.login_end.clone());
+        let (stop, lost, login_end) = (self.stop.clone(), self.permit.lost(), self.login_end.clone());
         async move {
             tokio::select! {
                 () = stop.cancelled() => "the peer is shutting down",

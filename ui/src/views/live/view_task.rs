@@ -13,7 +13,7 @@ use tracing::debug;
 
 use super::format::{self, LiveFormat, LiveMessage, ViewMessages};
 use super::{LiveViewKey, LiveViewTasks, SubscribeRequest, ViewSubscription};
-use crate::http::fair_limit::Place;
+use crate::http::fair_limit::Permit;
 use crate::server::clock::ViewClock;
 use crate::server::metrics::{HttpMetrics, MessageTrigger};
 use crate::server::render_limiter::RenderLimiter;
@@ -31,9 +31,9 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(super) struct LiveViewTask {
     key: LiveViewKey,
-    /// The place of this view in the limit on views with special options (see `FairLimit`). `None` for a view with default
+    /// The permit of this view in the limit on views with special options (see `FairLimit`). `None` for a view with default
     /// options, because the limit does not apply to it.
-    place: Option<Place>,
+    permit: Option<Permit>,
     cluster: watch::Receiver<Cluster>,
     clock: ViewClock,
     inbox: mpsc::Receiver<SubscribeRequest>,
@@ -57,7 +57,7 @@ pub(super) struct LiveViewTask {
 impl LiveViewTask {
     pub(super) fn new(
         key: LiveViewKey,
-        place: Option<Place>,
+        permit: Option<Permit>,
         cluster: watch::Receiver<Cluster>,
         clock: ViewClock,
         inbox: mpsc::Receiver<SubscribeRequest>,
@@ -68,7 +68,7 @@ impl LiveViewTask {
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Self {
             key,
-            place,
+            permit,
             cluster,
             clock,
             inbox,
@@ -85,7 +85,7 @@ impl LiveViewTask {
         }
     }
 
-    /// Serves subscribers until the last one has left, another client needs the place of this view, or this peer shuts down.
+    /// Serves subscribers until the last one has left, another client needs the permit of this view, or this peer shuts down.
     pub(super) async fn run(mut self, renders: Arc<RenderLimiter>) {
         renders.run(|| self.update(MessageTrigger::MetricsInterval)).await;
         loop {
@@ -99,7 +99,7 @@ impl LiveViewTask {
                 },
                 () = self.diffs.closed(), if is_used => self.unused_until = Some(Instant::now() + self.resume_time()),
                 () = sleep_until(unused_until.unwrap_or_else(Instant::now)), if !is_used => if self.stop_if_unused() { break },
-                () = lost(self.place.as_ref()) => {
+                () = lost(self.permit.as_ref()) => {
                     self.owners.lock().remove(&self.key);
                     break;
                 }
@@ -117,10 +117,10 @@ impl LiveViewTask {
     }
 
     /// Time for which the view is kept after its last subscriber has left, so that a client can continue after a break. Zero if
-    /// the view has special options and half of the places for such views are taken. So unused views never use up the limit.
+    /// the view has special options and half of the permits for such views are taken. So unused views never use up the limit.
     fn resume_time(&self) -> Duration {
         match self.key.format {
-            LiveFormat::Numbered if self.place.as_ref().is_none_or(Place::has_plenty) => RESUME_TIME,
+            LiveFormat::Numbered if self.permit.as_ref().is_none_or(Permit::has_plenty) => RESUME_TIME,
             _ => Duration::ZERO,
         }
     }
@@ -181,9 +181,9 @@ impl LiveViewTask {
     }
 }
 
-async fn lost(place: Option<&Place>) {
-    match place {
-        Some(place) => place.lost().await,
+async fn lost(permit: Option<&Permit>) {
+    match permit {
+        Some(permit) => permit.lost().await,
         None => std::future::pending().await,
     }
 }

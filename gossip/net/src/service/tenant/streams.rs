@@ -12,7 +12,7 @@ use crate::service::links::Connection;
 use crate::service::opener::in_time;
 use crate::service::session::SessionStream;
 use crate::service::socket::Throttled;
-use crate::service::stream::{StreamKind, StreamPlace, answer, ask};
+use crate::service::stream::{StreamKind, StreamPermit, answer, ask};
 use crate::service::{OpenError, ServiceStream, UplinkRole};
 use crate::swarm::LinkDownReason;
 
@@ -21,8 +21,8 @@ const RELAY_BYTES: usize = 4096;
 
 impl Tenant {
     pub(in crate::service) async fn open_request(&self, host: PeerId) -> Result<ServiceStream, OpenError> {
-        let (stream, places) = self.open(host, StreamKind::Request).await?;
-        Ok(ServiceStream::new(Box::new(Throttled::new(stream, &self.stream_throttle)), places.into()))
+        let (stream, permits) = self.open(host, StreamKind::Request).await?;
+        Ok(ServiceStream::new(Box::new(Throttled::new(stream, &self.stream_throttle)), permits.into()))
     }
 
     /// Handles a stream that a peer has opened. Only viewers may open streams, and each is a circuit.
@@ -31,21 +31,21 @@ impl Tenant {
             return from.end(LinkDownReason::Broken("the host has opened a stream, which is not allowed".to_owned()));
         }
         let opened = in_time(async {
-            let place = from.limits.take(StreamKind::Circuit)?;
+            let permit = from.limits.take(StreamKind::Circuit)?;
             let mut host = [0; 32];
             stream.read_exact(&mut host).await.map_err(|_| OpenError::NotConnected)?;
-            Ok((self.open(PeerId::from_bytes(host), StreamKind::Circuit).await?, place))
+            Ok((self.open(PeerId::from_bytes(host), StreamKind::Circuit).await?, permit))
         })
         .await;
         answer(&mut stream, opened.as_ref().err()).await;
-        let Ok(((to_host, _places), _place)) = opened else { return };
+        let Ok(((to_host, _permits), _permit)) = opened else { return };
         let (from_viewer, to_viewer) = Throttled::new(stream, &self.stream_throttle).split();
         let (from_host, to_host) = Throttled::new(to_host, &self.stream_throttle).split();
         // If one end resets the circuit, dropping the streams passes the reset on.
         let _ = tokio::try_join!(relay(from_viewer, to_host), relay(from_host, to_viewer));
     }
 
-    async fn open(&self, host: PeerId, kind: StreamKind) -> Result<(SessionStream, [StreamPlace; 2]), OpenError> {
+    async fn open(&self, host: PeerId, kind: StreamKind) -> Result<(SessionStream, [StreamPermit; 2]), OpenError> {
         let host = self.host(host).ok_or(OpenError::NotConnected)?;
         let of_host = host.limits.take(kind)?;
         let of_tenant = self.stream_limits.take(kind).inspect_err(|error| self.report(error.to_string()))?;

@@ -36,10 +36,10 @@ impl UplinkStreams {
             return Err(OpenError::NotViewer);
         }
         let service = self.links.table().connections().next().cloned().ok_or(OpenError::NoService)?;
-        let place = service.limits.take(StreamKind::Circuit)?;
+        let permit = service.limits.take(StreamKind::Circuit)?;
         let mut stream = service.streams.open().await.ok_or(OpenError::NoService)?;
         ask(&mut stream, host.as_bytes()).await?;
-        let circuit = encrypt_circuit(stream, place, Side::Client, &self.keypair, self.tenant).await;
+        let circuit = encrypt_circuit(stream, permit, Side::Client, &self.keypair, self.tenant).await;
         let (found, stream) = circuit.map_err(OpenError::Handshake)?;
         if found == host { Ok(stream) } else { Err(OpenError::WrongHost { found }) }
     }
@@ -58,12 +58,12 @@ impl UplinkStreams {
         stream.read_exact(&mut byte).await.map_err(|_| OpenError::NoService)?;
         let kind = if byte == [StreamKind::Circuit as u8] { StreamKind::Circuit } else { StreamKind::Request };
         let room = self.incoming.try_reserve().map_err(|_| OpenError::Busy);
-        let places = room.and_then(|room| Ok((room, service.limits.take(kind)?)));
-        answer(&mut stream, places.as_ref().err()).await;
-        let (room, place) = places?;
+        let permits = room.and_then(|room| Ok((room, service.limits.take(kind)?)));
+        answer(&mut stream, permits.as_ref().err()).await;
+        let (room, permit) = permits?;
         let (peer, stream) = match kind {
-            StreamKind::Request => (service.peer, ServiceStream::new(Box::new(stream), vec![place])),
-            StreamKind::Circuit => encrypt_circuit(stream, place, Side::Server, &self.keypair, self.tenant)
+            StreamKind::Request => (service.peer, ServiceStream::new(Box::new(stream), vec![permit])),
+            StreamKind::Circuit => encrypt_circuit(stream, permit, Side::Server, &self.keypair, self.tenant)
                 .await
                 .map_err(OpenError::Handshake)?,
         };

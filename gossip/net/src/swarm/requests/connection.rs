@@ -187,9 +187,9 @@ impl ConnectionTask {
     async fn open(&mut self, StreamCall(answer): StreamCall) -> Result<(), ConnectionError> {
         let stream = match self.limits.take(self.address.ip()) {
             // Yamux has no reason to wait here, because there are only a few streams.
-            Some(place) => {
+            Some(permit) => {
                 let stream = poll_fn(|cx| self.yamux.poll_new_outbound(cx)).await?;
-                Ok(RequestStream::new(stream, self.received.clone()).with_place(place))
+                Ok(RequestStream::new(stream, self.received.clone()).with_permit(permit))
             }
             None => Err(StreamRefusal::Busy),
         };
@@ -202,13 +202,13 @@ impl ConnectionTask {
     /// Accepts a stream that the other side has opened. Refuses it if a limit is reached.
     fn accept(&mut self, mut stream: yamux::Stream) {
         let ConnectionRole::Acceptor(incoming) = &self.role else { return };
-        let (Some(place), Ok(room)) = (self.limits.take(self.address.ip()), incoming.try_reserve()) else {
+        let (Some(permit), Ok(room)) = (self.limits.take(self.address.ip()), incoming.try_reserve()) else {
             debug!(peer = %self.peer, "request refused: too many are open");
             return answer(&mut stream, false);
         };
         self.used_at = Instant::now();
         answer(&mut stream, true);
-        let stream = RequestStream::new(stream, self.received.clone()).with_place(place);
+        let stream = RequestStream::new(stream, self.received.clone()).with_permit(permit);
         room.send(IncomingRequestStream { peer: self.peer, address: self.address, stream });
     }
 

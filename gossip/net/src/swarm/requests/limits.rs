@@ -16,25 +16,25 @@ pub(super) const STREAMS_MAX: usize = 256;
 /// Maximum number of blocks of unread frames, see [`received`](super::received). Together they take about 64 MiB.
 pub(crate) const FRAME_BLOCKS_MAX: usize = 256;
 
-/// A limited number of places, for example for streams. Each open stream takes one place. A [`network`] gets another
-/// place only if more places are free than this network has already taken. So one network can take at most half of all
-/// places, and some places stay free for other networks.
+/// A limited number of permits, for example for streams. Each open stream takes one permit. A [`network`] gets another
+/// permit only if more permits are free than this network has already taken. So one network can take at most half of all
+/// permits, and some permits stay free for other networks.
 #[derive(Clone, Debug)]
 pub(crate) struct NetworkLimit {
     max: usize,
     taken: KeyedLimit<IpAddr>,
 }
 
-/// A place that a network has taken. Dropping it frees the place.
-pub(super) type NetworkPlace = limits::Permit<IpAddr>;
+/// A permit that a network has taken. Dropping it frees the permit.
+pub(super) type NetworkPermit = limits::Permit<IpAddr>;
 
 impl NetworkLimit {
     pub(crate) fn new(max: usize) -> NetworkLimit {
         NetworkLimit { max, taken: KeyedLimit::default() }
     }
 
-    /// Takes a place for a host. `None` if its network has too many already.
-    pub(super) fn take(&self, host: IpAddr) -> Option<NetworkPlace> {
+    /// Takes a permit for a host. `None` if its network has too many already.
+    pub(super) fn take(&self, host: IpAddr) -> Option<NetworkPermit> {
         let network = network(host);
         let permit = self.taken.acquire(network, (), |holders| {
             if holders.of(&network) < self.max - holders.total() { Ok(()) } else { Err(()) }
@@ -63,11 +63,11 @@ pub(super) struct ConnectionLimits {
     pub(super) shared: SharedLimits,
 }
 
-/// The place of an open stream in all limits. Dropping it frees the place.
+/// The permit of an open stream in all limits. Dropping it frees the permit.
 #[derive(Debug)]
-pub(super) struct StreamPlace {
+pub(super) struct StreamPermit {
     _of_connection: OwnedSemaphorePermit,
-    _of_network: NetworkPlace,
+    _of_network: NetworkPermit,
 }
 
 impl ConnectionLimits {
@@ -76,11 +76,11 @@ impl ConnectionLimits {
         ConnectionLimits { streams: Arc::new(Semaphore::new(STREAMS_PER_CONNECTION_MAX)), shared }
     }
 
-    /// Takes a place for a stream with a host. `None` if a limit is reached.
-    pub(super) fn take(&self, host: IpAddr) -> Option<StreamPlace> {
+    /// Takes a permit for a stream with a host. `None` if a limit is reached.
+    pub(super) fn take(&self, host: IpAddr) -> Option<StreamPermit> {
         let of_connection = self.streams.clone().try_acquire_owned().ok()?;
         let of_network = self.shared.streams.take(host)?;
-        Some(StreamPlace { _of_connection: of_connection, _of_network: of_network })
+        Some(StreamPermit { _of_connection: of_connection, _of_network: of_network })
     }
 
     /// Whether the connection has no open streams.
@@ -96,16 +96,16 @@ mod tests {
     #[test]
     fn there_is_always_room_for_another_network() {
         let limit = NetworkLimit::new(64);
-        let mut places = Vec::new();
+        let mut permits = Vec::new();
         let mut take_all = |host: &str| {
-            let before = places.len();
-            places.extend(std::iter::from_fn(|| limit.take(host.parse().unwrap())));
-            places.len() - before
+            let before = permits.len();
+            permits.extend(std::iter::from_fn(|| limit.take(host.parse().unwrap())));
+            permits.len() - before
         };
         let taken =
             ["10.0.0.1", "::ffff:10.0.0.1", "10.0.0.2", "2001:db8::1", "2001:db8::2", "10.0.0.3"].map(&mut take_all);
         assert_eq!(taken, [32, 0, 16, 8, 0, 4]);
-        drop(places);
+        drop(permits);
         assert_eq!(limit.taken.total(), 0);
     }
 }

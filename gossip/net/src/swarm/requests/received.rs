@@ -14,10 +14,10 @@ use futures::io::{AsyncRead, AsyncWrite};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::handshake::Socket;
-use super::limits::{NetworkLimit, NetworkPlace};
+use super::limits::{NetworkLimit, NetworkPermit};
 
 /// Unread frames are counted in blocks of this number. A block takes about 256 KiB of memory. For each block except the
-/// first one, a connection needs a place in a [`NetworkLimit`]. Honest peers can need several blocks too, for example
+/// first one, a connection needs a permit in a [`NetworkLimit`]. Honest peers can need several blocks too, for example
 /// if a program prints single characters and the reader is slow.
 const FRAMES_PER_BLOCK: usize = 4096;
 
@@ -45,8 +45,8 @@ struct UnreadFrames {
     total: usize,
     /// The open streams by id.
     streams: HashMap<u32, UnreadData>,
-    /// The places for all blocks except the first one, see [`FRAMES_PER_BLOCK`].
-    blocks: Vec<NetworkPlace>,
+    /// The permits for all blocks except the first one, see [`FRAMES_PER_BLOCK`].
+    blocks: Vec<NetworkPermit>,
 }
 
 /// Data of a stream that has arrived, but was not read yet.
@@ -93,10 +93,10 @@ impl ReceivedData {
         data.bytes += bytes;
         unread.total += 1;
         if unread.total > (unread.blocks.len() + 1) * FRAMES_PER_BLOCK {
-            let Some(place) = self.blocks_limit.take(self.host) else {
+            let Some(permit) = self.blocks_limit.take(self.host) else {
                 return Err(io::Error::new(ErrorKind::InvalidData, "too many small frames wait to be read"));
             };
-            unread.blocks.push(place);
+            unread.blocks.push(permit);
         }
         Ok(())
     }
@@ -245,7 +245,7 @@ mod tests {
     }
 
     impl ReceivedData {
-        /// The number of unread frames and of places for their blocks.
+        /// The number of unread frames and of permits for their blocks.
         fn totals(&self) -> (usize, usize) {
             let unread = self.unread();
             (unread.total, unread.blocks.len())

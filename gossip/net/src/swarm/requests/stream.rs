@@ -11,7 +11,7 @@ use futures::{AsyncWriteExt as _, FutureExt as _};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connection::StreamRefusal;
-use super::limits::StreamPlace;
+use super::limits::StreamPermit;
 use super::received::ReceivedData;
 use crate::swarm::dial::DialError;
 
@@ -38,18 +38,18 @@ pub struct RequestStream {
     stream: yamux::Stream,
     received: Arc<ReceivedData>,
     is_shut_down: bool,
-    _place: Option<StreamPlace>,
+    _permit: Option<StreamPermit>,
 }
 
 impl RequestStream {
     pub(crate) fn new(stream: yamux::Stream, received: Arc<ReceivedData>) -> RequestStream {
         received.opened(stream.id().val());
-        RequestStream { stream, received, is_shut_down: false, _place: None }
+        RequestStream { stream, received, is_shut_down: false, _permit: None }
     }
 
-    /// Keeps `place` until the stream is dropped.
-    pub(super) fn with_place(mut self, place: StreamPlace) -> RequestStream {
-        self._place = Some(place);
+    /// Keeps `permit` until the stream is dropped.
+    pub(super) fn with_permit(mut self, permit: StreamPermit) -> RequestStream {
+        self._permit = Some(permit);
         self
     }
 
