@@ -24,7 +24,6 @@
 //! This describes members. A star needs fewer steps, see [`verdicts`].
 
 mod failure_detector;
-mod keep_alive;
 mod messages;
 mod own_heartbeats;
 mod roll_calls;
@@ -40,11 +39,10 @@ use crate::OriginId;
 use crate::wire::peer_record::PeerRecord;
 use crate::wire::signing::Heartbeat;
 
-pub(super) use keep_alive::{KEEP_ALIVE_EVERY, KeepAlive};
 pub(super) use messages::{Evidence, choose_watchers, send_keep_alives};
 
+use crate::mesh::state::keep_alive::{CONGESTED_FRAME_BYTES, Deadlines, KEEP_ALIVE_EVERY};
 use failure_detector::{DetectorEvent, FailureDetector};
-use keep_alive::{CONGESTED_FRAME_BYTES, Deadlines};
 use own_heartbeats::OwnHeartbeats;
 
 /// Longest time in which a peer sends neither a version nor a heartbeat. It is longer than the interval at which a host

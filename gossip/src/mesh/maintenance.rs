@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use super::liveness::{self, KEEP_ALIVE_EVERY};
+use super::state::keep_alive::KEEP_ALIVE_EVERY;
 use super::state::timers::{Timer, next_multiple};
 use super::trees::Trees;
-use super::{DisconnectReason, Mesh, PeerLiveness, Role, neighbours};
+use super::{DisconnectReason, Mesh, PeerLiveness, Role, liveness, neighbours};
 
 /// Interval of the maintenance in `Mesh::round`. A mesh at rest does it only together with the keep-alives.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);

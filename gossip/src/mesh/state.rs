@@ -1,6 +1,7 @@
 //! State that all parts of the mesh share.
 
 pub(super) mod context;
+pub(crate) mod keep_alive;
 pub(super) mod links;
 pub(super) mod neighbour_link;
 pub(super) mod origin_queue;

@@ -14,7 +14,7 @@ pub(in crate::mesh) const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(2);
 const TOLERANCE: Duration = Duration::from_millis(500);
 
 /// A frame of this length shows that data queues up on the way to this peer. Keep-alives on other links may then be late too.
-pub(super) const CONGESTED_FRAME_BYTES: usize = 32 * 1024;
+pub(in crate::mesh) const CONGESTED_FRAME_BYTES: usize = 32 * 1024;
 
 /// Decides when to send a keep-alive on a link, and when the keep-alive of the neighbour is late.
 #[derive(Debug)]
@@ -97,11 +97,11 @@ impl KeepAlive {
 /// The [deadlines](KeepAlive::deadline) of all links in order. A service watches thousands of links, so it cannot visit all of
 /// them after each frame.
 #[derive(Debug, Default)]
-pub(super) struct Deadlines(BTreeSet<(Time, PeerIndex)>);
+pub(in crate::mesh) struct Deadlines(BTreeSet<(Time, PeerIndex)>);
 
 impl Deadlines {
     /// Must be called after the deadline of a link may have changed.
-    pub(super) fn update(&mut self, ix: PeerIndex, link: &mut KeepAlive) {
+    pub(in crate::mesh) fn update(&mut self, ix: PeerIndex, link: &mut KeepAlive) {
         if link.listed != link.deadline() {
             self.remove(ix, link);
             link.listed = link.deadline();
@@ -109,18 +109,18 @@ impl Deadlines {
         }
     }
 
-    pub(super) fn remove(&mut self, ix: PeerIndex, link: &KeepAlive) {
+    pub(in crate::mesh) fn remove(&mut self, ix: PeerIndex, link: &KeepAlive) {
         if let Some(at) = link.listed {
             self.0.remove(&(at, ix));
         }
     }
 
-    pub(super) fn next(&self) -> Time {
+    pub(in crate::mesh) fn next(&self) -> Time {
         self.0.first().map_or(Time::MAX, |(at, _)| *at)
     }
 
     /// The links whose deadline has come.
-    pub(super) fn due(&self, now: Time) -> BTreeSet<PeerIndex> {
+    pub(in crate::mesh) fn due(&self, now: Time) -> BTreeSet<PeerIndex> {
         self.0.iter().take_while(|(at, _)| *at <= now).map(|(_, ix)| *ix).collect()
     }
 }
