@@ -9,16 +9,8 @@ use crate::accounts::Accounts;
 use crate::columns::{from_limit, from_secret, now, random_bytes, to_time};
 use crate::error::{AccountsError, Result};
 use crate::pool::Session;
+use crate::quotas::{INVITATIONS_MAX, NOTE_CHARS_MAX, TOKENS_MAX};
 use crate::tenant::Tenant;
-
-/// Maximum number of valid service tokens of a tenant. As many revoked ones are remembered, so that their hosts get a clear error.
-pub const TOKENS_MAX: usize = 32;
-
-/// Maximum number of invitations of a tenant. Revoked invitations count until a day after they have expired.
-pub const INVITATIONS_MAX: usize = 1000;
-
-/// Maximum length of the note of an invitation.
-pub(crate) const NOTE_CHARS_MAX: usize = 200;
 
 /// A valid service token, without the URL of the service.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use crate::credentials::{INVITATIONS_MAX, NOTE_CHARS_MAX, TOKENS_MAX};
+use crate::quotas::{INVITATIONS_MAX, NOTE_CHARS_MAX, TOKENS_MAX};
 
 /// Why a call has failed. No text contains a secret.
 #[derive(Debug, thiserror::Error)]

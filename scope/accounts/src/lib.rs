@@ -31,15 +31,17 @@ mod directory;
 mod error;
 mod pool;
 mod processes;
+mod quotas;
 mod report;
 mod schema;
 mod tenant;
 
 pub use accounts::Accounts;
-pub use credentials::{INVITATIONS_MAX, Revoked, TOKENS_MAX, TenantToken};
+pub use credentials::{Revoked, TenantToken};
 pub use database::Database;
 pub use directory::Directory;
 pub use error::AccountsError;
 pub use processes::ProcessList;
+pub use quotas::{INVITATIONS_MAX, TOKENS_MAX};
 pub use report::{InvitationReport, TenantReport, TokenReport};
 pub use tenant::{Tenant, TenantLimits, TokenRecord, check_name};
