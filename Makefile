@@ -25,7 +25,7 @@ NAME ?=
 OLD ?=
 
 WEB := ui/web
-FUZZ := gossip/fuzz
+FUZZ := scope/fuzz
 FUZZ_TARGETS := $(basename $(notdir $(wildcard $(FUZZ)/fuzz_targets/*.rs)))
 # For `make fuzz`: seconds per fuzz target.
 FUZZ_SECONDS ?= 5
