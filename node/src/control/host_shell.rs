@@ -237,7 +237,8 @@ mod tests {
         async fn start_stubborn(Terminal { input, output, .. }: &mut Terminal) -> u32 {
             input.write_all(b"(trap '' HUP; exec sleep 1000) & echo \"[$!]\"\n").await.unwrap();
             let text = read_until(output, "]\r\n").await;
-            text.rsplit_once('[').unwrap().1.split_once(']').unwrap().0.parse().unwrap()
+            // The next prompt may follow, and its escape sequences contain brackets.
+            text.split_once("]\r\n").unwrap().0.rsplit_once('[').unwrap().1.parse().unwrap()
         }
 
         /// Reads output until it contains `wanted`.
