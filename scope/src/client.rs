@@ -1,4 +1,4 @@
-//! What the commands need to talk to the peer on this host, and through it to the other hosts.
+//! The client of the peer on this host. Commands reach the other hosts through this peer.
 
 pub(crate) mod host_answers;
 pub(crate) mod host_requests;

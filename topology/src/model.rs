@@ -1,4 +1,4 @@
-//! What one host reports about itself, and how it is encoded. Nothing here knows the other hosts.
+//! The facts and metrics of one host, and their encoding. The module `cluster` combines the hosts.
 
 pub(crate) mod address;
 pub mod clock_offset;

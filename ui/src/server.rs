@@ -1,4 +1,4 @@
-//! What all features of a server share: the cluster, the clock, the common limits and the shutdown.
+//! The shared state of all features: the cluster, the clock, the common limits and the shutdown.
 
 pub(crate) mod answer_limit;
 pub(crate) mod clock;

@@ -1,4 +1,4 @@
-//! What the programs in `bin` share. They measure real peers and the hosted service; CONTRIBUTING.md lists their commands.
+//! Shared code of the programs in `bin`. They measure real peers and the hosted service. CONTRIBUTING.md lists their commands.
 #![allow(missing_docs, reason = "only the programs of this package use it")]
 
 pub mod load;

@@ -10,7 +10,7 @@ use generated_names::{is_generated, workload};
 /// The workload of a container. Its replicas and its replacements have the same one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Workload<'a> {
-    /// Who has given the name.
+    /// The source of the name.
     pub kind: WorkloadKind,
     /// The Compose project, Swarm stack, ECS task definition or Kubernetes namespace. Empty if there is none.
     pub project: &'a str,

@@ -17,7 +17,7 @@ pub enum ViewKind {
     Hosts,
 }
 
-/// What the nodes of a view are, or the members of its groups. It decides which options and metrics the view has.
+/// The kind of the nodes of a view, or of the members of its groups. It decides which options and metrics the view has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the names say it all")]
 pub enum ViewMembers {
@@ -33,7 +33,7 @@ pub struct ViewDescriptor {
     pub id: &'static str,
     /// The name for people. The page writes the name of the parent before it.
     pub name: &'static str,
-    /// What it shows.
+    /// The kind of its nodes, or of the members of its groups.
     pub members: ViewMembers,
     /// The view below which it is listed.
     pub parent: Option<ViewKind>,
@@ -75,7 +75,7 @@ impl ViewKind {
         self.descriptor().id
     }
 
-    /// What the view shows.
+    /// See [`ViewDescriptor::members`].
     #[must_use]
     pub fn members(self) -> ViewMembers {
         self.descriptor().members

@@ -22,7 +22,7 @@ use topology::Cluster;
 
 use crate::streams::PeerStreams;
 
-/// What this peer needs to send requests to other peers.
+/// The shared state of all requests to other peers.
 pub struct Rpc {
     /// The ID of this peer.
     pub own: String,

@@ -1,4 +1,4 @@
-//! What links and connections for requests share while they are set up: timeouts, the Noise settings, and the reasons of a failure.
+//! The timeouts, Noise settings and errors of a connection's set-up. Links and connections for requests both use them.
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
