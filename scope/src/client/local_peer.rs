@@ -9,7 +9,6 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use http_body_util::{BodyExt, Collected, Full, Limited};
 use hyper::body::{Bytes, Incoming};
-use hyper::client::conn::http1;
 use hyper::header::{
     ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_TYPE, HOST, HeaderValue, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL,
     SEC_WEBSOCKET_VERSION, UPGRADE,
@@ -186,12 +185,7 @@ impl LocalPeer {
 
     async fn exchange(&self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>> {
         let stream = self.connect().await?;
-        let answer = async {
-            let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-            // The task ends with the connection. If the connection fails, so does the request.
-            tokio::spawn(connection.with_upgrades());
-            sender.send_request(request).await
-        };
+        let answer = http1::send(stream, request);
         let answer = timeout(ANSWER_TIMEOUT, answer).await.context("the peer does not answer")?;
         let answer = answer.context("the peer has closed the connection")?;
         if answer.status().is_client_error() || answer.status().is_server_error() {

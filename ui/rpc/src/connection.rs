@@ -6,12 +6,10 @@ use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::header::HOST;
 use axum::response::Response;
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
+use http1::SendRequest;
 use serde::Deserialize;
 use tokio::time::timeout;
 use topology::HostId;
-use tracing::debug;
 
 use crate::streams::{PeerStreamFuture, PeerUnreachable};
 use crate::{Rpc, quoted};
@@ -25,9 +23,6 @@ const NONCE_BYTES_MAX: usize = 1024;
 /// In a cluster of at most this many hosts, the connections to all of them stay open. In a larger one, each request would need a new
 /// call to dial back, and each call reaches all hosts. So a host that cannot be dialled is not called for a poll there.
 const CALLED_HOSTS_MAX: usize = 128;
-
-/// Maximum size of the headers of a response, and of the part of a request that waits in memory.
-const BUFFER_BYTES_MAX: usize = 32 * 1024;
 
 /// Why a request to another peer got no response.
 #[derive(Debug, thiserror::Error)]
@@ -74,18 +69,7 @@ impl<'a> PeerConnection<'a> {
         let stream = timeout(OPEN_DEADLINE, stream).await.unwrap_or_else(|_| {
             Err(PeerUnreachable(format!("{host} cannot be reached within {} s", OPEN_DEADLINE.as_secs())))
         })?;
-        let opened = http1::Builder::new().max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream)).await;
-        let (sender, connection) = opened.map_err(|error| no_answer(host, &error))?;
-        let stop = rpc.stop.clone();
-        // The task ends when the client or the other peer has closed its connection.
-        rpc.tasks.spawn(async move {
-            tokio::select! {
-                () = stop.cancelled() => {}
-                ended = connection.with_upgrades() => if let Err(error) = ended {
-                    debug!(%error, "connection to another peer failed");
-                }
-            }
-        });
+        let sender = http1::connect(stream, rpc.stop.clone()).await.map_err(|error| no_answer(host, &error))?;
         Ok(Self { host, sender })
     }
 

@@ -11,10 +11,8 @@ use std::time::Duration;
 
 use http_body_util::Full;
 use hyper::body::Bytes;
-use hyper::client::conn::http1;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HOST};
 use hyper::{Method, Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -166,15 +164,7 @@ impl Registrar<'_> {
 /// Sends one request on its own connection. `None` if no HTTP server answers.
 async fn send(server: SocketAddr, request: Request<Full<Bytes>>) -> Option<StatusCode> {
     let stream = TcpStream::connect(server).await.ok()?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.ok()?;
-    let mut connection = pin!(connection);
-    let mut answer = pin!(sender.send_request(request));
-    tokio::select! {
-        biased;
-        answer = &mut answer => answer.ok().map(|answer| answer.status()),
-        // The connection may end in the same poll in which the answer arrives.
-        _ = &mut connection => answer.await.ok().map(|answer| answer.status()),
-    }
+    http1::send(stream, request).await.ok().map(|response| response.status())
 }
 
 /// Own addresses that weaveDNS can store. It does not support IPv6.

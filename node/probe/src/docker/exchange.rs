@@ -4,12 +4,10 @@
 use std::io;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Collected, Full, Limited};
+use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
 use hyper::header::{HOST, HeaderValue};
 use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
@@ -17,9 +15,6 @@ use tokio_util::either::Either;
 
 use super::endpoint::DockerEndpoint;
 use super::{tcp, unix};
-
-/// Maximum number of bytes of an answer that are stored while nobody reads them.
-const BUFFER_BYTES_MAX: usize = 64 * 1024;
 
 /// Longest answer that is read for its error message.
 const ERROR_BYTES_MAX: usize = 16 * 1024;
@@ -61,12 +56,8 @@ pub(super) async fn send(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     mut request: Request<Full<Bytes>>,
 ) -> Result<Response<Incoming>, hyper::Error> {
-    let handshake = http1::Builder::new().max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream));
-    let (mut sender, connection) = handshake.await?;
-    // This task ends when nobody reads the answer any more. `send_request` returns its error.
-    tokio::spawn(connection.with_upgrades());
     request.headers_mut().insert(HOST, HeaderValue::from_static("docker"));
-    sender.send_request(request).await
+    http1::send(stream, request).await
 }
 
 /// The reason for an error, from the daemon or from a proxy; empty if there is none.
@@ -75,8 +66,7 @@ pub async fn error_message(answer: Incoming) -> String {
     struct Reason {
         message: String,
     }
-    let answer = Limited::new(answer, ERROR_BYTES_MAX).collect().await;
-    let answer = answer.map(Collected::to_bytes).unwrap_or_default();
+    let answer = http1::read(answer, ERROR_BYTES_MAX).await.unwrap_or_default();
     if let Ok(Reason { message }) = serde_json::from_slice(&answer) {
         return message;
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, CONTENT_TYPE, UPGRADE};
 use hyper::upgrade::Upgraded;
@@ -75,10 +75,10 @@ impl DockerClient {
     /// Sends a request and reads the JSON of its answer.
     pub(super) async fn json<T: DeserializeOwned>(&self, request: DockerRequest) -> Result<T, ControlError> {
         let answer = self.send(request).await?.into_body();
-        let bytes = timeout(ANSWER_TIMEOUT, Limited::new(answer, ANSWER_BYTES_MAX).collect()).await;
+        let bytes = timeout(ANSWER_TIMEOUT, http1::read(answer, ANSWER_BYTES_MAX)).await;
         let bytes = bytes.map_err(|_| self.silent(ANSWER_TIMEOUT))?.map_err(|error| self.failed(&error))?;
         // The text of the error can quote the answer, which contains the arguments and variables of a container.
-        serde_json::from_slice(&bytes.to_bytes())
+        serde_json::from_slice(&bytes)
             .map_err(|error| self.failed(&format_args!("its answer is invalid at column {}", error.column())))
     }
 

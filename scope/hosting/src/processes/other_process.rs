@@ -10,8 +10,7 @@ use axum::extract::Request;
 use axum::http::header::HOST;
 use axum::response::Response;
 use gossip_net::service::{HandshakeError, TokenSecret, secure_outgoing};
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
+use http1::SendRequest;
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -188,9 +187,7 @@ impl OtherProcess {
         }
         let socket = TcpStream::connect(self.address).await?;
         socket.set_nodelay(true)?;
-        let (mut sender, connection) =
-            http1::handshake(TokioIo::new(secure_outgoing(socket, &self.secret).await?)).await?;
-        tokio::spawn(reachable.clone().run_until_cancelled_owned(connection.with_upgrades()));
+        let mut sender = http1::connect(secure_outgoing(socket, &self.secret).await?, reachable.clone()).await?;
         Ok((sender.send_request(request()).await?.map(Body::new), sender))
     }
 

@@ -6,10 +6,8 @@ use std::time::Duration;
 use anyhow::Result;
 use http_body_util::Empty;
 use hyper::body::Bytes;
-use hyper::client::conn::http1;
 use hyper::header::HOST;
 use hyper::{Method, Request};
-use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -46,9 +44,6 @@ impl PeerEndpoint {
 /// Whether a peer serves the map at this address. The kernel connects an unspecified address to this machine.
 async fn is_serving(address: SocketAddr) -> Result<bool> {
     let stream = TcpStream::connect(address).await?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    // The task ends with the connection. If the connection fails, so does the request.
-    tokio::spawn(connection);
     let request = Request::get(HEALTH_ROUTE).header(HOST, "localhost").body(Empty::<Bytes>::new())?;
-    Ok(sender.send_request(request).await?.status().is_success())
+    Ok(http1::send(stream, request).await?.status().is_success())
 }

@@ -1,7 +1,7 @@
 //! The two HTTP requests of an uplink: `CONNECT` to a proxy, and the WebSocket upgrade to the service.
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Empty, Limited};
+use http_body_util::Empty;
 use hyper::body::Incoming;
 use hyper::header::{
     CONNECTION, DATE, HOST, HeaderMap, LOCATION, PROXY_AUTHORIZATION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY,
@@ -14,7 +14,6 @@ use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
 use tokio_tungstenite::tungstenite::handshake::client::generate_key;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
-use tokio_util::task::AbortOnDropHandle;
 
 use super::Proxy;
 use super::dialer::Transport;
@@ -22,7 +21,7 @@ use super::failure::Failure;
 use crate::service::handshake::printable;
 use crate::service::{REFUSAL_HEADER, ServiceToken, ServiceUrl};
 
-/// Maximum size of the head of an answer, and of the text of a refusal.
+/// Maximum size of the text of a refusal.
 const ANSWER_BYTES_MAX: usize = 32 * 1024;
 
 /// Smaller differences between the clocks are not reported. The `Date` header has whole seconds, and can be seconds old.
@@ -39,7 +38,7 @@ pub(super) async fn tunnel(
     if let Some(authorization) = &proxy.authorization {
         request = request.header(PROXY_AUTHORIZATION, authorization);
     }
-    let (answer, _connection) = send(socket, request).await.map_err(Failure::ProxyFailed)?;
+    let answer = send(socket, request).await.map_err(Failure::ProxyFailed)?;
     match answer.status() {
         status if status.is_success() => take_socket(answer).await.map_err(Failure::ProxyFailed),
         // tinyproxy answers a wrong password with 401.
@@ -61,7 +60,7 @@ pub(super) async fn upgrade(
         .header(UPGRADE, "websocket")
         .header(SEC_WEBSOCKET_VERSION, "13")
         .header(SEC_WEBSOCKET_KEY, &key);
-    let (answer, _connection) = send(socket, request).await.map_err(Failure::NoHttp)?;
+    let answer = send(socket, request).await.map_err(Failure::NoHttp)?;
     let is_accepted =
         answer.headers().get(SEC_WEBSOCKET_ACCEPT).is_some_and(|it| *it == derive_accept_key(key.as_bytes()));
     if answer.status() != StatusCode::SWITCHING_PROTOCOLS || !is_accepted {
@@ -71,16 +70,11 @@ pub(super) async fn upgrade(
     Ok((take_socket(answer).await.map_err(Failure::NoHttp)?, clock_ahead))
 }
 
-/// Sends a request without a body. Returns the answer, and the task that reads its body.
-async fn send(socket: impl Transport, request: Builder) -> Result<(Response<Incoming>, AbortOnDropHandle<()>), String> {
+/// Sends a request without a body.
+async fn send(socket: impl Transport, request: Builder) -> Result<Response<Incoming>, String> {
     let request = request.header(USER_AGENT, concat!("scope/", env!("CARGO_PKG_VERSION")));
     let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
-    let mut client = hyper::client::conn::http1::Builder::new();
-    client.title_case_headers(true).max_buf_size(ANSWER_BYTES_MAX);
-    let (mut sender, connection) = client.handshake(TokioIo::new(socket)).await.map_err(|error| error.to_string())?;
-    // The answer or its body reports the errors of the connection.
-    let task = AbortOnDropHandle::new(tokio::spawn(async move { drop(connection.with_upgrades().await) }));
-    Ok((sender.send_request(request).await.map_err(|error| error.to_string())?, task))
+    http1::send(socket, request).await.map_err(|error| error.to_string())
 }
 
 async fn take_socket(answer: Response<Incoming>) -> Result<TokioIo<Upgraded>, String> {
@@ -91,8 +85,8 @@ async fn take_socket(answer: Response<Incoming>) -> Result<TokioIo<Upgraded>, St
 async fn refusal(answer: Response<Incoming>) -> Failure {
     let status = answer.status();
     if answer.headers().contains_key(REFUSAL_HEADER) {
-        let body = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await;
-        let text = body.map(|body| printable(&body.to_bytes())).ok().filter(|text| !text.is_empty());
+        let body = http1::read(answer.into_body(), ANSWER_BYTES_MAX).await;
+        let text = body.map(|body| printable(&body)).ok().filter(|text| !text.is_empty());
         return Failure::Refused { status, text: text.unwrap_or_else(|| format!("it answers {status}")) };
     }
     match answer.headers().get(LOCATION) {
