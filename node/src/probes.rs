@@ -150,7 +150,7 @@ pub(crate) fn start(
 
 /// Reports that a source is disabled by the configuration.
 async fn report_disabled_source(updates: probe::UpdateSender, name: SourceId, reason: String) {
-    let off = SourceStatus { state: SourceState::Off, mode: "disabled".to_owned(), reason };
+    let off = SourceStatus { state: SourceState::Off, mode: SourceStatus::DISABLED.to_owned(), reason };
     // Sending fails only if the hub has ended. Then nobody needs the status.
     let _ = updates.send(ProbeUpdate::Status(name, off)).await;
 }

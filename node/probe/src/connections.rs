@@ -255,8 +255,8 @@ impl ConnectionProbe {
             self.conntrack.poll_source(now.clock, &mut updates);
             let status = SourceStatus {
                 state: SourceState::Off,
-                mode: String::new(),
-                reason: format!("{}: waits for the first list of processes", crate::NOT_STARTED),
+                mode: SourceStatus::STARTING.to_owned(),
+                reason: "not started yet: waits for the first list of processes".to_owned(),
             };
             return RoundReport { updates, status, other_threads_cpu_time: Duration::ZERO };
         }

@@ -35,7 +35,6 @@ use self::runtime::{CONTAINERS_MAX, CriRuntime, RuntimeState};
 pub use self::runtime_info::{RuntimeCapabilities, RuntimeInfo, RuntimeProcess, RuntimeSpec, parse};
 use crate::docker::ShownVariables;
 use crate::host::{host_path, path_on_host};
-use crate::runtime_containers::ABSENT;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::{ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
 
@@ -139,7 +138,7 @@ fn status(runtime: &CriRuntime, now: ClockReading) -> SourceStatus {
     let socket = runtime.socket.to_string_lossy();
     let socket = path_on_host(&socket);
     let (state, mode, reason) = match &runtime.state {
-        RuntimeState::Absent => (SourceState::Off, ABSENT, format!("no container runtime at {socket}")),
+        RuntimeState::Absent => (SourceState::Off, SourceStatus::ABSENT, format!("no container runtime at {socket}")),
         RuntimeState::Works => {
             let mode = if runtime.has_events() { "events" } else { "polling" };
             match (runtime.left_out, runtime.pods_left_out) {
@@ -156,7 +155,7 @@ fn status(runtime: &CriRuntime, now: ClockReading) -> SourceStatus {
             let reason = "this containerd does not offer the Container Runtime Interface. This is normal if only Docker uses \
                           it. Otherwise remove `cri` from `disabled_plugins` in /etc/containerd/config.toml, or update a \
                           containerd older than 1.6";
-            (SourceState::Off, ABSENT, reason.to_owned())
+            (SourceState::Off, SourceStatus::ABSENT, reason.to_owned())
         }
         RuntimeState::Failed { since, error } => {
             let mut reason = reason(socket, error);

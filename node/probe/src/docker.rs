@@ -72,7 +72,6 @@ pub use self::exchange::{ExchangeError, error_message, exchange};
 use self::publisher::{DockerPublisher, HubClosed};
 use self::registry::ContainerRegistry;
 use self::session::{DaemonSession, now_unix};
-use super::runtime_containers::ABSENT;
 use super::schedule::{supervise, thread_cpu_time};
 use super::{ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
 use limits::Backoff;
@@ -437,7 +436,7 @@ impl DockerProbe {
 
     /// Reports that this host has no such daemon. This is no problem, unless containers of this daemon run here.
     async fn report_absent(&mut self, reason: String) -> Result<(), HubClosed> {
-        self.unavailable = SourceStatus { state: SourceState::Off, mode: ABSENT.to_owned(), reason };
+        self.unavailable = SourceStatus { state: SourceState::Off, mode: SourceStatus::ABSENT.to_owned(), reason };
         self.publisher.status(self.unavailable.clone()).await
     }
 

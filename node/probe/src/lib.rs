@@ -31,11 +31,8 @@ use topology::FactKey;
 use topology::model::fact::{Fact, ProbeStatus, SourceStatus};
 use topology::model::gauges::Gauges;
 
-pub use runtime_containers::{ABSENT, ContainerInit, ContainerInits, RuntimeContainers};
+pub use runtime_containers::{ContainerInit, ContainerInits, RuntimeContainers};
 pub use viewers::Viewers;
-
-/// The reason in the status of a source begins with this text until the source has made its first attempt.
-pub const NOT_STARTED: &str = "not started yet";
 
 /// A source of facts. If two sources report the same fact, the source that is declared later in this enum has priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

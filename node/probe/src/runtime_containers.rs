@@ -8,7 +8,7 @@
 //! - While the runtime does not answer, the state of the source is `Off`, and the source keeps its last facts. The hub then publishes the
 //!   descriptions of containers that still have processes. So all running containers stay on the map while a runtime is missing, slow or
 //!   restarting.
-//! - If this host has no such runtime, the state is `Off` and the mode is [`ABSENT`].
+//! - If this host has no such runtime, the state is `Off` and the mode is `absent`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,10 +16,6 @@ use std::sync::Arc;
 use topology::ContainerId;
 
 use crate::SourceId;
-
-/// Mode of a source whose runtime is not installed or not started. The source is then `Off`, which counts as a problem only if the process
-/// probe finds containers of this runtime.
-pub const ABSENT: &str = "absent";
 
 /// The containers of one runtime.
 pub type ContainerInits = BTreeMap<ContainerId, ContainerInit>;

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use probe::{ABSENT, ProbeUpdate, SourceId, Viewers, connections, names};
+use probe::{ProbeUpdate, SourceId, Viewers, connections, names};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -46,7 +46,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
             && let Some(update) = reports.recv().await
         {
             if let ProbeUpdate::Status(id, status) = update {
-                statuses.insert(id, Some(status).filter(|status| !status.reason.starts_with(probe::NOT_STARTED)));
+                statuses.insert(id, Some(status).filter(|status| status.mode != SourceStatus::STARTING));
             }
         }
     };
@@ -63,12 +63,13 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
 
 /// Judges the status of a source.
 #[must_use]
-pub fn check_source(name: &str, SourceStatus { state, mode, reason }: &SourceStatus) -> Check {
+pub fn check_source(name: &str, status: &SourceStatus) -> Check {
+    let SourceStatus { state, mode, reason } = status;
     let verdict = match state {
         SourceState::Ok => Verdict::Ok,
-        _ if mode == ABSENT || mode == "disabled" => Verdict::Unused,
+        _ if status.is_unused() => Verdict::Unused,
         SourceState::Degraded | SourceState::Unknown => Verdict::Warning,
-        SourceState::Off if reason.starts_with(probe::NOT_STARTED) => Verdict::Warning,
+        SourceState::Off if mode == SourceStatus::STARTING => Verdict::Warning,
         SourceState::Off => Verdict::Failed,
     };
     match (reason.as_str(), mode.as_str()) {

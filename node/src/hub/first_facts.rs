@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use gossip::mesh::Time;
 use probe::{ProbeUpdate, SourceId};
+use topology::model::fact::SourceStatus;
 
 use super::{LocalFacts, MESH_TIME_AT_START};
 
@@ -23,7 +24,7 @@ impl FirstFacts {
 
     pub(super) fn observe(&mut self, update: &ProbeUpdate) {
         if let (Some(awaited), ProbeUpdate::Status(source, status)) = (&mut self.0, update)
-            && !status.reason.starts_with(probe::NOT_STARTED)
+            && status.mode != SourceStatus::STARTING
         {
             awaited.remove(source);
         }

@@ -15,7 +15,7 @@ use topology::model::graph::FactChange;
 use topology::{ContainerId, FactKey, Timestamp};
 
 use super::clock_steps::{ClockSteps, has_times};
-use probe::{ABSENT, ProbeUpdate, SourceId};
+use probe::{ProbeUpdate, SourceId};
 
 /// A container that no runtime describes is published after this number of measurements by the process probe. The probe measures
 /// every two seconds, but the first measurement can follow directly after the container was found.
@@ -220,7 +220,7 @@ impl LocalFacts {
     fn published_status(&self) -> ProbeStatus {
         let mut status = self.status.clone();
         for (name, source) in &mut status.sources {
-            if source.mode == ABSENT && self.misses_runtime(name) {
+            if source.mode == SourceStatus::ABSENT && self.misses_runtime(name) {
                 source.mode.clear();
             }
         }
@@ -399,7 +399,7 @@ mod tests {
     fn an_absent_runtime_is_a_problem_only_if_its_containers_run_here() {
         let mut local_facts = LocalFacts::default();
         let reason = "podman's API is off".to_owned();
-        let absent = SourceStatus { state: SourceState::Off, mode: ABSENT.to_owned(), reason };
+        let absent = SourceStatus { state: SourceState::Off, mode: SourceStatus::ABSENT.to_owned(), reason };
         local_facts.take(ProbeUpdate::Status(SourceId::Podman, absent));
         let mut mode = |update| {
             local_facts.take(update);
@@ -419,14 +419,14 @@ mod tests {
             let fact = Fact::Container(Container { runtime: runtime.into(), ..Container::new(id()) });
             ProbeUpdate::Facts(SourceId::Process, [(fact.key(), fact)].into())
         };
-        assert_eq!(mode(container("docker")), Some(ABSENT.to_owned()));
-        assert_eq!((mode(measured()), mode(measured())), (None, Some(ABSENT.to_owned())));
-        assert_eq!(mode(ProbeUpdate::Facts(SourceId::Process, BTreeMap::new())), Some(ABSENT.to_owned()));
+        assert_eq!(mode(container("docker")), Some(SourceStatus::ABSENT.to_owned()));
+        assert_eq!((mode(measured()), mode(measured())), (None, Some(SourceStatus::ABSENT.to_owned())));
+        assert_eq!(mode(ProbeUpdate::Facts(SourceId::Process, BTreeMap::new())), Some(SourceStatus::ABSENT.to_owned()));
         assert_eq!(mode(container("podman")), None);
         assert_eq!((mode(measured()), mode(measured())), (None, Some(String::new())));
         assert_eq!(
             mode(by_runtime(SourceId::Docker, &["web"])),
-            Some(ABSENT.to_owned()),
+            Some(SourceStatus::ABSENT.to_owned()),
             "another source describes it"
         );
     }

@@ -131,8 +131,8 @@ fn only_a_fact_that_is_too_long_is_left_out() {
 fn a_new_run_joins_when_its_facts_are_complete_or_after_a_time_limit() {
     let (mut hub, _cluster) = hub(ReplicaLimits::default());
     hub.first_facts = FirstFacts::of([SourceId::Docker, SourceId::Connections]);
-    let status = |source, reason: &str| {
-        let status = SourceStatus { state: SourceState::Off, mode: String::new(), reason: reason.to_owned() };
+    let status = |source, mode: &str| {
+        let status = SourceStatus { state: SourceState::Off, mode: mode.to_owned(), reason: String::new() };
         ProbeUpdate::Status(source, status)
     };
     let container = |source, digit: &str| {
@@ -141,10 +141,10 @@ fn a_new_run_joins_when_its_facts_are_complete_or_after_a_time_limit() {
     };
     let steps = [
         // columns: an update, whether the hub still waits
-        (status(SourceId::Docker, "no socket"), true),
-        (status(SourceId::Connections, probe::NOT_STARTED), true),
+        (status(SourceId::Docker, SourceStatus::ABSENT), true),
+        (status(SourceId::Connections, SourceStatus::STARTING), true),
         (container(SourceId::Process, "a"), true),
-        (status(SourceId::Connections, "no permission"), true),
+        (status(SourceId::Connections, ""), true),
         (container(SourceId::Podman, "a"), false),
         (container(SourceId::Process, "b"), false),
     ];

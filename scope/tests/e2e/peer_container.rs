@@ -433,8 +433,9 @@ fn wait_complete(api: &Api) -> Shown {
     wait_for("all sources", MEET_BOUND, || {
         let shown = shown(api)?;
         let sources: Vec<_> = shown.iter().filter(|line| line.starts_with("source")).collect();
-        // A source without a mode has not started yet.
-        let is_complete = sources.len() >= 14 && !sources.iter().any(|line| line.ends_with("\"\""));
+        // A source without a mode does not work yet.
+        let is_complete =
+            sources.len() >= 14 && !sources.iter().any(|line| line.ends_with("\"\"") || line.ends_with("\"starting\""));
         ensure(is_complete, || format!("{sources:#?}"))?;
         Ok(shown)
     })

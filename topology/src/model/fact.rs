@@ -729,6 +729,22 @@ pub struct SourceStatus {
     pub reason: String,
 }
 
+impl SourceStatus {
+    /// Mode of a source whose runtime is not installed or not started. This counts as a problem only if the process probe finds
+    /// containers of this runtime.
+    pub const ABSENT: &str = "absent";
+    /// Mode of a source that a flag has switched off.
+    pub const DISABLED: &str = "disabled";
+    /// Mode of a source that has not made its first attempt.
+    pub const STARTING: &str = "starting";
+
+    /// Whether the source is off, and this is no problem.
+    #[must_use]
+    pub fn is_unused(&self) -> bool {
+        self.state != SourceState::Ok && [Self::ABSENT, Self::DISABLED].contains(&self.mode.as_str())
+    }
+}
+
 /// Whether a source works.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -111,7 +111,8 @@ impl ConntrackSource {
 
     /// Starts the source in the first call, and reports its state if it changed.
     pub(super) fn poll_source(&mut self, now: Instant, updates: &mut Vec<ProbeUpdate>) {
-        let mut source = SourceStatus { state: SourceState::Off, mode: "disabled".to_owned(), reason: String::new() };
+        let mut source =
+            SourceStatus { state: SourceState::Off, mode: SourceStatus::DISABLED.to_owned(), reason: String::new() };
         if !self.is_wanted {
             source.reason = format!("switched off by --no-conntrack: {MISSING_WITHOUT_CONNTRACK}");
         } else if let Err(error) = self.start() {

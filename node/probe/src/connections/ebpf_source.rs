@@ -112,7 +112,7 @@ impl EbpfSource {
     ) -> Vec<EndedConnections> {
         let mut source = SourceStatus { state: SourceState::Ok, mode: "tp_btf".to_owned(), reason: String::new() };
         if !self.is_wanted {
-            source = off("disabled", format!("switched off by --no-ebpf: {MISSING_WITHOUT_EBPF}"));
+            source = off(SourceStatus::DISABLED, format!("switched off by --no-ebpf: {MISSING_WITHOUT_EBPF}"));
         } else if self.tracer.is_none() && self.backoff.is_due(now) {
             if let Err(reason) = self.load(now, channels) {
                 source = off("", format!("{reason}; {MISSING_WITHOUT_EBPF}"));

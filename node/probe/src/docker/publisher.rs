@@ -9,7 +9,7 @@ use topology::model::gauges::{ContainerGauges, Gauges};
 use super::registry::ContainerRegistry;
 use super::user_daemons::restricted;
 use crate::schedule::read_clocks;
-use crate::{ABSENT, ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
+use crate::{ProbeUpdate, RuntimeContainers, SourceId, UpdateSender};
 
 /// The hub has ended, because the program is ending.
 #[derive(Debug, PartialEq, Eq)]
@@ -45,7 +45,9 @@ impl DockerPublisher {
         let source = self.source;
         match status.state {
             SourceState::Ok => tracing::info!(%source, mode = status.mode, "the source works"),
-            _ if status.mode == ABSENT => tracing::info!(%source, reason = status.reason, "the source is off"),
+            _ if status.mode == SourceStatus::ABSENT => {
+                tracing::info!(%source, reason = status.reason, "the source is off");
+            }
             _ => {
                 tracing::warn!(%source, state = ?status.state, reason = status.reason, "the source is degraded or off");
             }

@@ -18,7 +18,7 @@ use limits::Backoff;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
-use topology::model::fact::SourceState;
+use topology::model::fact::{SourceState, SourceStatus};
 
 use super::ConntrackTable;
 use super::new_udp::NewUdpRelations;
@@ -47,7 +47,7 @@ pub struct ConntrackHealth {
 impl ConntrackHealth {
     /// State before the first attempt.
     fn at_start() -> Self {
-        let (state, mode, reason) = (SourceState::Off, "", crate::NOT_STARTED.to_owned());
+        let (state, mode, reason) = (SourceState::Off, SourceStatus::STARTING, "not started yet".to_owned());
         Self { state, mode, reason, losses: 0, resyncs: 0, cpu: Duration::ZERO }
     }
 }

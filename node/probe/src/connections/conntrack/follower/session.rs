@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
-use topology::model::fact::SourceState;
+use topology::model::fact::{SourceState, SourceStatus};
 
 use super::schedule::{ConntrackDumpSchedule, POLL_EVERY, REPAIR_EVERY};
 use super::{ConntrackHealth, SharedConntrackTable};
@@ -212,7 +212,7 @@ impl<'a> ConntrackSession<'a> {
     /// Reports the health, and logs it if the state, the mode or the reason changed.
     fn report(&mut self, state: SourceState, mode: &'static str, reason: String) {
         let last = self.health_sender.borrow();
-        let is_first = last.reason == crate::NOT_STARTED;
+        let is_first = last.mode == SourceStatus::STARTING;
         let is_other = (last.state, last.mode, &last.reason) != (state, mode, &reason);
         let is_same = !is_other && (last.losses, last.resyncs) == (self.losses, self.resyncs);
         drop(last);
