@@ -254,9 +254,10 @@ edges: ## regenerate the table in docs/edges.md from the end-to-end tests
 fixtures: ## record the frames and files of a new release, which later versions must be able to read
 	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --test it -- older_versions::the_facts
 
-.PHONY: access
-access: ## regenerate the table in docs/security.md from the tests of the web server
-	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --test it -- the_table_of_access_in_the_docs
+.PHONY: generate
+generate: $(PAGE) ## regenerate the OpenAPI document, and the parts of the documents that tests generate
+	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --lib -- generated_openapi
+	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --test it -- generated_
 
 .PHONY: soak
 soak: ## check for 45 minutes whether a peer returns the memory that it needed for containers, a spike and clients

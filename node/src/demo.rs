@@ -7,9 +7,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use topology::demo::{Demo, STEP};
 use topology::{Cluster, HostLiveness, Timestamp};
-use ui::MeshReport;
-use ui::peers::{LocalPeerReport, PeerReport, ReportedLiveness};
 
+use api::peers::{LocalPeerReport, MeshReport, PeerReport, ReportedLiveness};
 use probe::schedule::read_clocks;
 
 /// Everybody sees the same demo, so that people can talk about it and tests can rely on it.

@@ -36,7 +36,7 @@ pub use probe;
 pub use probes::ProbeConfig;
 pub use redaction::Redaction;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
-pub use ui::{Access, DIAGRAM_NODES_HEADER, EmbedOrigin, RevokedLogins, has_page, peers};
+pub use ui::{Access, EmbedOrigin, RevokedLogins, has_page};
 
 use std::io;
 use std::net::SocketAddr;
@@ -311,10 +311,10 @@ async fn end(mut tasks: JoinSet<io::Result<()>>, threads: Vec<thread::JoinHandle
 /// Starts a demo of `containers` containers. Returns what the page shows: its cluster, and the state of its peers.
 fn start_demo(
     containers: u32,
-    mesh: watch::Receiver<Arc<ui::MeshReport>>,
+    mesh: watch::Receiver<Arc<api::peers::MeshReport>>,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
-) -> (watch::Receiver<Cluster>, watch::Receiver<Arc<ui::MeshReport>>) {
+) -> (watch::Receiver<Cluster>, watch::Receiver<Arc<api::peers::MeshReport>>) {
     let (demo, DemoChannels { cluster, peers }) = DemoTask::new(containers, mesh);
     let (runtime, stop) = (Handle::current(), stop.clone());
     tasks.spawn_blocking(move || {

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use api::peers::MeshReport;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use gossip::PeerId;
@@ -15,7 +16,6 @@ use rpc::streams::{IncomingStream, PeerStreams};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use ui::MeshReport;
 
 use crate::hub::{DialBackSync, HubNetwork, MemberEntries, RevokedLoginSync};
 use crate::network::{DirectNetwork, Links, LocalMeshStatus, MeshConfig, NetworkChannels, Route, UplinkWatch};

@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::peers::{LinkDirection, MeshReport, PeerReport};
 use gossip::PeerId;
 use gossip_net::swarm::{IncomingRequestStream, RequestOpener};
 use rpc::streams::{ByteStream, IncomingStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
@@ -15,8 +16,6 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use topology::HostId;
 use tracing::debug;
-use ui::MeshReport;
-use ui::peers::{LinkDirection, PeerReport};
 
 use crate::host_id;
 use crate::network::Zones;
@@ -151,11 +150,11 @@ fn unreachable(host: &str, error: &impl Display) -> PeerUnreachable {
 
 #[cfg(test)]
 mod tests {
+    use api::peers::{PeerLinkReport, ReportedLiveness};
     use gossip_net::swarm::{self, SwarmHandle};
     use libp2p_identity::Keypair;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio_util::sync::CancellationToken;
-    use ui::peers::{PeerLinkReport, ReportedLiveness};
 
     use super::*;
 

@@ -5,6 +5,5 @@ pub(crate) mod host_requests;
 pub(crate) mod local_peer;
 pub(crate) mod map_address;
 pub(crate) mod nodes;
-pub(crate) mod percent;
 pub(crate) mod service_connection;
 pub(crate) mod target;

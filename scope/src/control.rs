@@ -4,4 +4,3 @@ pub(crate) mod container;
 pub(crate) mod exec;
 pub(crate) mod logs;
 pub(crate) mod raw_terminal;
-pub(crate) mod terminal_messages;

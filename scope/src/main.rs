@@ -20,8 +20,8 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 
+use api::printable::escaped_lines;
 use args::{Cli, CliCommand, SecretCommand};
-use output::printable::escaped_lines;
 
 fn main() -> ExitCode {
     process::name_service::use_only_built_in_sources();

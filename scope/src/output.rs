@@ -2,7 +2,6 @@
 
 pub(crate) mod age;
 pub(crate) mod confirm;
-pub(crate) mod printable;
 pub(crate) mod size;
 pub(crate) mod stdout;
 pub(crate) mod table;

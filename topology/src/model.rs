@@ -10,6 +10,7 @@ pub(crate) mod id;
 pub mod image_name;
 pub(crate) mod key;
 pub(crate) mod liveness;
+pub mod rfc3339;
 pub mod services;
 pub mod usage;
 pub mod workload;

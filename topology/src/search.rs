@@ -33,7 +33,8 @@ mod values;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::{Serialize, Serializer};
+use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::cluster::Cluster;
 use crate::model::id::Timestamp;
@@ -59,21 +60,17 @@ pub struct SearchError {
 }
 
 /// The nodes of a view that match a search.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub struct SearchResult {
     /// The matching nodes. The values of each node are the reasons why it matches, for example `image: nginx:1.27`. A
     /// node that matches because it lacks something has no reason.
-    #[serde(serialize_with = "by_text")]
     pub matches: BTreeMap<NodeId, Vec<String>>,
     /// Number of nodes of the view that do not match.
     pub hidden: usize,
     /// Set if the search compares metrics, and some of them are missing.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
     pub incomplete: Option<MissingMetrics>,
-}
-
-fn by_text<S: Serializer>(matches: &BTreeMap<NodeId, Vec<String>>, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_map(matches.iter().map(|(id, reasons)| (id.to_string(), reasons)))
 }
 
 impl Search {

@@ -2,5 +2,7 @@
 
 pub(crate) mod config;
 pub(crate) mod features;
+#[cfg(test)]
+mod openapi;
 pub(crate) mod router;
 pub(crate) mod serve;

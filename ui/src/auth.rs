@@ -14,10 +14,10 @@
 //! The limit of the host applies to all sources. A wrong or expired token is always refused, also where no token is necessary.
 
 mod access_error;
-mod api;
 pub(crate) mod audit;
 pub(crate) mod credentials;
 pub(crate) mod failed_logins;
+mod handlers;
 pub(crate) mod login_end;
 pub(crate) mod nonces;
 pub(crate) mod one_time_codes;
@@ -29,7 +29,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use access::{Level, Login, LoginId, LoginKey, LoginVerifier, TokenError, VerifiedLogin};
-use axum::Router;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{HeaderName, HeaderValue, UPGRADE};
 use axum::http::request::Parts;
@@ -39,6 +38,8 @@ use axum::response::Response;
 use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use topology::HostId;
+use utoipa::openapi::SecurityRequirement;
+use utoipa_axum::router::OpenApiRouter;
 
 pub(crate) use access_error::AccessError;
 
@@ -357,7 +358,11 @@ pub(crate) async fn refuse_peers(request: Request, next: Next) -> Result<Respons
 }
 
 /// Lets only callers with this level use the routes. Their handlers can extract the [`Caller`].
-pub(crate) fn guarded(routes: Router, auth: &Arc<Auth>, level: Level) -> Router {
+pub(crate) fn guarded(mut routes: OpenApiRouter, auth: &Arc<Auth>, level: Level) -> OpenApiRouter {
+    let items = routes.get_openapi_mut().paths.paths.values_mut();
+    for operation in items.flat_map(|item| [&mut item.get, &mut item.post, &mut item.delete]).flatten() {
+        operation.security = Some(vec![SecurityRequirement::new("token", [level.name()])]);
+    }
     routes.route_layer(from_fn_with_state((auth.clone(), level), require))
 }
 

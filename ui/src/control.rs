@@ -6,11 +6,12 @@ pub(crate) mod no_controls;
 use std::io;
 use std::pin::Pin;
 
-use axum::body::Bytes;
 use futures_util::Stream;
 use serde::Serialize;
 use tokio::io::AsyncWrite;
 use topology::ProcessId;
+
+pub use api::terminal::{Output, OutputChannel, TerminalSize};
 
 /// Maximum number of terminal sessions on a host at the same time. Each needs a connection, up to 400 KB of memory, and processes.
 pub const SESSIONS_MAX: usize = 16;
@@ -150,24 +151,6 @@ pub struct LogOptions {
 /// Output of a container or a terminal. It ends with an error if the source fails.
 pub type OutputStream = Pin<Box<dyn Stream<Item = io::Result<Output>> + Send>>;
 
-/// A piece of output. It can begin and end in the middle of a line.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Output {
-    /// Where the program wrote it.
-    pub channel: OutputChannel,
-    /// At most 64 KiB.
-    pub bytes: Bytes,
-}
-
-/// Where a program wrote its output. A program with a terminal has only [`OutputChannel::Stdout`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OutputChannel {
-    /// Standard output.
-    Stdout,
-    /// Standard error.
-    Stderr,
-}
-
 /// Which terminal session to start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TerminalRequest {
@@ -193,15 +176,6 @@ pub enum TerminalTarget {
     Attach(String),
     /// A shell of the user who runs this peer, on the host.
     HostShell,
-}
-
-/// Size of a terminal in characters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TerminalSize {
-    /// Characters per line.
-    pub columns: u16,
-    /// Number of lines.
-    pub rows: u16,
 }
 
 /// A running terminal session. When [`Terminal::session`] is dropped, all processes that the session has started are killed.

@@ -15,19 +15,19 @@ mod weave_scope;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::control::{Action, HostRole, Nonce, StillWorking};
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use rpc::Rpc;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::time::timeout;
 use topology::ProcessId;
 
 use changes::RunningChanges;
 use container_states::ContainerStates;
-use logs::MULTIPLEXED;
 use signals::parse_signal;
 
 use crate::auth::audit::AuditedAction;
@@ -37,8 +37,9 @@ use crate::host_api::weave_scope::Pipes;
 use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::fair_limit::FairLimit;
 use crate::http::params::{Params, path_parameters};
+use crate::http::shared_params::WithSignal;
 use crate::server::Server;
-use actions::{Action, container_actions, host_actions, process_actions};
+use actions::{container_actions, host_actions, process_actions};
 use terminal::TerminalPermits;
 
 /// Time until an unfinished change is answered with the status 202. Stopping a container takes ten seconds if it ignores the signal
@@ -91,22 +92,26 @@ impl HostApi {
     }
 }
 
-/// `GET /api/hosts/{host}/access`.
-pub(crate) async fn access(State(api): State<Arc<HostApi>>, caller: Caller) -> Json<Value> {
-    Json(json!({ "level": caller.shown_level(&api.auth), "limit": api.auth.limit }))
+/// The role of the caller on a host.
+#[utoipa::path(get, path = "/api/hosts/{host}/access", responses((status = 200, body = HostRole)))]
+pub(crate) async fn access(State(api): State<Arc<HostApi>>, caller: Caller) -> Json<HostRole> {
+    Json(HostRole { level: caller.shown_level(&api.auth), limit: api.auth.limit })
 }
 
-/// `GET /api/hosts/{host}/nonce`.
-pub(crate) async fn nonce(State(api): State<Arc<HostApi>>) -> Json<Value> {
-    Json(json!({ "nonce": api.auth.nonces.create() }))
+/// A number for one signed request.
+#[utoipa::path(get, path = "/api/hosts/{host}/nonce", responses((status = 200, body = Nonce)))]
+pub(crate) async fn nonce(State(api): State<Arc<HostApi>>) -> Json<Nonce> {
+    Json(Nonce { nonce: api.auth.nonces.create() })
 }
 
-/// `GET /api/hosts/{host}/actions`.
+/// The actions that are possible with a host.
+#[utoipa::path(get, path = "/api/hosts/{host}/actions", responses((status = 200, body = Vec<Action>)))]
 pub(crate) async fn of_host(State(api): State<Arc<HostApi>>, caller: Caller) -> Json<Vec<Action>> {
     Json(host_actions(&api.auth, &caller))
 }
 
-/// `GET /api/hosts/{host}/processes/{pid}/actions`.
+/// The actions that are possible with a process.
+#[utoipa::path(get, path = "/api/hosts/{host}/processes/{pid}/actions", responses((status = 200, body = Vec<Action>)))]
 pub(crate) async fn of_process(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
@@ -116,7 +121,8 @@ pub(crate) async fn of_process(
     Ok(Json(process_actions(&api.auth, &caller, api.host.process(pid).await?)))
 }
 
-/// `GET /api/hosts/{host}/containers/{id}/actions`.
+/// The actions that are possible with a container. Its state can be a second old.
+#[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}/actions", responses((status = 200, body = Vec<Action>)))]
 pub(crate) async fn of_container(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
@@ -126,7 +132,8 @@ pub(crate) async fn of_container(
     Ok(Json(container_actions(&api.auth, &caller, &state)))
 }
 
-/// `GET /api/hosts/{host}/containers/{id}`.
+/// Everything that the runtime knows of a container, with masked secrets.
+#[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}", responses((status = 200, body = Object)))]
 pub(crate) async fn inspect(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
@@ -137,7 +144,11 @@ pub(crate) async fn inspect(
     Ok(Json(action.record(api.host.inspect(&id).await)?))
 }
 
-/// `POST /api/hosts/{host}/containers/{id}/{change}`.
+/// Changes the state of a container.
+///
+/// After 15 s the status is 202, and the change continues. Until it ends, further changes get 409, except `kill`.
+#[utoipa::path(post, path = "/api/hosts/{host}/containers/{id}/{change}", responses((status = 204), (status = 202, body = StillWorking)),
+    params(WithSignal))]
 pub(crate) async fn change(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
@@ -184,12 +195,14 @@ pub(crate) async fn change_container(
         Ok(Err(_)) => Err(ControlError::Failed(format!("the peer could not {name} the container")).into()),
         Err(_) => {
             let message = format!("the container runtime still works on this: {name}");
-            Ok((StatusCode::ACCEPTED, Json(json!({ "message": message }))).into_response())
+            Ok((StatusCode::ACCEPTED, Json(StillWorking { message })).into_response())
         }
     }
 }
 
-/// `POST /api/hosts/{host}/processes/{pid}/signal`.
+/// Sends a signal to a process. Outside of containers, this needs the role `host`.
+#[utoipa::path(post, path = "/api/hosts/{host}/processes/{pid}/signal", responses((status = 204)),
+    params(WithSignal, ("started" = u64, Query, description = "From the actions of the process. So a newer process gets no signal.")))]
 pub(crate) async fn signal(
     State(api): State<Arc<HostApi>>,
     caller: Caller,

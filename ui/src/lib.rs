@@ -12,7 +12,7 @@
 //! | `views` | cached views and live views |
 //! | `auth` | tokens, levels and the audit log |
 //! | `server` | what all features share: cluster, clock, limits, shutdown |
-//! | `http`, [`control`], [`peers`] | building blocks, and the types that the crate `node` provides |
+//! | `http`, [`control`] | building blocks, and the types that the crate `node` provides |
 //!
 //! The cluster arrives through a [`tokio::sync::watch`]. Each reader takes a cheap copy of the cluster. All copies share the
 //! facts, and a reader never waits for the writer.
@@ -46,7 +46,6 @@ mod map;
 mod page;
 mod past;
 mod peer_api;
-pub mod peers;
 mod queries;
 mod server;
 mod status;
@@ -61,6 +60,7 @@ use topology::cluster::sums::SummedAddresses;
 
 use server::{MapHosts, ServerLimits};
 
+pub use api::peers::MeshReport;
 pub use app::config::Controls;
 pub use app::serve::{Listeners, serve};
 pub use auth::ProxyLogin;
@@ -68,11 +68,9 @@ pub use auth::audit::AuditLog;
 pub use auth::revoked::{RevokedLogin, RevokedLogins};
 pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
-pub use map::diagram::DIAGRAM_NODES_HEADER;
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
 pub use page::has_page;
 pub use past::stores::History;
-pub use peers::MeshReport;
 pub use prometheus_client::registry::Registry;
 pub use rpc::clocks::ClockRequests;
 pub use rpc::gauges::FetchedGauges;

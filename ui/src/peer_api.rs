@@ -4,9 +4,9 @@ pub(crate) mod routes;
 
 use std::sync::Arc;
 
+use api::ErrorCode;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
 use rpc::gauges::{self, GaugeExchange};
 use rpc::summed_addresses::SummedAddressLists;
 use topology::HostId;
@@ -32,28 +32,32 @@ pub(crate) struct PeerApi {
     pub(crate) summed_addresses: Arc<SummedAddressLists>,
 }
 
-/// `GET /api/gauges`.
+/// Only for peers: the stream of the metrics of this host.
+#[utoipa::path(get, path = "/api/gauges", responses((status = 200)))]
 async fn gauge_stream(State(api): State<Arc<PeerApi>>, client: Client, request: Request) -> Result<Body, ApiError> {
     let (own, connection) = (own_host(&api.server, &request)?, RequestConnection::of(request.extensions()));
     let Some(permit) = api.gauge_readers.take_until(client, connection.end.clone()) else {
         let message = format!("{} peers get the metrics of this host, which is the limit", api.gauge_readers.max());
-        return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, &message));
+        return Err(ApiError::new(ErrorCode::LimitReached, &message));
     };
     Ok(gauges::stream(api.gauges.clone(), own, permit))
 }
 
-/// `GET /api/gauges/top`.
+/// Only for peers: the highest metrics of this host.
+#[utoipa::path(get, path = "/api/gauges/top", responses((status = 200)))]
 async fn top_entries(State(api): State<Arc<PeerApi>>, request: Request) -> Result<Vec<u8>, ApiError> {
     Ok(gauges::top_entries(&api.gauges, &own_host(&api.server, &request)?))
 }
 
-/// `GET /api/clock`: the milliseconds since 1970.
+/// Only for peers: the milliseconds since 1970.
+#[utoipa::path(get, path = "/api/clock", responses((status = 200, body = String, content_type = "text/plain")))]
 async fn clock(State(api): State<Arc<PeerApi>>, request: Request) -> Result<String, ApiError> {
     own_host(&api.server, &request)?;
     Ok(now().0.to_string())
 }
 
-/// `GET /api/hosts/{host}/summed-addresses`.
+/// For peers: the Internet addresses that a host publishes only as aggregates.
+#[utoipa::path(get, path = "/api/hosts/{host}/summed-addresses", responses((status = 200, body = Object)))]
 async fn summed_addresses(State(api): State<Arc<PeerApi>>) -> SharedJson {
     SharedJson::new(&*api.summed_addresses.own())
 }

@@ -12,17 +12,15 @@ mod policy;
 pub(crate) mod routes;
 mod shared_answers;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::queries::{ListedRow, Located, QueryResponse};
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, Relations, UnusedContainer};
-use history::rfc3339;
 use rpc::Rpc;
-use rpc::queries::{AskedHost, Coverage, MergedAnswer, Query, Question, Row, RowNodes, Tables, ask_all};
-use serde::Serialize;
+use rpc::queries::{AskedHost, MergedAnswer, Query, Question, Row, Tables, ask_all};
 use topology::{Cluster, HostId, Timestamp, ViewKind};
 
 use crate::auth::Auth;
@@ -30,6 +28,7 @@ use crate::http::client::Client;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::{ApiError, bad_parameter, quoted};
 use crate::http::params::Params;
+use crate::http::shared_params::{OfHost, OfView, Since};
 use crate::http::time_parameter::parse_time;
 use crate::server::clock::now;
 use crate::server::{MapHosts, Server};
@@ -89,7 +88,13 @@ impl QueryApi {
     }
 }
 
-/// `GET /api/changes`.
+/// What has changed on all hosts.
+#[utoipa::path(get, path = "/api/changes", responses((status = 200, body = QueryResponse)),
+    params(
+        Since, OfHost, OfView,
+        ("until" = Option<String>, Query, description = "The end of the period."),
+        ("only" = Option<String>, Query, description = "`new-outside`: new destinations outside the cluster. `missing`: regular connections that have stopped."),
+    ))]
 pub(crate) async fn changes(
     State(api): State<Arc<QueryApi>>,
     client: Client,
@@ -110,7 +115,8 @@ pub(crate) async fn changes(
     }
 }
 
-/// `GET /api/ports`.
+/// The open ports of all hosts, and who uses them.
+#[utoipa::path(get, path = "/api/ports", params(Since, OfHost, OfView), responses((status = 200, body = QueryResponse)))]
 pub(crate) async fn ports(
     State(api): State<Arc<QueryApi>>,
     client: Client,
@@ -119,7 +125,9 @@ pub(crate) async fn ports(
     answer::<OpenPort>(&api, client, Question::Ports { since: time(&query, "since", "7d")? }, &query).await
 }
 
-/// `GET /api/unused`.
+/// The running containers to which nobody has connected.
+#[utoipa::path(get, path = "/api/unused", responses((status = 200, body = QueryResponse)),
+    params(OfHost, OfView, ("days" = Option<u32>, Query, description = "From 1 to 30. The default is 7.")))]
 pub(crate) async fn unused(
     State(api): State<Arc<QueryApi>>,
     client: Client,
@@ -132,30 +140,7 @@ pub(crate) async fn unused(
     answer::<UnusedContainer>(&api, client, Question::Unused { since }, &query).await
 }
 
-/// The merged answer of all hosts as JSON.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Document<'a, R> {
-    #[serde(with = "rfc3339")]
-    time: Timestamp,
-    /// One entry, whose key is [`Row::FIELD`].
-    #[serde(flatten)]
-    rows: BTreeMap<&'static str, Vec<RowWithNodes<'a, R>>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    memory_bytes: Option<u64>,
-    #[serde(flatten)]
-    coverage: &'a Coverage,
-}
-
-#[derive(Serialize)]
-struct RowWithNodes<'a, R> {
-    #[serde(flatten)]
-    row: &'a R,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    nodes: Option<RowNodes>,
-}
-
-async fn answer<R: Row>(
+async fn answer<R: Row + ListedRow>(
     api: &QueryApi,
     client: Client,
     question: Question,
@@ -176,7 +161,7 @@ async fn missing(
 }
 
 /// Answers with the rows that `ask` gets from the selected hosts, unless an equal request has just done so.
-async fn respond<R: Row, Asked: Future<Output = Result<Arc<MergedAnswer<R>>, QuestionError>>>(
+async fn respond<R: Row + ListedRow, Asked: Future<Output = Result<Arc<MergedAnswer<R>>, QuestionError>>>(
     api: &QueryApi,
     client: Client,
     query: &Query,
@@ -189,19 +174,18 @@ async fn respond<R: Row, Asked: Future<Output = Result<Arc<MergedAnswer<R>>, Que
         let merged = ask(hosts).await?;
         Ok(SharedAnswer::Json(api.server.renders.run(|| document(api, &merged, kind)).await))
     };
-    Ok(api.answers.get(AnswerKey::new(R::FIELD, query), client, create).await?.into_response())
+    Ok(api.answers.get(AnswerKey::new(std::any::type_name::<R>(), query), client, create).await?.into_response())
 }
 
-fn document<R: Row>(api: &QueryApi, merged: &MergedAnswer<R>, kind: Option<ViewKind>) -> SharedJson {
+fn document<R: Row + ListedRow>(api: &QueryApi, merged: &MergedAnswer<R>, kind: Option<ViewKind>) -> SharedJson {
     let cluster = api.server.cluster.borrow().clone();
     let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
-    let rows = merged.rows.iter().map(|row| RowWithNodes { row, nodes: finder.as_ref().map(|it| row.nodes(it)) });
-    SharedJson::new(&Document {
-        time: now(),
-        rows: [(R::FIELD, rows.collect())].into(),
-        memory_bytes: R::memory_bytes(&merged.rows),
-        coverage: &merged.coverage,
-    })
+    let rows =
+        merged.rows.iter().map(|row| Located { row: row.clone(), nodes: finder.as_ref().map(|it| row.nodes(it)) });
+    let (memory_bytes, coverage) = (R::memory_bytes(&merged.rows), merged.coverage.clone());
+    let mut response = QueryResponse { time: now(), memory_bytes, coverage, ..QueryResponse::default() };
+    *R::list(&mut response) = Some(rows.collect());
+    SharedJson::new(&response)
 }
 
 /// The beginning of a period.

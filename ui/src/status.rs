@@ -5,12 +5,14 @@ pub(crate) mod store_metrics;
 
 use std::sync::Arc;
 
+use api::past::Period;
+use api::peers::MeshReport;
+use api::status::{About, Capabilities, Health};
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
-use axum::response::{IntoResponse as _, Response};
-use serde_json::{Value, json};
+use axum::response::{IntoResponse, Response};
 use topology::Timestamp;
 
 use crate::History;
@@ -32,40 +34,43 @@ pub(crate) struct StatusApi {
     pub(crate) embed_origins: Arc<[EmbedOrigin]>,
 }
 
-/// `GET /api`.
-async fn about(State(api): State<Arc<StatusApi>>) -> Json<Value> {
-    let about = &api.server.about;
-    let peers = api.server.peers.borrow().clone();
-    let mut answer = json!({
-        "id": about.id,
-        "version": about.version,
-        "hostname": api.server.hostname(),
-        "plugins": [],
-        "capabilities": { "historic_reports": api.history.recording.is_some(), "changes": api.server.hosts == MapHosts::Peers },
-        "time": api.server.clock.now().to_string(),
-        "peers": peers.lives(),
-        "openMesh": peers.mesh.open,
-        "embedOrigins": *api.embed_origins,
-        "meshProblems": peers.mesh.problems.len(),
-    });
-    if let Some((from, to)) = api.file_period {
-        answer["file"] = json!({ "from": from.to_string(), "to": to.to_string() });
-    }
-    Json(answer)
+/// The peer that responds, and the size of its mesh.
+#[utoipa::path(get, path = "/api", responses((status = 200, body = About)))]
+async fn about(State(api): State<Arc<StatusApi>>) -> Json<About> {
+    let (server, peers) = (&api.server, api.server.peers.borrow().clone());
+    Json(About {
+        id: server.about.id.clone(),
+        version: server.about.version.to_owned(),
+        hostname: server.hostname(),
+        plugins: Vec::new(),
+        capabilities: Capabilities {
+            historic_reports: api.history.recording.is_some(),
+            changes: server.hosts == MapHosts::Peers,
+        },
+        time: server.clock.now(),
+        peers: peers.lives(),
+        open_mesh: peers.mesh.open,
+        embed_origins: api.embed_origins.iter().map(ToString::to_string).collect(),
+        mesh_problems: peers.mesh.problems.len(),
+        file: api.file_period.map(|(from, to)| Period { from, to }),
+    })
 }
 
-/// `GET /api/peers`.
+/// The peers of the mesh, with their connections and problems.
+#[utoipa::path(get, path = "/api/peers", responses((status = 200, body = MeshReport)))]
 async fn peers(State(api): State<Arc<StatusApi>>, headers: HeaderMap) -> Response {
     api.server.if_changed(&headers, SharedJson::new(&api.server.peers.borrow().clone().sorted()))
 }
 
-/// `GET /healthz`.
-async fn health(State(api): State<Arc<StatusApi>>) -> Json<Value> {
+/// Responds while the peer works.
+#[utoipa::path(get, path = "/healthz", responses((status = 200, body = Health)))]
+async fn health(State(api): State<Arc<StatusApi>>) -> Json<Health> {
     let cluster = api.server.cluster.borrow().clone();
-    Json(json!({ "status": "ok", "clusterVersion": cluster.version(), "hosts": cluster.hosts().len() }))
+    Json(Health { status: "ok".to_owned(), cluster_version: cluster.version(), hosts: cluster.hosts().len() })
 }
 
-/// `GET /metrics`.
+/// The metrics of the peer, for Prometheus.
+#[utoipa::path(get, path = "/metrics", responses((status = 200, body = String, content_type = "application/openmetrics-text")))]
 async fn metrics(State(api): State<Arc<StatusApi>>) -> Response {
     api.store_metrics.update(&api.history).await;
     let cluster = api.server.cluster.borrow().clone();
@@ -78,4 +83,10 @@ async fn metrics(State(api): State<Arc<StatusApi>>) -> Response {
         version: cluster.version(),
     });
     ([(CONTENT_TYPE, MEDIA_TYPE)], text).into_response()
+}
+
+/// This description of the API.
+#[utoipa::path(get, path = "/api/openapi.json", responses((status = 200, body = Object)))]
+async fn openapi() -> impl IntoResponse {
+    ([(CONTENT_TYPE, "application/json")], api::OPENAPI)
 }

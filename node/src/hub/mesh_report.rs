@@ -1,9 +1,9 @@
 //! Builds the report about the mesh that `/api/peers` returns.
 
+use api::peers::{DiscoveryNameReport, LinkDirection, LocalPeerReport, PeerLinkReport, PeerReport, ReportedLiveness};
 use gossip::mesh::{LinkStatus, PeerLiveness, PeerStatus, ReachedLimit};
 use gossip_net::discovery::{DiscoveryStatus, LookupOutcome, RegistrationStatus, WeaveError};
 use topology::{Cluster, HostId, Timestamp};
-use ui::peers::{DiscoveryNameReport, LinkDirection, LocalPeerReport, PeerLinkReport, PeerReport, ReportedLiveness};
 
 use crate::network::LocalMeshStatus;
 
@@ -14,7 +14,7 @@ impl LocalMeshStatus {
         now: Timestamp,
         (peers, host_ids): (&[PeerStatus], &[HostId]),
         cluster: &Cluster,
-    ) -> ui::MeshReport {
+    ) -> api::peers::MeshReport {
         let (me, discovery) = (peers.first(), &self.discovery);
         let mut problems = self.problems.clone();
         if peers.iter().skip(1).all(|peer| peer.life != PeerLiveness::Live) {
@@ -26,7 +26,7 @@ impl LocalMeshStatus {
         if !matches!(discovery.weave, RegistrationStatus::Failed(WeaveError::Absent { .. })) {
             problems.extend(failed("cannot register in weaveDNS", &discovery.weave));
         }
-        ui::MeshReport {
+        api::peers::MeshReport {
             at: now,
             mesh: LocalPeerReport {
                 open: self.open,

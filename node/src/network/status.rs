@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
+use api::peers::ServiceReport;
 use gossip::Backlog;
 use gossip::mesh::ReachedLimit;
 use gossip_net::discovery::DiscoveryStatus;
-use ui::peers::ServiceReport;
 
 /// The parts of the report that do not come from the mesh itself.
 #[derive(Debug, Default)]

@@ -1,9 +1,9 @@
 //! Describes the connection to a service for people.
 
+use api::peers::ServiceReport;
 use gossip_net::service::{ServiceUrl, UplinkStatus};
 use tokio::sync::watch;
 use topology::model::clock_offset::{ADVICE, ClockMeasurement};
-use ui::peers::ServiceReport;
 
 use super::LocalMeshStatus;
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use api::peers::MeshReport;
 use gossip::PeerId;
 use gossip_net::service::StreamOpener;
 use rpc::streams::{ByteStream, PeerStreamFuture, PeerStreams, PeerUnreachable};
 use tokio::sync::watch;
 use topology::HostId;
-use ui::MeshReport;
 
 use super::{unknown, unreachable};
 

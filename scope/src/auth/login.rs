@@ -7,19 +7,19 @@ use std::time::Duration;
 
 use access::{Login, LoginId, MAX_TOKEN_BYTES};
 use anyhow::{Context, Result, ensure};
-use hyper::Method;
+use api::auth::{LoginLink, NewToken, OneTimeCode, Revocation};
+use api::client::{ApiRequest, LocalPeer};
 use jiff::Timestamp;
 use node::RevokedLogins;
 use node::secret::OperatorKey;
-use serde::Deserialize;
-use serde_json::json;
 
 use crate::args::{HTTP_PORT, LOGIN_DURATION_MAX, LoginArgs, LoginCommand, NewLoginArgs, RevokeArgs};
 use crate::client::host_requests::{login_key, new_login_id};
-use crate::client::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line;
 
-pub(crate) use links::{LoginCode, login_links};
+pub(crate) use links::{create_link, link_at, login_links};
 
 /// The route that revokes logins.
 const REVOKE_ROUTE: &str = "/api/logins/revoked";
@@ -40,7 +40,7 @@ fn new(args: &NewLoginArgs) -> Result<()> {
         "this host has no web page, because it reports to a hosted service: `scope tenant invite` on the service creates a link \
          to the map, and `scope open` controls hosts",
     )?;
-    let peer = LocalPeer::in_state_dir(&args.running.state_dir()?);
+    let peer = local_peer::in_state_dir(&args.running.state_dir()?);
     if args.token {
         return token_of_this_host(args, &peer);
     }
@@ -82,13 +82,9 @@ fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
 
 /// Prints a token that only this host accepts.
 fn token_of_this_host(args: &NewLoginArgs, peer: &LocalPeer) -> Result<()> {
-    #[derive(Deserialize)]
-    struct Answer {
-        token: String,
-    }
-    let (id, Answer { token }) = block_on(async {
-        let LoginCode { code, id, .. } = LoginCode::create(peer, args.level, args.expires).await?;
-        Ok((id, peer.post("/api/login", json!({ "code": code })).await?))
+    let (id, NewToken { token }) = block_on(async {
+        let LoginLink { code, id, .. } = create_link(peer, args.level, args.expires).await?;
+        Ok((id, peer.json(ApiRequest::post("/api/login", &OneTimeCode { code })).await?))
     })?;
     print_id(id);
     print_line(token)
@@ -102,14 +98,14 @@ fn print_id(id: LoginId) {
 
 fn revoke(args: &RevokeArgs) -> Result<()> {
     let key = args.key.read()?;
-    let peer = LocalPeer::find(&args.running)?;
+    let peer = local_peer::find(&args.running)?;
     // This command does not know when the login expires, so it gives the latest possible time.
     let expires = end_of_login(LOGIN_DURATION_MAX)?;
     let statement = key.as_ref().map(|key| login_key(key).sign(&RevokedLogins::statement(args.id, expires)));
     let place = if statement.is_some() { "all hosts" } else { "this host" };
-    let body = json!({ "id": args.id, "expires": expires });
-    let request = ApiRequest { token: statement, body: Some(body), ..ApiRequest::new(Method::POST, REVOKE_ROUTE) };
-    block_on(peer.send(request))?;
+    let body = Revocation { id: args.id, expires: Some(expires) };
+    let request = ApiRequest { token: statement, ..ApiRequest::post(REVOKE_ROUTE, &body) };
+    block_on(async { Ok(peer.send(request).await?) })?;
     print_line(format_args!("Login {} is no longer valid on {place}.", args.id))
 }
 

@@ -6,19 +6,18 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
+use api::client::encoded;
+use api::printable::{escaped, fitted};
+use api::queries::{Coverage, HostNote, ListedRow, QueryResponse};
 use history::relations::{End, EndKind, RelationKey};
-use history::rfc3339;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::json;
 use topology::Timestamp;
 
 use crate::args::{AskArgs, PastTime};
-use crate::client::local_peer::{LocalPeer, block_on};
-use crate::client::percent::encoded;
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::output::age::{age, precise_age};
-use crate::output::printable::{escaped, fitted};
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 
@@ -34,27 +33,20 @@ pub(crate) const TEXT_COLUMNS_MAX: usize = 200;
 /// Maximum number of hosts that the notes name. The JSON document has all.
 const NAMED_HOSTS_MAX: usize = 20;
 
-/// The answer of `/api/changes`, `/api/ports` or `/api/unused`.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
+/// The response of `/api/changes`, `/api/ports` or `/api/unused`.
+#[derive(Debug)]
 pub(crate) struct HostAnswers<Row> {
-    /// The time of the answer, by the clock of the peer.
-    #[serde(with = "rfc3339")]
+    /// The time of the response, by the clock of the peer.
     pub(crate) time: Timestamp,
-    #[serde(alias = "changes", alias = "missing", alias = "ports", alias = "unused")]
     pub(crate) rows: Vec<Row>,
-    omitted: u64,
-    #[serde(with = "rfc3339::option")]
-    known_since: Option<Timestamp>,
-    hosts: usize,
-    silent_hosts: Vec<HostNote>,
-    problems: Vec<HostNote>,
+    coverage: Coverage,
 }
 
-#[derive(Debug, Deserialize)]
-struct HostNote {
-    name: String,
-    reason: String,
+impl<Row: ListedRow> From<QueryResponse> for HostAnswers<Row> {
+    fn from(mut response: QueryResponse) -> Self {
+        let rows = Row::list(&mut response).take().into_iter().flatten().map(|located| located.row).collect();
+        Self { time: response.time, rows, coverage: response.coverage }
+    }
 }
 
 /// A question, and the words that explain its answer.
@@ -70,18 +62,17 @@ pub(crate) struct Question {
 
 impl Question {
     /// Asks the hosts and prints their answer. `lines` formats it.
-    pub(crate) fn print<Row: DeserializeOwned>(
+    pub(crate) fn print<Row: ListedRow>(
         &self,
         args: &AskArgs,
         lines: impl FnOnce(&HostAnswers<Row>) -> Vec<String>,
     ) -> Result<ExitCode> {
-        let peer = LocalPeer::find(&args.running)?;
+        let peer = local_peer::find(&args.running)?;
         let path = format!("{}{}", self.path, parameter("host", args.host.as_ref()));
-        let document: Value = block_on(peer.get(&path))?;
-        let answers = HostAnswers::deserialize(&document)
-            .context("cannot read the answer: does the running peer have another version than this program?")?;
+        let response: QueryResponse = block_on(async { Ok(peer.get(&path).await?) })?;
+        let answers = HostAnswers::from(response.clone());
         if args.json {
-            print_line(document)?;
+            print_line(json!(response))?;
         } else {
             lines(&answers).iter().try_for_each(print_line)?;
         }
@@ -93,7 +84,7 @@ impl<Row> HostAnswers<Row> {
     /// Prints the notes about the answer, and returns the exit code.
     pub(crate) fn explain(&self, question: &Question) -> ExitCode {
         self.notes(question).iter().for_each(|text| note(text));
-        if self.hosts == 0 {
+        if self.coverage.hosts == 0 {
             ExitCode::FAILURE
         } else if self.is_complete() {
             ExitCode::SUCCESS
@@ -103,28 +94,31 @@ impl<Row> HostAnswers<Row> {
     }
 
     fn is_complete(&self) -> bool {
-        self.hosts > 0 && self.omitted == 0 && self.silent_hosts.is_empty() && self.problems.is_empty()
+        self.coverage.hosts > 0
+            && self.coverage.omitted == 0
+            && self.coverage.silent_hosts.is_empty()
+            && self.coverage.problems.is_empty()
     }
 
     fn notes(&self, question: &Question) -> Vec<String> {
         let mut notes = Vec::new();
         let needed = question.since.before(self.time);
-        if let Some(known) = self.known_since.filter(|known| *known > needed) {
-            let whose = if self.hosts > 1 { "the shortest history of a host" } else { "the history" };
+        if let Some(known) = self.coverage.known_since.filter(|known| *known > needed) {
+            let whose = if self.coverage.hosts > 1 { "the shortest history of a host" } else { "the history" };
             let [known, needed] = [known, needed].map(|then| precise_age(self.time_since(then)));
             notes.push(format!("{whose} reaches back {known}, but the question needs {needed}"));
         }
-        if self.hosts == 0 {
+        if self.coverage.hosts == 0 {
             notes.push("no host has answered".to_owned());
         } else if self.rows.is_empty() {
             notes.push(question.if_empty.to_owned());
         }
-        notes.extend(host_notes(&self.silent_hosts, "no answer from"));
-        notes.extend(host_notes(&self.problems, "incomplete answer from"));
-        if self.omitted > 0 {
+        notes.extend(host_notes(&self.coverage.silent_hosts, "no answer from"));
+        notes.extend(host_notes(&self.coverage.problems, "incomplete answer from"));
+        if self.coverage.omitted > 0 {
             notes.push(format!(
                 "{} more rows did not fit: ask for a shorter period, or one host with --host",
-                self.omitted
+                self.coverage.omitted
             ));
         }
         notes
@@ -189,16 +183,16 @@ pub(crate) fn port_name(key: &RelationKey) -> String {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use serde_json::json;
+    use serde_json::Value;
 
     use super::*;
 
     /// A complete answer of two hosts at 12:00.
-    pub(crate) fn answers<Row: DeserializeOwned>(field: &str, rows: &Value) -> HostAnswers<Row> {
+    pub(crate) fn answers<Row: ListedRow>(field: &str, rows: &Value) -> HostAnswers<Row> {
         let answer = json!({
             "time": at("12:00"), field: rows, "omitted": 0, "knownSince": at("10:00"), "hosts": 2, "silentHosts": [], "problems": [],
         });
-        serde_json::from_value(answer).expect("an answer")
+        serde_json::from_value::<QueryResponse>(answer).expect("a response").into()
     }
 
     pub(crate) fn at(time: &str) -> String {
@@ -210,32 +204,39 @@ pub(crate) mod tests {
         json!({ "kind": "service", "project": "shop", "name": name, "host": "db1" })
     }
 
+    fn of_two_hosts(rows: Vec<u8>) -> HostAnswers<u8> {
+        let HostAnswers { time, coverage, .. } = answers::<history::relations::Change>("changes", &json!([]));
+        HostAnswers { time, rows, coverage }
+    }
+
     fn question(seconds: u64) -> Question {
         Question { path: String::new(), since: PastTime::Ago(Duration::from_secs(seconds)), if_empty: "nothing" }
     }
 
     #[test]
     fn an_empty_answer_says_whether_the_history_is_too_short() {
-        let empty = answers::<u8>("unused", &json!([]));
+        let empty = of_two_hosts(Vec::new());
         assert_eq!(empty.notes(&question(600)), ["nothing"]);
         let short = "the shortest history of a host reaches back 2 h, but the question needs 7 d";
         assert_eq!(empty.notes(&question(7 * 86_400)), [short, "nothing"]);
         assert!(empty.is_complete());
-        assert_eq!(answers::<u8>("ports", &json!([1])).notes(&question(600)), [""; 0]);
+        assert_eq!(of_two_hosts(vec![1]).notes(&question(600)), [""; 0]);
     }
 
     #[test]
     fn an_answer_is_incomplete_without_a_host_or_a_row() {
-        let host = || HostNote { name: "db2".into(), reason: "why".into() };
-        let full = || answers::<u8>("changes", &json!([1]));
+        let host =
+            || HostNote { id: topology::HostId::new("b").expect("an id"), name: "db2".into(), reason: "why".into() };
+        let full = || of_two_hosts(Vec::new()).coverage;
         let cases = [
-            (HostAnswers { silent_hosts: vec![host()], ..full() }, "no answer from db2: why"),
-            (HostAnswers { silent_hosts: (0..23).map(|_| host()).collect(), ..full() }, "no answer from 3 more hosts"),
-            (HostAnswers { problems: vec![host()], ..full() }, "incomplete answer from db2: why"),
-            (HostAnswers { omitted: 5, ..full() }, "5 more rows did not fit"),
-            (HostAnswers { hosts: 0, rows: Vec::new(), ..full() }, "no host has answered"),
+            (Coverage { silent_hosts: vec![host()], ..full() }, "no answer from db2: why"),
+            (Coverage { silent_hosts: (0..23).map(|_| host()).collect(), ..full() }, "no answer from 3 more hosts"),
+            (Coverage { problems: vec![host()], ..full() }, "incomplete answer from db2: why"),
+            (Coverage { omitted: 5, ..full() }, "5 more rows did not fit"),
+            (Coverage { hosts: 0, ..full() }, "no host has answered"),
         ];
-        for (answers, want) in cases {
+        for (coverage, want) in cases {
+            let answers = HostAnswers { coverage, ..of_two_hosts(vec![1]) };
             let notes = answers.notes(&question(600));
             assert!(!answers.is_complete() && notes.last().is_some_and(|last| last.starts_with(want)), "{notes:?}");
         }

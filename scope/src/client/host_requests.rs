@@ -4,15 +4,17 @@
 
 use access::{Issuer, Level, Login, LoginId, LoginKey, SignedRequest};
 use anyhow::{Context, Error, Result, anyhow};
+use api::client::{ApiRequest, ClientError, LocalPeer};
+use api::control::Nonce;
+use api::status::About;
 use hyper::{Method, StatusCode};
 use jiff::Timestamp;
 use node::secret::OperatorKey;
 use rand::TryRng;
 use rand::rngs::SysRng;
-use serde::Deserialize;
 
 use crate::args::ReachArgs;
-use crate::client::local_peer::{ApiRequest, LocalPeer, RefusedRequest};
+use crate::client::local_peer;
 
 /// Sends requests to hosts.
 #[derive(Debug)]
@@ -31,27 +33,13 @@ struct RequestSigner {
     id: LoginId,
 }
 
-/// The peer on this host.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct About {
-    id: String,
-    /// Whether its mesh has no secret, and so no operator key.
-    open_mesh: bool,
-}
-
-#[derive(Deserialize)]
-struct Nonce {
-    nonce: String,
-}
-
 impl HostRequests {
     /// Finds the peer on this host, and reads the operator key if one is given.
     pub(crate) async fn new(args: &ReachArgs) -> Result<Self> {
         let key = args.key.read()?;
         let uses_service = args.running.find()?.uses_service;
         let signer = key.filter(|_| !uses_service).map(|key| RequestSigner::new(&key)).transpose()?;
-        let peer = LocalPeer::in_state_dir(&args.running.state_dir()?);
+        let peer = local_peer::in_state_dir(&args.running.state_dir()?);
         let about = peer.get("/api").await?;
         Ok(Self { peer, about, uses_service, signer })
     }
@@ -72,10 +60,11 @@ impl HostRequests {
     /// Replaces the error if another host has refused a request without a login. Its text tells people to open a link in a browser,
     /// which does not help this command.
     pub(crate) fn explain(&self, host: &str, error: Error) -> Error {
-        let refused = error.downcast_ref::<RefusedRequest>();
+        let needs_token =
+            matches!(error.downcast_ref(), Some(ClientError::Refused { status: StatusCode::UNAUTHORIZED, .. }));
         // A host of a service explains by itself what is missing.
         let needs_key = !self.uses_service && self.signer.is_none() && host != self.about.id;
-        if !needs_key || refused.is_none_or(|refused| refused.status != StatusCode::UNAUTHORIZED) {
+        if !needs_key || !needs_token {
             return error;
         }
         if self.about.open_mesh {

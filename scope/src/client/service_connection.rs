@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use node::peers::{LocalPeerReport, MeshReport};
+use api::client::LocalPeer;
+use api::peers::{LocalPeerReport, MeshReport};
+use api::printable::{REASON_COLUMNS_MAX, fitted};
 use tokio::time::{Instant, sleep};
 
-use crate::client::local_peer::LocalPeer;
-use crate::output::printable::{REASON_COLUMNS_MAX, fitted};
 use crate::output::stdout::print_line;
 
 /// Maximum time to wait for the result of the first attempt. If a firewall drops the packets, the attempt itself needs most of it.

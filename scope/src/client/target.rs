@@ -1,10 +1,11 @@
 //! Finds the containers and hosts that people name on the command line.
 
 use anyhow::{Result, bail};
+use api::client::LocalPeer;
+use api::printable::fitted;
+use topology::NodeId;
 
-use crate::client::local_peer::LocalPeer;
 use crate::client::nodes::{self, Node};
-use crate::output::printable::fitted;
 use crate::output::table::indented;
 
 /// Maximum width of a name in a message.
@@ -48,9 +49,9 @@ pub(crate) async fn containers(peer: &LocalPeer) -> Result<Vec<Container>> {
 /// Reads all hosts.
 pub(crate) async fn hosts(peer: &LocalPeer) -> Result<Vec<Host>> {
     let host = |node: &Node| {
-        let id = node.id().strip_suffix(";<host>")?.to_owned();
+        let NodeId::Host(id) = &node.0.id else { return None };
         let name = node.metadata("host_name");
-        Some(Host { id, name: if name.is_empty() { node.name() } else { name }.to_owned() })
+        Some(Host { id: id.to_string(), name: if name.is_empty() { node.name() } else { name }.to_owned() })
     };
     Ok(nodes::read(peer, "hosts").await?.iter().filter_map(host).collect())
 }
@@ -114,11 +115,11 @@ fn listed(containers: &[&Container]) -> String {
 
 impl Container {
     pub(crate) fn of(node: &Node) -> Option<Self> {
-        let id = node.id().strip_suffix(";<container>")?.to_owned();
+        let NodeId::Container(id) = &node.0.id else { return None };
         let host = Host { id: node.host()?.to_owned(), name: node.host_name().to_owned() };
         let [state, pod] = ["docker_container_state_human", "kubernetes_pod"].map(|row| node.metadata(row).to_owned());
         let restarts = node.metadata("docker_container_restart_count").parse().unwrap_or_default();
-        Some(Self { id, name: node.name().to_owned(), host, pod, restarts, state })
+        Some(Self { id: id.to_string(), name: node.name().to_owned(), host, pod, restarts, state })
     }
 
     /// Whether Kubernetes has started this container instead of the other one.

@@ -3,12 +3,12 @@
 use std::io::{self, IsTerminal as _, Write as _};
 
 use anyhow::{Context, Result, bail, ensure};
+use api::client::encoded;
 use hyper::{Method, StatusCode};
 
 use crate::args::{ContainerArgs, ContainerCommand};
 use crate::client::host_requests::HostRequests;
 use crate::client::local_peer::block_on;
-use crate::client::percent::encoded;
 use crate::client::target::{self, Container, find_container};
 use crate::output::stdout::print_line;
 
@@ -72,7 +72,7 @@ async fn apply_to(requests: &HostRequests, change: &Change, container: &Containe
     let path = format!("containers/{}/{}", encoded(&container.id), change.route);
     let answer = async {
         let request = requests.request(Method::POST, host, &path).await?;
-        requests.peer.send(request).await
+        Ok(requests.peer.send(request).await?)
     };
     answer.await.map(|answer| answer.status()).map_err(|error| requests.explain(host, error))
 }

@@ -4,7 +4,10 @@ use std::future::pending;
 use std::io::{self, ErrorKind, IsTerminal as _};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use api::client::{PeerWebSocket, encoded};
+use api::printable::{REASON_COLUMNS_MAX, fitted};
+use api::terminal::{ClientMessage, Output, OutputChannel, PROTOCOL, ServerMessage, TerminalSize};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::Method;
@@ -16,11 +19,9 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::args::ExecArgs;
 use crate::client::host_requests::HostRequests;
-use crate::client::local_peer::{PeerWebSocket, block_on};
-use crate::client::percent::encoded;
+use crate::client::local_peer::block_on;
 use crate::client::target::{self, find_container, find_host};
 use crate::control::raw_terminal::{self, RawTerminal};
-use crate::control::terminal_messages::{self as messages, SessionOutput};
 use crate::process::signals::{SIGNAL_BASE, end_signal, wait_for};
 
 /// Exit code if the command could not be started, or if the connection was lost. Docker uses the same code.
@@ -53,8 +54,8 @@ pub(crate) fn exec(args: &ExecArgs) -> Result<u8> {
         let requests = HostRequests::new(&args.reach).await?;
         let (host, path) = target(&requests, args, mode).await?;
         let request = requests.request(Method::GET, &host, &path).await?;
-        let socket = requests.peer.open_websocket(request, messages::PROTOCOL).await;
-        session(socket.map_err(|error| requests.explain(&host, error))?, mode).await
+        let socket = requests.peer.open_websocket(request, PROTOCOL).await;
+        session(socket.map_err(|error| requests.explain(&host, error.into()))?, mode).await
     })?;
     // Programs on Linux have exit codes up to 255.
     Ok(u8::try_from(code).unwrap_or(FAILED))
@@ -124,11 +125,15 @@ async fn print_output(mut from_host: SplitStream<PeerWebSocket>) -> Result<i32> 
             Message::Close(_) => break,
             _ => continue,
         };
-        let is_open = match messages::decode(&message)? {
-            SessionOutput::Stdout(bytes) => write(&mut stdout, &bytes).await?,
-            SessionOutput::Stderr(bytes) => write(&mut stderr, &bytes).await?,
-            SessionOutput::Ended(code) => return Ok(code),
-            SessionOutput::Unknown => true,
+        let is_open = match ServerMessage::decode(&message) {
+            Some(ServerMessage::Output(Output { channel: OutputChannel::Stdout, bytes })) => {
+                write(&mut stdout, &bytes).await?
+            }
+            Some(ServerMessage::Output(Output { bytes, .. })) => write(&mut stderr, &bytes).await?,
+            Some(ServerMessage::Ended(result)) => {
+                return result.map_err(|reason| anyhow!(fitted(&reason, REASON_COLUMNS_MAX)));
+            }
+            None => true,
         };
         if !is_open {
             // This signal would end a local command, for example `yes` in `yes | head`.
@@ -155,7 +160,7 @@ async fn send_input(mut to_host: SplitSink<PeerWebSocket, Message>, mut resized:
     let mut stdin = tokio::io::stdin();
     let mut buffer = vec![0; INPUT_BYTES_MAX];
     let mut is_open = mode.interactive;
-    let mut next = if is_open { None } else { Some(Message::binary(messages::close_stdin())) };
+    let mut next = if is_open { None } else { Some(Message::binary(ClientMessage::EndOfInput.encode())) };
     loop {
         if let Some(message) = next.take()
             && to_host.send(message).await.is_err()
@@ -167,13 +172,13 @@ async fn send_input(mut to_host: SplitSink<PeerWebSocket, Message>, mut resized:
                 // Reading fails if the terminal has been closed.
                 Ok(0) | Err(_) => {
                     is_open = false;
-                    Some(Message::binary(messages::close_stdin()))
+                    Some(Message::binary(ClientMessage::EndOfInput.encode()))
                 }
-                Ok(count) => Some(Message::binary(messages::stdin(&buffer[..count]))),
+                Ok(count) => Some(Message::binary(ClientMessage::Input(Bytes::copy_from_slice(&buffer[..count])).encode())),
             },
             _ = resized.recv() => {
                 let size = raw_terminal::size().filter(|_| mode.tty);
-                size.map(|(columns, rows)| Message::binary(messages::resize(columns, rows)))
+                size.map(|(columns, rows)| Message::binary(ClientMessage::Resize(TerminalSize { rows, columns }).encode()))
             }
             () = sleep(PONG) => Some(Message::Pong(Bytes::new())),
         };

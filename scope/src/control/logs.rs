@@ -5,6 +5,8 @@ mod color_filter;
 use std::io::{self, ErrorKind, Write};
 
 use anyhow::{Context, Result, anyhow};
+use api::client::{ApiRequest, encoded};
+use api::control::MULTIPLEXED;
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use hyper::{Method, StatusCode};
@@ -12,13 +14,9 @@ use node::control::{OutputChannel, OutputDecoder};
 
 use crate::args::LogsArgs;
 use crate::client::host_requests::HostRequests;
-use crate::client::local_peer::{ApiRequest, block_on};
-use crate::client::percent::encoded;
+use crate::client::local_peer::block_on;
 use crate::client::target::{self, find_container};
 use color_filter::ColorFilter;
-
-/// Media type of logs that keep standard output and standard error apart.
-const FRAMES: &str = "application/vnd.docker.multiplexed-stream";
 
 /// Prints the logs. What the container has written to standard error goes to standard error.
 pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
@@ -30,7 +28,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
         let path = format!("containers/{}/logs{}", encoded(&container.id), query(args));
         let answer = async {
             let request = requests.request(Method::GET, host, &path).await?;
-            requests.peer.send(ApiRequest { accept: Some(FRAMES), ..request }).await
+            Ok(requests.peer.send(ApiRequest { accept: Some(MULTIPLEXED), ..request }).await?)
         };
         let answer = answer.await.map_err(|error| requests.explain(host, error))?;
         debug_assert_eq!(answer.status(), StatusCode::OK);

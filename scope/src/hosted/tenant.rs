@@ -9,6 +9,7 @@ use std::path::Path;
 
 use accounts::{Accounts, Database, Revoked, TenantLimits};
 use anyhow::{Context, Result, ensure};
+use api::printable::escaped;
 use jiff::Timestamp;
 use node::service::ServiceUrl;
 
@@ -16,7 +17,6 @@ use crate::args::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 use crate::auth::login::end_of_login;
 use crate::client::local_peer::block_on;
 use crate::output::confirm::agrees;
-use crate::output::printable::escaped;
 use crate::output::stdout::print_line;
 use waiting::when_available;
 

@@ -6,12 +6,14 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail};
+use api::client::ApiRequest;
+use api::map::DIAGRAM_NODES_HEADER;
 use hyper::Method;
-use node::DIAGRAM_NODES_HEADER;
 
 use crate::args::MapArgs;
 use crate::client::host_answers::{note, parameter};
-use crate::client::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::output::stdout::{print_bytes, print_line};
 
 /// Exit code if the file differs. Errors have 1, so a script can tell a changed map from a peer that does not answer.
@@ -19,7 +21,7 @@ const DIFFERS: u8 = 4;
 
 pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
     let request = ApiRequest::new(Method::GET, path(args)?);
-    let answer = block_on(LocalPeer::find(&args.running)?.whole_answer(request))?;
+    let answer = block_on(async { Ok(local_peer::find(&args.running)?.read(request).await?) })?;
     // The peer has replaced all characters that are not printable.
     let diagram = answer.body();
     if let Some(file) = &args.check {

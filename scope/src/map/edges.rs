@@ -3,15 +3,18 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use serde::{Deserialize, Serialize};
+use api::client::{LocalPeer, encoded};
+use api::map::{Edges, NodeDetails};
+use api::printable::fitted;
+use serde::Serialize;
 use serde_json::json;
+use topology::describe::detail::{ConnectionTable, EdgeMetrics};
 
 use crate::args::EdgesArgs;
-use crate::client::local_peer::{LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
-use crate::client::percent::encoded;
 use crate::client::target::{Container, find_container};
-use crate::output::printable::fitted;
 use crate::output::size::size;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
@@ -37,57 +40,9 @@ struct Edge {
     received: Option<u64>,
 }
 
-/// The answer of `/api/topology/{t}/edges`.
-#[derive(Deserialize)]
-struct ViewEdges {
-    edges: Vec<ViewEdge>,
-}
-
-#[derive(Deserialize)]
-struct ViewEdge {
-    source: String,
-    target: String,
-    open: Option<u64>,
-    sent: Option<u64>,
-    received: Option<u64>,
-}
-
-/// The answer of `/api/topology/{t}/{id}`.
-#[derive(Deserialize)]
-struct Details {
-    node: NodeConnections,
-}
-
-#[derive(Deserialize)]
-struct NodeConnections {
-    #[serde(default)]
-    connections: Vec<ConnectionTable>,
-}
-
-#[derive(Deserialize)]
-struct ConnectionTable {
-    id: String,
-    connections: Vec<ConnectionRow>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ConnectionRow {
-    /// The node at the other end.
-    node_id: String,
-    label: String,
-    metadata: Vec<Cell>,
-}
-
-#[derive(Deserialize)]
-struct Cell {
-    id: String,
-    value: String,
-}
-
 /// Prints the edges of one container, or of all.
 pub(crate) fn edges(args: &EdgesArgs) -> Result<()> {
-    let peer = LocalPeer::find(&args.running)?;
+    let peer = local_peer::find(&args.running)?;
     let edges = block_on(read(&peer, args.node.as_deref()))?;
     if args.json {
         return print_line(json!(edges));
@@ -97,16 +52,16 @@ pub(crate) fn edges(args: &EdgesArgs) -> Result<()> {
 
 async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
     let nodes = nodes::read(peer, "containers").await?;
-    let names = nodes.iter().map(|node| (node.id().to_owned(), name(node))).collect();
+    let names = nodes.iter().map(|node| (node.0.id.to_string(), name(node))).collect();
     let mut edges = if let Some(wanted) = wanted {
         let containers: Vec<Container> = nodes.iter().filter_map(Container::of).collect();
         let container = find_container(&containers, wanted)?;
         let id = format!("{};<container>", container.id);
-        let details: Details = peer.get(&format!("/api/topology/containers/{}", encoded(&id))).await?;
-        of_container(&id, &details.node, &names)
+        let details: NodeDetails = peer.get(&format!("/api/topology/containers/{}", encoded(&id))).await?;
+        of_container(&id, &details.node.connections, &names)
     } else {
-        let view: ViewEdges = peer.get("/api/topology/containers/edges").await?;
-        of_view(view, &names)
+        let view: Edges = peer.get("/api/topology/containers/edges").await?;
+        of_view(&view, &names)
     };
     edges.sort_by(|a, b| (&a.client, &a.server, a.port).cmp(&(&b.client, &b.server, b.port)));
     Ok(edges)
@@ -114,37 +69,37 @@ async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
 
 /// The name of a node. If the node is a container, other commands accept this name.
 fn name(node: &Node) -> String {
-    match (node.host_name(), node.minor()) {
+    match (node.host_name(), node.0.label_minor.as_str()) {
         ("", "") => node.name().to_owned(),
         ("", minor) => format!("{} ({minor})", node.name()),
         (host, _) => format!("{host}/{}", node.name()),
     }
 }
 
-fn of_view(view: ViewEdges, names: &BTreeMap<String, String>) -> Vec<Edge> {
+fn of_view(view: &Edges, names: &BTreeMap<String, String>) -> Vec<Edge> {
     let name = |id: String| names.get(&id).cloned().unwrap_or(id);
-    let edge = |edge: ViewEdge| Edge {
-        client: name(edge.source),
-        server: name(edge.target),
-        open: edge.open,
+    let edge = |edge: &EdgeMetrics| Edge {
+        client: name(edge.source.to_string()),
+        server: name(edge.target.to_string()),
+        open: edge.open.map(u64::from),
         sent: edge.sent,
         received: edge.received,
         ..Edge::default()
     };
-    view.edges.into_iter().map(edge).collect()
+    view.edges.iter().map(edge).collect()
 }
 
 /// The edges of the container `id`.
-fn of_container(id: &str, node: &NodeConnections, names: &BTreeMap<String, String>) -> Vec<Edge> {
+fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, String>) -> Vec<Edge> {
     let own = names.get(id).cloned().unwrap_or_default();
-    let rows = node.connections.iter().flat_map(|table| table.connections.iter().map(move |row| (table, row)));
+    let rows = tables.iter().flat_map(|table| table.connections.iter().map(move |row| (table, row)));
     rows.map(|(table, row)| {
         let cell = |id: &str| row.metadata.iter().find(|cell| cell.id == id).map(|cell| cell.value.as_str());
         let number = |id: &str| cell(id).and_then(|value| value.parse().ok());
         // Rows for nodes outside the cluster have an address, and perhaps a DNS name.
         let other = match cell("name").or(cell("remote")) {
             Some(address) => format!("{} ({address})", row.label),
-            None => names.get(&row.node_id).unwrap_or(&row.label).clone(),
+            None => names.get(&row.node_id.to_string()).unwrap_or(&row.label).clone(),
         };
         let edge = Edge {
             port: cell("port").and_then(|port| port.parse().ok()),
@@ -189,9 +144,8 @@ fn rate(bytes: Option<u64>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
-
     use super::*;
+    use crate::client::nodes::tests::{node, parsed};
 
     fn names() -> BTreeMap<String, String> {
         [
@@ -205,23 +159,19 @@ mod tests {
 
     #[test]
     fn nodes_are_named_as_other_commands_accept_them() {
-        let node = |json: Value| serde_json::from_value::<Node>(json).expect("any JSON is a node");
-        let parents = json!([{"id": "12D3KooWa;<host>", "label": "db1", "topologyId": "hosts"}]);
-        assert_eq!(name(&node(json!({"label": "web", "labelMinor": "db1", "parents": parents}))), "db1/web");
-        assert_eq!(
-            name(&node(json!({"label": "Unknown hosts", "labelMinor": "10.0.0.0/8"}))),
-            "Unknown hosts (10.0.0.0/8)"
-        );
-        assert_eq!(name(&node(json!({"label": "S3"}))), "S3");
+        assert_eq!(name(&node("web", "db1", "db1", &[])), "db1/web");
+        assert_eq!(name(&node("Unknown hosts", "10.0.0.0/8", "", &[])), "Unknown hosts (10.0.0.0/8)");
+        assert_eq!(name(&node("S3", "", "", &[])), "S3");
     }
 
     #[test]
     fn the_edges_of_a_view_have_names_and_rates() {
         let answer = json!({"edges": [
-            {"source": "a;<container>", "target": "b;<container>", "open": 3, "sent": 1200, "received": 53000},
-            {"source": "b;<container>", "target": "new\u{1b}", "confirmed": false},
+            {"source": "a;<container>", "target": "b;<container>", "open": 3, "sent": 1200, "received": 53000,
+             "ports": [], "confirmed": true, "fading": false},
+            {"source": "b;<container>", "target": "new\u{1b}", "ports": [], "confirmed": false, "fading": false},
         ]});
-        let edges = of_view(serde_json::from_value(answer).expect("edges"), &names());
+        let edges = of_view(&parsed(&answer), &names());
         let want = [
             "CLIENT   SERVER     OPEN  SENT/S  RECEIVED/S",
             "db1/web  db2/db     3     1.2 KB  52 KB",
@@ -233,17 +183,17 @@ mod tests {
     #[test]
     fn the_edges_of_a_container_have_ports_and_count_bytes_from_the_client() {
         let cell = |id: &str, value: &str| json!({"id": id, "value": value});
-        let answer = json!({"connections": [
-            {"id": "incoming-connections", "connections": [
-                {"nodeId": "b;<container>", "label": "db",
+        let answer = json!([
+            {"id": "incoming-connections", "topologyId": "", "label": "", "columns": [], "connections": [
+                {"id": "", "labelMinor": "", "nodeId": "b;<container>", "label": "db",
                  "metadata": [cell("port", "80"), cell("count", "9"), cell("open", "2"), cell("sent", "10"), cell("received", "20")]},
             ]},
-            {"id": "outgoing-connections", "connections": [
-                {"nodeId": "out-theinternet", "label": "The Internet",
+            {"id": "outgoing-connections", "topologyId": "", "label": "", "columns": [], "connections": [
+                {"id": "", "labelMinor": "", "nodeId": "out-theinternet", "label": "The Internet",
                  "metadata": [cell("port", "53"), cell("protocol", "udp"), cell("remote", "192.0.2.1"), cell("sent", "10")]},
             ]},
-        ]});
-        let edges = of_container("a;<container>", &serde_json::from_value(answer).expect("a node"), &names());
+        ]);
+        let edges = of_container("a;<container>", &parsed::<Vec<_>>(&answer), &names());
         let want = [
             "CLIENT   SERVER                    PORT    OPEN  SENT/S  RECEIVED/S",
             "db2/db   db1/web                   80/tcp  2     20 B    10 B",

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use access::Level;
 use anyhow::{Context, Result};
+use api::client::LocalPeer;
 use node::service::UplinkRole;
 use node::{ControlConfig, Membership, discovery};
 use tokio::net::TcpListener;
@@ -19,8 +20,7 @@ use tracing::level_filters::LevelFilter;
 use tracing::warn;
 
 use crate::args::{HTTP_PORT, LogFormat, OpenArgs, RunningPeerArgs};
-use crate::auth::login::LoginCode;
-use crate::client::local_peer::LocalPeer;
+use crate::auth::login::{create_link, link_at};
 use crate::client::map_address::local_url;
 use crate::client::service_connection::ServiceConnection;
 use crate::output::stdout::print_line;
@@ -108,11 +108,11 @@ pub(crate) async fn listen() -> std::io::Result<TcpListener> {
 /// `login` is the command that creates another link.
 async fn greet(peer: &LocalPeer, address: SocketAddr, opens_browser: bool, login: &str) -> Result<()> {
     let url = local_url(address).context("the page has no local address")?;
-    let code = LoginCode::create(peer, Level::Host, LOGIN_DURATION).await?;
-    if opens_browser && browser::open(code.link(&url)).await {
+    let code = create_link(peer, Level::Host, LOGIN_DURATION).await?;
+    if opens_browser && browser::open(link_at(&url, &code)).await {
         print_line(format_args!("The map opens in your browser, at {url}. Ctrl-C closes it."))?;
         return print_line(format_args!("If no browser appears, run `{login}` for a link."));
     }
     print_line("Open this link in a browser on this machine. Ctrl-C closes the map:")?;
-    print_line(format_args!("  {}", code.link(&url)))
+    print_line(format_args!("  {}", link_at(&url, &code)))
 }

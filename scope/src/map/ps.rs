@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use api::client::encoded;
+use api::printable::fitted;
 use serde_json::json;
 
 use crate::args::{Listed, PsArgs};
-use crate::client::local_peer::{LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
-use crate::client::percent::encoded;
 use crate::client::target::{Container, SHORT_ID_CHARS};
 use crate::output::age::age;
-use crate::output::printable::fitted;
 use crate::output::size::size;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
@@ -25,10 +26,10 @@ const COMMAND_COLUMNS_MAX: usize = 120;
 /// Prints the nodes that the words find.
 pub(crate) fn ps(args: &PsArgs) -> Result<()> {
     let (listed, words) = args.wanted();
-    let peer = LocalPeer::find(&args.running)?;
+    let peer = local_peer::find(&args.running)?;
     let matching = format!("{}?q={}", view(listed), encoded(&words.join(" ")));
     let mut nodes = block_on(nodes::read(&peer, &matching))?;
-    nodes.retain(|node| !node.is_pseudo() && (args.all || !is_left_out(node)));
+    nodes.retain(|node| !node.0.pseudo && (args.all || !is_left_out(node)));
     if args.json {
         return print_line(json!(nodes));
     }
@@ -58,7 +59,7 @@ fn lines(listed: Listed, nodes: &[Node]) -> Vec<String> {
         Listed::Containers => table(["NAME", "IMAGE", "STATE", "UP", "CPU", "MEMORY", "ID"], nodes, container),
         Listed::Hosts => table(["NAME", "STATE", "UP", "CPU", "MEMORY", "OS", "SCOPE"], nodes, host),
         Listed::Processes => table(["HOST", "PID", "USER", "CPU", "MEMORY", "CONTAINER", "COMMAND"], nodes, process),
-        Listed::Images => table(["IMAGE", "CONTAINERS"], nodes, |node| [name(node.name()), name(node.minor())]),
+        Listed::Images => table(["IMAGE", "CONTAINERS"], nodes, |node| [name(node.name()), name(&node.0.label_minor)]),
     }
 }
 
@@ -78,7 +79,7 @@ fn container(node: &Node) -> [String; 7] {
     [
         Container::of(node).map_or_else(|| name(node.name()), |container| container.label()),
         name(&if tag.is_empty() { image.to_owned() } else { format!("{image}:{tag}") }),
-        if node.is_stale() { "host is silent".to_owned() } else { name(state) },
+        if node.0.stale.is_some() { "host is silent".to_owned() } else { name(state) },
         uptime(node.metadata("docker_container_uptime")),
         percent(node.metric("docker_cpu_total_usage")),
         bytes(node.metric("docker_memory_usage")),
@@ -90,7 +91,7 @@ fn host(node: &Node) -> [String; 7] {
     let full_name = node.metadata("host_name");
     [
         name(if full_name.is_empty() { node.name() } else { full_name }),
-        if node.is_stale() { "silent" } else { "live" }.to_owned(),
+        if node.0.stale.is_some() { "silent" } else { "live" }.to_owned(),
         uptime(node.metadata("uptime")),
         percent(node.metric("host_cpu_usage_percent")),
         bytes(node.metric("host_mem_usage_bytes")),
@@ -131,25 +132,25 @@ fn bytes(value: Option<f64>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn node(json: serde_json::Value) -> Node {
-        serde_json::from_value(json).expect("any JSON is a node")
-    }
+    use crate::client::nodes::tests::{node, parsed};
 
     fn web() -> Node {
-        node(json!({
-            "id": "4f5e6a7b8c9d0e1f4f5e6a7b8c9d0e1f;<container>", "label": "web\u{1b}[2J", "labelMinor": "db1",
-            "metadata": [
-                {"id": "docker_image_name", "value": "nginx"}, {"id": "docker_image_tag", "value": "1.27"},
-                {"id": "docker_container_state_human", "value": "Running"},
-                {"id": "docker_container_uptime", "value": "7300"},
-                {"id": "docker_container_id", "value": "4f5e6a7b8c9d0e1f4f5e6a7b8c9d0e1f"},
-            ],
-            "metrics": [
-                {"id": "docker_cpu_total_usage", "value": 12.34}, {"id": "docker_memory_usage", "value": 0, "valueEmpty": true},
-            ],
-            "parents": [{"id": "12D3KooWa;<host>", "label": "db1", "topologyId": "hosts"}],
-        }))
+        let rows = [
+            ("docker_image_name", "nginx"),
+            ("docker_image_tag", "1.27"),
+            ("docker_container_state_human", "Running"),
+            ("docker_container_uptime", "7300"),
+            ("docker_container_id", "4f5e6a7b8c9d0e1f4f5e6a7b8c9d0e1f"),
+        ];
+        let metric = |id: &str, is_empty: bool| {
+            parsed(&json!({
+                "id": id, "label": "", "value": 12.34, "valueEmpty": is_empty, "priority": 0, "min": 0, "max": 0,
+                "first": "2026-11-22T09:30:00Z", "last": "2026-11-22T09:30:00Z",
+            }))
+        };
+        let mut web = node("web\u{1b}[2J", "db1", "db1", &rows);
+        web.0.metrics = vec![metric("docker_cpu_total_usage", false), metric("docker_memory_usage", true)];
+        web
     }
 
     #[test]
@@ -165,7 +166,7 @@ mod tests {
 
     #[test]
     fn missing_values_leave_their_cells_empty() {
-        let empty = node(json!({}));
+        let empty = node("", "", "", &[]);
         for listed in [Listed::Containers, Listed::Hosts, Listed::Processes, Listed::Images] {
             assert_eq!(lines(listed, std::slice::from_ref(&empty)).len(), 2, "{listed:?}");
         }
@@ -176,11 +177,11 @@ mod tests {
         for (state, want) in
             [("Running", false), ("Paused", false), ("Exited (1)", true), ("Created", true), ("", false)]
         {
-            let node = node(json!({"metadata": [{"id": "docker_container_state_human", "value": state}]}));
+            let node = node("", "", "", &[("docker_container_state_human", state)]);
             assert_eq!(is_left_out(&node), want, "{state}");
         }
         for (runtime, want) in [("docker", false), ("systemd", true)] {
-            let node = node(json!({"metadata": [{"id": "docker_container_runtime", "value": runtime}]}));
+            let node = node("", "", "", &[("docker_container_runtime", runtime)]);
             assert_eq!(is_left_out(&node), want, "{runtime}");
         }
     }

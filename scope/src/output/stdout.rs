@@ -4,8 +4,7 @@ use std::fmt::Display;
 use std::io::{self, ErrorKind, Write};
 
 use anyhow::{Context, Result};
-
-use crate::output::printable::escaped;
+use api::printable::escaped;
 
 /// Prints a line, which may contain text of other hosts. A closed pipe (`scope status | head -1`) is no error. `println!`
 /// would panic on a closed pipe and end the peer.

@@ -1,6 +1,6 @@
 //! Tables with aligned columns.
 
-use crate::output::printable::columns;
+use api::printable::columns;
 
 /// Formats rows of escaped text as lines. Each cell begins at the same column as those above and below it. Columns without any
 /// text are left out.

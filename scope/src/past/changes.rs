@@ -4,11 +4,11 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Result;
+use api::printable::fitted;
 use history::relations::{Change, ChangeKind, MissingRelation, SeenRelation};
 
 use crate::args::{ChangesArgs, PastTime};
 use crate::client::host_answers::{HostAnswers, Question, TEXT_COLUMNS_MAX, end_name, name, parameter, port_name};
-use crate::output::printable::fitted;
 use crate::output::table::aligned;
 
 /// The period in which a missing connection must have been regular.

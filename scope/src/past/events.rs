@@ -5,16 +5,19 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use api::client::{ApiRequest, LocalPeer};
+use api::queries::{GapEvent, HostEvent, QueryResponse};
 use history::relations::{Change, ChangeKind, End, RelationKey};
 use http_body_util::BodyExt as _;
 use hyper::Method;
 use hyper::body::Incoming;
-use serde_json::{Value, json};
+use serde_json::json;
 use topology::Timestamp;
 
 use crate::args::{EventsArgs, PastTime};
 use crate::client::host_answers::{HostAnswers, name, note};
-use crate::client::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line_if_read;
 use crate::past::changes::{changes_since, described};
 
@@ -26,7 +29,7 @@ const EVENT_BYTES_MAX: usize = 1 << 20;
 
 /// Prints the recent events, the new ones, or both.
 pub(crate) fn events(args: &EventsArgs) -> Result<ExitCode> {
-    let peer = LocalPeer::find(&args.running)?;
+    let peer = local_peer::find(&args.running)?;
     block_on(async {
         if !args.follow {
             return Ok(print_recent(&peer, args.since.unwrap_or(RECENT), args.json).await?.1);
@@ -44,7 +47,7 @@ pub(crate) fn events(args: &EventsArgs) -> Result<ExitCode> {
 
 async fn print_recent(peer: &LocalPeer, since: PastTime, json: bool) -> Result<(Vec<Change>, ExitCode)> {
     let question = changes_since(since);
-    let answers: HostAnswers<Change> = peer.get(&question.path).await?;
+    let answers = HostAnswers::<Change>::from(peer.get::<QueryResponse>(&question.path).await?);
     for change in answers.rows.iter().rev() {
         print_line_if_read(line(change, json))?;
     }
@@ -126,15 +129,20 @@ impl EventDecoder {
 impl Event {
     fn parse(text: &str) -> Option<Self> {
         let field = |prefix: &str| text.lines().find_map(|line| line.strip_prefix(prefix));
-        let data: Value = serde_json::from_str(field("data: ")?).ok()?;
-        let host = data["name"].as_str().map(name);
-        let text = match (field("event: ")?, host, data["reason"].as_str()) {
-            ("change", ..) => return serde_json::from_value(data).ok().map(Self::Change),
-            ("host", Some(host), Some(reason)) => format!("no answer from {host}: {reason}"),
-            ("host", Some(host), None) => format!("{host} answers again"),
-            ("gap", host, _) => {
-                let of = host.map(|host| format!(" of {host}")).unwrap_or_default();
-                format!("{} events{of} were skipped; `scope changes` lists them", data["missed"])
+        let data = field("data: ")?;
+        let text = match field("event: ")? {
+            "change" => return serde_json::from_str(data).ok().map(Self::Change),
+            "host" => match serde_json::from_str(data).ok()? {
+                HostEvent { name: host, reason: Some(reason), .. } => {
+                    format!("no answer from {}: {reason}", name(&host))
+                }
+                HostEvent { name: host, .. } => format!("{} answers again", name(&host)),
+            },
+            "gap" => {
+                let gap: GapEvent = serde_json::from_str(data).ok()?;
+                let missed = gap.missed.map_or("some".to_owned(), |missed| missed.to_string());
+                let of = gap.name.map(|host| format!(" of {}", name(&host))).unwrap_or_default();
+                format!("{missed} events{of} were skipped; `scope changes` lists them")
             }
             _ => return None,
         };
@@ -162,9 +170,9 @@ mod tests {
     fn the_stream_can_arrive_in_pieces_of_any_size() {
         let events = [
             ("change", json!(change())),
-            ("host", json!({ "name": "db2", "state": "silent", "reason": "why" })),
+            ("host", json!({ "id": "b", "name": "db2", "state": "silent", "reason": "why" })),
             ("unknown", json!({})),
-            ("host", json!({ "name": "db2", "state": "answering", "reason": null })),
+            ("host", json!({ "id": "b", "name": "db2", "state": "answering", "reason": null })),
             ("gap", json!({ "name": "db2", "missed": 7 })),
         ];
         let stream = events.map(|(name, data)| format!(":\n\nid: 1-1\nevent: {name}\ndata: {data}\n\n")).concat();

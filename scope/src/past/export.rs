@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
+use api::client::{ApiRequest, LocalPeer};
 use http_body_util::BodyExt as _;
 use hyper::Method;
 use hyper::body::Body as _;
@@ -17,7 +18,8 @@ use tokio::time::timeout;
 
 use crate::args::ExportArgs;
 use crate::client::host_answers::{note, parameter};
-use crate::client::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::output::size::whole_size;
 use crate::output::stdout::print_line;
 use crate::process::signals::end_signal;
@@ -27,7 +29,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(600);
 
 /// Downloads the file, and prints its path.
 pub(crate) fn export(args: &ExportArgs) -> Result<ExitCode> {
-    let peer = LocalPeer::find(&args.running)?;
+    let peer = local_peer::find(&args.running)?;
     let default_name = || jiff::Timestamp::now().strftime("scope-%Y%m%dT%H%M%SZ.sqlite").to_string().into();
     let target = args.file.clone().unwrap_or_else(default_name);
     let path = format!("/api/history/export?from={}{}", args.from, parameter("to", args.to));

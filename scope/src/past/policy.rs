@@ -3,19 +3,21 @@
 use std::process::ExitCode;
 
 use anyhow::{Result, ensure};
+use api::client::ApiRequest;
 use history::policy::WARNING;
 use hyper::Method;
 
 use crate::args::{PolicyArgs, PolicyFormat};
 use crate::client::host_answers::{INCOMPLETE, note, parameter};
-use crate::client::local_peer::{ApiRequest, LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::output::stdout::print_bytes;
 
 /// Prints the rules. Repeats their warnings on standard error, because the rules usually go to a file.
 pub(crate) fn policy(args: &PolicyArgs) -> Result<ExitCode> {
     let request = ApiRequest::new(Method::GET, path(args)?);
     // The peer has replaced all characters that are not printable ASCII.
-    let text = block_on(LocalPeer::find(&args.running)?.bytes(request))?;
+    let text = block_on(async { Ok(local_peer::find(&args.running)?.read(request).await?) })?.into_body();
     print_bytes(&text)?;
     let text = String::from_utf8_lossy(&text);
     let warnings: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix(WARNING)).collect();

@@ -6,9 +6,9 @@ mod service;
 use std::net::SocketAddr;
 
 use anyhow::Result;
+use api::client::LocalPeer;
 
 use crate::args::LaunchArgs;
-use crate::client::local_peer::LocalPeer;
 use page::PageAnnouncement;
 use service::ServiceAnnouncement;
 

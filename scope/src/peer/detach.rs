@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 
 use crate::args::LaunchArgs;
-use crate::client::local_peer::{LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line;
 use crate::peer::announcement::Announcement;
 use crate::run_file::RunFile;
@@ -46,7 +47,7 @@ pub(crate) fn detach(launch: &LaunchArgs) -> Result<()> {
         if let Ok(Some(run)) = RunFile::read(&state_dir)
             && run.pid == pid
         {
-            let peer = LocalPeer::in_state_dir(state_dir.path());
+            let peer = local_peer::in_state_dir(state_dir.path());
             block_on(Announcement::new(launch).print(&peer, run.http_addr))?;
             return print_line(format_args!("The log is {}. Stop the peer with `{stop}`.", log_path.display()));
         }

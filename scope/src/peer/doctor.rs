@@ -6,18 +6,19 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
+use api::past::Overview;
+use api::peers::MeshReport;
+use api::printable::{REASON_COLUMNS_MAX, fitted};
+use api::status::Probe;
 use futures_util::{StreamExt as _, stream};
 use node::doctor::{self, Check, OwnPort, Verdict};
-use node::peers::MeshReport;
 use node::state_dir::StateDir;
 use rustix::fs::{Access, access};
-use serde_json::Value;
 use tracing::level_filters::LevelFilter;
 
 use crate::args::LaunchArgs;
-use crate::client::local_peer::LocalPeer;
+use crate::client::local_peer;
 use crate::client::service_connection::ServiceConnection;
-use crate::output::printable::{REASON_COLUMNS_MAX, fitted};
 use crate::output::stdout::print_line;
 use crate::peer::launch::{block_on_peer, listen};
 use crate::peer::status::{count, history};
@@ -154,16 +155,14 @@ struct RunningPeer {
     pid: i32,
     flags: Option<LaunchArgs>,
     mesh: MeshReport,
-    /// The answer of `/api/probes`.
-    probes: Value,
-    /// The answer of `/api/history`.
-    history: Value,
+    probes: Vec<Probe>,
+    history: Overview,
 }
 
 impl RunningPeer {
     /// `None` if no peer answers.
     async fn ask(state_dir: &Path) -> Option<RunningPeer> {
-        let (run, peer) = (RunFile::find(state_dir).ok()??, LocalPeer::in_state_dir(state_dir));
+        let (run, peer) = (RunFile::find(state_dir).ok()??, local_peer::in_state_dir(state_dir));
         Some(RunningPeer {
             pid: run.pid,
             flags: LaunchArgs::from_arguments(&run.arguments),
@@ -175,10 +174,9 @@ impl RunningPeer {
 
     fn checks(&self) -> Vec<Check> {
         let us = self.mesh.peers.iter().find(|peer| peer.is_self).map(|peer| peer.id.as_str());
-        let own = self.probes.as_array().into_iter().flatten().filter(|probe| probe["id"].as_str() == us);
-        let sources = own.flat_map(|probe| probe["sources"].as_array()).flatten().filter_map(|source| {
-            Some(doctor::check_source(source["name"].as_str()?, &serde_json::from_value(source.clone()).ok()?))
-        });
+        let own = self.probes.iter().filter(|probe| Some(probe.id.as_str()) == us);
+        let sources =
+            own.flat_map(|probe| &probe.sources).map(|source| doctor::check_source(&source.name, &source.status()));
         let problems = self.mesh.mesh.problems.iter().map(|problem| Verdict::Failed.of("peer", problem));
         [Verdict::Ok.of("peer", format!("runs as process {}", self.pid))]
             .into_iter()

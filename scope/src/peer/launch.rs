@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use api::client::LocalPeer;
 use futures_util::future::OptionFuture;
 use node::Membership;
 use node::probe::host::{is_in_container, join_host_cgroups};
@@ -19,7 +20,7 @@ use tracing::level_filters::LevelFilter;
 use tracing::{info, warn};
 
 use crate::args::{GivenFlags, LaunchArgs, is_read_only};
-use crate::client::local_peer::LocalPeer;
+use crate::client::local_peer;
 use crate::peer::announcement::Announcement;
 use crate::peer::{host_names, systemd};
 use crate::process::signals::stop_on_signal;
@@ -168,7 +169,7 @@ where
     let (mut guard, mut retry) = (None, JoinSet::new());
     node::run(config, listener, stop, |peer| {
         info!(%peer, address = address.map(display), "serving");
-        let local_peer = LocalPeer::in_state_dir(state_dir.path());
+        let local_peer = local_peer::in_state_dir(state_dir.path());
         let write = move || RunFile::write(state_dir.clone(), address, uses_service, arguments.clone());
         match write() {
             Ok(written) => guard = Some(written),

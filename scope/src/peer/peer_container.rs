@@ -24,18 +24,19 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use api::printable::escaped_lines;
 use node::state_dir::StateDir;
 use tokio::time::{Instant, sleep};
 
 use crate::args::{GivenFlags, LaunchArgs};
-use crate::client::local_peer::{LocalPeer, block_on};
-use crate::output::printable::escaped_lines;
+use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line;
 use crate::peer::announcement::Announcement;
 use crate::peer::launch::listen;
 use crate::run_file::RunFile;
 use crate::secret_file::shown;
 
+use crate::client::local_peer;
 use daemon::{ContainerDaemon, FoundContainer, RuntimeSocket};
 use image::PeerImage;
 use options::{ContainerOptions, RESERVED_PORTS};
@@ -68,7 +69,7 @@ pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
     if let Some((file_flag, _)) = secret {
         flags.arguments.insert(0, format!("{file_flag}={}", state_dir.join(&secret_file).display()));
     }
-    let peer = LocalPeer::in_state_dir(&state_dir);
+    let peer = local_peer::in_state_dir(&state_dir);
     let endpoint = if let Some(address) = launch.page() {
         PeerEndpoint::Page(address)
     } else {

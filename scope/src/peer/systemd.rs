@@ -12,7 +12,8 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::args::{InstallArgs, SYSTEM_STATE_DIR, UninstallArgs};
-use crate::client::local_peer::{LocalPeer, block_on};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
 use crate::client::service_connection::ServiceConnection;
 use crate::output::confirm::agrees;
 use crate::output::stdout::print_line;
@@ -67,7 +68,7 @@ pub(crate) fn install(args: &InstallArgs) -> Result<()> {
         systemctl(arguments)?;
     }
     if args.service.connection.has_token() {
-        let peer = LocalPeer::in_state_dir(Path::new(SYSTEM_STATE_DIR));
+        let peer = local_peer::in_state_dir(Path::new(SYSTEM_STATE_DIR));
         block_on(ServiceConnection::after_first_attempt(&peer))?.print()?;
         return print_line("Started scope. `sudo scope status` prints its state, `journalctl -u scope` the log.");
     }

@@ -5,6 +5,7 @@ mod repeated_warnings;
 use std::fmt;
 use std::io::{self, IsTerminal, Write};
 
+use api::printable::{escaped, escaped_lines};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;
@@ -14,7 +15,6 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::args::LogFormat;
-use crate::output::printable::{escaped, escaped_lines};
 use repeated_warnings::RepeatedWarnings;
 
 /// Starts the log. `$SCOPE_LOG` sets the level. Without it, the level is `usual`.

@@ -268,9 +268,9 @@ fn the_unit_of_systemd_names_the_token_file_and_contains_no_secret() {
 
 #[test]
 fn the_container_gets_the_token_as_a_file_and_the_authorities_and_the_proxy() {
-    let report = node::peers::MeshReport {
-        mesh: node::peers::LocalPeerReport {
-            service: Some(node::peers::ServiceReport { url: URL.to_owned(), connected: true }),
+    let report = api::peers::MeshReport {
+        mesh: api::peers::LocalPeerReport {
+            service: Some(api::peers::ServiceReport { url: URL.to_owned(), connected: true }),
             ..Default::default()
         },
         ..Default::default()

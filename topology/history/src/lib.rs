@@ -21,7 +21,6 @@ pub mod database;
 pub mod policy;
 pub mod recording;
 pub mod relations;
-pub mod rfc3339;
 
 use std::time::Duration;
 

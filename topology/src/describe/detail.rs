@@ -12,13 +12,14 @@ mod ports;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::cluster::Cluster;
 use crate::cluster::sums::FetchedAddresses;
 use crate::describe::metadata;
 use crate::describe::metric::SampleSelection;
-use crate::describe::summary::{self, Summary};
+use crate::describe::summary::Summary;
 use crate::model::id::{HostId, Timestamp};
 use crate::view::node::{Node, NodeId, NodeSubject};
 use crate::view::{View, ViewKind, ViewOptions};
@@ -30,7 +31,8 @@ pub use edges::{EdgeMetrics, ViewEdges};
 pub use ports::OpenPort;
 
 /// Everything the page shows about one node.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(bound(deserialize = "'de: 'static"))]
 pub struct Detail {
     /// The node as in its view, with samples.
     #[serde(flatten)]
@@ -49,7 +51,7 @@ pub struct Detail {
 }
 
 /// A table of nodes that are inside another node. All of them belong to the same view.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ChildTable {
     /// Identifies the table.
@@ -65,7 +67,7 @@ pub struct ChildTable {
 }
 
 /// A column of a table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TableColumn {
     /// Id of a metadata or metric row.
@@ -73,14 +75,14 @@ pub struct TableColumn {
     /// Name that people see.
     pub label: &'static str,
     /// Whether the table is initially sorted by this column.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub default_sort: bool,
     /// Type of the values: `filesize`, or a type from [`crate::MetadataRow::data_type`].
     pub data_type: &'static str,
 }
 
 /// A node's connections in one direction.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConnectionTable {
     /// `incoming-connections` or `outgoing-connections`.
@@ -95,7 +97,7 @@ pub struct ConnectionTable {
     pub connections: Vec<ConnectionRow>,
     /// Number of rows that were left out. These are the rows with the fewest connections, and the addresses in
     /// the rest of a sum.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub more: usize,
 }
 
@@ -105,13 +107,13 @@ fn is_zero(count: &usize) -> bool {
 }
 
 /// Connections with the same port and the same node at the other end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[serde(bound(deserialize = "'de: 'static"))]
 pub struct ConnectionRow {
     /// Identifies the row.
     pub id: String,
     /// The node at the other end.
-    #[serde(serialize_with = "summary::text")]
     pub node_id: NodeId,
     /// Its label.
     pub label: String,
@@ -122,7 +124,7 @@ pub struct ConnectionRow {
 }
 
 /// One value of a row.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TableCell {
     /// Id of the column.
     pub id: &'static str,

@@ -7,7 +7,8 @@ use std::fmt::{Display, Write as _};
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::cluster::{Cluster, HostEntry};
 use crate::describe::proxy_urls;
@@ -22,7 +23,7 @@ use crate::model::workload::labels;
 use crate::view::node::{Node, NodeSubject};
 
 /// One row of a node's metadata.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MetadataRow {
     /// Identifies the row.
@@ -35,10 +36,10 @@ pub struct MetadataRow {
     /// asks for them.
     pub priority: f64,
     /// `number`, `ip`, `datetime`, `duration` (seconds), `urls` (separated by `, `) or empty for text.
-    #[serde(skip_serializing_if = "str::is_empty")]
+    #[serde(default, skip_serializing_if = "str::is_empty")]
     pub data_type: &'static str,
     /// Number of characters to show; 0 means all.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub truncate: u8,
 }
 
@@ -48,7 +49,7 @@ fn is_zero(value: &u8) -> bool {
 }
 
 /// A table of names and values.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MetadataTable {
     /// Identifies the table.
@@ -61,12 +62,13 @@ pub struct MetadataTable {
     /// The rows, in the order in which they are shown.
     pub rows: Vec<MetadataTableRow>,
     /// Number of further rows that a limit has removed.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<usize>)]
     pub truncation_count: Option<NonZeroUsize>,
 }
 
 /// One name with its value.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct MetadataTableRow {
     /// Unique within the table.
     pub id: String,
@@ -75,7 +77,7 @@ pub struct MetadataTableRow {
 }
 
 /// The cells of a [`MetadataTableRow`].
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct MetadataTableCells {
     /// The name.
     pub label: String,

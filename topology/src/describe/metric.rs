@@ -1,16 +1,18 @@
 //! Metric rows: the current values and recent samples of a node, with Weave Scope's names and formats.
 
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Container, Host, Process};
 use crate::model::gauges::{ByteRate, ContainerGauges, GaugeHistory, GaugeSummary, TimedValue};
 use crate::model::id::{ContainerId, Timestamp};
+use crate::model::rfc3339;
 use crate::view::node::NodeSubject;
 use crate::view::{ViewKind, ViewMembers};
 
 /// One metric of a node.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MetricRow {
     /// Identifies the metric.
@@ -18,15 +20,15 @@ pub struct MetricRow {
     /// Name that people see.
     pub label: &'static str,
     /// `percent`, `filesize`, `rate` (bytes per second), `integer` or empty for a plain number.
-    #[serde(skip_serializing_if = "str::is_empty")]
+    #[serde(default, skip_serializing_if = "str::is_empty")]
     pub format: &'static str,
     /// Metrics of the same group are shown together.
-    #[serde(skip_serializing_if = "str::is_empty")]
+    #[serde(default, skip_serializing_if = "str::is_empty")]
     pub group: &'static str,
     /// Newest value; 0 if there is none.
     pub value: f64,
     /// Whether there is no current value: nothing was measured yet, or the host is silent.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub value_empty: bool,
     /// Metrics are sorted by this number, the lowest first.
     pub priority: f64,
@@ -38,25 +40,21 @@ pub struct MetricRow {
     /// sample was selected.
     pub max: f64,
     /// Time of the oldest sample, by this peer's clock.
-    #[serde(serialize_with = "rfc3339")]
+    #[serde(with = "rfc3339")]
     pub first: Timestamp,
     /// Time of the newest sample.
-    #[serde(serialize_with = "rfc3339")]
+    #[serde(with = "rfc3339")]
     pub last: Timestamp,
 }
 
 /// A value with its time.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct MetricSample {
     /// When it was read, by this peer's clock.
-    #[serde(serialize_with = "rfc3339")]
+    #[serde(with = "rfc3339")]
     pub date: Timestamp,
     /// The measured value.
     pub value: f64,
-}
-
-fn rfc3339<S: Serializer>(time: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(time)
 }
 
 /// The samples that a row contains.

@@ -7,9 +7,10 @@ mod host_groups;
 mod spanning;
 
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::cluster::Cluster;
-use crate::describe::summary::{container_label, text};
+use crate::describe::summary::container_label;
 use crate::model::fact::Container;
 use crate::model::id::HostId;
 use crate::view::node::NodeId;
@@ -22,7 +23,7 @@ pub const MEMBERS_MAX: usize = 20_000;
 const TEXT_BYTES_MAX: usize = 256;
 
 /// The groups of a cluster, in the order of their hosts and names.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Sharing<'a> {
     /// Networks of container runtimes. A container in the namespace of another one is a member of the networks of that one.
     pub networks: Vec<Group<'a>>,
@@ -35,7 +36,7 @@ pub struct Sharing<'a> {
 }
 
 /// The containers that share one thing.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Group<'a> {
     /// Unique among all groups.
     pub id: String,
@@ -50,11 +51,10 @@ pub struct Group<'a> {
 }
 
 /// A container in a group.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Member<'a> {
     /// Its node in the view of containers.
-    #[serde(serialize_with = "text")]
     pub id: NodeId,
     /// Label of that node.
     pub label: &'a str,

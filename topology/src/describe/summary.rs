@@ -2,7 +2,8 @@
 
 mod compact;
 
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::cluster::Cluster;
 use crate::describe::metadata::{self, MetadataRow, MetadataTable};
@@ -14,14 +15,13 @@ use crate::model::liveness::StaleSince;
 use crate::model::services::Service;
 use crate::model::workload::labels;
 use crate::view::node::{Node, NodeId, NodeSubject};
-pub use compact::{CompactWriter, RowKind};
+pub use compact::{CompactWriter, KeyedSummary, RowKind};
 
 /// A node with its labels and rows. Empty lists are omitted in JSON, because Weave Scope's page fails on them.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
     /// The node's id in its view.
-    #[serde(serialize_with = "text")]
     pub id: NodeId,
     /// First line of its label.
     pub label: String,
@@ -32,53 +32,44 @@ pub struct Summary {
     /// Shape of the node.
     pub shape: &'static str,
     /// Icon inside the shape. Known services can have one, and unknown hosts have the icon `unknown`.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub icon: Option<String>,
     /// Whether the node stands for several things and is drawn as a stack.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stack: bool,
     /// Whether it is a pseudo node, see [`NodeId::is_pseudo`].
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pseudo: bool,
     /// Set if no live host reports the node.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<StaleSince>,
     /// Rows with its facts.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub metadata: Vec<MetadataRow>,
     /// Nodes that contain this node.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub parents: Vec<ParentNode>,
     /// Its metrics.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<MetricRow>,
     /// Tables of names and values, such as labels.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tables: Vec<MetadataTable>,
     /// Nodes it connects to.
-    #[serde(serialize_with = "texts", skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adjacency: Vec<NodeId>,
 }
 
 /// A node that contains another one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ParentNode {
     /// Its id in its view.
-    #[serde(serialize_with = "text")]
     pub id: NodeId,
     /// Its label.
     pub label: String,
     /// The view it is in.
     pub topology_id: &'static str,
-}
-
-pub(crate) fn text<S: Serializer>(id: &NodeId, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(id)
-}
-
-fn texts<S: Serializer>(ids: &[NodeId], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(ids.iter().map(ToString::to_string))
 }
 
 /// The two lines of a node's label, and its rank.

@@ -16,6 +16,7 @@ use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::cluster::claims::Party;
 use crate::cluster::resolve::Edge;
@@ -36,7 +37,7 @@ const BASIC_PORTS: [u16; 13] = [53, 67, 68, 123, 137, 138, 546, 547, 853, 1900, 
 const OWN_PROGRAM: &str = "scope";
 
 /// The machines of a cluster's networks that run no peer.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Unwatched<'a> {
     /// Number of all machines, including those that are not listed.
     pub total: usize,
@@ -45,10 +46,11 @@ pub struct Unwatched<'a> {
 }
 
 /// A machine that runs no peer. A machine with several addresses counts once for each. Each list has its first 16 entries.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Machine<'a> {
     /// Its address.
+    #[schema(value_type = String)]
     pub address: IpAddr,
     /// Its name in DNS. Empty if it is unknown.
     pub name: &'a str,

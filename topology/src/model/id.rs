@@ -49,12 +49,28 @@ impl serde::de::Visitor<'_> for IdVisitor {
     }
 }
 
+/// Describes a type as a string in the OpenAPI document.
+macro_rules! text_schema {
+    ($name:ident) => {
+        impl utoipa::ToSchema for $name {}
+
+        impl utoipa::PartialSchema for $name {
+            fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {
+                String::schema()
+            }
+        }
+    };
+}
+pub(crate) use text_schema;
+
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
         #[derive(Clone, Eq, Serialize)]
         #[serde(transparent)]
         pub struct $name(Arc<str>);
+
+        text_schema!($name);
 
         impl $name {
             /// Checks and copies an id.

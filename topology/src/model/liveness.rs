@@ -1,8 +1,10 @@
 //! Liveness of hosts. The nodes of a silent host stay on the map and are marked as stale until the host is forgotten.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::model::id::Timestamp;
+use crate::model::rfc3339;
 
 /// Whether a host still reports. `since` is the time of the last contact with the host, by this peer's clock, because
 /// the host's clock can be wrong.
@@ -26,18 +28,14 @@ pub enum HostLiveness {
 }
 
 /// Marks a node or an edge that no live host reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct StaleSince {
     /// `suspect`, `gone` or `unknown`.
     pub state: &'static str,
     /// Time of the last contact with a host that reports the node or edge, by this peer's clock. `None` if the state is
     /// `unknown`.
-    #[serde(serialize_with = "rfc3339", skip_serializing_if = "Option::is_none")]
+    #[serde(default, with = "rfc3339::option", skip_serializing_if = "Option::is_none")]
     pub since: Option<Timestamp>,
-}
-
-fn rfc3339<S: serde::Serializer>(time: &Option<Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(&time.unwrap_or_default())
 }
 
 impl HostLiveness {

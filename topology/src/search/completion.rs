@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use foldhash::HashMap;
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use super::evaluation::SearchedView;
 use super::fields::{FIELDS, Field, FieldKind, TextField};
@@ -18,7 +19,7 @@ const VALUES_MAX: usize = 50;
 const VALUE_BYTES_MAX: usize = 60;
 
 /// A field that people can search.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct FieldCompletion {
     /// The word before the `:`.
     pub name: &'static str,

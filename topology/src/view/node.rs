@@ -6,9 +6,12 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
 use crate::model::address;
 use crate::model::fact::{Container, Host, Image, Process};
-use crate::model::id::{ContainerId, HostId, ImageId};
+use crate::model::id::{ContainerId, HostId, ImageId, text_schema};
 use crate::model::liveness::HostLiveness;
 use crate::model::services::Service;
 use crate::view::ViewKind;
@@ -155,6 +158,24 @@ fn service_name(text: &str) -> Option<Cow<'_, str>> {
         if text.contains('%') { text.replace("%3B", ";").replace("%25", "%").into() } else { text.into() };
     (!name.is_empty() && service_text(&name) == text).then_some(name)
 }
+
+impl Serialize for NodeId {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// The ID of a group by name does not show its view, so it becomes a [`NodeId::ProcessName`]. Its text stays the same.
+impl<'de> Deserialize<'de> for NodeId {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let kinds = Self::kind_of(&text).into_iter().chain([ViewKind::ProcessesByName]);
+        let id = kinds.filter_map(|kind| Self::parse(kind, &text)).find(|id| id.to_string() == text);
+        id.ok_or_else(|| D::Error::custom("invalid ID of a node"))
+    }
+}
+
+text_schema!(NodeId);
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

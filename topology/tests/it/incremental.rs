@@ -309,7 +309,7 @@ fn several_threads_give_the_same_edges_and_text_as_one() {
             let texts = writer.write(&(0..).zip(nodes.values().map(Arc::as_ref)).collect::<Vec<_>>());
             assert!(texts.len() > 100 && texts.len() == nodes.len());
             (
-                serde_json::to_string(&(texts, writer.into_row_kinds())).expect("JSON"),
+                serde_json::to_string(&(texts, writer.row_kinds())).expect("JSON"),
                 ViewEdges::of_view(&view, &cluster),
             )
         });

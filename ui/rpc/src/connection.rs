@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use api::control::Nonce;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::header::HOST;
 use axum::response::Response;
 use http1::SendRequest;
-use serde::Deserialize;
 use tokio::time::timeout;
 use topology::HostId;
 
@@ -44,11 +44,6 @@ pub enum RpcError {
 pub struct PeerConnection<'a> {
     host: &'a HostId,
     sender: SendRequest<Body>,
-}
-
-#[derive(Deserialize)]
-struct Nonce {
-    nonce: String,
 }
 
 impl<'a> PeerConnection<'a> {

@@ -17,9 +17,9 @@ use history::relations::Relations;
 use tokio::sync::Semaphore;
 
 pub use ask::{AskedHost, NoAnswer};
-pub use fan_out::{Coverage, HostAnswers, HostNote, MergedAnswer, ask_all};
+pub use fan_out::{HostAnswers, MergedAnswer, ask_all};
 pub use question::Question;
-pub use rows::{Row, RowNodes};
+pub use rows::Row;
 pub use table::{BATCH_CHANGES_MAX, TableRoute};
 
 use crate::Rpc;

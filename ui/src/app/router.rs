@@ -13,6 +13,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::Response;
 use axum::{Extension, Router};
 use tokio::time::{Instant, timeout};
+use utoipa_axum::router::OpenApiRouter;
 
 use crate::app::features::Features;
 use crate::auth::{self, guarded};
@@ -36,30 +37,34 @@ const HEADERS: [(HeaderName, &str); 4] = [
 /// Maximum size of a request's body that this peer reads itself. Logins need a few hundred bytes.
 const BODY_BYTES_MAX: usize = 16 * 1024;
 
-/// All routes of a peer.
+/// The router of a peer.
 pub(crate) fn router(features: &Features) -> Router {
-    let of_host = peer_api::routes::host_routes(&features.peer_api)
-        .merge(past::routes::host_routes(&features.map.past))
-        .merge(queries::routes::host_routes(&features.queries));
-    let routes = reading_routes(features)
-        .merge(host_api::routes::routes(&features.host_api, of_host))
-        .merge(auth::routes::routes(&features.auth))
-        .merge(peer_api::routes::routes(&features.peer_api));
-    let routes = with_limits(routes)
+    let routes = with_limits(routes(features).into())
         .layer(from_fn_with_state(features.server.clone(), check_host))
         .layer(map_response(add_security_headers));
     measured(routes, &features.server)
 }
 
+/// All routes of a peer, with their descriptions.
+pub(super) fn routes(features: &Features) -> OpenApiRouter {
+    let of_host = peer_api::routes::host_routes(&features.peer_api)
+        .merge(past::routes::host_routes(&features.map.past))
+        .merge(queries::routes::host_routes(&features.queries));
+    reading_routes(features)
+        .merge(host_api::routes::routes(&features.host_api, of_host))
+        .merge(auth::routes::routes(&features.auth))
+        .merge(peer_api::routes::routes(&features.peer_api))
+}
+
 /// The routes that a peer and a tenant of the hosted service both have. Only the page and the health check need no token.
-pub(crate) fn reading_routes(features: &Features) -> Router {
+pub(crate) fn reading_routes(features: &Features) -> OpenApiRouter {
     let routes = map::routes::routes(&features.map)
         .merge(past::routes::routes(&features.map.past))
         .merge(queries::routes::routes(&features.queries))
         .merge(status::routes::routes(&features.status));
     guarded(routes, &features.auth, Level::View)
         .merge(status::routes::open_routes(&features.status))
-        .merge(page::routes::routes(&features.status.embed_origins))
+        .merge(page::routes::routes(&features.status.embed_origins).into())
 }
 
 /// Adds the responses to unknown paths and methods.

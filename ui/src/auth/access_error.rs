@@ -1,7 +1,7 @@
 //! Why somebody may not do something.
 
 use access::{Level, TokenError};
-use axum::http::StatusCode;
+use api::ErrorCode;
 
 use crate::http::error::ApiError;
 
@@ -51,25 +51,22 @@ pub(crate) enum AccessError {
 
 impl From<AccessError> for ApiError {
     fn from(error: AccessError) -> Self {
-        let status = match error {
-            // The caller's login is valid on the peer that has signed the request. With 401, a page would ask for another one.
+        let code = match error {
+            // The caller's token is valid on the peer that has signed the request. With 401, a page would ask for another one.
             AccessError::BadToken(TokenError::NoOperator | TokenError::OtherOperator | TokenError::NotSigned) => {
-                StatusCode::FORBIDDEN
+                ErrorCode::OperatorRefused
             }
-            AccessError::NeedsLogin { .. }
-            | AccessError::BadToken(_)
-            | AccessError::Revoked
-            | AccessError::Replayed
-            | AccessError::UnknownCode => StatusCode::UNAUTHORIZED,
-            AccessError::LevelTooLow { .. }
-            | AccessError::SwitchedOff { .. }
-            | AccessError::NotEncrypted { .. }
-            | AccessError::CodeExposed
-            | AccessError::NotForPeers
-            | AccessError::OnlyLocal => StatusCode::FORBIDDEN,
-            AccessError::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+            AccessError::NeedsLogin { .. } => ErrorCode::TokenRequired,
+            AccessError::BadToken(TokenError::Expired(_)) => ErrorCode::TokenExpired,
+            AccessError::BadToken(_) | AccessError::Replayed | AccessError::UnknownCode => ErrorCode::TokenInvalid,
+            AccessError::Revoked => ErrorCode::TokenRevoked,
+            AccessError::LevelTooLow { .. } => ErrorCode::RoleTooLow,
+            AccessError::SwitchedOff { .. } => ErrorCode::ControlsDisabled,
+            AccessError::NotEncrypted { .. } | AccessError::CodeExposed => ErrorCode::NotEncrypted,
+            AccessError::NotForPeers | AccessError::OnlyLocal => ErrorCode::NotAvailableHere,
+            AccessError::TooManyFailures => ErrorCode::TooManyFailures,
         };
-        Self::new(status, &format_args!("{error}{}", for_scripts(&error)))
+        Self::new(code, &format_args!("{error}{}", for_scripts(&error)))
     }
 }
 

@@ -2,21 +2,22 @@
 
 use std::sync::Arc;
 
-use axum::Router;
-use axum::routing::{get, post};
+use axum::routing::get;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
-use super::{Auth, api};
+use super::{Auth, handlers};
 
 /// The routes of a peer.
-pub(crate) fn routes(auth: &Arc<Auth>) -> Router {
-    Router::new()
-        .route("/api/login", get(api::status).post(api::exchange))
-        .route("/api/logins", post(api::create))
-        .route("/api/logins/revoked", post(api::revoke))
+pub(crate) fn routes(auth: &Arc<Auth>) -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(handlers::status, handlers::exchange))
+        .routes(routes!(handlers::create))
+        .routes(routes!(handlers::revoke))
         .with_state(auth.clone())
 }
 
 /// The routes of the hosted service, which creates no tokens.
-pub(crate) fn hosted_routes(auth: &Arc<Auth>) -> Router {
-    Router::new().route("/api/login", get(api::hosted_status)).with_state(auth.clone())
+pub(crate) fn hosted_routes(auth: &Arc<Auth>) -> OpenApiRouter {
+    OpenApiRouter::new().route("/api/login", get(handlers::hosted_status)).with_state(auth.clone())
 }

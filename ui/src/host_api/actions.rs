@@ -1,26 +1,10 @@
 //! The actions that are possible with a container, a process or a host in its current state.
 
 use access::Level;
-use serde::Serialize;
+use api::control::Action;
 
 use crate::auth::{Auth, Caller};
 use crate::control::{ContainerPhase, ContainerState, ProcessState};
-
-/// An action that is possible in the current state.
-#[derive(Clone, Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Action {
-    /// Last part of the action's route.
-    id: &'static str,
-    label: &'static str,
-    is_allowed: bool,
-    /// Why the caller may not do it. Empty if they may.
-    reason: String,
-    needs_confirmation: bool,
-    /// For a process: its start time in clock ticks since boot. A signal needs it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    started: Option<u64>,
-}
 
 /// ID, label and level of an action, and whether people have to confirm it.
 struct Kind(&'static str, &'static str, Level, bool);
@@ -38,19 +22,10 @@ const KILL: Kind = Kind("kill", "Kill", Level::Lifecycle, true);
 const REMOVE: Kind = Kind("remove", "Remove", Level::Lifecycle, true);
 const SHELL: Kind = Kind("shell", "Terminal", Level::Host, false);
 
-impl Action {
-    fn new(Kind(id, label, level, needs_confirmation): &Kind, auth: &Auth, caller: &Caller) -> Self {
-        let refused = caller.check_shown_level(auth, *level).err();
-        let reason = refused.as_ref().map(ToString::to_string).unwrap_or_default();
-        Self {
-            id,
-            label,
-            is_allowed: refused.is_none(),
-            reason,
-            needs_confirmation: *needs_confirmation,
-            started: None,
-        }
-    }
+fn offer(Kind(id, label, level, needs_confirmation): &Kind, auth: &Auth, caller: &Caller) -> Action {
+    let refused = caller.check_shown_level(auth, *level).err();
+    let reason = refused.as_ref().map(ToString::to_string).unwrap_or_default();
+    Action { id, label, is_allowed: refused.is_none(), reason, needs_confirmation: *needs_confirmation, started: None }
 }
 
 /// The actions that are possible with a container.
@@ -66,11 +41,11 @@ pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerS
     };
     let action = |kind: &Kind| match &state.controls_host {
         Some(why) if [EXEC.0, ATTACH.0].contains(&kind.0) => {
-            let action = Action::new(&Kind(kind.0, kind.1, Level::Host, kind.3), auth, caller);
+            let action = offer(&Kind(kind.0, kind.1, Level::Host, kind.3), auth, caller);
             let reason = if action.is_allowed { String::new() } else { format!("{why}: {}", action.reason) };
             Action { reason, ..action }
         }
-        _ => Action::new(kind, auth, caller),
+        _ => offer(kind, auth, caller),
     };
     possible.iter().map(action).collect()
 }
@@ -78,11 +53,11 @@ pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerS
 /// The actions that are possible with a process.
 pub(crate) fn process_actions(auth: &Auth, caller: &Caller, process: ProcessState) -> Vec<Action> {
     let level = if process.is_contained { Level::Exec } else { Level::Host };
-    let signal = Action::new(&Kind("signal", "Send a signal", level, true), auth, caller);
+    let signal = offer(&Kind("signal", "Send a signal", level, true), auth, caller);
     vec![Action { started: Some(process.id.start), ..signal }]
 }
 
 /// The actions that are possible with the host.
 pub(crate) fn host_actions(auth: &Auth, caller: &Caller) -> Vec<Action> {
-    vec![Action::new(&SHELL, auth, caller)]
+    vec![offer(&SHELL, auth, caller)]
 }

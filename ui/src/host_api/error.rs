@@ -1,6 +1,6 @@
 //! Why a request for a host failed.
 
-use axum::http::StatusCode;
+use api::ErrorCode;
 use rpc::connection::RpcError;
 
 use crate::control::ControlError;
@@ -27,31 +27,31 @@ pub(crate) enum HostApiError {
 
 impl From<HostApiError> for ApiError {
     fn from(error: HostApiError) -> Self {
-        let status = match error {
-            HostApiError::NoHost(_) | HostApiError::NoPipe(_) => StatusCode::NOT_FOUND,
-            HostApiError::ForwardedTwice(_) => StatusCode::MISDIRECTED_REQUEST,
-            HostApiError::NeedsWebSocket(_) => StatusCode::UPGRADE_REQUIRED,
-            HostApiError::TooManyLogs(_) | HostApiError::TooManyTerminals { .. } => StatusCode::SERVICE_UNAVAILABLE,
+        let code = match error {
+            HostApiError::NoHost(_) | HostApiError::NoPipe(_) => ErrorCode::NotFound,
+            HostApiError::ForwardedTwice(_) => ErrorCode::Misdirected,
+            HostApiError::NeedsWebSocket(_) => ErrorCode::WebsocketRequired,
+            HostApiError::TooManyLogs(_) | HostApiError::TooManyTerminals { .. } => ErrorCode::LimitReached,
         };
-        Self::new(status, &error)
+        Self::new(code, &error)
     }
 }
 
 impl From<ControlError> for ApiError {
     fn from(error: ControlError) -> Self {
-        let status = match error {
-            ControlError::NotFound(_) => StatusCode::NOT_FOUND,
-            ControlError::Forbidden(_) => StatusCode::FORBIDDEN,
-            ControlError::NotPossible(_) => StatusCode::CONFLICT,
-            ControlError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
-            ControlError::Failed(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        let code = match error {
+            ControlError::NotFound(_) => ErrorCode::NotFound,
+            ControlError::Forbidden(_) => ErrorCode::RoleTooLow,
+            ControlError::NotPossible(_) => ErrorCode::NotPossible,
+            ControlError::Unavailable(_) => ErrorCode::Unavailable,
+            ControlError::Failed(_) => ErrorCode::Failed,
         };
-        Self::new(status, &error)
+        Self::new(code, &error)
     }
 }
 
 impl From<RpcError> for ApiError {
     fn from(error: RpcError) -> Self {
-        Self::new(StatusCode::BAD_GATEWAY, &error)
+        Self::new(ErrorCode::HostUnreachable, &error)
     }
 }

@@ -17,6 +17,7 @@
 use std::sync::Arc;
 
 use access::{Level, Login, LoginId, LoginKey, SignedRequest, TokenError, VerifiedLogin};
+use api::control::MULTIPLEXED;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::header::{
     ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_TYPE, HOST, HeaderName, HeaderValue, RETRY_AFTER, SEC_WEBSOCKET_ACCEPT,
@@ -43,7 +44,7 @@ use crate::auth::{
 use crate::control::ControlError;
 use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::IDLE_MAX;
-use crate::host_api::{HostApi, MULTIPLEXED, weave_scope};
+use crate::host_api::{HostApi, weave_scope};
 use crate::http::PLAIN_TEXT;
 use crate::http::client::Client;
 use crate::http::error::{ApiError, quoted};

@@ -4,7 +4,7 @@
 //! logs would block all other requests of the page. This limit does not apply to WebSockets. Proxies pass on their messages at once.
 //! Pings prevent proxies from closing the connection while the container writes nothing.
 //!
-//! The messages contain the log in the format [`MULTIPLEXED`](super::MULTIPLEXED). The client answers each message after it has
+//! The messages contain the log in the format [`MULTIPLEXED`](api::control::MULTIPLEXED). The client answers each message after it has
 //! processed it. So a slow client slows down the reader of the log.
 
 use std::io;

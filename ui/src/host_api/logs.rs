@@ -4,6 +4,7 @@ use std::io;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use api::control::MULTIPLEXED;
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
@@ -35,12 +36,17 @@ pub(super) const LOGS_MAX: usize = 64;
 /// some for terminals and short requests.
 const LOGS_PER_PEER_MAX: usize = 32;
 
-/// Media type of Docker's format, which keeps standard output and standard error apart. Each piece has a header of eight bytes: the
-/// channel, three zeros, and the length of the piece.
-/// <https://docs.docker.com/reference/api/engine/version/v1.47/#tag/Container/operation/ContainerAttach>
-pub(crate) const MULTIPLEXED: &str = "application/vnd.docker.multiplexed-stream";
-
-/// `GET /api/hosts/{host}/containers/{id}/logs`.
+/// The logs of a container, as text.
+///
+/// They are in Docker's format with `Accept: application/vnd.docker.multiplexed-stream`, and over a WebSocket. There the client
+/// acknowledges each message with any message.
+#[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}/logs", responses((status = 200, body = String, content_type = "text/plain"), (status = 101)),
+    params(
+        ("follow" = Option<bool>, Query, description = "Wait for new lines."),
+        ("since" = Option<i64>, Query, description = "Seconds since 1970, or negative seconds before now."),
+        ("tail" = Option<u32>, Query, description = "Only this number of lines from the end."),
+        ("timestamps" = Option<bool>, Query, description = "Begin each line with its time."),
+    ))]
 pub(crate) async fn logs(
     State(api): State<Arc<HostApi>>,
     caller: Caller,

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use access::Level;
-use axum::Router;
 use axum::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::Response;
-use axum::routing::{get, post};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
 use super::{HostApi, forward, logs, terminal, weave_scope};
 use crate::auth::guarded;
@@ -19,33 +19,29 @@ const DATA_CSP: &str = "default-src 'none'; frame-ancestors 'none'; sandbox";
 
 /// The routes below `/api/hosts/{host}`. `reading` are those of other features; they need the level `view`. The peer of the host responds.
 /// The responses are not compressed, because compression would delay the lines of logs.
-pub(crate) fn routes(api: &Arc<HostApi>, reading: Router) -> Router {
-    let needs = |level, routes: Router<_>| guarded(routes.with_state(api.clone()), &api.auth, level);
-    let actions = Router::new()
-        .route("/api/hosts/{host}/access", get(super::access))
-        .route("/api/hosts/{host}/nonce", get(super::nonce))
-        .route("/api/hosts/{host}/actions", get(super::of_host))
-        .route("/api/hosts/{host}/processes/{pid}/actions", get(super::of_process))
-        .route("/api/hosts/{host}/containers/{id}/actions", get(super::of_container))
+pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRouter {
+    let needs = |level, routes: OpenApiRouter<_>| guarded(routes.with_state(api.clone()), &api.auth, level);
+    let actions = OpenApiRouter::new()
+        .routes(routes!(super::access))
+        .routes(routes!(super::nonce))
+        .routes(routes!(super::of_host))
+        .routes(routes!(super::of_process))
+        .routes(routes!(super::of_container))
         .with_state(api.clone());
-    let exec = Router::new()
-        .route("/api/hosts/{host}/containers/{id}", get(super::inspect))
-        .route("/api/hosts/{host}/containers/{id}/exec", get(terminal::exec))
-        .route("/api/hosts/{host}/containers/{id}/attach", get(terminal::attach))
-        .route("/api/hosts/{host}/processes/{pid}/signal", post(super::signal));
-    let pipe = get(weave_scope::open_pipe).delete(weave_scope::close_pipe).post(weave_scope::close_pipe);
-    let weave_scope = Router::new()
-        .route("/api/control/{host}/{node}/{control}", post(weave_scope::control))
-        .route("/api/pipe/{pipe}", pipe)
-        .route("/api/pipe/{pipe}/check", get(weave_scope::check_pipe));
+    let exec = OpenApiRouter::new()
+        .routes(routes!(super::inspect))
+        .routes(routes!(terminal::exec))
+        .routes(routes!(terminal::attach))
+        .routes(routes!(super::signal));
+    let weave_scope = OpenApiRouter::new()
+        .routes(routes!(weave_scope::control))
+        .routes(routes!(weave_scope::open_pipe, weave_scope::close_pipe))
+        .routes(routes!(weave_scope::check_pipe));
     guarded(limited(actions.merge(reading), &api.server), &api.auth, Level::View)
-        .merge(needs(Level::Logs, Router::new().route("/api/hosts/{host}/containers/{id}/logs", get(logs::logs))))
-        .merge(needs(
-            Level::Lifecycle,
-            Router::new().route("/api/hosts/{host}/containers/{id}/{change}", post(super::change)),
-        ))
+        .merge(needs(Level::Logs, OpenApiRouter::new().routes(routes!(logs::logs))))
+        .merge(needs(Level::Lifecycle, OpenApiRouter::new().routes(routes!(super::change))))
         .merge(needs(Level::Exec, exec))
-        .merge(needs(Level::Host, Router::new().route("/api/hosts/{host}/shell", get(terminal::shell))))
+        .merge(needs(Level::Host, OpenApiRouter::new().routes(routes!(terminal::shell))))
         // The level depends on the control, so the handler checks it.
         .merge(needs(Level::View, weave_scope))
         .route_layer(from_fn_with_state(api.clone(), forward::forward_to_host))

@@ -17,6 +17,7 @@ mod session;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::terminal::{PROTOCOL, TerminalResult};
 use axum::body::Body;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, Request, State};
@@ -40,11 +41,9 @@ use crate::host_api::logs::flag;
 use crate::host_api::{ContainerPath, HostApi, container_id};
 use crate::http::error::{ApiError, RequestError, bad_parameter};
 use crate::http::params::{Params, path_parameters};
+use crate::http::shared_params::WithTerminal;
 use crate::http::source::RequestConnection;
 use session::TerminalSession;
-
-/// The sub-protocol, which Kubernetes defines (<https://github.com/kubernetes/enhancements/tree/master/keps/sig-api-machinery/4006-transition-spdy-to-websockets>).
-const PROTOCOL: &str = "v5.channel.k8s.io";
 
 /// A session with a terminal ends if it has neither input nor output for this time.
 pub(crate) const IDLE_MAX: Duration = Duration::from_secs(30 * 60);
@@ -52,7 +51,13 @@ pub(crate) const IDLE_MAX: Duration = Duration::from_secs(30 * 60);
 /// Size of a terminal if the client names none. Programs for old terminals expect it.
 pub(crate) const DEFAULT_SIZE: TerminalSize = TerminalSize { columns: 80, rows: 24 };
 
-/// `GET /api/hosts/{host}/containers/{id}/exec`.
+/// A terminal with a new command in a container. Needs the role `host` if the container can control the host.
+#[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}/exec", responses((status = 101, body = TerminalResult)),
+    params(
+        WithTerminal,
+        ("command" = Option<Vec<String>>, Query, description = "The words of the command. The default is a shell."),
+        ("tty" = Option<bool>, Query, description = "Whether the command gets a terminal."),
+    ))]
 pub(crate) async fn exec(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
@@ -65,7 +70,9 @@ pub(crate) async fn exec(
     open(&api, &caller, wanted, window(&query)?, request)
 }
 
-/// `GET /api/hosts/{host}/containers/{id}/attach`.
+/// A terminal of the main process of a container. Needs the same role as `exec`.
+#[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}/attach", responses((status = 101, body = TerminalResult)),
+    params(WithTerminal))]
 pub(crate) async fn attach(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
@@ -77,7 +84,8 @@ pub(crate) async fn attach(
     open(&api, &caller, TerminalRequest { target, tty: true, size: size(&query)? }, window(&query)?, request)
 }
 
-/// `GET /api/hosts/{host}/shell`.
+/// A terminal with a shell on the host.
+#[utoipa::path(get, path = "/api/hosts/{host}/shell", params(WithTerminal), responses((status = 101, body = TerminalResult)))]
 pub(crate) async fn shell(
     State(api): State<Arc<HostApi>>,
     caller: Caller,

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Level;
+use api::control::StillWorking;
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
@@ -76,7 +77,9 @@ impl Control {
     }
 }
 
-/// `POST /api/control/{host}/{node}/{control}`.
+/// Runs one of the `controls` of a node, as in Weave Scope. The role depends on the control.
+#[utoipa::path(post, path = "/api/control/{host}/{node}/{control}", responses((status = 200, body = Object), (status = 202, body = StillWorking)),
+    params())]
 pub(crate) async fn control(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
@@ -202,7 +205,8 @@ impl Pipes {
     }
 }
 
-/// `GET /api/pipe/{pipe}`.
+/// A WebSocket with the input and output of a control. It can be opened once, within a minute.
+#[utoipa::path(get, path = "/api/pipe/{pipe}", responses((status = 101)))]
 pub(crate) async fn open_pipe(
     State(api): State<Arc<HostApi>>,
     path: Result<Path<String>, PathRejection>,
@@ -215,7 +219,8 @@ pub(crate) async fn open_pipe(
     terminal::start(&api, &caller, wanted, options, Request::from_parts(parts, body))
 }
 
-/// `GET /api/pipe/{pipe}/check`: whether the pipe exists.
+/// Whether a pipe exists.
+#[utoipa::path(get, path = "/api/pipe/{pipe}/check", responses((status = 204)))]
 pub(crate) async fn check_pipe(
     State(api): State<Arc<HostApi>>,
     path: Result<Path<String>, PathRejection>,
@@ -225,7 +230,8 @@ pub(crate) async fn check_pipe(
     if exists { Ok(StatusCode::NO_CONTENT) } else { Err(HostApiError::NoPipe(quoted(&id)).into()) }
 }
 
-/// `DELETE /api/pipe/{pipe}`, or `POST`: ends the session of the pipe.
+/// Ends the terminal of a pipe.
+#[utoipa::path(method(delete, post), path = "/api/pipe/{pipe}", responses((status = 204)))]
 pub(crate) async fn close_pipe(
     State(api): State<Arc<HostApi>>,
     path: Result<Path<String>, PathRejection>,

@@ -1,7 +1,7 @@
 //! Checks invitations. An invitation is a login with the level `view` that the key of a tenant has signed.
 
 use access::{Level, LoginId, LoginKey, LoginVerifier, TokenError};
-use axum::http::StatusCode;
+use api::ErrorCode;
 use jiff::Timestamp;
 
 use crate::http::error::ApiError;
@@ -37,12 +37,16 @@ pub(crate) enum InvitationError {
 
 impl From<InvitationError> for ApiError {
     fn from(error: InvitationError) -> Self {
-        let status = match error {
-            InvitationError::OnlyShows => StatusCode::FORBIDDEN,
-            // The page forgets a token that gets this status.
-            _ => StatusCode::UNAUTHORIZED,
+        let code = match error {
+            InvitationError::OnlyShows => ErrorCode::NotAvailableHere,
+            InvitationError::Missing => ErrorCode::TokenRequired,
+            InvitationError::Expired(_) => ErrorCode::TokenExpired,
+            InvitationError::Revoked => ErrorCode::TokenRevoked,
+            InvitationError::Invalid | InvitationError::OtherTenant | InvitationError::NotAnInvitation => {
+                ErrorCode::TokenInvalid
+            }
         };
-        Self::new(status, &error)
+        Self::new(code, &error)
     }
 }
 

@@ -16,14 +16,14 @@ pub(super) fn of_tenant(features: &Features) -> Router {
         ["/api/hosts/{*path}", "/api/control/{*path}", "/api/pipe/{*path}", "/api/logins", "/api/logins/revoked"];
     let routes = reading_routes(features).merge(auth::routes::hosted_routes(&features.auth));
     let routes = refused.into_iter().fold(routes, |routes, path| routes.route(path, any(only_shows)));
-    measured(with_limits(routes), &features.server)
+    measured(with_limits(routes.into()), &features.server)
 }
 
 /// The routes for requests without a token. They are the same for all tenants.
 pub(super) fn public(features: &Features) -> Router {
     let closed = ["/api", "/api/{*path}", "/metrics", "/healthz"];
-    let routes =
-        page::routes::routes(&features.status.embed_origins).merge(auth::routes::hosted_routes(&features.auth));
+    let routes = page::routes::routes(&features.status.embed_origins)
+        .merge(Router::from(auth::routes::hosted_routes(&features.auth)));
     with_fallbacks(closed.into_iter().fold(routes, |routes, path| routes.route(path, any(needs_invitation))))
 }
 

@@ -1,48 +1,36 @@
-//! Errors of requests. The response is a status code and `{"error": "…"}`. Each feature converts its own errors into [`ApiError`].
+//! Errors of requests. Each feature converts its own errors into [`ApiError`].
 
 use std::fmt::Display;
 
+use api::ErrorCode;
 use axum::Json;
 use axum::http::header::{HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 pub(crate) use rpc::quoted;
-use serde::Serialize;
 
 /// Time after which a client may try again if the server was busy.
 const RETRY_AFTER_SECS: &str = "5";
 
 /// The response to a failed request.
-#[derive(Debug, PartialEq, Eq, Serialize, thiserror::Error)]
-#[error("{message}")]
-pub(crate) struct ApiError {
-    #[serde(skip)]
-    pub(crate) status: StatusCode,
-    #[serde(rename = "error")]
-    message: String,
-    /// The position of the mistake in a search.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    position: Option<usize>,
-}
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error(transparent)]
+pub(crate) struct ApiError(pub(crate) api::Error);
 
 impl ApiError {
-    pub(crate) fn new(status: StatusCode, message: &dyn Display) -> Self {
-        Self { status, message: message.to_string(), position: None }
-    }
-
-    /// Adds the position of the mistake in a search.
-    pub(crate) fn at(self, position: usize) -> Self {
-        Self { position: Some(position), ..self }
+    pub(crate) fn new(code: ErrorCode, message: &dyn Display) -> Self {
+        Self(api::Error { code, message: message.to_string(), position: None })
     }
 }
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let mut response = (self.status, Json(&self)).into_response();
-        if self.status == StatusCode::SERVICE_UNAVAILABLE {
+        let status = self.0.code.status();
+        let mut response = (status, Json(self.0)).into_response();
+        if status == StatusCode::SERVICE_UNAVAILABLE {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static(RETRY_AFTER_SECS));
         }
-        if self.status == StatusCode::UNAUTHORIZED {
+        if status == StatusCode::UNAUTHORIZED {
             // With this method, browsers do not ask for a password.
             response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
@@ -53,7 +41,7 @@ impl IntoResponse for ApiError {
 /// Errors that any route can have.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RequestError {
-    #[error("{0} does not exist; see docs/api.md for all routes")]
+    #[error("{0} does not exist; see /api/openapi.json for all routes")]
     NoRoute(String),
     #[error("method {0} is not allowed here")]
     Method(String),
@@ -88,22 +76,22 @@ pub(crate) enum RequestError {
 
 impl From<RequestError> for ApiError {
     fn from(error: RequestError) -> Self {
-        let status = match error {
-            RequestError::NoRoute(_) => StatusCode::NOT_FOUND,
-            RequestError::Method(_) => StatusCode::METHOD_NOT_ALLOWED,
+        let code = match error {
+            RequestError::NoRoute(_) => ErrorCode::NoRoute,
+            RequestError::Method(_) => ErrorCode::MethodNotAllowed,
             RequestError::BadPath(_)
             | RequestError::BadHost
             | RequestError::BadBody(_)
-            | RequestError::BadParameter { .. }
-            | RequestError::RepeatedHeader(_) => StatusCode::BAD_REQUEST,
-            RequestError::UnknownHost(_) => StatusCode::MISDIRECTED_REQUEST,
-            RequestError::ForeignOrigin { .. } => StatusCode::FORBIDDEN,
-            RequestError::TooManySockets(_)
-            | RequestError::TooManyRequests
-            | RequestError::TooManyAnswers
-            | RequestError::TimedOut(_) => StatusCode::SERVICE_UNAVAILABLE,
+            | RequestError::RepeatedHeader(_) => ErrorCode::BadRequest,
+            RequestError::BadParameter { .. } => ErrorCode::BadParameter,
+            RequestError::UnknownHost(_) => ErrorCode::Misdirected,
+            RequestError::ForeignOrigin { .. } => ErrorCode::ForeignOrigin,
+            RequestError::TooManySockets(_) | RequestError::TooManyRequests | RequestError::TooManyAnswers => {
+                ErrorCode::LimitReached
+            }
+            RequestError::TimedOut(_) => ErrorCode::Unavailable,
         };
-        Self::new(status, &error)
+        Self::new(code, &error)
     }
 }
 

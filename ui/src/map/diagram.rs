@@ -1,5 +1,6 @@
 //! `GET /api/map.svg`, `/api/map.mmd` and `/api/map.d2`: a topology as a diagram. See [`topology::export::diagram`].
 
+use api::map::DIAGRAM_NODES_HEADER;
 use axum::Extension;
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
@@ -10,14 +11,12 @@ use topology::export::diagram::{DiagramFormat, Grouping};
 use crate::http::encoding::shared_json::StoredBytes;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
+use crate::http::shared_params::{At, Filters, Grouped, Matching, OfView};
 use crate::map::shown::Shown;
 use crate::views::params::{kind_in_query, take_search};
 
 /// The names in a diagram come from containers. So a browser that opens it may only apply its style sheet.
 const CSP: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; sandbox";
-
-/// The header of an answer that has the number of nodes in its diagram.
-pub const DIAGRAM_NODES_HEADER: &str = "x-scope-nodes";
 
 #[derive(Hash)]
 struct DiagramText {
@@ -26,17 +25,23 @@ struct DiagramText {
     node_count: usize,
 }
 
-/// `GET /api/map.svg`.
+/// A view as a picture.
+#[utoipa::path(get, path = "/api/map.svg", responses((status = 200, body = String, content_type = "image/svg+xml")),
+    params(OfView, Filters, Matching, Grouped, At))]
 pub(crate) async fn svg(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
     serve(DiagramFormat::Svg, &shown, query, &headers).await
 }
 
-/// `GET /api/map.mmd`.
+/// A view as a diagram for Mermaid.
+#[utoipa::path(get, path = "/api/map.mmd", responses((status = 200, body = String, content_type = "text/plain")),
+    params(OfView, Filters, Matching, Grouped, At))]
 pub(crate) async fn mermaid(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
     serve(DiagramFormat::Mermaid, &shown, query, &headers).await
 }
 
-/// `GET /api/map.d2`.
+/// A view as a diagram for D2.
+#[utoipa::path(get, path = "/api/map.d2", responses((status = 200, body = String, content_type = "text/plain")),
+    params(OfView, Filters, Matching, Grouped, At))]
 pub(crate) async fn d2(shown: Shown, query: Params, headers: HeaderMap) -> Result<Response, ApiError> {
     serve(DiagramFormat::D2, &shown, query, &headers).await
 }

@@ -2,29 +2,31 @@
 
 use std::collections::BTreeSet;
 
+use api::map::{Edges, NodeDetails, Nodes, TopologyEntry};
 use axum::Json;
 use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use axum::http::header::ETAG;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
-use serde::Serialize;
 use topology::cluster::sums::FetchedAddresses;
-use topology::describe::detail::Detail;
+use topology::describe::detail::EdgeDetail;
 use topology::describe::sharing::Sharing;
-use topology::search::Search;
+use topology::search::{FieldCompletion, Search, SearchResult};
 use topology::{NodeId, ViewKind, ViewOptions};
 
 use crate::http::encoding::etag;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::{ApiError, quoted};
 use crate::http::params::{Params, path_parameters};
+use crate::http::shared_params::{At, Filters, Matching, OfView};
 use crate::map::shown::Shown;
-use crate::map::topologies::{TopologyEntry, topologies};
+use crate::map::topologies::topologies;
 use crate::views::error::ViewError;
 use crate::views::params::{kind, take_search};
 
-/// `GET /api/topology`.
+/// The views, with their filters and sizes.
+#[utoipa::path(get, path = "/api/topology", params(Filters, Matching, At), responses((status = 200, body = Vec<TopologyEntry>)))]
 pub(crate) async fn list(shown: Shown, Params(mut query): Params) -> Result<Json<Vec<TopologyEntry>>, ApiError> {
     let search = take_search(&mut query)?;
     // The numbers of nodes depend on metrics only through a search.
@@ -35,7 +37,8 @@ pub(crate) async fn list(shown: Shown, Params(mut query): Params) -> Result<Json
     Ok(Json(shown.server().renders.run(|| topologies(stats)).await))
 }
 
-/// `GET /api/topology/{t}`.
+/// A summary of each node of a view.
+#[utoipa::path(get, path = "/api/topology/{t}", params(Filters, Matching, At), responses((status = 200, body = Nodes)))]
 pub(crate) async fn topology(
     shown: Shown,
     path: Result<Path<String>, PathRejection>,
@@ -49,7 +52,8 @@ pub(crate) async fn topology(
     conditional(&shown, &headers, || Ok(shown.views().nodes(kind, options, search.as_ref(), shown.now()))).await
 }
 
-/// `GET /api/search/{t}`: the IDs of the nodes that match `q`.
+/// The IDs of the nodes that match a search, with the reasons.
+#[utoipa::path(get, path = "/api/search/{t}", params(Filters, Matching, At), responses((status = 200, body = SearchResult)))]
 pub(crate) async fn search(
     shown: Shown,
     path: Result<Path<String>, PathRejection>,
@@ -64,7 +68,8 @@ pub(crate) async fn search(
     Ok(shown.server().if_changed(&headers, shown.server().renders.run(result).await))
 }
 
-/// `GET /api/search/{t}/fields`: the fields that a search can contain.
+/// The fields that a search can contain.
+#[utoipa::path(get, path = "/api/search/{t}/fields", params(Filters, At), responses((status = 200, body = Vec<FieldCompletion>)))]
 pub(crate) async fn search_fields(
     shown: Shown,
     path: Result<Path<String>, PathRejection>,
@@ -77,8 +82,10 @@ pub(crate) async fn search_fields(
     Ok(shown.server().if_changed(&headers, shown.server().renders.run(fields).await))
 }
 
-/// `GET /api/topology/{t}/edges`. Details of a node with the ID `edges` are at `/api/topology/{t}/%65dges`, because routes
-/// match the encoded path.
+/// The edges of a view, with their metrics.
+///
+/// The details of a node with the ID `edges` are at `/api/topology/{t}/%65dges`, because routes match the encoded path.
+#[utoipa::path(get, path = "/api/topology/{t}/edges", params(Filters, Matching, At), responses((status = 200, body = Edges)))]
 pub(crate) async fn edges(
     shown: Shown,
     path: Result<Path<String>, PathRejection>,
@@ -92,7 +99,8 @@ pub(crate) async fn edges(
     conditional(&shown, &headers, || Ok(shown.views().edges(kind, options, search.as_ref(), shown.now()))).await
 }
 
-/// `GET /api/edge/{source}/{target}`.
+/// All details of an edge.
+#[utoipa::path(get, path = "/api/edge/{source}/{target}", params(OfView, At), responses((status = 200, body = EdgeDetail)))]
 pub(crate) async fn edge(
     shown: Shown,
     path: Result<Path<(String, String)>, PathRejection>,
@@ -133,13 +141,15 @@ fn kind_of(source: &str, target: &str) -> Result<ViewKind, ApiError> {
     }
 }
 
-/// `GET /api/report`.
+/// Everything that the peer knows, in the format of Weave Scope.
+#[utoipa::path(get, path = "/api/report", params(At), responses((status = 200, body = Object)))]
 pub(crate) async fn report(shown: Shown, headers: HeaderMap) -> Result<Response, ApiError> {
     shown.fetch_gauges(&[]).await;
     conditional(&shown, &headers, || Ok(shown.views().report(shown.now()))).await
 }
 
-/// `GET /api/sharing`.
+/// The networks, volumes and network namespaces that containers share.
+#[utoipa::path(get, path = "/api/sharing", params(At), responses((status = 200, body = Sharing<'_>)))]
 pub(crate) async fn sharing(shown: Shown, headers: HeaderMap) -> Response {
     let cluster = shown.cluster();
     let groups = shown.server().renders.run(|| SharedJson::new(&Sharing::of(&cluster))).await;
@@ -161,7 +171,8 @@ async fn conditional(
     Ok(([(ETAG, shown.etag(version))], document).into_response())
 }
 
-/// `GET /api/topology/{t}/{id}`.
+/// All details of a node, even if filters hide it.
+#[utoipa::path(get, path = "/api/topology/{t}/{*id}", params(At), responses((status = 200, body = NodeDetails)))]
 pub(crate) async fn node(
     shown: Shown,
     path: Result<Path<(String, String)>, PathRejection>,
@@ -170,18 +181,13 @@ pub(crate) async fn node(
     detail(&shown, kind(&topology)?, &id).await
 }
 
-#[derive(Serialize)]
-struct NodeAnswer {
-    node: Detail,
-}
-
 pub(super) async fn detail(shown: &Shown, kind: ViewKind, id: &str) -> Result<Response, ApiError> {
     shown.fetch_gauges(NodeId::parse(kind, id).as_slice()).await;
     let render = |fetched: &FetchedAddresses| {
         let node = shown.views().detail(kind, id, shown.now(), fetched);
         let mut node = node.ok_or_else(|| ViewError::NoNode { kind, id: quoted(id) })?;
         node.controls.retain(|_| shown.is_live());
-        Ok::<_, ApiError>((node.summing_hosts.clone(), SharedJson::new(&NodeAnswer { node })))
+        Ok::<_, ApiError>((node.summing_hosts.clone(), SharedJson::new(&NodeDetails { node })))
     };
     let (summing_hosts, mut detail) = shown.server().renders.run(|| render(&FetchedAddresses::new())).await?;
     let fetched = shown.fetch_summed_addresses(summing_hosts).await;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::map::Screen;
 use axum::Json;
 use axum::extract::State;
 use rpc::gauges::{HOSTS_MAX, fetch_for_screen};
-use serde_json::{Value, json};
 use topology::HostId;
 
 use crate::http::params::Params;
@@ -15,13 +15,15 @@ use crate::map::MapApi;
 /// Time for which the hosts on a screen are preferred. The page repeats its request every two seconds.
 const ON_SCREEN: Duration = Duration::from_secs(5);
 
-/// `GET /api/screen?hosts=ID,ID`.
-pub(crate) async fn screen(State(api): State<Arc<MapApi>>, Params(query): Params) -> Json<Value> {
+/// Prefers the metrics of some hosts for 5 s, in a cluster of more than 64.
+#[utoipa::path(get, path = "/api/screen", responses((status = 200, body = Screen)),
+    params(("hosts" = Option<String>, Query, description = "Peer IDs, separated by commas.")))]
+pub(crate) async fn screen(State(api): State<Arc<MapApi>>, Params(query): Params) -> Json<Screen> {
     let ids = query.get("hosts").into_iter().flat_map(|ids| ids.split(','));
     let hosts: Vec<_> = ids.take(HOSTS_MAX).filter_map(|id| HostId::new(id).ok()).collect();
     fetch_for_screen(&api.gauges, &hosts, ON_SCREEN);
     let (cluster, now) = (api.server.cluster.borrow().clone(), api.server.clock.now());
     let live = cluster.hosts().filter(|(_, entry)| entry.life.is_live());
     let ages: Vec<_> = live.filter_map(|(_, entry)| entry.summary_age(now)).collect();
-    Json(json!({ "summaryHosts": ages.len(), "summaryAgeSeconds": ages.iter().max().unwrap_or(&0) }))
+    Json(Screen { summary_hosts: ages.len(), summary_age_seconds: ages.into_iter().max().unwrap_or(0) })
 }

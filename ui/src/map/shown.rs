@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use api::peers::MeshReport;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use rpc::gauges;
@@ -11,7 +12,6 @@ use topology::cluster::sums::FetchedAddresses;
 use topology::search::Search;
 use topology::{Cluster, HostId, NodeId, Timestamp, ViewKind};
 
-use crate::MeshReport;
 use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::map::MapApi;

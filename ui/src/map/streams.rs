@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::map::NodeDetails;
 use axum::body::Body;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
@@ -21,16 +22,21 @@ use crate::auth::credentials::selected_protocol;
 use crate::auth::login_end::LoginEnd;
 use crate::http::error::{ApiError, quoted};
 use crate::http::params::{Params, path_parameters};
+use crate::http::shared_params::{At, Continued, Filters, OfView, Paced};
 use crate::map::MapApi;
 use crate::map::shown::Shown;
 use crate::past;
 use crate::past::time::PastTime;
 use crate::views::error::ViewError;
 use crate::views::live::subscriber::ViewSubscriber;
-use crate::views::live::{LiveFormat, LiveViewKey, StatePosition, parse_metrics_interval};
+use crate::views::live::{LiveFormat, LiveViewKey, StatePosition, StreamMessage, ViewMessage, parse_metrics_interval};
 use crate::views::params::{kind, kind_in_query, refuse_search};
 
-/// `GET /api/topology/{t}/ws`: the stream of diffs. Without a WebSocket upgrade it returns the node with the ID `ws`.
+/// A WebSocket with a view and its changes, in the format of Weave Scope.
+///
+/// Without an upgrade, the response has the node with the ID `ws`.
+#[utoipa::path(get, path = "/api/topology/{t}/ws", responses((status = 101, body = ViewMessage<'_>), (status = 200, body = NodeDetails)),
+    params(Filters, Paced, At))]
 pub(crate) async fn socket(
     State(api): State<Arc<MapApi>>,
     caller: Caller,
@@ -53,7 +59,9 @@ pub(crate) async fn socket(
     Ok(open_socket(&api, subscriber, upgrade, accepted, request.headers()))
 }
 
-/// `GET /api/live`: the stream of numbered differences, over a WebSocket or as server-sent events.
+/// A view and its changes, over a WebSocket (raw DEFLATE) or as server-sent events.
+#[utoipa::path(get, path = "/api/live", responses((status = 101, body = StreamMessage<'_>), (status = 200, body = StreamMessage<'_>, content_type = "text/event-stream")),
+    params(OfView, Filters, Paced, Continued, At))]
 pub(crate) async fn live(
     State(api): State<Arc<MapApi>>,
     caller: Caller,

@@ -3,17 +3,18 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
+use api::peers::{MeshReport, PeerReport, ReportedLiveness};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::Serialize;
 use topology::Cluster;
 use topology::describe::unwatched::{Machine, Unwatched};
 use topology::model::fact::{InterfaceAddress, LocalBridge};
+use utoipa::ToSchema;
 
-use crate::MeshReport;
 use crate::http::encoding::shared_json::SharedJson;
+use crate::http::shared_params::At;
 use crate::map::shown::Shown;
-use crate::peers::{PeerReport, ReportedLiveness};
 use crate::server::MapHosts;
 
 /// The port that `scope launch` dials if an address has none.
@@ -22,8 +23,8 @@ const MESH_PORT: u16 = 4030;
 /// Maximum number of peers in a command. The new peer needs only one that it can reach.
 const PEERS_MAX: usize = 3;
 
-#[derive(Serialize)]
-struct Answer<'a> {
+#[derive(Serialize, ToSchema)]
+struct UnwatchedResponse<'a> {
     #[serde(flatten)]
     unwatched: Unwatched<'a>,
     #[serde(flatten)]
@@ -31,7 +32,7 @@ struct Answer<'a> {
 }
 
 /// The command that adds a machine. It names the file of a secret, and never contains the secret.
-#[derive(Default, Serialize)]
+#[derive(Default, Serialize, ToSchema)]
 struct JoinCommand {
     /// Empty if no peer has an address that another machine can dial.
     command: String,
@@ -39,6 +40,8 @@ struct JoinCommand {
     hint: Option<&'static str>,
 }
 
+/// The machines that run no peer, and the command that adds them.
+#[utoipa::path(get, path = "/api/unwatched", params(At), responses((status = 200, body = UnwatchedResponse<'_>)))]
 pub(crate) async fn serve(shown: Shown, headers: HeaderMap) -> Response {
     let (cluster, mesh) = (shown.cluster(), shown.mesh());
     let uses_service = shown.server().hosts == MapHosts::OfTenant || mesh.mesh.service.is_some();
@@ -50,7 +53,7 @@ pub(crate) async fn serve(shown: Shown, headers: HeaderMap) -> Response {
         } else {
             JoinCommand::for_mesh(&mesh, &cluster, &unwatched.machines)
         };
-        SharedJson::new(&Answer { unwatched, join })
+        SharedJson::new(&UnwatchedResponse { unwatched, join })
     };
     shown.server().if_changed(&headers, shown.server().renders.run(answer).await)
 }

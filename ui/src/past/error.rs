@@ -1,6 +1,6 @@
 //! Why the past cannot be shown.
 
-use axum::http::StatusCode;
+use api::ErrorCode;
 use history::database::DatabaseError;
 use tokio::task::JoinError;
 
@@ -33,14 +33,15 @@ pub(crate) enum PastError {
 
 impl From<PastError> for ApiError {
     fn from(error: PastError) -> Self {
-        let status = match error {
-            PastError::NotStored | PastError::NoExportDirectory => StatusCode::CONFLICT,
-            PastError::EmptyPeriod => StatusCode::NOT_FOUND,
-            PastError::TooManyPlaybacks(_) | PastError::ExportInProgress => StatusCode::SERVICE_UNAVAILABLE,
-            PastError::NoSpace { .. } => StatusCode::INSUFFICIENT_STORAGE,
-            PastError::Unreadable(_) | PastError::ExportFailed(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        let code = match error {
+            PastError::NotStored => ErrorCode::NoHistory,
+            PastError::NoExportDirectory => ErrorCode::NotPossible,
+            PastError::EmptyPeriod => ErrorCode::NotFound,
+            PastError::TooManyPlaybacks(_) | PastError::ExportInProgress => ErrorCode::LimitReached,
+            PastError::NoSpace { .. } => ErrorCode::NoSpace,
+            PastError::Unreadable(_) | PastError::ExportFailed(_) => ErrorCode::Failed,
         };
-        Self::new(status, &error)
+        Self::new(code, &error)
     }
 }
 

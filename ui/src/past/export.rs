@@ -30,6 +30,7 @@ use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::http::fair_limit::{FairLimit, Permit};
 use crate::http::params::Params;
+use crate::http::shared_params::Between;
 use crate::http::source::RequestConnection;
 use crate::past::PastApi;
 
@@ -87,7 +88,8 @@ impl Exports {
     }
 }
 
-/// `GET /api/history/export`.
+/// A period of the recording as one file, for `scope show`.
+#[utoipa::path(get, path = "/api/history/export", params(Between), responses((status = 200, content_type = "application/vnd.sqlite3")))]
 pub(crate) async fn serve(
     State(api): State<Arc<PastApi>>,
     Extension(connection): Extension<RequestConnection>,

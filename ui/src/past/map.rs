@@ -11,6 +11,7 @@ use history::recording::{Direction, Moment, Recording};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
 use topology::{HostId, Threads, Timestamp, ViewKind, ViewOptions};
+use utoipa::ToSchema;
 
 use super::PastError;
 use super::replays::ViewedReplay;
@@ -20,10 +21,11 @@ use crate::http::encoding::gzip_json::GzipJson;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
+use crate::http::shared_params::{At, Continued, Filters, OfView};
 use crate::past::PastApi;
 use crate::past::time::PastTime;
 use crate::server::metrics::MessageTrigger;
-use crate::views::live::{NumberedMessages, StatePosition, ViewMessages as _};
+use crate::views::live::{NumberedMessages, StatePosition, StreamMessage, ViewMessages as _};
 use crate::views::params::{kind_in_query, refuse_search};
 
 /// Maximum number of streams of one replay. A client whose stream was dropped gets the whole view.
@@ -59,25 +61,35 @@ struct MapRequest {
     now: Timestamp,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-struct MapAnswer<'a, M> {
+struct PastMap<'a> {
     #[serde(flatten)]
-    message: M,
+    message: StreamMessage<'a>,
+    /// The moment.
     timestamp: String,
+    /// With `move`: there is no further change.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     at_end: bool,
+    /// Whether the peer recorded at this moment.
     recorded: bool,
+    /// The hosts of which the history has no data at this moment.
     unknown_hosts: Vec<UnknownHost<'a>>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct UnknownHost<'a> {
     id: &'a HostId,
     name: &'a str,
 }
 
-/// `GET /api/history/map`.
+/// A view at a past moment, as the difference from the last one of the client.
+#[utoipa::path(get, path = "/api/history/map", responses((status = 200, body = PastMap<'_>)),
+    params(
+        OfView, Filters, At, Continued,
+        ("move" = Option<String>, Query, description = "`earlier` or `later`: the nearest change of the view instead."),
+        ("only" = Option<String>, Query, description = "`structure` omits the metrics of edges and of unchanged nodes."),
+    ))]
 pub(crate) async fn serve(
     State(api): State<Arc<PastApi>>,
     client: Client,
@@ -147,7 +159,7 @@ impl MapRequest {
         // A step back has moved the replay further. The next requests of the page are about this moment.
         replay.show(&moment);
         stream.messages.update(&moment.cluster, self.trigger);
-        let document = MapAnswer {
+        let document = PastMap {
             message: stream.messages.document_since(self.since, at),
             timestamp: at.to_string(),
             at_end: self.direction.is_some() && change.is_none(),

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::past::{Activity, FileState, Overview, Recorded};
 use axum::Json;
 use axum::extract::State;
 use history::recording::Recording;
 use history::relations::Relations;
-use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 use topology::Timestamp;
 
@@ -15,6 +15,7 @@ use super::{PastError, Period};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
+use crate::http::shared_params::Between;
 use crate::past::PastApi;
 
 /// The recording counts changes by the minute.
@@ -23,17 +24,19 @@ const DEFAULT_STEP: Duration = Duration::from_secs(60);
 /// Maximum length of a step that a client can ask for: a year.
 const STEP_SECS_MAX: u64 = 365 * 24 * 3600;
 
-/// `GET /api/history`. A peer without a recording answers only with the state of its table of relations.
+/// Which times are recorded, and how much has changed when.
+#[utoipa::path(get, path = "/api/history", responses((status = 200, body = Overview)),
+    params(Between, ("step" = Option<u64>, Query, description = "Seconds per step of the activity. The default is 60.")))]
 pub(crate) async fn serve(
     State(api): State<Arc<PastApi>>,
     client: Client,
     Params(query): Params,
-) -> Result<Json<Value>, ApiError> {
+) -> Result<Json<Overview>, ApiError> {
     let relations = api.history.relations.clone();
     if api.history.recording.is_none() {
         let relations = relations.ok_or(PastError::NotStored)?;
         let state = spawn_blocking(move || table_state(&relations)).await.map_err(PastError::from)?;
-        return Ok(Json(json!({ "bytes": 0, "bytesMax": 0, "relations": state })));
+        return Ok(Json(Overview { relations: Some(state), ..Overview::default() }));
     }
     let (past, now) = (api.past()?, api.server.clock.now());
     let period = Period::parse(&query, now)?;
@@ -54,34 +57,35 @@ fn overview(
     period: Period,
     step: Duration,
     now: Timestamp,
-) -> Value {
-    let text = |time: Option<Timestamp>| time.map(|time| time.to_string());
+) -> Overview {
     let status = recording.status();
     let from = period.start(status.from);
     let (first_step, step, changes, gaps, failure) = match recording.activity(from, period.to, step) {
         Ok(activity) => (activity.from, activity.step, activity.changes, activity.gaps, None),
         Err(error) => (from, step, Vec::new(), Vec::new(), Some(error.to_string())),
     };
-    let gaps = gaps.iter().map(|(from, to)| json!({ "from": from.to_string(), "to": to.to_string() }));
-    json!({
-        "from": text(status.from),
-        "to": text(status.to),
-        "now": now.to_string(),
-        "bytes": status.bytes,
-        "bytesMax": status.bytes_max,
-        "problem": status.problem.or(failure),
-        "relations": relations.map(table_state),
-        "activity": { "from": first_step.to_string(), "stepSeconds": step.as_secs(), "changes": changes },
-        "gaps": gaps.collect::<Vec<_>>(),
-    })
+    let recorded = Recorded {
+        from: status.from,
+        to: status.to,
+        now,
+        problem: status.problem.or(failure),
+        activity: Activity { from: first_step, step_seconds: step.as_secs(), changes },
+        gaps: gaps.into_iter().map(|(from, to)| api::past::Period { from, to }).collect(),
+    };
+    Overview {
+        bytes: status.bytes,
+        bytes_max: status.bytes_max,
+        relations: relations.map(table_state),
+        recording: Some(recorded),
+    }
 }
 
-fn table_state(relations: &Relations) -> Value {
+fn table_state(relations: &Relations) -> FileState {
     let status = relations.status();
-    json!({
-        "knownSince": status.known_since.map(|time| time.to_string()),
-        "bytes": status.bytes,
-        "bytesMax": status.bytes_max,
-        "problem": status.problem,
-    })
+    FileState {
+        known_since: status.known_since,
+        bytes: status.bytes,
+        bytes_max: status.bytes_max,
+        problem: status.problem,
+    }
 }

@@ -7,23 +7,24 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::ErrorCode;
+use api::past::{Series, StoredMetrics};
 use axum::Json;
 use axum::body::to_bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use history::recording::{Measured, Recording};
-use history::rfc3339;
 use rpc::connection::PeerConnection;
-use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use topology::model::clock_offset::ClockOffset;
 use topology::view::condition;
-use topology::{Cluster, ContainerId, HostId, HostLiveness, NodeId, NodeSubject, Timestamp};
+use topology::{Cluster, ContainerId, HostId, HostLiveness, MetricSample, NodeId, NodeSubject, Timestamp};
 
 use super::{PastError, Period};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter, quoted};
 use crate::http::params::{Params, path_parameters};
+use crate::http::shared_params::{At, Between};
 use crate::http::time_parameter::optional_time;
 use crate::past::PastApi;
 use crate::past::time::PastTime;
@@ -37,32 +38,6 @@ const FETCH_DEADLINE: Duration = Duration::from_secs(3);
 /// Maximum size of the answer of another host. A series of 500 samples has about 30 KB.
 const ANSWER_BYTES_MAX: usize = 512 * 1024;
 
-/// The answer of both routes.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct StoredMetrics {
-    #[serde(with = "rfc3339")]
-    from: Timestamp,
-    #[serde(with = "rfc3339")]
-    to: Timestamp,
-    metrics: Vec<Series>,
-    /// Why metrics can be missing.
-    #[serde(skip_deserializing)]
-    problem: Option<String>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Series {
-    id: String,
-    samples: Vec<Sample>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Sample {
-    #[serde(with = "rfc3339")]
-    date: Timestamp,
-    value: f64,
-}
-
 /// The samples that a request wants from a host.
 #[derive(Clone)]
 struct Selection {
@@ -72,7 +47,8 @@ struct Selection {
     created: Option<Timestamp>,
 }
 
-/// `GET /api/history/metrics/{t}/{id}`.
+/// The stored metrics of a node.
+#[utoipa::path(get, path = "/api/history/metrics/{t}/{*id}", params(Between, At), responses((status = 200, body = StoredMetrics)))]
 pub(crate) async fn of_node(
     State(api): State<Arc<PastApi>>,
     client: Client,
@@ -111,7 +87,8 @@ pub(crate) async fn of_node(
     Ok(Json(StoredMetrics { problem, ..read(&api, client, host, selection).await? }))
 }
 
-/// `GET /api/hosts/{host}/history/metrics`.
+/// For peers: the stored metrics of a host, or of its `container` or `pid`.
+#[utoipa::path(get, path = "/api/hosts/{host}/history/metrics", params(Between), responses((status = 200, body = StoredMetrics)))]
 pub(crate) async fn of_this_host(
     State(api): State<Arc<PastApi>>,
     client: Client,
@@ -188,7 +165,7 @@ async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection)
         let from = period.start(recording.status().from).max(created.unwrap_or_default()).min(to);
         let metrics = recording.metrics(&host, &measured, from, to)?.into_iter().map(|series| Series {
             id: series.id.to_owned(),
-            samples: series.samples.into_iter().map(|(date, value)| Sample { date, value }).collect(),
+            samples: series.samples.into_iter().map(|(date, value)| MetricSample { date, value }).collect(),
         });
         Ok(StoredMetrics { from, to, metrics: metrics.collect(), problem: None })
     };
@@ -208,7 +185,7 @@ async fn fetch(api: &PastApi, host: &HostId, selection: &Selection) -> Result<St
         sample.date = clock.ours(sample.date);
     }
     let to = selection.period.to;
-    Ok(StoredMetrics { from: clock.ours(answer.from).min(to), to, ..answer })
+    Ok(StoredMetrics { from: clock.ours(answer.from).min(to), to, problem: None, ..answer })
 }
 
 async fn ask(api: &PastApi, host: &HostId, path: String) -> Result<StoredMetrics, String> {
@@ -216,7 +193,7 @@ async fn ask(api: &PastApi, host: &HostId, path: String) -> Result<StoredMetrics
     let answer = peer.get(&path).await.map_err(|error| error.to_string())?;
     match answer.status() {
         status if status.is_success() => {}
-        status if status == ApiError::from(PastError::NotStored).status => {
+        status if status == ErrorCode::NoHistory.status() => {
             return Err("the host runs with --history 0".to_owned());
         }
         status => return Err(format!("the host answered with the status {status}")),

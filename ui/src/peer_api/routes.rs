@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use axum::Router;
-use axum::routing::get;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
 use super::PeerApi;
 
 /// The routes that exist only for other peers. They need no token.
-pub(crate) fn routes(api: &Arc<PeerApi>) -> Router {
-    Router::new()
-        .route("/api/clock", get(super::clock))
-        .route("/api/gauges", get(super::gauge_stream))
-        .route("/api/gauges/top", get(super::top_entries))
+pub(crate) fn routes(api: &Arc<PeerApi>) -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(super::clock))
+        .routes(routes!(super::gauge_stream))
+        .routes(routes!(super::top_entries))
         .with_state(api.clone())
 }
 
 /// The routes that concern one host. They need the level `view`.
-pub(crate) fn host_routes(api: &Arc<PeerApi>) -> Router {
-    Router::new().route("/api/hosts/{host}/summed-addresses", get(super::summed_addresses)).with_state(api.clone())
+pub(crate) fn host_routes(api: &Arc<PeerApi>) -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(super::summed_addresses)).with_state(api.clone())
 }

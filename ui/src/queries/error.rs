@@ -1,6 +1,6 @@
 //! Why a question has no answer.
 
-use axum::http::StatusCode;
+use api::ErrorCode;
 use rpc::queries::TableError;
 
 use crate::http::error::{ApiError, bad_parameter};
@@ -26,23 +26,23 @@ pub(crate) enum QuestionError {
 
 impl From<QuestionError> for ApiError {
     fn from(error: QuestionError) -> Self {
-        let status = match error {
-            QuestionError::Hosted => StatusCode::FORBIDDEN,
-            QuestionError::File | QuestionError::Demo => StatusCode::CONFLICT,
-            QuestionError::AllSilent(_) => StatusCode::BAD_GATEWAY,
-            QuestionError::NoHost(_) => StatusCode::NOT_FOUND,
-            QuestionError::WhichHost(_) => StatusCode::BAD_REQUEST,
-            QuestionError::Busy(_) => StatusCode::SERVICE_UNAVAILABLE,
+        let code = match error {
+            QuestionError::Hosted => ErrorCode::NotAvailableHere,
+            QuestionError::File | QuestionError::Demo => ErrorCode::NotPossible,
+            QuestionError::AllSilent(_) => ErrorCode::HostUnreachable,
+            QuestionError::NoHost(_) => ErrorCode::NotFound,
+            QuestionError::WhichHost(_) => ErrorCode::BadParameter,
+            QuestionError::Busy(_) => ErrorCode::LimitReached,
         };
-        Self::new(status, &error)
+        Self::new(code, &error)
     }
 }
 
 impl From<TableError> for ApiError {
     fn from(error: TableError) -> Self {
         match &error {
-            TableError::NoTable => Self::new(StatusCode::CONFLICT, &error),
-            TableError::Unreadable(_) => Self::new(StatusCode::INTERNAL_SERVER_ERROR, &error),
+            TableError::NoTable => Self::new(ErrorCode::NoHistory, &error),
+            TableError::Unreadable(_) => Self::new(ErrorCode::Failed, &error),
             TableError::BadParameter { name, value, expected } => bad_parameter(name, value, expected),
         }
     }

@@ -22,6 +22,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderName};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
+use history::relations::Change;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -47,7 +48,10 @@ const NO_BUFFERING: (HeaderName, &str) = (HeaderName::from_static("x-accel-buffe
 #[derive(Default)]
 pub(super) struct FeedSlot(Mutex<Option<watch::Sender<EventLog>>>);
 
-/// `GET /api/events`. The stream ends with the login, at shutdown, or if another client needs its permit.
+/// The changes of all hosts as server-sent events: `change`, `host` (`HostEvent`) and `gap` (`GapEvent`).
+///
+/// The stream ends with the token, at shutdown, or if another client needs its permit.
+#[utoipa::path(get, path = "/api/events", responses((status = 200, body = Change, content_type = "text/event-stream")))]
 pub(crate) async fn events(
     State(api): State<Arc<QueryApi>>,
     caller: Caller,

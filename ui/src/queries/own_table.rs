@@ -11,12 +11,14 @@ use super::QueryApi;
 use crate::http::error::ApiError;
 use crate::http::params::Params;
 
-/// `GET /api/hosts/{host}/history/answer`.
+/// For peers: the rows of one host for a query.
+#[utoipa::path(get, path = "/api/hosts/{host}/history/answer", responses((status = 200, body = Object)))]
 pub(crate) async fn answer(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
     Ok(json(TableRoute::Answer.read(&api.tables, &query).await?))
 }
 
-/// `GET /api/hosts/{host}/history/events`.
+/// For peers: the recent changes of one host.
+#[utoipa::path(get, path = "/api/hosts/{host}/history/events", responses((status = 200, body = Object)))]
 pub(crate) async fn events(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
     Ok(json(TableRoute::Events.read(&api.tables, &query).await?))
 }

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use api::queries::Coverage;
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use history::policy::{Evidence, HostRelations, compose, nftables};
 use history::relations::SeenRelation;
-use rpc::queries::{AskedHost, Coverage, HostAnswers, Question, Row as _, ask_all};
+use rpc::queries::{AskedHost, HostAnswers, Question, Row as _, ask_all};
 use topology::Timestamp;
 
 use super::shared_answers::{AnswerKey, SharedAnswer};
@@ -14,6 +15,7 @@ use super::{QuestionError, selected_hosts, time};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
+use crate::http::shared_params::{OfHost, Since};
 use crate::queries::QueryApi;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +24,13 @@ enum Format {
     Nftables,
 }
 
-/// `GET /api/policy`.
+/// Rules that allow the connections that were seen.
+#[utoipa::path(get, path = "/api/policy", responses((status = 200, body = String, content_type = "text/plain")),
+    params(
+        Since, OfHost,
+        ("format" = Option<String>, Query, description = "`compose` (the default) or `nftables`."),
+        ("project" = Option<String>, Query, description = "Only this Compose project."),
+    ))]
 pub(crate) async fn policy(
     State(api): State<Arc<QueryApi>>,
     client: Client,
@@ -54,7 +62,7 @@ pub(crate) async fn policy(
         };
         Ok(SharedAnswer::Text(api.server.renders.run(write).await.into()))
     };
-    Ok(api.answers.get(AnswerKey::new(SeenRelation::FIELD, &query), client, create).await?.into_response())
+    Ok(api.answers.get(AnswerKey::new("policy", &query), client, create).await?.into_response())
 }
 
 /// The hosts of a policy. For nftables this is exactly one, by default this host.

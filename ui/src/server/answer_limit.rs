@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use futures_util::StreamExt as _;
+use utoipa_axum::router::OpenApiRouter;
 
 use crate::http::client::Client;
 use crate::http::encoding::shared_json::StoredBytes;
@@ -24,7 +24,7 @@ const SHORT_BYTES: u64 = 64 * 1024;
 const PERMIT_BYTES: usize = 256 * 1024;
 
 /// Applies the limit to these routes.
-pub(crate) fn limited(routes: Router, server: &Arc<Server>) -> Router {
+pub(crate) fn limited(routes: OpenApiRouter, server: &Arc<Server>) -> OpenApiRouter {
     routes.route_layer(from_fn_with_state(server.clone(), limit_answers))
 }
 

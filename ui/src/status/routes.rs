@@ -2,22 +2,25 @@
 
 use std::sync::Arc;
 
-use axum::Router;
-use axum::routing::get;
 use tower_http::compression::CompressionLayer;
+use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
+use utoipa_axum::routes;
 
 use super::StatusApi;
 use crate::server::answer_limit::limited;
 
 /// The routes that need the level `view`.
-pub(crate) fn routes(api: &Arc<StatusApi>) -> Router {
-    let documents = Router::new().route("/api", get(super::about)).route("/api/peers", get(super::peers));
+pub(crate) fn routes(api: &Arc<StatusApi>) -> OpenApiRouter {
+    let documents = OpenApiRouter::new()
+        .routes(routes!(super::about))
+        .routes(routes!(super::peers))
+        .routes(routes!(super::openapi));
     limited(documents.with_state(api.clone()), &api.server)
-        .route("/metrics", get(super::metrics).with_state(api.clone()))
+        .routes(routes!(super::metrics).with_state(api.clone()))
         .route_layer(CompressionLayer::new())
 }
 
 /// The route that needs no token.
-pub(crate) fn open_routes(api: &Arc<StatusApi>) -> Router {
-    Router::new().route("/healthz", get(super::health)).with_state(api.clone())
+pub(crate) fn open_routes(api: &Arc<StatusApi>) -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(super::health)).with_state(api.clone())
 }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::map::{Edges, Nodes};
 use parking_lot::Mutex;
 use serde::{Serialize, Serializer};
 use tokio::sync::watch;
@@ -13,9 +14,9 @@ use topology::cluster::sums::FetchedAddresses;
 use topology::describe::detail::{Detail, EdgeDetail, ViewEdges};
 use topology::describe::summary::Summary;
 use topology::export::diagram::{Diagram, DiagramTooLarge, Grouping};
-use topology::search::{FieldCompletion, MissingMetrics, Search, SearchResult, completions};
+use topology::search::{FieldCompletion, Search, SearchResult, completions};
 use topology::view::ViewStats;
-use topology::{Cluster, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
+use topology::{Cluster, Node, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::http::encoding::shared_json::{RecentJson, SharedJson};
 use crate::server::metrics::HttpMetrics;
@@ -112,13 +113,13 @@ impl ViewCache {
         let cluster = self.follow(&mut kept);
         let CachedView { view, nodes, .. } = &mut *kept;
         let document = |nodes, hidden, incomplete| {
-            SharedJson::new(&TopologyNodes { nodes: NodesById { nodes, cluster: &cluster, now }, hidden, incomplete })
+            SharedJson::new(&Nodes { nodes: NodesById { nodes, cluster: &cluster, now }, hidden, incomplete })
         };
         let text = match search {
             None => nodes.get(cluster.version(), || document(sorted(view), None, None)),
             Some(search) => {
                 let found = search.find(view, &cluster, now);
-                document(found.nodes(view), Some(found.hidden), found.incomplete)
+                document(found.nodes(view), Some(found.hidden), found.incomplete.map(|it| it.to_string()))
             }
         };
         (cluster.version(), text)
@@ -193,13 +194,20 @@ impl ViewCache {
         let cluster = self.follow(&mut kept);
         let CachedView { view, edges, .. } = &mut *kept;
         let text = match search {
-            None => edges.get(cluster.version(), || SharedJson::new(&ViewEdges::of_view(view, &cluster))),
+            None => edges.get(cluster.version(), || {
+                SharedJson::new(&Edges {
+                    edges: ViewEdges::of_view(view, &cluster).edges,
+                    hidden: None,
+                    incomplete: None,
+                })
+            }),
             Some(search) => {
                 let SearchResult { matches: found, incomplete, .. } = search.find(view, &cluster, now);
-                let mut edges = ViewEdges::of_view(view, &cluster);
-                let all = edges.edges.len();
-                edges.edges.retain(|edge| found.contains_key(&edge.source) && found.contains_key(&edge.target));
-                SharedJson::new(&FoundEdges { hidden: all - edges.edges.len(), edges, incomplete })
+                let mut edges = ViewEdges::of_view(view, &cluster).edges;
+                let all = edges.len();
+                edges.retain(|edge| found.contains_key(&edge.source) && found.contains_key(&edge.target));
+                let (hidden, incomplete) = (Some(all - edges.len()), incomplete.map(|it| it.to_string()));
+                SharedJson::new(&Edges { edges, hidden, incomplete })
             }
         };
         (cluster.version(), text)
@@ -264,42 +272,11 @@ impl ViewCache {
     }
 }
 
-/// Serializes a node ID as a JSON string.
-pub(crate) struct JsonNodeId<'a>(pub(crate) &'a NodeId);
-
-impl Serialize for JsonNodeId<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self.0)
-    }
-}
-
 /// The nodes of a view sorted by ID, so that equal views give equal answers.
 pub(crate) fn sorted(view: &View) -> Vec<Arc<Node>> {
     let mut nodes: Vec<Arc<Node>> = view.nodes().cloned().collect();
     nodes.sort_unstable_by(|a, b| a.id.cmp(&b.id));
     nodes
-}
-
-/// The answer `{"nodes":{"<id>":{…}}}`.
-#[derive(Serialize)]
-struct TopologyNodes<'a> {
-    nodes: NodesById<'a>,
-    /// Number of nodes that do not match the search. `None` without a search.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    hidden: Option<usize>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    incomplete: Option<MissingMetrics>,
-}
-
-/// The edges between nodes that match a search.
-#[derive(Serialize)]
-struct FoundEdges {
-    #[serde(flatten)]
-    edges: ViewEdges,
-    /// Number of all other edges.
-    hidden: usize,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    incomplete: Option<MissingMetrics>,
 }
 
 struct NodesById<'a> {
@@ -310,7 +287,7 @@ struct NodesById<'a> {
 
 impl Serialize for NodesById<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let nodes = self.nodes.iter().map(|node| (JsonNodeId(&node.id), Summary::of(node, self.cluster, self.now)));
+        let nodes = self.nodes.iter().map(|node| (&node.id, Summary::of(node, self.cluster, self.now)));
         serializer.collect_map(nodes)
     }
 }

@@ -1,6 +1,6 @@
 //! Why a view cannot be shown.
 
-use axum::http::StatusCode;
+use api::ErrorCode;
 use topology::ViewKind;
 use topology::export::diagram::DiagramTooLarge;
 use topology::search::SearchError;
@@ -31,26 +31,26 @@ pub(crate) enum ViewError {
 
 impl From<ViewError> for ApiError {
     fn from(error: ViewError) -> Self {
-        let status = match error {
-            ViewError::NoTopology(_) | ViewError::NoNode { .. } | ViewError::NoEdge { .. } => StatusCode::NOT_FOUND,
+        let code = match error {
+            ViewError::NoTopology(_) | ViewError::NoNode { .. } | ViewError::NoEdge { .. } => ErrorCode::NotFound,
             ViewError::WhichTopology | ViewError::BadMetricsInterval(_) | ViewError::SearchedLiveView { .. } => {
-                StatusCode::BAD_REQUEST
+                ErrorCode::BadParameter
             }
-            ViewError::TooManyViews(_) => StatusCode::SERVICE_UNAVAILABLE,
+            ViewError::TooManyViews(_) => ErrorCode::LimitReached,
         };
-        Self::new(status, &error)
+        Self::new(code, &error)
     }
 }
 
 impl From<SearchError> for ApiError {
     fn from(error: SearchError) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, &error).at(error.position)
+        Self(api::Error { code: ErrorCode::BadSearch, message: error.to_string(), position: Some(error.position) })
     }
 }
 
 impl From<DiagramTooLarge> for ApiError {
     fn from(error: DiagramTooLarge) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, &error)
+        Self::new(ErrorCode::DiagramTooLarge, &error)
     }
 }
 

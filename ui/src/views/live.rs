@@ -26,7 +26,8 @@ use topology::{Cluster, ViewKind, ViewOptions};
 
 pub(crate) use format::{LiveFormat, LiveMessage, ViewMessages};
 pub(crate) use metrics_interval::parse_metrics_interval;
-pub(crate) use numbered::{NumberedMessages, StatePosition};
+pub(crate) use numbered::{NumberedMessages, StatePosition, StreamMessage};
+pub(crate) use weave_scope::ViewMessage;
 
 use crate::http::client::Client;
 use crate::http::error::{ApiError, RequestError};

@@ -10,7 +10,6 @@ use futures_util::StreamExt;
 use jiff::Timestamp;
 use serde_json::json;
 use tokio_tungstenite::tungstenite::Error;
-use walkdir::WalkDir;
 
 use super::harness::id;
 use super::hosts::{
@@ -20,7 +19,7 @@ use super::hosts::{
 use super::past::Stores;
 
 /// The table is between these two lines. The rest of the file is written by hand.
-const BEGIN: &str = "<!-- This table is generated from the tests: run `make access`. -->\n";
+const BEGIN: &str = "<!-- This table is generated from the tests: run `make generate`. -->\n";
 const END: &str = "<!-- End of the generated table. -->\n";
 
 /// Environment variable. If it is set, the test updates the file instead of comparing it.
@@ -70,11 +69,12 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 83] = [
+const ROWS: [Row; 84] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
     get("/api"),
+    get("/api/openapi.json"),
     get("/api/topology"),
     get("/api/topology/{t}"),
     get("/api/topology/{t}/edges"),
@@ -382,7 +382,7 @@ fn general(mut error: String) -> String {
 }
 
 #[tokio::test]
-async fn the_table_of_access_in_the_docs_is_right() {
+async fn generated_table_of_access_is_current() {
     let file = docs("security.md");
     let page = fs::read_to_string(&file).expect("docs/security.md exists");
     let (before, rest) = page.split_once(BEGIN).expect("docs/security.md contains the line before the table");
@@ -391,25 +391,20 @@ async fn the_table_of_access_in_the_docs_is_right() {
     if std::env::var_os(ACCEPT).is_some() {
         fs::write(file, wanted).expect("docs/security.md is writable");
     } else {
-        assert!(page == wanted, "docs/security.md is outdated: run `make access`; the new page is\n{wanted}");
+        assert!(page == wanted, "docs/security.md is outdated: run `make generate`; the new page is\n{wanted}");
     }
 }
 
 #[test]
 fn the_table_of_access_contains_all_routes() {
-    let files = WalkDir::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src"))
-        .into_iter()
-        .map(|entry| entry.expect("a readable folder"));
-    let source: String = files.filter_map(|file| fs::read_to_string(file.path()).ok()).collect();
-    assert!(source.contains(".route(\"/healthz\""), "the routes are found");
-    let routes = source.split(".route(\"").skip(1).map(|rest| rest.split('"').next().expect("a path"));
+    let document: serde_json::Value = serde_json::from_str(api::OPENAPI).expect("JSON");
+    let routes = document["paths"].as_object().expect("the document has paths").keys();
     let matches = |route: &str, path: &str| {
         let [route, path] = [route, path].map(|text| text.split('/').collect::<Vec<_>>());
         let fits = |(one, other): (&&str, &&str)| one == other || one.starts_with('{');
         route.len() == path.len() && route.iter().zip(&path).all(fits)
     };
-    let missing: Vec<_> =
-        routes.filter(|route| !route.contains("{*") && !ROWS.iter().any(|row| matches(route, row.path))).collect();
+    let missing: Vec<_> = routes.filter(|route| !ROWS.iter().any(|row| matches(route, row.path))).collect();
     assert!(missing.is_empty(), "{missing:?} need a row");
     // The catch-all routes have rows too.
     assert!(ROWS.iter().any(|row| row.path == "/api/unknown"));

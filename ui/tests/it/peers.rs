@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use api::peers::{
+    DiscoveryNameReport, LinkDirection, LocalPeerReport, MeshReport, PeerLinkReport, PeerReport, ReportedLiveness,
+};
 use axum::http::StatusCode;
 use serde_json::{Value, json};
 use topology::model::fact::{Fact, Host};
 use topology::model::graph::FactChange;
 use topology::{HostId, Timestamp};
-use ui::MeshReport;
-use ui::peers::{DiscoveryNameReport, LinkDirection, LocalPeerReport, PeerLinkReport, PeerReport, ReportedLiveness};
 
 use super::harness::{Served, peer};
 

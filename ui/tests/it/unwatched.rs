@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use api::peers::{LocalPeerReport, MeshReport, PeerReport, ReportedLiveness, ServiceReport};
 use serde_json::{Value, json};
 use topology::model::fact::{Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Protocol};
 use topology::{HostId, Netns, ProcessId, Timestamp};
-use ui::MeshReport;
-use ui::peers::{LocalPeerReport, PeerReport, ReportedLiveness, ServiceReport};
 
 use super::harness::Served;
 

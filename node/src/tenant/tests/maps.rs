@@ -174,7 +174,7 @@ async fn a_full_tenant_is_a_problem_on_its_map_and_on_the_refused_host() {
     }
     let report = |host: &TestPeer| host.hub.map.peers.borrow().mesh.service.clone().unwrap();
     eventually("the host reports its link", async || report(&accepted).connected.then_some(())).await;
-    assert_eq!(report(&refused), ui::peers::ServiceReport { url: service.token.url.to_string(), connected: false });
+    assert_eq!(report(&refused), api::peers::ServiceReport { url: service.token.url.to_string(), connected: false });
 }
 
 #[tokio::test]

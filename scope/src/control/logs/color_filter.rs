@@ -1,7 +1,7 @@
 //! Makes logs safe for a terminal. Programs color their logs, so colors are kept. All other control characters are
 //! escaped.
 
-use crate::output::printable::escaped;
+use api::printable::escaped;
 
 /// Start of a control sequence.
 const ESCAPE: char = '\u{1b}';

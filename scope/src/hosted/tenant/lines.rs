@@ -1,9 +1,9 @@
 //! Formats tenants for people.
 
 use accounts::{InvitationReport, Tenant, TenantLimits, TenantReport, TokenReport};
+use api::printable::escaped;
 use jiff::Timestamp;
 
-use crate::output::printable::escaped;
 use crate::output::size::size;
 use crate::output::table::{aligned, indented};
 

@@ -5,11 +5,12 @@ use std::net::SocketAddr;
 
 use access::Level;
 use anyhow::Result;
+use api::client::LocalPeer;
 use node::probe::host::is_in_container;
 
 use crate::args::{LOGIN_DURATION, LaunchArgs};
 use crate::auth::login::login_links;
-use crate::client::local_peer::LocalPeer;
+use crate::client::local_peer;
 use crate::client::map_address::urls;
 use crate::output::stdout::print_line;
 
@@ -57,7 +58,7 @@ impl PageAnnouncement {
             (false, _) => "see the map and control this host",
         };
         let command = &self.login_command;
-        if !io::stdout().is_terminal() || is_in_container() || !peer.is_accessible() {
+        if !io::stdout().is_terminal() || is_in_container() || !local_peer::is_accessible(peer) {
             return print_line(format_args!("To {purpose}, log in with a link from `{command}`."));
         }
         let lines = login_links(peer, address, self.limit, LOGIN_DURATION).await?;

@@ -2,9 +2,9 @@
 
 use access::Level;
 use anyhow::Result;
+use api::client::LocalPeer;
 
 use crate::args::LaunchArgs;
-use crate::client::local_peer::LocalPeer;
 use crate::client::service_connection::ServiceConnection;
 use crate::output::stdout::print_line;
 

@@ -4,14 +4,13 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Result;
+use api::client::{ApiRequest, LocalPeer};
 use http_body_util::Empty;
 use hyper::body::Bytes;
 use hyper::header::HOST;
 use hyper::{Method, Request};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use crate::client::local_peer::{ApiRequest, LocalPeer};
 
 /// Maximum time of one attempt to reach the peer.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -1,34 +1,30 @@
 //! The lines of `scope status` about the two files of the history.
 
-use serde_json::Value;
+use api::past::{FileState, Overview};
 
-use super::text;
-use crate::output::size::size;
+use super::printable_text;
+use crate::output::size::whole_size;
 
-/// Each file with its name, and the field with its oldest time. `history` is the answer of `/api/history`.
-fn files(history: &Value) -> [(&'static str, &Value, &'static str); 2] {
-    [("map", history, "from"), ("relations", &history["relations"], "knownSince")]
+/// Each file with its name. `None` if the peer does not write it.
+fn files(history: &Overview) -> [(&'static str, Option<FileState>); 2] {
+    let Overview { bytes, bytes_max, relations, recording } = history.clone();
+    let map = recording.map(|it| FileState { known_since: it.from, bytes, bytes_max, problem: it.problem });
+    [("map", map), ("relations", relations)]
 }
 
-pub(super) fn lines(history: &Value) -> Vec<String> {
-    files(history).map(|(name, file, since)| format!("past   {name:<11} {}", state(file, since))).into()
+pub(super) fn lines(history: &Overview) -> Vec<String> {
+    files(history).map(|(name, file)| format!("past   {name:<11} {}", file.map_or("off".to_owned(), state))).into()
 }
 
 /// The problems of both files.
-pub(crate) fn problems(history: &Value) -> impl Iterator<Item = String> {
-    files(history).into_iter().map(|(_, file, _)| text(file, "problem")).filter(|problem| !problem.is_empty())
+pub(crate) fn problems(history: &Overview) -> impl Iterator<Item = String> {
+    files(history).into_iter().filter_map(|(_, file)| Some(printable_text(&file?.problem?)))
 }
 
-/// `since` is the field with the oldest time.
-fn state(file: &Value, since: &str) -> String {
-    let bytes = |field: &str| file[field].as_f64().unwrap_or(0.0);
-    if bytes("bytesMax") == 0.0 {
-        return "off".to_owned();
-    }
-    let since = text(file, since).parse::<jiff::Timestamp>();
-    let problem = text(file, "problem");
-    let nothing = if problem.is_empty() { "nothing yet" } else { "unavailable" };
-    let reach = since.map_or_else(|_| nothing.to_owned(), |time| format!("since {time:.0}"));
-    let state = format!("{reach}, {} of {}", size(bytes("bytes")), size(bytes("bytesMax")));
-    if problem.is_empty() { state } else { format!("{state}; {problem}") }
+fn state(FileState { known_since, bytes, bytes_max, problem }: FileState) -> String {
+    let nothing = if problem.is_none() { "nothing yet" } else { "unavailable" };
+    let reach =
+        known_since.map_or(nothing.to_owned(), |time| format!("since {}", topology::Timestamp(time.0 / 1000 * 1000)));
+    let problem = problem.map(|problem| format!("; {}", printable_text(&problem))).unwrap_or_default();
+    format!("{reach}, {} of {}{problem}", whole_size(bytes), whole_size(bytes_max))
 }

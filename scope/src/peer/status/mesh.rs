@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use node::peers::{LinkDirection, MeshReport, PeerReport, ReportedLiveness};
+use api::peers::{LinkDirection, MeshReport, PeerReport, ReportedLiveness};
 
 use super::{printable_name, printable_text};
 use crate::client::service_connection::ServiceConnection;
@@ -99,7 +99,7 @@ pub(crate) fn mesh_address(peer: &PeerReport) -> Option<SocketAddr> {
 mod tests {
     use std::time::Duration;
 
-    use node::peers::{DiscoveryNameReport, LocalPeerReport, PeerLinkReport};
+    use api::peers::{DiscoveryNameReport, LocalPeerReport, PeerLinkReport};
     use topology::HostId;
 
     use super::*;

@@ -1,64 +1,63 @@
 //! The lines of `scope status` about sources of data, from `/api/probes`.
 
-use serde_json::Value;
+use api::status::{Probe, ProbeSource};
+use topology::model::fact::SourceState;
 
-use super::{count, list, name, text};
+use super::{count, printable_name, printable_text};
 use crate::output::table::indented;
 
 /// Lists all sources of the host with the id `own`. For the other hosts, lists only the faulty sources. The last line
 /// counts the other hosts that have no faulty source.
-pub(super) fn lines(probes: &Value, own: &Value) -> Vec<String> {
-    let is_quiet = |probe: &&Value| probe["id"] != *own && !list(&probe["sources"]).any(lacks_something);
-    let shown: Vec<(&Value, Vec<&Value>)> = list(probes)
-        .filter(|probe| !is_quiet(probe))
-        .map(|probe| (probe, list(&probe["sources"]).filter(|it| probe["id"] == *own || lacks_something(it)).collect()))
-        .collect();
-    let rows: Vec<SourceTableRow> = shown.iter().flat_map(|(_, sources)| sources).map(|source| row(source)).collect();
+pub(super) fn lines(probes: &[Probe], own: &str) -> Vec<String> {
+    let (shown, quiet): (Vec<_>, Vec<_>) =
+        probes.iter().partition(|probe| probe.id.as_str() == own || probe.sources.iter().any(is_faulty));
+    let rows: Vec<_> = shown.iter().flat_map(|probe| listed(probe, own)).map(row).collect();
     let mut table = indented(&rows).into_iter();
     let mut lines = Vec::new();
-    for (probe, sources) in shown {
-        lines.push(format!("host   {}", name(probe, "hostname")));
-        for source in sources {
+    for probe in shown {
+        lines.push(format!("host   {}", printable_name(&probe.hostname)));
+        for source in listed(probe, own) {
             lines.extend(table.next());
-            let reason = Some(text(source, "reason")).filter(|reason| !reason.is_empty());
-            lines.extend(reason.map(|reason| format!("    {reason}")));
+            lines.extend((!source.reason.is_empty()).then(|| format!("    {}", printable_text(&source.reason))));
         }
     }
-    let quiet = list(probes).filter(is_quiet).count();
-    if quiet > 0 {
-        lines.push(format!("hosts  {quiet} more without problems"));
+    if !quiet.is_empty() {
+        lines.push(format!("hosts  {} more without problems", quiet.len()));
     }
     lines
 }
 
-/// Whether a source has a problem. It is no problem if a flag has switched the source off, or if the host has no such runtime.
-fn lacks_something(source: &Value) -> bool {
-    source["state"] != "ok" && source["mode"] != "disabled" && source["mode"] != "absent"
+fn listed<'a>(probe: &'a Probe, own: &str) -> impl Iterator<Item = &'a ProbeSource> {
+    probe.sources.iter().filter(move |source| probe.id.as_str() == own || is_faulty(source))
+}
+
+fn is_faulty(source: &ProbeSource) -> bool {
+    source.state != SourceState::Ok && !source.status().is_unused()
 }
 
 /// The cells of a source's line: name, state, mode, figures.
-type SourceTableRow = [String; 4];
-
-fn row(source: &Value) -> SourceTableRow {
-    let cpu = source["cpuPercent"].as_f64().map(|cpu| format!("{cpu:.2} % of a core"));
-    let lost = source["lost"].as_u64().filter(|lost| *lost > 0).map(|lost| format!("{} lost", count(lost, "event")));
+fn row(source: &ProbeSource) -> [String; 4] {
+    let cpu = source.cpu_percent.map(|cpu| format!("{cpu:.2} % of a core"));
+    let lost = source.lost.filter(|lost| *lost > 0).map(|lost| format!("{} lost", count(lost, "event")));
     let figures: Vec<String> = cpu.into_iter().chain(lost).collect();
-    [name(source, "name"), name(source, "state"), name(source, "mode"), figures.join(", ")]
+    let state = format!("{:?}", source.state).to_lowercase();
+    [printable_name(&source.name), state, printable_name(&source.mode), figures.join(", ")]
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::client::nodes::tests::parsed;
 
     #[test]
     fn all_sources_of_this_host_are_listed_and_only_faulty_sources_of_others() {
-        let source = |name: &str, state: &str| json!({ "name": name, "state": state, "mode": "events" });
+        let source = |name: &str, state: &str| json!({ "name": name, "state": state, "mode": "events", "reason": "" });
         let off =
             json!({ "name": "ebpf", "state": "off", "mode": "", "reason": "no BTF", "lost": 1, "cpuPercent": 0.5 });
         let disabled = json!({ "name": "docker", "state": "off", "mode": "disabled", "reason": "--no-docker" });
-        let host = |id: &str, sources: Value| json!({ "id": id, "hostname": id, "sources": sources });
+        let host = |id: &str, sources: Value| json!({ "id": id, "hostname": id, "version": "", "lastSeen": null, "sources": sources });
         let probes = json!([
             host("a", json!([source("docker", "ok")])),
             host("b", json!([source("docker", "ok"), off])),
@@ -78,19 +77,20 @@ mod tests {
             "  conntrack  degraded  events",
             "hosts  2 more without problems",
         ];
-        assert_eq!(lines(&probes, &json!("c")), want);
+        assert_eq!(lines(&parsed::<Vec<_>>(&probes), "c"), want);
     }
 
     #[test]
     fn long_and_dangerous_texts_do_not_change_the_alignment() {
-        let source = |name: &str, mode: &str| json!({ "name": name, "state": "ok", "mode": mode, "cpuPercent": 0.1 });
+        let source = |name: &str, mode: &str| json!({ "name": name, "state": "ok", "mode": mode, "reason": "", "cpuPercent": 0.1 });
         let sources = [
             source("names", "answers and reverse look-ups"),
             source("docker", "events"),
             source("ebpf", "\u{202e}東京"),
             source("conntrack", &"m".repeat(1000)),
         ];
-        let probes = json!([{ "id": "a", "hostname": "h".repeat(100), "sources": sources }]);
+        let probes =
+            json!([{ "id": "a", "hostname": "h".repeat(100), "version": "", "lastSeen": null, "sources": sources }]);
         let want = [
             "host   hhhhhhhhhhhhhhhh…hhhhhhhhhhhhhhh",
             "  names      ok  answers and reverse look-ups      0.10 % of a core",
@@ -98,6 +98,6 @@ mod tests {
             r"  ebpf       ok  \u202e東京                        0.10 % of a core",
             "  conntrack  ok  mmmmmmmmmmmmmmmm…mmmmmmmmmmmmmmm  0.10 % of a core",
         ];
-        assert_eq!(lines(&probes, &json!("a")), want);
+        assert_eq!(lines(&parsed::<Vec<_>>(&probes), "a"), want);
     }
 }

@@ -6,9 +6,10 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
 use topology::model::fact::Protocol;
+use topology::model::rfc3339;
+use utoipa::ToSchema;
 
 use super::End;
-use crate::rfc3339;
 
 /// The answer of one host. Its times are by the clock of this host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,7 +29,7 @@ pub struct HostAnswer<Row> {
 }
 
 /// Identifies a relation.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RelationKey {
     /// The end that opens the connections.
@@ -42,7 +43,7 @@ pub struct RelationKey {
 }
 
 /// A relation, and how much it was used.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SeenRelation {
     /// Its ends and its port.
@@ -54,6 +55,7 @@ pub struct SeenRelation {
     /// The programs at the reporting host's end, for example `curl`. At most a few.
     pub programs: Vec<String>,
     /// The newest addresses of the other end. At most a few.
+    #[schema(value_type = Vec<String>)]
     pub addresses: Vec<IpAddr>,
     /// The port of the server's host that the client has connected to, if the server's port is published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -80,7 +82,7 @@ impl SeenRelation {
 }
 
 /// Something that has changed on a host.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Change {
     /// When it happened.
@@ -99,7 +101,7 @@ pub struct Change {
 }
 
 /// The kinds of a [`Change`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ChangeKind {
     /// A new container runs.
@@ -128,7 +130,7 @@ pub enum ChangeKind {
 }
 
 /// A relation that is usually there, but not now, although both ends run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MissingRelation {
     /// The relation.
@@ -139,7 +141,7 @@ pub struct MissingRelation {
 }
 
 /// A port that is open now.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OpenPort {
     /// The container or program that accepts the connections.
@@ -151,8 +153,10 @@ pub struct OpenPort {
     /// The port on which the program listens.
     pub port: u16,
     /// The addresses on which it listens.
+    #[schema(value_type = Vec<String>)]
     pub addresses: Vec<IpAddr>,
     /// The addresses and ports of the host at which it is published.
+    #[schema(value_type = Vec<String>)]
     pub published: Vec<std::net::SocketAddr>,
     /// From where connections can come, if no firewall blocks them.
     pub reachable: Reachable,
@@ -165,7 +169,7 @@ pub struct OpenPort {
 }
 
 /// From where a port can be reached. Each variant includes the ones before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reachable {
     /// From the container itself.
@@ -179,7 +183,7 @@ pub enum Reachable {
 }
 
 /// A client of a port.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PortUser {
     /// The client.
@@ -192,7 +196,7 @@ pub struct PortUser {
 }
 
 /// A running container without incoming connections.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct UnusedContainer {
     /// Its stable name.

@@ -11,12 +11,13 @@ use topology::cluster::sums::OTHER_ADDRESSES;
 use topology::model::fact::{Container, Listener, Process};
 use topology::model::graph::HostGraph;
 use topology::model::workload::{Workload, WorkloadKind};
+use utoipa::ToSchema;
 
 /// The start of the name of [`End::several_clients`].
 const SEVERAL_CLIENTS: &str = "several clients on ";
 
 /// One end of a relation.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct End {
     /// The meaning of the name.
@@ -32,7 +33,7 @@ pub struct End {
 }
 
 /// The kinds of an [`End`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum EndKind {
     /// All containers of a service of Compose or Swarm, or of a workload of Kubernetes.

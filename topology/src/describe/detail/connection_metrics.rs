@@ -15,18 +15,20 @@ mod shared_flows;
 use std::cmp::Reverse;
 
 use foldhash::HashMap;
-use serde::{Serialize, Serializer};
+use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::cluster::resolve::{FlowRef, Relation};
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Direction, Evidence, Flow, ProbeStatus, Protocol};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::{HostLiveness, StaleSince};
+use crate::model::rfc3339;
 pub(super) use relation_parts::{RelationPart, RelationParts};
 use shared_flows::{BothEndsMetrics, SharedFlowGroups};
 
 /// Metrics of connections, from the client's side. A value is unknown if no live host reports it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConnectionMetrics {
     /// Number of open connections.
@@ -307,7 +309,7 @@ impl TrafficAggregate {
 }
 
 /// Metrics of one or several relations, with times and sources.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConnectionTraffic {
     /// The metrics.
@@ -322,16 +324,11 @@ pub struct ConnectionTraffic {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stale: Option<StaleSince>,
     /// When the first connection was seen, by this peer's clock.
-    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "rfc3339")]
+    #[serde(skip_serializing_if = "Option::is_none", with = "rfc3339::option")]
     pub first_seen: Option<Timestamp>,
     /// When a connection was last seen, by this peer's clock.
-    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "rfc3339")]
+    #[serde(skip_serializing_if = "Option::is_none", with = "rfc3339::option")]
     pub last_seen: Option<Timestamp>,
     /// Names of the sources that saw the connections.
     pub seen_by: Vec<&'static str>,
-}
-
-#[expect(clippy::ref_option, reason = "serde passes references")]
-fn rfc3339<S: Serializer>(time: &Option<Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
-    time.map(|at| at.to_string()).serialize(serializer)
 }

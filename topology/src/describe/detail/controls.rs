@@ -1,8 +1,8 @@
 //! The actions that are possible in the current state of a node, in the format of Weave Scope.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
-use crate::describe::summary;
 use crate::model::fact::{Container, ContainerState};
 use crate::model::id::HostId;
 use crate::model::liveness::HostLiveness;
@@ -12,13 +12,13 @@ use crate::view::node::{Node, NodeId, NodeSubject};
 const RUNTIMES: [&str; 2] = ["docker", "podman"];
 
 /// A control of a node. `POST /api/control/{probe_id}/{node_id}/{id}` carries it out, if the caller's login allows it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[serde(bound(deserialize = "'de: 'static"))]
 pub struct NodeControl {
     /// Peer of the host that acts.
     pub probe_id: HostId,
     /// The node.
-    #[serde(serialize_with = "summary::text")]
     pub node_id: NodeId,
     /// The action of the control.
     #[serde(flatten)]
@@ -26,7 +26,7 @@ pub struct NodeControl {
 }
 
 /// The action of a control, and its text and icon in clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Control {
     /// Identifies the control.
     pub id: &'static str,
@@ -35,7 +35,7 @@ pub struct Control {
     /// Class of an icon in the font Font Awesome.
     pub icon: &'static str,
     /// Question that people have to confirm. Empty if there is none.
-    #[serde(skip_serializing_if = "str::is_empty")]
+    #[serde(default, skip_serializing_if = "str::is_empty")]
     pub confirmation: &'static str,
     /// Place in the list of controls.
     pub rank: u8,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use super::connection_metrics::{ConnectionTraffic, FlowIndex, RelationPart, RelationParts, TrafficAggregate};
 use super::connections::ROWS_MAX;
@@ -21,7 +22,7 @@ use crate::view::node::NodeId;
 use crate::view::{View, ViewKind, part};
 
 /// Everything the page shows about one edge.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct EdgeDetail {
     /// The view that contains the edge.
     pub topology: &'static str,
@@ -44,11 +45,10 @@ pub struct EdgeDetail {
 }
 
 /// A node at an end of an edge.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EdgeNode {
     /// Its id in its view.
-    #[serde(serialize_with = "summary::text")]
     pub id: NodeId,
     /// First line of its label.
     pub label: String,
@@ -57,7 +57,7 @@ pub struct EdgeNode {
 }
 
 /// Connections between one client and one server on one port.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RelationDetail {
     /// `tcp`, `udp`, …
@@ -71,12 +71,15 @@ pub struct RelationDetail {
     /// The server's address as the client's host sees it. If only the server's host reports the relation, this is the
     /// client's address as the server sees it. `None` for a sum of several addresses.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
     pub address: Option<IpAddr>,
     /// The address and port that the client connected to, if address translation replaced them.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
     pub via: Option<SocketAddr>,
     /// The client's address as the server sees it, if the client's host translates it.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
     pub masquerade: Option<IpAddr>,
     /// DNS name of `address`. For a sum, the text `other addresses`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -89,7 +92,7 @@ pub struct RelationDetail {
 }
 
 /// The party at one end of a relation.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 pub struct RelationEnd {
     /// Name that people see.
     pub label: String,
@@ -97,7 +100,6 @@ pub struct RelationEnd {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     /// Its node.
-    #[serde(serialize_with = "summary::text")]
     pub node: NodeId,
     /// The view that contains the node.
     pub topology: &'static str,

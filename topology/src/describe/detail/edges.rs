@@ -1,11 +1,11 @@
 //! The edges of a view, with the metrics that the page needs to draw them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::connection_metrics::{FlowIndex, TrafficAggregate};
 use crate::cluster::Cluster;
 use crate::cluster::resolve::Relation;
-use crate::describe::summary;
 use crate::model::liveness::StaleSince;
 use crate::view::node::NodeId;
 use crate::view::{View, part};
@@ -21,31 +21,30 @@ pub struct ViewEdges {
 }
 
 /// Metrics of one edge.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(bound(deserialize = "'de: 'static"))]
 pub struct EdgeMetrics {
     /// The client's node.
-    #[serde(serialize_with = "summary::text")]
     pub source: NodeId,
     /// The server's node.
-    #[serde(serialize_with = "summary::text")]
     pub target: NodeId,
     /// The ports of the server in ascending order, at most eight.
     pub ports: Vec<u16>,
     /// Number of open connections, if a live host reports it.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open: Option<u32>,
     /// Bytes per second from source to target.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent: Option<u64>,
     /// Bytes per second from target to source.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub received: Option<u64>,
     /// Whether both ends report the edge.
     pub confirmed: bool,
     /// Whether the edge fades out. This happens if no live host has reported a connection in the last few seconds.
     pub fading: bool,
     /// Set if all hosts that report the edge are silent.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<StaleSince>,
 }
 

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::cluster::Cluster;
 use crate::model::fact::{Container, ListenerKey, Protocol};
@@ -14,12 +15,12 @@ use crate::view::{ViewKind, part};
 const PORTS_MAX: usize = 1000;
 
 /// An open port, with all sockets that listen on it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ListeningPort)]
 pub struct OpenPort {
     /// Its number.
     pub port: u16,
     /// Its protocol.
-    #[serde(serialize_with = "protocol")]
     pub protocol: Protocol,
     /// The addresses on which it is open, for example `127.0.0.1`.
     pub addresses: BTreeSet<String>,
@@ -27,11 +28,6 @@ pub struct OpenPort {
     pub published: BTreeSet<String>,
     /// Names of the programs that listen.
     pub programs: BTreeSet<String>,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
-fn protocol<S: Serializer>(protocol: &Protocol, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(protocol.as_str())
 }
 
 /// The open ports of a node, by number. For a host, these are the ports in its own network namespace, and the published

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Serialize, Serializer};
 use serde_json::value::{RawValue, to_raw_value};
+use utoipa::ToSchema;
 
 use super::Summary;
 use crate::cluster::Cluster;
@@ -28,7 +29,7 @@ pub struct CompactWriter<'a> {
 }
 
 /// The fields of a metadata row that are the same in every node.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RowKind {
     label: &'static str,
@@ -37,8 +38,10 @@ pub struct RowKind {
     truncate: u8,
 }
 
-#[derive(Serialize)]
-struct KeyedSummary<'a> {
+/// A node in the stream of `/api/live`.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct KeyedSummary<'a> {
+    /// The number of the node in this stream.
     key: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
     created: Option<String>,
@@ -47,6 +50,7 @@ struct KeyedSummary<'a> {
     #[serde(flatten)]
     summary: Summary,
     #[serde(serialize_with = "values_by_id", skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = BTreeMap<String, String>)]
     values: Vec<MetadataRow>,
     #[serde(skip_serializing_if = "Option::is_none")]
     labels: Option<&'a BTreeMap<String, String>>,
@@ -100,8 +104,8 @@ impl<'a> CompactWriter<'a> {
 
     /// The kinds of all rows that were written, by their ids.
     #[must_use]
-    pub fn into_row_kinds(self) -> BTreeMap<&'static str, RowKind> {
-        self.kinds.into_iter().collect()
+    pub fn row_kinds(&self) -> BTreeMap<&'static str, &RowKind> {
+        self.kinds.iter().map(|(id, kind)| (*id, kind)).collect()
     }
 }
 

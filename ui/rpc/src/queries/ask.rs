@@ -5,7 +5,6 @@ use std::time::Duration;
 use axum::body::{Bytes, to_bytes};
 use axum::extract::Query;
 use axum::http::{StatusCode, Uri};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::SemaphorePermit;
 use tokio::time::timeout;
@@ -98,10 +97,6 @@ impl AskedHost {
     }
 
     async fn fetch(&self, tables: &Tables, path: &str, bytes_max: usize) -> Result<Bytes, NoAnswer> {
-        #[derive(Deserialize)]
-        struct Refusal {
-            error: String,
-        }
         // The box keeps the futures of the waiting hosts small.
         let answer =
             Box::pin(async { PeerConnection::open_for_poll(&tables.rpc, &self.id).await?.get(path).await }).await?;
@@ -111,7 +106,7 @@ impl AskedHost {
             StatusCode::OK => Ok(body),
             StatusCode::NOT_FOUND => Err(NoAnswer::OlderVersion),
             _ => Err(NoAnswer::Failed(match serde_json::from_slice(&body) {
-                Ok(Refusal { error }) => quoted(&error),
+                Ok(api::Error { message, .. }) => quoted(&message),
                 Err(_) => format!("it answered with the status {status}"),
             })),
         }

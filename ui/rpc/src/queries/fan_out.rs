@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use api::queries::{Coverage, HostNote};
 use futures_util::future::join_all;
 use history::relations::{HostAnswer, ROWS_MAX};
-use history::rfc3339;
-use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
-use topology::{HostId, Timestamp};
+use topology::HostId;
 
 use super::Tables;
 use super::ask::{AskedHost, HOST_DEADLINE, NoAnswer};
@@ -41,33 +40,6 @@ pub struct MergedAnswer<R> {
     pub coverage: Coverage,
 }
 
-/// How complete the answers of several hosts are.
-#[derive(Debug, Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Coverage {
-    /// Number of rows that did not fit into the share of their host.
-    pub omitted: u64,
-    /// From this time on, all hosts that answered have a history. `None` if no host answered.
-    #[serde(with = "rfc3339::option")]
-    pub known_since: Option<Timestamp>,
-    /// Number of hosts that answered.
-    pub hosts: usize,
-    /// The hosts that gave no response.
-    pub silent_hosts: Vec<HostNote>,
-    /// The hosts whose answers are incomplete.
-    pub problems: Vec<HostNote>,
-}
-
-/// A host, and what is wrong with its answer.
-#[derive(Debug, Serialize)]
-pub struct HostNote {
-    id: HostId,
-    /// The name of the host.
-    pub name: String,
-    /// A sentence for people.
-    pub reason: String,
-}
-
 /// Returns when all hosts have answered or failed, at the latest after [`DEADLINE`]. `R` must be the row of this question.
 pub async fn ask_all<R: Row>(tables: &Tables, question: Question, mut hosts: Vec<AskedHost>) -> HostAnswers<R> {
     hosts.sort_by(|one, other| one.name.cmp(&other.name));
@@ -78,7 +50,7 @@ pub async fn ask_all<R: Row>(tables: &Tables, question: Question, mut hosts: Vec
     for (host, answer) in hosts.iter().zip(join_all(asked).await) {
         match answer {
             Ok(answer) => all.add(host, answer),
-            Err(reason) => all.coverage.silent_hosts.push(HostNote::new(host, reason.to_string())),
+            Err(reason) => all.coverage.silent_hosts.push(note(host, reason.to_string())),
         }
     }
     all
@@ -112,15 +84,13 @@ impl<R: Row> HostAnswers<R> {
         rows.iter_mut().for_each(|row| row.adopt(host));
         self.rows.push((host.id.clone(), rows));
         let coverage = &mut self.coverage;
-        coverage.problems.extend(problem.map(|problem| HostNote::new(host, quoted(&problem))));
+        coverage.problems.extend(problem.map(|problem| note(host, quoted(&problem))));
         coverage.omitted = coverage.omitted.saturating_add(omitted);
         coverage.known_since = coverage.known_since.max(Some(host.clock.ours(known_since)));
         coverage.hosts += 1;
     }
 }
 
-impl HostNote {
-    fn new(host: &AskedHost, reason: String) -> Self {
-        Self { id: host.id.clone(), name: host.name.clone(), reason }
-    }
+fn note(host: &AskedHost, reason: String) -> HostNote {
+    HostNote { id: host.id.clone(), name: host.name.clone(), reason }
 }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::net::IpAddr;
 
+use api::queries::RowNodes;
 use history::relations::{
     Change, End, EndKind, MissingRelation, NodeFinder, OpenPort, RelationKey, Role, SeenRelation, UnusedContainer,
     merge_changes, merge_missing, merge_relations,
@@ -14,9 +15,6 @@ use super::ask::AskedHost;
 
 /// A row in the answer of a host.
 pub trait Row: Serialize + DeserializeOwned + Send + Sync {
-    /// The name of the list in an answer of the API.
-    const FIELD: &'static str;
-
     /// Converts the times to our clock, and gives the row's own end the name that `host` has now. So a host cannot speak for another
     /// one, and a host that was renamed keeps its history.
     fn adopt(&mut self, host: &AskedHost);
@@ -33,23 +31,7 @@ pub trait Row: Serialize + DeserializeOwned + Send + Sync {
     }
 }
 
-/// The ids of the nodes of a row.
-#[derive(Debug, Default, Serialize)]
-pub struct RowNodes {
-    subject: Vec<String>,
-    client: Vec<String>,
-    server: Vec<String>,
-}
-
-impl RowNodes {
-    fn with_subject(self, finder: &NodeFinder, subject: &End) -> Self {
-        Self { subject: node_ids(finder, subject, Role::Server, &[]), ..self }
-    }
-}
-
 impl Row for SeenRelation {
-    const FIELD: &'static str = "relations";
-
     fn adopt(&mut self, host: &AskedHost) {
         (self.first_seen, self.last_seen) = (host.clock.ours(self.first_seen), host.clock.ours(self.last_seen));
         let RelationKey { client, server, .. } = &mut self.key;
@@ -74,8 +56,6 @@ impl Row for SeenRelation {
 }
 
 impl Row for Change {
-    const FIELD: &'static str = "changes";
-
     fn adopt(&mut self, host: &AskedHost) {
         self.at = host.clock.ours(self.at);
         move_to(&mut self.subject, host);
@@ -88,13 +68,11 @@ impl Row for Change {
 
     fn nodes(&self, finder: &NodeFinder) -> RowNodes {
         let of_relation = self.relation.as_ref().map(|relation| relation.nodes(finder));
-        of_relation.unwrap_or_default().with_subject(finder, &self.subject)
+        RowNodes { subject: subject(finder, &self.subject), ..of_relation.unwrap_or_default() }
     }
 }
 
 impl Row for MissingRelation {
-    const FIELD: &'static str = "missing";
-
     fn adopt(&mut self, host: &AskedHost) {
         self.relation.adopt(host);
     }
@@ -109,8 +87,6 @@ impl Row for MissingRelation {
 }
 
 impl Row for OpenPort {
-    const FIELD: &'static str = "ports";
-
     fn adopt(&mut self, host: &AskedHost) {
         self.users.iter_mut().for_each(|user| user.last_seen = host.clock.ours(user.last_seen));
         move_to(&mut self.owner, host);
@@ -123,13 +99,11 @@ impl Row for OpenPort {
     }
 
     fn nodes(&self, finder: &NodeFinder) -> RowNodes {
-        RowNodes::default().with_subject(finder, &self.owner)
+        RowNodes { subject: subject(finder, &self.owner), ..RowNodes::default() }
     }
 }
 
 impl Row for UnusedContainer {
-    const FIELD: &'static str = "unused";
-
     fn adopt(&mut self, host: &AskedHost) {
         self.last_used = self.last_used.map(|at| host.clock.ours(at));
         self.last_outgoing = self.last_outgoing.map(|at| host.clock.ours(at));
@@ -143,7 +117,7 @@ impl Row for UnusedContainer {
     }
 
     fn nodes(&self, finder: &NodeFinder) -> RowNodes {
-        RowNodes::default().with_subject(finder, &self.subject)
+        RowNodes { subject: subject(finder, &self.subject), ..RowNodes::default() }
     }
 
     fn memory_bytes(rows: &[Self]) -> Option<u64> {
@@ -156,6 +130,10 @@ fn move_to(end: &mut End, host: &AskedHost) {
     if end.kind == EndKind::Host {
         end.name.clone_from(&host.name);
     }
+}
+
+fn subject(finder: &NodeFinder, end: &End) -> Vec<String> {
+    node_ids(finder, end, Role::Server, &[])
 }
 
 fn node_ids(finder: &NodeFinder, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<String> {

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::terminal::ClientMessage;
 use axum::body::Bytes;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
@@ -16,7 +17,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tracing::debug;
 
-use super::messages::{ClientMessage, Framing, SessionEnd};
+use super::messages::{Framing, SessionEnd};
 use super::permits::TerminalPermit;
 use super::{IDLE_MAX, TerminalOptions};
 use crate::auth::audit::AuditedAction;
@@ -193,7 +194,8 @@ async fn receive(
             Message::Text(text) => text.into(),
             _ => continue,
         };
-        match options.framing.decode(content) {
+        let Some(message) = options.framing.decode(content) else { continue };
+        match message {
             ClientMessage::Input(bytes) => {
                 progress.send_modify(|client| (client.typed, client.is_input_waiting) = (Instant::now(), true));
                 // This fails only after the end of the input.
@@ -210,7 +212,6 @@ async fn receive(
             ClientMessage::Processed(bytes) => {
                 progress.send_modify(|client| client.processed = client.processed.saturating_add(bytes));
             }
-            ClientMessage::Unknown => {}
         }
     }
     "the client has disconnected"

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use api::queries::{GapEvent, HostEvent};
 use axum::body::Bytes;
 use history::relations::{Change, RelationKey};
 use rpc::queries::AskedHost;
 use serde::Serialize;
-use serde_json::{Value, json};
 use topology::HostId;
 
 /// Maximum size of the events in the log. This is room for about 3,000.
@@ -25,7 +25,7 @@ pub(super) struct EventLog {
     entries: VecDeque<Entry>,
     bytes: usize,
     /// The event `host` of each host that is silent now.
-    silent: BTreeMap<HostId, Value>,
+    silent: BTreeMap<HostId, HostEvent>,
 }
 
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl EventLog {
         if let Some(position) = own.filter(|position| (self.start..=self.end()).contains(position)) {
             return (Bytes::from_static(b":\n\n"), position);
         }
-        let gap = last_id.map(|_| event("gap", &json!({ "missed": null })));
+        let gap = last_id.map(|_| event("gap", &GapEvent::default()));
         let silent = self.silent.values().map(|host| event("host", host));
         let text: String = gap.into_iter().chain(silent).map(|event| event + "\n").collect();
         // With an id, a client can continue here even if it has received no event.
@@ -56,7 +56,7 @@ impl EventLog {
     /// The next text for a client at `position`, and its new position. `None` if it has all events.
     pub(super) fn after(&self, position: u64) -> Option<(Bytes, u64)> {
         let Some(index) = position.checked_sub(self.start) else {
-            let gap = event("gap", &json!({ "missed": self.start - position }));
+            let gap = event("gap", &GapEvent { missed: Some(self.start - position), ..GapEvent::default() });
             return Some((format!("{}{gap}\n", self.id_line(self.start)).into(), self.start));
         };
         Some((self.entries.get(usize::try_from(index).ok()?)?.text.clone(), position + 1))
@@ -72,7 +72,8 @@ impl EventLog {
         let (fitting, too_large): (Vec<_>, Vec<_>) = texts.partition(|(text, _)| text.len() <= CHANGE_BYTES_MAX);
         let missed = missed.saturating_add(too_large.len() as u64);
         if missed > 0 {
-            self.push(&event("gap", &json!({ "id": host.id, "name": host.name, "missed": missed })), None);
+            let gap = GapEvent { id: Some(host.id.clone()), name: Some(host.name.clone()), missed: Some(missed) };
+            self.push(&event("gap", &gap), None);
         }
         for (text, relation) in fitting {
             if relation.is_none() || self.entries.iter().all(|entry| entry.relation != relation) {
@@ -86,8 +87,8 @@ impl EventLog {
         if reason.is_some() == self.silent.contains_key(&host.id) {
             return;
         }
-        let state = if reason.is_some() { "silent" } else { "answering" };
-        let data = json!({ "id": host.id, "name": host.name, "state": state, "reason": reason });
+        let state = if reason.is_some() { "silent" } else { "answering" }.to_owned();
+        let data = HostEvent { id: host.id.clone(), name: host.name.clone(), state, reason: reason.map(str::to_owned) };
         self.push(&event("host", &data), None);
         match reason {
             Some(_) => self.silent.insert(host.id.clone(), data),
@@ -129,6 +130,7 @@ fn event(name: &str, data: &impl Serialize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
     use topology::ClockOffset;
 
     use super::*;

@@ -4,6 +4,7 @@ use foldhash::HashMap;
 use serde::Serialize;
 use topology::describe::detail::{EdgeMetrics, ViewEdges};
 use topology::{Cluster, NodeId, StaleSince, View};
+use utoipa::ToSchema;
 
 use super::numbered::{StreamedNode, rounded};
 
@@ -56,7 +57,7 @@ fn rounded_bytes(bytes: u64) -> u64 {
 }
 
 /// The metrics of several edges. All columns have the same length.
-#[derive(Default, Serialize)]
+#[derive(Default, Serialize, ToSchema)]
 pub(super) struct EdgeColumns {
     sources: Vec<u32>,
     targets: Vec<u32>,

@@ -1,8 +1,8 @@
-//! The nodes in the messages of `/api/live`.
+//! The nodes in the messages of `/api/live`. They are written while the message is serialized.
 
 use std::cell::RefCell;
+use std::rc::Rc;
 
-use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 use topology::describe::summary::CompactWriter;
 use topology::{Cluster, Node, Timestamp};
@@ -10,35 +10,31 @@ use topology::{Cluster, Node, Timestamp};
 /// Number of nodes whose uncompressed text is in memory at the same time. A view can have many thousands.
 const NODES_AT_ONCE: usize = 256;
 
-/// The fields `nodes` and `rows` of a message.
-pub(super) struct NodeSummaries<'a> {
-    /// The nodes with their keys.
-    pub(super) nodes: Vec<(u32, &'a Node)>,
-    pub(super) cluster: &'a Cluster,
-    pub(super) now: Timestamp,
-}
+/// The field `nodes` of a message.
+pub(super) struct NodeList<'a>(Vec<(u32, &'a Node)>, Rc<RefCell<CompactWriter<'a>>>);
 
-impl Serialize for NodeSummaries<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut fields = serializer.serialize_map(None)?;
-        if !self.nodes.is_empty() {
-            let list =
-                NodeList { nodes: &self.nodes, writer: RefCell::new(CompactWriter::new(self.cluster, self.now)) };
-            fields.serialize_entry("nodes", &list)?;
-            fields.serialize_entry("rows", &list.writer.into_inner().into_row_kinds())?;
-        }
-        fields.end()
-    }
-}
+/// The field `rows` of a message. It must be serialized after the nodes.
+pub(super) struct RowKinds<'a>(Rc<RefCell<CompactWriter<'a>>>);
 
-struct NodeList<'a> {
-    nodes: &'a [(u32, &'a Node)],
-    writer: RefCell<CompactWriter<'a>>,
+/// Both fields, for nodes with their keys. `None` without nodes.
+pub(super) fn summaries<'a>(
+    nodes: Vec<(u32, &'a Node)>,
+    cluster: &'a Cluster,
+    now: Timestamp,
+) -> Option<(NodeList<'a>, RowKinds<'a>)> {
+    let writer = Rc::new(RefCell::new(CompactWriter::new(cluster, now)));
+    (!nodes.is_empty()).then(|| (NodeList(nodes, writer.clone()), RowKinds(writer)))
 }
 
 impl Serialize for NodeList<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut writer = self.writer.borrow_mut();
-        serializer.collect_seq(self.nodes.chunks(NODES_AT_ONCE).flat_map(|nodes| writer.write(nodes)))
+        let mut writer = self.1.borrow_mut();
+        serializer.collect_seq(self.0.chunks(NODES_AT_ONCE).flat_map(|nodes| writer.write(nodes)))
+    }
+}
+
+impl Serialize for RowKinds<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.0.borrow().row_kinds().serialize(serializer)
     }
 }

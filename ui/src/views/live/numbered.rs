@@ -1,4 +1,4 @@
-//! The messages of `/api/live`: numbered differences of a view. docs/api.md describes the format.
+//! The messages of `/api/live`: numbered differences of a view.
 //!
 //! Each node and each metric value has the number of the message with which it last changed. So one rule gives the content of all
 //! messages: everything that changed after the state that the client has. A new client has the state 0, a client that
@@ -12,13 +12,14 @@ use std::str::FromStr;
 
 use foldhash::{HashMap, HashSet};
 use serde::{Serialize, Serializer};
-use topology::describe::summary::Summary;
+use topology::describe::summary::{KeyedSummary, RowKind, Summary};
 use topology::{Cluster, HostId, MetricRow, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
+use utoipa::ToSchema;
 
 use super::deflated_json::DeflatedJson;
 use super::edge_columns::{EdgeColumns, StreamedEdges};
 use super::format::{LiveMessage, NumberedMessage, ViewMessages, newly_measured};
-use super::node_summaries::NodeSummaries;
+use super::node_summaries::{NodeList, RowKinds, summaries};
 use crate::server::metrics::MessageTrigger;
 use crate::server::random::random_bytes;
 
@@ -111,7 +112,7 @@ impl NumberedMessages {
     }
 
     /// Everything that a client in the state `since` lacks, before it is serialized. Ages are those at `now`.
-    pub(crate) fn document_since(&self, since: Option<StatePosition>, now: Timestamp) -> impl Serialize + use<'_> {
+    pub(crate) fn document_since(&self, since: Option<StatePosition>, now: Timestamp) -> StreamMessage<'_> {
         let known = since.filter(|since| self.has(*since) && since.number >= self.complete_after);
         self.document(known.map_or(0, |since| since.number), now)
     }
@@ -191,12 +192,14 @@ impl NumberedMessages {
         }
         nodes.retain(|(streamed, _)| streamed.changed > since);
         let nodes = nodes.into_iter().map(|(streamed, node)| (streamed.key, node)).collect();
+        let (nodes, rows) = summaries(nodes, &self.shown, now).unzip();
         let newer = |(number, _): &&(u64, u32)| *number > since;
         StreamMessage {
             position: self.newest.to_string(),
             reset: since == 0,
             time: now.to_string(),
-            nodes: NodeSummaries { nodes, cluster: &self.shown, now },
+            nodes,
+            rows,
             // A new client knows no nodes.
             removed: self.removed.iter().filter(newer).filter(|_| since > 0).map(|(_, key)| *key).collect(),
             metrics: metrics.into_values().collect(),
@@ -266,16 +269,28 @@ impl Serialize for Number {
     }
 }
 
-#[derive(Serialize)]
-struct StreamMessage<'a> {
+/// A message of `/api/live`. Apply its fields in the order `reset`, `removed`, `nodes`, `metrics`, `edges`.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct StreamMessage<'a> {
+    /// The name of the state after this message, for the parameter `since`.
     position: String,
+    /// The message contains everything, so the client forgets what it has.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     reset: bool,
+    /// Uptimes in `nodes` are those at this time.
     time: String,
-    #[serde(flatten)]
-    nodes: NodeSummaries<'a>,
+    /// New and changed nodes. The message also has all their metrics, and those of their edges.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Vec<KeyedSummary<'a>>)]
+    nodes: Option<NodeList<'a>>,
+    /// For each ID in the `values` of the nodes: the other fields of its metadata row.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = BTreeMap<String, RowKind>)]
+    rows: Option<RowKinds<'a>>,
+    /// The keys of nodes that no longer exist.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     removed: Vec<u32>,
+    /// A column for each metric with new values. Values have three significant digits.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     metrics: Vec<MetricColumn>,
     #[serde(skip_serializing_if = "EdgeColumns::is_empty")]
@@ -283,7 +298,7 @@ struct StreamMessage<'a> {
 }
 
 /// One metric of several nodes.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct MetricColumn {
     id: &'static str,
     label: &'static str,
@@ -292,7 +307,9 @@ struct MetricColumn {
     priority: f64,
     min: f64,
     keys: Vec<u32>,
+    #[schema(value_type = Vec<Option<f64>>)]
     values: Vec<Option<Number>>,
+    #[schema(value_type = Vec<f64>)]
     max: Vec<Number>,
 }
 

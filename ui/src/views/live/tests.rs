@@ -110,7 +110,7 @@ impl Scene {
             sockets: 0,
             connections: 0,
             hosts: 0,
-            peers: crate::peers::LivenessCounts::default(),
+            peers: api::peers::LivenessCounts::default(),
             version: 0,
         };
         let text = self.metrics.text(&now);

@@ -1,10 +1,4 @@
 //! The messages of Weave Scope: complete summaries of added and changed nodes.
-//!
-//! ```json
-//! { "add": [{…}], "update": null, "remove": ["…"], "reset": true }
-//! ```
-//!
-//! Empty lists are `null`. `reset` is omitted if false.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -14,12 +8,13 @@ use serde::{Serialize, Serializer};
 use topology::describe::summary::Summary;
 use topology::view::ViewDiff;
 use topology::{Cluster, HostId, Node, NodeId, Timestamp, View, ViewKind, ViewOptions};
+use utoipa::ToSchema;
 
 use super::format::{LiveMessage, ViewMessages, newly_measured};
 use super::numbered::StatePosition;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::server::metrics::MessageTrigger;
-use crate::views::cache::{JsonNodeId, sorted};
+use crate::views::cache::sorted;
 
 /// A view and what its subscribers know of it.
 pub(super) struct WeaveScopeMessages {
@@ -116,16 +111,19 @@ fn message(diff: &ViewDiff, reset: bool, cluster: &Cluster, now: Timestamp) -> L
     LiveMessage::WeaveScope(SharedJson::new(&ViewMessage {
         add: Summaries { nodes: &diff.added, cluster, now },
         update: Summaries { nodes: &diff.updated, cluster, now },
-        remove: (!diff.removed.is_empty()).then(|| diff.removed.iter().map(JsonNodeId).collect()),
+        remove: (!diff.removed.is_empty()).then_some(&diff.removed[..]),
         reset,
     }))
 }
 
-#[derive(Serialize)]
-struct ViewMessage<'a> {
+/// A message of `/api/topology/{t}/ws`. Empty lists are `null`.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ViewMessage<'a> {
+    #[schema(value_type = Option<Vec<Summary>>)]
     add: Summaries<'a>,
+    #[schema(value_type = Option<Vec<Summary>>)]
     update: Summaries<'a>,
-    remove: Option<Vec<JsonNodeId<'a>>>,
+    remove: Option<&'a [NodeId]>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     reset: bool,
 }

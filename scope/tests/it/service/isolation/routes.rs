@@ -15,7 +15,10 @@ static ROUTER: LazyLock<String> = LazyLock::new(|| {
     let files = WalkDir::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../ui/src"))
         .into_iter()
         .map(|entry| entry.expect("a readable folder"));
-    files.filter_map(|file| fs::read_to_string(file.path()).ok()).filter(|text| text.contains(".route(")).collect()
+    files
+        .filter_map(|file| fs::read_to_string(file.path()).ok())
+        .filter(|text| text.contains(".route(") || text.contains("utoipa::path"))
+        .collect()
 });
 
 /// The routes whose answers to `GET` contain markers. They prove that the tests can see markers.

@@ -5,7 +5,7 @@ use unicode_width::UnicodeWidthChar;
 
 /// Maximum width of a text from another host. The longest texts are the reasons why a source does not work. They need a
 /// few hundred columns.
-pub(crate) const REASON_COLUMNS_MAX: usize = 1000;
+pub const REASON_COLUMNS_MAX: usize = 1000;
 
 /// Escapes all characters that are invisible or change how other text looks: control characters, characters that change the
 /// direction of text, characters without a width, and unusual spaces. Combining marks are escaped too, because they have no
@@ -13,7 +13,8 @@ pub(crate) const REASON_COLUMNS_MAX: usize = 1000;
 ///
 /// An escaped character looks as in JSON, for example `\u202e`. So a JSON document stays valid and keeps its meaning, if it
 /// has no line breaks between its values.
-pub(crate) fn escaped(text: &str) -> String {
+#[must_use]
+pub fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
         if is_visible(character) {
@@ -26,7 +27,8 @@ pub(crate) fn escaped(text: &str) -> String {
 }
 
 /// Escapes text of several lines, and keeps the line breaks.
-pub(crate) fn escaped_lines(text: &str) -> String {
+#[must_use]
+pub fn escaped_lines(text: &str) -> String {
     text.split('\n').map(escaped).collect::<Vec<_>>().join("\n")
 }
 
@@ -37,13 +39,15 @@ fn is_visible(character: char) -> bool {
 }
 
 /// Number of columns that an escaped text takes in a terminal. A Chinese character takes two, for example.
-pub(crate) fn columns(text: &str) -> usize {
+#[must_use]
+pub fn columns(text: &str) -> usize {
     text.chars().filter_map(UnicodeWidthChar::width).sum()
 }
 
 /// Shortens an escaped text to at most `columns_max` columns. Replaces the middle by `…`, because the names of similar hosts
 /// often differ only at the end.
-pub(crate) fn shortened(text: &str, columns_max: usize) -> String {
+#[must_use]
+pub fn shortened(text: &str, columns_max: usize) -> String {
     if columns(text) <= columns_max {
         return text.to_owned();
     }
@@ -54,7 +58,8 @@ pub(crate) fn shortened(text: &str, columns_max: usize) -> String {
 }
 
 /// Escapes a text from outside and shortens it to at most `columns_max` columns.
-pub(crate) fn fitted(text: &str, columns_max: usize) -> String {
+#[must_use]
+pub fn fitted(text: &str, columns_max: usize) -> String {
     shortened(&escaped(text), columns_max)
 }
 

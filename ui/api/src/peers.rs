@@ -7,14 +7,16 @@ use std::time::Duration;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use topology::model::rfc3339;
 use topology::{HostId, Timestamp};
+use utoipa::ToSchema;
 
 /// The state of the mesh at one moment. Send a new report when something changes, but at most once a second, because byte
 /// counts and ages change all the time.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MeshReport {
     /// Time of this report by the local clock. All ages refer to it.
-    #[serde(rename = "time", serialize_with = "write_time", deserialize_with = "read_time")]
+    #[serde(rename = "time", with = "rfc3339")]
     pub at: Timestamp,
     /// The local peer.
     pub mesh: LocalPeerReport,
@@ -25,12 +27,13 @@ pub struct MeshReport {
 }
 
 /// The local peer's part of the mesh. The default describes a peer without a mesh.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LocalPeerReport {
     /// `true` if the mesh has no secret, so that anyone who can reach it can join.
     pub open: bool,
     /// Addresses on which the peer listens.
+    #[schema(value_type = Vec<String>)]
     pub listen: Vec<SocketAddr>,
     /// Number of the current run of the peer.
     pub epoch: u64,
@@ -41,6 +44,7 @@ pub struct LocalPeerReport {
     pub waiting_changes: usize,
     /// Time for which the oldest of these changes has waited.
     #[serde(default, rename = "waitingMs", serialize_with = "write_whole_ms", deserialize_with = "read_whole_ms")]
+    #[schema(value_type = u64)]
     pub waiting: Duration,
     /// Problems that a person must solve, one sentence each. Examples: another machine uses this peer's key, the DNS name
     /// cannot be registered, or a peer with another secret tried to connect.
@@ -51,7 +55,7 @@ pub struct LocalPeerReport {
 }
 
 /// The connection to a service. The cause of a failure is in [`LocalPeerReport::problems`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ServiceReport {
     /// Address of the service.
     pub url: String,
@@ -60,7 +64,7 @@ pub struct ServiceReport {
 }
 
 /// A name or address that is used to find peers, and the result of its last lookup.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DiscoveryNameReport {
     /// The name as it was configured.
@@ -68,11 +72,12 @@ pub struct DiscoveryNameReport {
     /// Result of the last lookup, as text.
     pub state: String,
     /// Addresses that the name resolves to.
+    #[schema(value_type = Vec<String>)]
     pub addresses: Vec<SocketAddr>,
 }
 
 /// A peer of the mesh.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PeerReport {
     /// The peer ID, which also identifies its host.
@@ -80,6 +85,7 @@ pub struct PeerReport {
     /// Name of the host. Empty while unknown.
     pub host: String,
     /// Addresses at which the peer says it can be reached.
+    #[schema(value_type = Vec<String>)]
     pub addresses: Vec<SocketAddr>,
     /// Program and version, such as `scope/0.1.0`. Empty while unknown.
     pub agent: String,
@@ -87,6 +93,7 @@ pub struct PeerReport {
     pub life: ReportedLiveness,
     /// Time since the last sign of life, direct or through other peers. Zero for the local peer.
     #[serde(rename = "lastHeardMs", serialize_with = "write_whole_ms", deserialize_with = "read_whole_ms")]
+    #[schema(value_type = u64)]
     pub last_heard: Duration,
     /// Number of versions of the peer's facts that exist but have not arrived here.
     pub lag: u64,
@@ -105,7 +112,7 @@ pub struct PeerReport {
 }
 
 /// Whether a peer seems to be alive; see [`topology::HostLiveness`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ReportedLiveness {
     /// Its liveness messages arrive.
@@ -118,15 +125,17 @@ pub enum ReportedLiveness {
 }
 
 /// A direct connection to a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PeerLinkReport {
     /// Remote address.
+    #[schema(value_type = String)]
     pub address: SocketAddr,
     /// Which side opened the connection.
     pub direction: LinkDirection,
     /// Round-trip time. `None` until it has been measured.
     #[serde(rename = "rttMs", serialize_with = "write_ms", deserialize_with = "read_ms")]
+    #[schema(value_type = Option<f64>)]
     pub rtt: Option<Duration>,
     /// Bytes received.
     pub bytes_in: u64,
@@ -135,7 +144,7 @@ pub struct PeerLinkReport {
 }
 
 /// Which side opened a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LinkDirection {
     /// The remote peer opened it.
@@ -145,7 +154,7 @@ pub enum LinkDirection {
 }
 
 /// Number of peers in each state, including the local peer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LivenessCounts {
     /// Peers that are [`ReportedLiveness::Live`].
     pub live: usize,
@@ -171,13 +180,15 @@ impl MeshReport {
     }
 
     /// Time of the last sign of life of a peer, by the local clock. `None` if the mesh does not know the peer.
-    pub(crate) fn heard_at(&self, id: &HostId) -> Option<Timestamp> {
+    #[must_use]
+    pub fn heard_at(&self, id: &HostId) -> Option<Timestamp> {
         let peer = self.peers.iter().find(|peer| peer.id == *id)?;
         Some(Timestamp(self.at.0.saturating_sub(to_ms(peer.last_heard))))
     }
 
     /// The answer of `/api/peers`. The local peer is first. The other peers are sorted by liveness, then by host name.
-    pub(crate) fn sorted(&self) -> Self {
+    #[must_use]
+    pub fn sorted(&self) -> Self {
         let mut sorted = self.clone();
         sorted.peers.sort_by(|a, b| {
             let order = |peer: &PeerReport| (Reverse(peer.is_self), peer.life);
@@ -185,14 +196,6 @@ impl MeshReport {
         });
         sorted
     }
-}
-
-fn write_time<S: Serializer>(time: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(time)
-}
-
-fn read_time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
-    String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
 }
 
 fn to_ms(time: Duration) -> u64 {

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Level, LoginId};
+use access::Level;
+use api::ErrorCode;
+use api::auth::{LoginLink, LoginStatus, NewLogin, NewToken, OneTimeCode, Revocation};
 use axum::Json;
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
 
 use crate::auth::audit::AuditedAction;
 use crate::auth::revoked::{RevokedLogin, RevokedLogins, read_statement};
@@ -29,24 +30,8 @@ fn read<T>(body: Body<T>) -> Result<T, RequestError> {
     body.map(|Json(document)| document).map_err(|rejection| RequestError::BadBody(rejection.body_text()))
 }
 
-/// The identity of the caller.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct LoginStatus {
-    /// `None` if the caller may not even see the map. The limit of this host does not reduce the level of a login that is also valid on
-    /// other hosts.
-    level: Option<Level>,
-    id: Option<LoginId>,
-    expires: Option<Timestamp>,
-    /// Whether logins above the level `view` are accepted on this connection.
-    is_encrypted: bool,
-    https_port: Option<u16>,
-    /// Whether this is the page of a hosted service, which has no controls.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    hosted: bool,
-}
-
-/// `GET /api/login`.
+/// The role and the token of the caller.
+#[utoipa::path(get, path = "/api/login", responses((status = 200, body = LoginStatus)))]
 pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<LoginStatus>, ApiError> {
     let caller = Caller::of(&auth, &request)?;
     caller.spend_token(&auth, &request)?;
@@ -70,17 +55,8 @@ pub(crate) async fn hosted_status(auth: State<Arc<Auth>>, request: Parts) -> Res
     status(auth, request).await.map(|Json(status)| Json(LoginStatus { hosted: true, ..status }))
 }
 
-#[derive(Deserialize)]
-pub(crate) struct OneTimeCode {
-    code: String,
-}
-
-#[derive(Serialize)]
-pub(crate) struct NewToken {
-    token: String,
-}
-
-/// `POST /api/login`: exchanges a one-time code for a token.
+/// Exchanges the one-time code of a login link for a token.
+#[utoipa::path(post, path = "/api/login", request_body = OneTimeCode, responses((status = 200, body = NewToken)))]
 pub(crate) async fn exchange(
     State(auth): State<Arc<Auth>>,
     request: Parts,
@@ -103,37 +79,18 @@ pub(crate) async fn exchange(
     Ok(Json(NewToken { token: auth.key.sign(&login) }))
 }
 
-#[derive(Deserialize)]
-pub(crate) struct WantedLogin {
-    level: Level,
-    expires: Option<Timestamp>,
-}
-
-/// A login link for this host, without the address of the page.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct LoginLink {
-    /// Can be exchanged once for a token.
-    code: String,
-    id: LoginId,
-    level: Level,
-    expires: Timestamp,
-    https_port: Option<u16>,
-    /// SHA-256 of the certificate, as browsers show it.
-    fingerprint: Option<String>,
-}
-
-/// `POST /api/logins`: creates a login for this host.
+/// Creates a login link for this host. Only over the socket in the state directory.
+#[utoipa::path(post, path = "/api/logins", request_body = NewLogin, responses((status = 200, body = LoginLink)))]
 pub(crate) async fn create(
     State(auth): State<Arc<Auth>>,
     request: Parts,
-    body: Body<WantedLogin>,
+    body: Body<NewLogin>,
 ) -> Result<Json<LoginLink>, ApiError> {
     let caller = Caller::of(&auth, &request)?;
     if caller.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }
-    let WantedLogin { level, expires } = read(body)?;
+    let NewLogin { level, expires } = read(body)?;
     let expires = expires.unwrap_or_else(|| login_time().saturating_add(LOGIN_VALID).unwrap_or(Timestamp::MAX));
     let login = Auth::create(level, expires);
     AuditedAction::new(auth.audit.as_ref(), &caller, "create login", &format!("{} with the level {level}", login.id))
@@ -148,20 +105,15 @@ pub(crate) async fn create(
     }))
 }
 
-/// A login to revoke.
-#[derive(Deserialize)]
-pub(crate) struct LoginToRevoke {
-    id: LoginId,
-    /// End of the login, if the caller knows it.
-    expires: Option<Timestamp>,
-}
-
-/// `POST /api/logins/revoked`: revokes a login. If the token of the request is a statement that the operator key has signed, the
-/// revocation is valid on all hosts, and the body is ignored.
+/// Revokes a token on this host. Needs the role `host`.
+///
+/// If the token of the request is a statement that the operator key has signed, the revocation is valid on all hosts, and the body
+/// is ignored.
+#[utoipa::path(post, path = "/api/logins/revoked", request_body = Revocation, responses((status = 204)))]
 pub(crate) async fn revoke(
     State(auth): State<Arc<Auth>>,
     request: Parts,
-    body: Body<LoginToRevoke>,
+    body: Body<Revocation>,
 ) -> Result<StatusCode, ApiError> {
     auth::check_origin(&auth, &request)?;
     let token = credentials::token(&request.headers)?;
@@ -191,12 +143,12 @@ pub(crate) async fn revoke(
         let action = AuditedAction::new(auth.audit.as_ref(), &caller, "withdraw login", &target);
         action.end(result.as_ref().map(|_| ()).map_err(String::as_str));
     }
-    result.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, &error)).map(|_| StatusCode::NO_CONTENT)
+    result.map_err(|error| ApiError::new(ErrorCode::Failed, &error)).map(|_| StatusCode::NO_CONTENT)
 }
 
 /// The revocation of a login. It is valid on all hosts if this peer has the operator key.
-fn revocation_here(auth: &Auth, login: &LoginToRevoke) -> RevokedLogin {
-    let LoginToRevoke { id, expires } = *login;
+fn revocation_here(auth: &Auth, login: &Revocation) -> RevokedLogin {
+    let Revocation { id, expires } = *login;
     let expires = expires.unwrap_or(Timestamp::MAX);
     let statement = auth.operator.as_ref().map(|key| key.sign(&RevokedLogins::statement(id, expires)));
     RevokedLogin { id, expires, statement }

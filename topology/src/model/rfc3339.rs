@@ -2,7 +2,8 @@
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serializer};
-use topology::Timestamp;
+
+use crate::Timestamp;
 
 /// Writes the time in UTC.
 pub fn serialize<S: Serializer>(time: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
