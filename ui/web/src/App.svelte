@@ -8,7 +8,7 @@
   import { Session } from "./session";
   import { Theme } from "./theme.svelte";
   import MapPane from "./views/MapPane.svelte";
-  import Outdated from "./views/Outdated.svelte";
+  import Outdated from "./kit/Outdated.svelte";
   import TopBar from "./views/TopBar.svelte";
   import { closePanel } from "./panels/close";
   import { panelWidth } from "./panels/width";

@@ -1,7 +1,7 @@
 <script lang="ts" generics="Row">
   import type { Snippet } from "svelte";
   import type { Session } from "../session";
-  import Prose from "../views/Prose.svelte";
+  import Prose from "../kit/Prose.svelte";
   import type { Inquiry } from "./inquiry.svelte";
   import { notesOf } from "./notes";
   import Notes from "./Notes.svelte";

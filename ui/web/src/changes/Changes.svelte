@@ -1,7 +1,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import type { Session } from "../session";
-  import Outdated from "../views/Outdated.svelte";
+  import Outdated from "../kit/Outdated.svelte";
   import { parseChanges, parseMissing } from "./answers";
   import { Inquiry } from "./inquiry.svelte";
   import { marksOf } from "./on-map";

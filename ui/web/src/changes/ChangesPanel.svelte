@@ -3,8 +3,8 @@
   import type { Session } from "../session";
   import { strings } from "../strings";
   import { viewStrings } from "../views/strings";
-  import Icon from "../views/Icon.svelte";
-  import SegmentedControl from "../views/SegmentedControl.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
   import type { Change, MissingRelation } from "./answers";
   import ChangeList from "./ChangeList.svelte";
   import DestinationList from "./DestinationList.svelte";

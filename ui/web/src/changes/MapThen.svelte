@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Session } from "../session";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { changeStrings } from "./strings";
 
   interface Props {

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import Section from "../panels/Section.svelte";
+  import Section from "../kit/Section.svelte";
   import { panelWidth } from "../panels/width";
   import type { Session } from "../session";
   import { parseChanges } from "./answers";

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import type { Note } from "./notes";
 
   interface Props {

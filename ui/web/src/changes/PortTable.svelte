@@ -5,8 +5,8 @@
   import { fileName } from "../share/file-name";
   import { csvFile } from "../table/csv";
   import { tableStrings } from "../table/strings";
-  import Icon from "../views/Icon.svelte";
-  import SortHead from "../views/SortHead.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import SortHead from "../kit/SortHead.svelte";
   import Answer from "./Answer.svelte";
   import { parsePorts, type OpenPort } from "./answers";
   import { Inquiry } from "./inquiry.svelte";

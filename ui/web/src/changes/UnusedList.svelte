@@ -2,7 +2,7 @@
   import { untrack } from "svelte";
   import { formatBytes } from "../model/format";
   import type { Session } from "../session";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import Answer from "./Answer.svelte";
   import { parseUnused } from "./answers";
   import { Inquiry } from "./inquiry.svelte";

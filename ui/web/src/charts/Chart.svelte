@@ -7,7 +7,7 @@
   import type { Metric } from "../model/protocol";
   import { sampleAt } from "../panels/sparkline";
   import type { Palette } from "../scene/palette";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import type { Feed } from "./feed.svelte";
   import { INSETS, Plot, TIME_AXIS_PX } from "./plot";
   import type { Series } from "./series";

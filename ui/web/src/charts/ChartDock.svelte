@@ -8,7 +8,7 @@
   import { sampleAt } from "../panels/sparkline";
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { CHARTS_MAX, keyOf, OpenCharts, parseChartIds, type ChartId } from "./address";
   import Chart from "./Chart.svelte";
   import { cursor } from "./cursor.svelte";

@@ -1,7 +1,7 @@
 <!-- Chooses the period of all charts and sparklines. -->
 <script lang="ts">
   import { historyStrings } from "../history/strings";
-  import SegmentedControl from "../views/SegmentedControl.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { RANGES, type OpenCharts } from "./address";
 
   interface Props {

@@ -3,7 +3,7 @@
   import { untrack } from "svelte";
   import { QUERY_CHARS_MAX } from "../model/url";
   import { strings } from "../strings";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import type { Command, CommandContext } from "./command";
   import { isComposing } from "./keyboard.svelte";
   import { keyLabel } from "./keys";

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { onMount } from "svelte";
   import { Preference } from "../preference.svelte";
-  import Outdated from "../views/Outdated.svelte";
+  import Outdated from "../kit/Outdated.svelte";
   import { allCommands } from "./all";
   import type { Command, CommandContext } from "./command";
   import { isTyped, opensPalette, type Keyboard } from "./keyboard.svelte";

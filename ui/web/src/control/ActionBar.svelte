@@ -15,7 +15,7 @@
   import { sentence } from "../model/format";
   import { get, messageOf, poll } from "../net/api";
   import { actionsUrl } from "../net/control";
-  import Prose from "../views/Prose.svelte";
+  import Prose from "../kit/Prose.svelte";
   import type { Jobs } from "./jobs.svelte";
 
   interface Props {

@@ -15,7 +15,7 @@
   import { visible } from "../model/format";
   import { strings } from "../strings";
   import { paneStrings } from "./strings";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
 
   interface Props {
     frame: Frame;

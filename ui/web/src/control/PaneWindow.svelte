@@ -9,7 +9,7 @@
   import { strings } from "../strings";
   import { paneStrings } from "./strings";
   import { Theme } from "../theme.svelte";
-  import Prose from "../views/Prose.svelte";
+  import Prose from "../kit/Prose.svelte";
   import PaneContent from "./PaneContent.svelte";
   import { takeOver, type Handover } from "./panes.svelte";
 

@@ -1,7 +1,7 @@
 <!-- The differences between two moments as text. The counts are also the legend of the marks on the map. -->
 <script lang="ts">
   import MarkIcon from "../changes/MarkIcon.svelte";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { MARKS, type Difference } from "./compare";
   import { historyStrings } from "./strings";
 

@@ -5,7 +5,7 @@
   import { sentence } from "../model/format";
   import { errorOf, pathUrl } from "../net/api";
   import { authorization } from "../net/token";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import type { Span } from "./axis";
   import { historyStrings } from "./strings";
   import { rfc3339 } from "./times";

@@ -1,7 +1,7 @@
 <!-- Lies over the lower edge of the map. Says what is unknown, and lists the differences between two moments. -->
 <script lang="ts">
   import type { Session } from "../session";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import DifferenceList from "./DifferenceList.svelte";
   import type { Past } from "./past.svelte";
   import { historyStrings } from "./strings";

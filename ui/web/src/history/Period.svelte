@@ -1,8 +1,8 @@
 <!-- The lower part of the open strip: how far the history reaches, and the choice of the shown period. -->
 <script lang="ts">
   import { sentence } from "../model/format";
-  import Icon from "../views/Icon.svelte";
-  import SegmentedControl from "../views/SegmentedControl.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { frameAround, RANGES_MS, type Span } from "./axis";
   import ExportLink from "./ExportLink.svelte";
   import type { Overview } from "./overview";

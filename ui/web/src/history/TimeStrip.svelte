@@ -5,7 +5,7 @@
   import { offerCommands } from "../commands/offers.svelte";
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { frameShowing } from "./axis";
   import Bars from "./Bars.svelte";
   import { LIVE, Past, type Direction, type Marker } from "./past.svelte";

@@ -6,7 +6,7 @@
   import { untrack } from "svelte";
   import type { Point } from "../layout/geometry";
   import type { Palette } from "../scene/palette";
-  import Tip from "../views/Tip.svelte";
+  import Tip from "../kit/Tip.svelte";
   import type { Cell, Comb } from "./comb";
   import { cellAfterKey, cellAt, titleAt } from "./navigation";
   import { CORNERS, Painter, type Face } from "./painter";

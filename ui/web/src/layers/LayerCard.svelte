@@ -3,7 +3,7 @@
   import { keepClear } from "../scene/cards";
   import type { Viewpoint } from "../scene/viewpoint";
   import { strings } from "../strings";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import type { Layer } from "./choice";
   import { linesOf } from "./legend";
   import type { Group } from "./sharing";

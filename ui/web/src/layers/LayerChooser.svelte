@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Session } from "../session";
-  import SegmentedControl from "../views/SegmentedControl.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { layerOf, LAYERS, setLayer } from "./choice";
   import { layerStrings } from "./strings";
 

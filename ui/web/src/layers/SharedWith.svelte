@@ -1,8 +1,8 @@
 <script lang="ts">
-  import Section from "../panels/Section.svelte";
+  import Section from "../kit/Section.svelte";
   import { panelWidth } from "../panels/width";
   import type { Session } from "../session";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { setLayer, TOPOLOGY } from "./choice";
   import { layerWith } from "./groups";
   import type { Group, Member } from "./sharing";

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import type { Link } from "./urls";
 
   let { links }: { links: readonly Link[] } = $props();

@@ -1,7 +1,7 @@
 <!-- Chooses the metric that fills the nodes. The map previews the metric that has the pointer or the focus. -->
 <script lang="ts">
   import type { Session } from "../session";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { metricStrings } from "./strings";
 
   interface Props {

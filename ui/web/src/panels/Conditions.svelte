@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Condition } from "../model/condition";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
 
   interface Props {
     conditions: readonly Condition[];

@@ -2,11 +2,11 @@
   import { formatNumber, formatRate } from "../model/format";
   import { sortRows, type Sort } from "../model/sort";
   import type { Card } from "../model/url";
-  import Icon from "../views/Icon.svelte";
-  import SortHead from "../views/SortHead.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import SortHead from "../kit/SortHead.svelte";
   import { SteadyRows } from "../views/steady-rows.svelte";
   import type { ConnectionRow, PortRow } from "./connections";
-  import ShowMore from "./ShowMore.svelte";
+  import ShowMore from "../kit/ShowMore.svelte";
   import { panelStrings } from "./strings";
 
   interface Group {

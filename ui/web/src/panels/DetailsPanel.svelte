@@ -22,9 +22,9 @@
   import { outlineOf } from "../scene/shapes";
   import type { Theme } from "../theme.svelte";
   import type { Session } from "../session";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import NodeIcon from "../views/NodeIcon.svelte";
-  import Outdated from "../views/Outdated.svelte";
+  import Outdated from "../kit/Outdated.svelte";
   import NodeDetails from "./NodeDetails.svelte";
   import EdgeDetails from "./EdgeDetails.svelte";
   import EdgeTitle from "./EdgeTitle.svelte";

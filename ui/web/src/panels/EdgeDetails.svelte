@@ -4,7 +4,7 @@
   import type { Card } from "../model/url";
   import RelationTable from "./RelationTable.svelte";
   import PropertyList from "./PropertyList.svelte";
-  import Section from "./Section.svelte";
+  import Section from "../kit/Section.svelte";
   import { panelStrings } from "./strings";
 
   interface Props {

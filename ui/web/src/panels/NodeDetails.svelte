@@ -15,8 +15,8 @@
   import NodeTable from "./NodeTable.svelte";
   import PropertyTable from "./PropertyTable.svelte";
   import PropertyList from "./PropertyList.svelte";
-  import Section from "./Section.svelte";
-  import ShowMore from "./ShowMore.svelte";
+  import Section from "../kit/Section.svelte";
+  import ShowMore from "../kit/ShowMore.svelte";
   import { panelStrings } from "./strings";
 
   interface Props {

@@ -3,9 +3,9 @@
   import type { Column } from "../model/node-details";
   import type { NodeSummary } from "../model/protocol";
   import { NAME, sortRows, type Sort } from "../model/sort";
-  import SortHead from "../views/SortHead.svelte";
+  import SortHead from "../kit/SortHead.svelte";
   import { SteadyRows } from "../views/steady-rows.svelte";
-  import ShowMore from "./ShowMore.svelte";
+  import ShowMore from "../kit/ShowMore.svelte";
   import { defaultSort, nodeCell } from "./table";
 
   interface Props {

@@ -6,7 +6,7 @@
   import type { Session } from "../session";
   import { unwatchedStrings } from "../unwatched/strings";
   import { unwatched } from "../unwatched/watch.svelte";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { panelStrings } from "./strings";
 
   interface Props {

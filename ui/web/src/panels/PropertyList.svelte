@@ -3,7 +3,7 @@
   import { parseLinks, URLS } from "../links/urls";
   import { formatValue, truncate } from "../model/format";
   import type { MetadataRow } from "../model/protocol";
-  import CopyButton from "./CopyButton.svelte";
+  import CopyButton from "../kit/CopyButton.svelte";
 
   interface Props {
     rows: readonly Pick<MetadataRow, "id" | "label" | "value" | "dataType" | "truncate">[];

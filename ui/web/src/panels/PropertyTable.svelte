@@ -2,7 +2,7 @@
   import { formatValue, truncate } from "../model/format";
   import type { MetadataTable } from "../model/node-details";
   import PropertyList from "./PropertyList.svelte";
-  import ShowMore from "./ShowMore.svelte";
+  import ShowMore from "../kit/ShowMore.svelte";
   import { panelStrings } from "./strings";
 
   interface Props {

@@ -4,8 +4,8 @@
   import type { Card } from "../model/url";
   import { saveFile } from "../control/logs/download";
   import { detailUrl, edgeUrl, get, optionsAt } from "../net/api";
-  import Icon from "../views/Icon.svelte";
-  import CopyButton from "./CopyButton.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import CopyButton from "../kit/CopyButton.svelte";
   import { panelStrings } from "./strings";
 
   interface Props {

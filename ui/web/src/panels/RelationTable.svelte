@@ -4,9 +4,9 @@
   import { formatAge, formatNumber, formatRate } from "../model/format";
   import { sortRows, type Sort } from "../model/sort";
   import type { Card } from "../model/url";
-  import SortHead from "../views/SortHead.svelte";
+  import SortHead from "../kit/SortHead.svelte";
   import { SteadyRows } from "../views/steady-rows.svelte";
-  import ShowMore from "./ShowMore.svelte";
+  import ShowMore from "../kit/ShowMore.svelte";
   import { panelStrings } from "./strings";
 
   interface Props {

@@ -7,7 +7,7 @@
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
   import MetricsNotes from "../views/MetricsNotes.svelte";
-  import SegmentedControl from "../views/SegmentedControl.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { withoutOutside } from "./boxes";
   import { Matches } from "./matches";
   import { FirstOrder } from "./order";

@@ -6,8 +6,8 @@
   import type { Point } from "../layout/geometry";
   import type { NodeSummary } from "../model/protocol";
   import { statusOf } from "../model/status";
-  import Icon from "../views/Icon.svelte";
-  import Tip from "../views/Tip.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import Tip from "../kit/Tip.svelte";
   import { boxesOf, withoutOutside, type Box } from "./boxes";
   import type { Matches } from "./matches";
   import { resourceStrings as words } from "./strings";

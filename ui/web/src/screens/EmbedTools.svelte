@@ -1,7 +1,7 @@
 <!-- The link from a frame to the full page. Also leaves the wheel to the page around the frame. -->
 <script lang="ts">
   import type { Session } from "../session";
-  import Icon from "../views/Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { fullPageHash } from "./kiosk";
   import { screenStrings } from "./strings";
 

@@ -3,7 +3,7 @@
   import type { Account } from "../account.svelte";
   import { formatMoment } from "../history/times";
   import { sentence } from "../model/format";
-  import Prose from "../views/Prose.svelte";
+  import Prose from "../kit/Prose.svelte";
   import { screenStrings } from "./strings";
 
   interface Props {

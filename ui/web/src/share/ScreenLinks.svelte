@@ -5,8 +5,8 @@
   import { SCREENS, type Screen } from "../model/url";
   import { enterKiosk } from "../screens/kiosk";
   import type { Session } from "../session";
-  import Prose from "../views/Prose.svelte";
-  import SegmentedControl from "../views/SegmentedControl.svelte";
+  import Prose from "../kit/Prose.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { frameHtml, parsePasted, screenLink } from "./links";
   import { shareStrings } from "./strings";
 

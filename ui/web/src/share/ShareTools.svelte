@@ -2,8 +2,8 @@
 <script lang="ts">
   import type { CommandContext } from "../commands/command";
   import { viewStrings } from "../views/strings";
-  import Icon from "../views/Icon.svelte";
-  import Outdated from "../views/Outdated.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import Outdated from "../kit/Outdated.svelte";
   import { copyLink } from "./copy-link";
   import { notice } from "./notice.svelte";
 

@@ -15,7 +15,7 @@
   import { viewStrings } from "../views/strings";
   import type { Theme } from "../theme.svelte";
   import NodeIcon from "../views/NodeIcon.svelte";
-  import SortHead from "../views/SortHead.svelte";
+  import SortHead from "../kit/SortHead.svelte";
   import { SteadyRows } from "../views/steady-rows.svelte";
   import ColumnMenu from "./ColumnMenu.svelte";
   import { columnsOf, elapsedSince, nodeRows, textOf, type Column, type Context } from "./columns";

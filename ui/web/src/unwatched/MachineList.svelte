@@ -1,6 +1,6 @@
 <script lang="ts">
   import { tick } from "svelte";
-  import CopyButton from "../panels/CopyButton.svelte";
+  import CopyButton from "../kit/CopyButton.svelte";
   import type { Machine } from "./machines";
   import { unwatchedStrings } from "./strings";
   import { unwatched } from "./watch.svelte";

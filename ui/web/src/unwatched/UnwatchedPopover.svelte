@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Session } from "../session";
-  import Outdated from "../views/Outdated.svelte";
+  import Outdated from "../kit/Outdated.svelte";
   import { unwatchedStrings } from "./strings";
   import { unwatched } from "./watch.svelte";
 

@@ -4,7 +4,7 @@
   import type { LoginStatus } from "../model/login";
   import { viewStrings } from "./strings";
   import LoginForm from "./LoginForm.svelte";
-  import Prose from "./Prose.svelte";
+  import Prose from "../kit/Prose.svelte";
 
   let { account, status }: { account: Account; status: LoginStatus } = $props();
   const { level } = $derived(status);

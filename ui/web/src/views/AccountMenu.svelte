@@ -2,7 +2,7 @@
   import type { Account } from "../account.svelte";
   import { strings } from "../strings";
   import { viewStrings } from "./strings";
-  import Icon from "./Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import AccountDetails from "./AccountDetails.svelte";
 
   interface Props {

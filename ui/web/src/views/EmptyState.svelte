@@ -2,8 +2,8 @@
   import { viewStrings } from "./strings";
   import { disabledSources, sourceProblems } from "../model/sources";
   import type { Session } from "../session";
-  import Icon from "./Icon.svelte";
-  import Prose from "./Prose.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import Prose from "../kit/Prose.svelte";
 
   interface Props {
     session: Session;

@@ -4,7 +4,7 @@
   import { linksOf } from "../links/urls";
   import { HOP_CHOICES } from "../model/url";
   import type { Session } from "../session";
-  import SegmentedControl from "./SegmentedControl.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
   import { viewStrings } from "./strings";
 
   interface Props {

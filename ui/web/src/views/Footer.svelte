@@ -6,7 +6,7 @@
   import { unwatchedStrings } from "../unwatched/strings";
   import UnwatchedPopover from "../unwatched/UnwatchedPopover.svelte";
   import { unwatched } from "../unwatched/watch.svelte";
-  import Icon from "./Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import SourceList from "./SourceList.svelte";
 
   interface Props {

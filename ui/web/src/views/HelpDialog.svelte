@@ -5,7 +5,7 @@
   import { helpStrings } from "./help-strings";
   import { widthOf } from "../scene/edge-style";
   import { outlineOf } from "../scene/shapes";
-  import Icon from "./Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import NodeIcon from "./NodeIcon.svelte";
 
   interface Props {

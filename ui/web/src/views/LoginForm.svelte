@@ -3,8 +3,8 @@
   import { sentence } from "../model/format";
   import { strings } from "../strings";
   import { viewStrings } from "./strings";
-  import Icon from "./Icon.svelte";
-  import Prose from "./Prose.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import Prose from "../kit/Prose.svelte";
 
   interface Props {
     account: Account;

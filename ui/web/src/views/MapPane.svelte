@@ -6,7 +6,7 @@
   import { MapView, type MapElement } from "../scene/map";
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
-  import Outdated from "./Outdated.svelte";
+  import Outdated from "../kit/Outdated.svelte";
   import EmptyState from "./EmptyState.svelte";
   import FocusBar from "./FocusBar.svelte";
   import MapMetric from "../metrics/MapMetric.svelte";

@@ -7,7 +7,7 @@
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";
   import { viewStrings } from "./strings";
-  import Icon from "./Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import MetricsNotes from "./MetricsNotes.svelte";
 
   interface Props {

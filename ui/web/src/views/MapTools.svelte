@@ -7,8 +7,8 @@
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";
   import { LINE_MODES } from "../model/url";
-  import Icon from "./Icon.svelte";
-  import SegmentedControl from "./SegmentedControl.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
 
   interface Props {
     session: Session;

@@ -5,7 +5,7 @@
   import { PALETTE_KEYS } from "../commands/keys";
   import type { Theme } from "../theme.svelte";
   import AccountMenu from "./AccountMenu.svelte";
-  import Icon from "./Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { viewStrings } from "./strings";
 
   interface Props {

@@ -1,6 +1,6 @@
 <!-- Says why a peer may answer without sending the map. -->
 <script lang="ts">
-  import Prose from "./Prose.svelte";
+  import Prose from "../kit/Prose.svelte";
   import { viewStrings } from "./strings";
 
   let { isHosted }: { isHosted: boolean } = $props();

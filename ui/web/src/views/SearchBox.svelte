@@ -3,7 +3,7 @@
   import { strings } from "../strings";
   import { QUERY_CHARS_MAX } from "../model/url";
   import type { Session } from "../session";
-  import Icon from "./Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import SearchHints from "./SearchHints.svelte";
   import SearchResult from "./SearchResult.svelte";
 

@@ -3,7 +3,7 @@
   import { suggest, type SearchField } from "../model/search";
   import type { Session } from "../session";
   import { viewStrings } from "./strings";
-  import Prose from "./Prose.svelte";
+  import Prose from "../kit/Prose.svelte";
 
   interface Props {
     session: Session;

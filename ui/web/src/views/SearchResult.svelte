@@ -1,7 +1,7 @@
 <!-- The number of found nodes and the buttons in the search box. -->
 <script lang="ts">
   import type { Session } from "../session";
-  import Icon from "./Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { viewStrings } from "./strings";
 
   interface Props {

@@ -7,8 +7,8 @@
   import type { OptionGroup } from "../model/protocol";
   import ShareTools from "../share/ShareTools.svelte";
   import { groupingName } from "./grouping-name";
-  import Icon from "./Icon.svelte";
-  import SegmentedControl from "./SegmentedControl.svelte";
+  import Icon from "../kit/Icon.svelte";
+  import SegmentedControl from "../kit/SegmentedControl.svelte";
   import ViewTools from "./ViewTools.svelte";
 
   interface Props {

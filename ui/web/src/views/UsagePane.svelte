@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
-  import Outdated from "./Outdated.svelte";
+  import Outdated from "../kit/Outdated.svelte";
 
   interface Props {
     session: Session;

@@ -1,7 +1,7 @@
 <script lang="ts">
   import type { Session } from "../session";
   import { viewStrings } from "./strings";
-  import Icon from "./Icon.svelte";
+  import Icon from "../kit/Icon.svelte";
   import { MODE_KEYS } from "./mode-keys";
 
   interface Props {

@@ -5,8 +5,8 @@
   import { inspectUrl } from "../../net/control";
   import { actionStrings } from "../action-strings";
   import { paneStrings } from "../strings";
-  import Icon from "../../views/Icon.svelte";
-  import Prose from "../../views/Prose.svelte";
+  import Icon from "../../kit/Icon.svelte";
+  import Prose from "../../kit/Prose.svelte";
   import { saveFile } from "../logs/download";
   import type { Found, LineView, ViewLine } from "../logs/line-view";
   import Lines from "../logs/Lines.svelte";

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { isComposing } from "../../commands/keyboard.svelte";
   import { paneStrings } from "../strings";
-  import Icon from "../../views/Icon.svelte";
+  import Icon from "../../kit/Icon.svelte";
   import type { Found } from "./line-view";
 
   interface Props {

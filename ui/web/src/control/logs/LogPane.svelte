@@ -7,8 +7,8 @@
   import { authorization } from "../../net/token";
   import { actionStrings } from "../action-strings";
   import { paneStrings } from "../strings";
-  import Icon from "../../views/Icon.svelte";
-  import Prose from "../../views/Prose.svelte";
+  import Icon from "../../kit/Icon.svelte";
+  import Prose from "../../kit/Prose.svelte";
   import PaneFrame, { type Frame } from "../PaneFrame.svelte";
   import { parseAnsi } from "./ansi";
   import { saveFile } from "./download";

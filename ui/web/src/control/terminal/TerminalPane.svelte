@@ -7,8 +7,8 @@
   import { inspectUrl, terminalUrl } from "../../net/control";
   import type { ThemeName } from "../../scene/palette";
   import { paneStrings } from "../strings";
-  import Icon from "../../views/Icon.svelte";
-  import Prose from "../../views/Prose.svelte";
+  import Icon from "../../kit/Icon.svelte";
+  import Prose from "../../kit/Prose.svelte";
   import PaneFrame, { type Frame } from "../PaneFrame.svelte";
   import type { Handover } from "../panes.svelte";
   import { LineInput } from "./line-input";

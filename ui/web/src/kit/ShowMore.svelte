@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { panelStrings } from "./strings";
+  import { panelStrings } from "../panels/strings";
 
   interface Props {
     /** Number of rows that are hidden while `open` is false. */

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { copyText } from "../clipboard";
-  import Icon from "../views/Icon.svelte";
-  import { panelStrings } from "./strings";
+  import Icon from "./Icon.svelte";
+  import { panelStrings } from "../panels/strings";
 
   interface Props {
     text: string;
