@@ -152,7 +152,7 @@
         {/await}
       {/if}
       {#if session.state.link.status === "lost" && screen === ""}
-        <p class="stale" role="alert">
+        <p class="stale caution" role="alert">
           {#if session.requests.isRefused}
             <RefusedMap {isHosted} />
           {:else}
@@ -238,12 +238,9 @@
     position: absolute;
     inset-block-start: 12px;
     inset-inline-start: 50%;
-    margin: 0;
     padding: 6px 14px;
     border-radius: 16px;
-    background: var(--warn-soft);
     box-shadow: 0 0 0 1px var(--line);
-    color: var(--warn);
     font-size: 12px;
     transform: translateX(-50%);
   }

@@ -1,6 +1,7 @@
 import { mount } from "svelte";
 import App from "./App.svelte";
 import "./app.css";
+import "./kit/kit.css";
 import { parsePaneHash } from "./model/pane";
 import { isFramed } from "./net/token";
 

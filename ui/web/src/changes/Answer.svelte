@@ -62,10 +62,6 @@
     font-weight: 550;
   }
 
-  p {
-    margin: 0;
-  }
-
   .empty {
     max-inline-size: 520px;
     margin: min(5vh, 48px) auto 0;
@@ -77,6 +73,5 @@
     margin: 0 0 6px;
     color: var(--text);
     font-size: 14px;
-    font-weight: 600;
   }
 </style>

@@ -76,7 +76,7 @@
         </button>
       {/each}
     </div>
-    <div class="period">
+    <div class="period minor">
       {#if periods.length === 1}
         {changeStrings.fixedPeriod(period)}
       {:else}
@@ -179,8 +179,6 @@
     display: flex;
     align-items: center;
     gap: 8px;
-    color: var(--muted);
-    font-size: 12px;
   }
 
   .icon-button {

@@ -70,11 +70,6 @@
 {/if}
 
 <style>
-  ul {
-    margin: 0;
-    padding: 0;
-  }
-
   li {
     display: grid;
     grid-template-columns: minmax(0, 1fr) auto;
@@ -83,11 +78,6 @@
     padding-block: 5px;
     border-block-start: 1px solid var(--line);
     overflow-wrap: anywhere;
-  }
-
-  .minor {
-    color: var(--muted);
-    font-size: 12px;
   }
 
   button {

@@ -11,7 +11,7 @@
 {#if notes.length > 0}
   <div>
     {#each notes as { text, isProblem }, i (i)}
-      <p class:problem={isProblem}>
+      <p class="notice" class:caution={isProblem}>
         <Icon name={isProblem ? "warn" : "clock"} size={14} /><span>{text}</span>
       </p>
     {/each}
@@ -27,24 +27,12 @@
   }
 
   p {
-    display: flex;
-    gap: 7px;
-    margin: 0;
     padding: 4px 10px 4px 8px;
-    border-radius: var(--radius-s);
+    font-size: 12px;
+  }
+
+  p:not(.caution) {
     background: var(--surface-2);
     color: var(--muted);
-    font-size: 12px;
-    overflow-wrap: anywhere;
-  }
-
-  .problem {
-    background: var(--warn-soft);
-    color: var(--warn);
-  }
-
-  p :global(svg) {
-    flex: none;
-    margin-block-start: 1px;
   }
 </style>

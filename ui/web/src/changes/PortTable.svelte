@@ -71,7 +71,8 @@
 {#snippet head()}<SortHead {heads} {sort} onsort={(next) => (sort = next)} />{/snippet}
 
 {#snippet warning(text: string)}
-  <span class="needless" title={changeStrings.needlessHint(period)}><Icon name="warn" size={13} />{text}</span
+  <span class="needless pill caution" title={changeStrings.needlessHint(period)}
+    ><Icon name="warn" size={13} />{text}</span
   >
 {/snippet}
 
@@ -127,19 +128,9 @@
 </Answer>
 
 <style>
-  b {
-    font-weight: 600;
-  }
-
   .needless {
-    display: inline-flex;
     align-items: baseline;
-    gap: 5px;
-    padding: 1px 9px 1px 7px;
-    border-radius: 10px;
-    background: var(--warn-soft);
-    color: var(--warn);
-    font-size: 12px;
+    padding-block: 1px;
     font-weight: 500;
     white-space: nowrap;
   }
@@ -162,6 +153,5 @@
   ul {
     margin: 2px 0 0;
     padding: 0 0 0 12px;
-    list-style: none;
   }
 </style>

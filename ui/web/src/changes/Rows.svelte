@@ -30,7 +30,7 @@
   {:else}
     <thead>
       <tr>
-        {#each head as title (title)}<th scope="col" class="title">{title}</th>{/each}
+        {#each head as title (title)}<th scope="col" class="title minor">{title}</th>{/each}
       </tr>
     </thead>
   {/if}
@@ -76,13 +76,6 @@
 
   tbody tr:hover {
     background: var(--surface-2);
-  }
-
-  .title,
-  tbody :global(.minor) {
-    color: var(--muted);
-    font-size: 12px;
-    font-weight: 400;
   }
 
   tbody :global(.tight) {

@@ -123,8 +123,6 @@
 
   h3 {
     margin: 10px 0 2px;
-    font-size: 13px;
-    font-weight: 600;
   }
 
   h3 span {

@@ -73,13 +73,15 @@
 
 <div class="chart" role="group" aria-label={name} style:--times="{hasTimes ? TIME_AXIS_PX : 0}px">
   <div class="title">
-    <button type="button" class="node" title={chartStrings.details} onclick={onopen}>{nodeLabel}</button>
-    {#if host}<span class="host">{host}</span>{/if}
-    <span class="metric">{metric.label}</span>
+    <button type="button" class="node truncate" title={chartStrings.details} onclick={onopen}
+      >{nodeLabel}</button
+    >
+    {#if host}<span class="host truncate">{host}</span>{/if}
+    <span class="truncate">{metric.label}</span>
     <span class="value" class:pointed={cursorMs !== null}
       >{sample ? formatMetric(format, sample.value) : feed.isLoaded ? chartStrings.noValue : ""}</span
     >
-    <span class="note" role="status" title={feed.note}>{feed.note}</span>
+    <span class="note truncate" role="status" title={feed.note}>{feed.note}</span>
     <button
       type="button"
       class="icon-button not-on-screens"
@@ -134,14 +136,6 @@
     inline-size: 24px;
   }
 
-  .node,
-  .host,
-  .metric,
-  .note {
-    overflow: hidden;
-    text-overflow: ellipsis;
-  }
-
   .node {
     min-inline-size: 24px;
     font-weight: 600;
@@ -194,7 +188,6 @@
   }
 
   p {
-    margin: 0;
     padding-inline: 8px;
     background: var(--surface);
     color: var(--muted);

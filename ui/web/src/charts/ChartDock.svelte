@@ -113,7 +113,7 @@
       <h2>{chartStrings.title}</h2>
       {#if session.hasPast}<RangeChoice {charts} />{/if}
       {#if session.isPast}<span class="past">{chartStrings.until(formatMoment(endMs, nowMs))}</span>{/if}
-      <p class="not-on-screens">
+      <p class="minor truncate not-on-screens">
         {rows.length < CHARTS_MAX ? chartStrings.addHint : chartStrings.full(CHARTS_MAX)}
       </p>
       <button
@@ -170,22 +170,9 @@
     flex: none;
   }
 
-  h2 {
-    margin: 0;
-    font-size: 13px;
-    font-weight: 600;
-  }
-
   .past {
     color: var(--past);
     font-weight: 550;
-  }
-
-  p {
-    margin: 0;
-    overflow: hidden;
-    color: var(--muted);
-    text-overflow: ellipsis;
   }
 
   .icon-button {

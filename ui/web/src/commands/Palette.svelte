@@ -130,11 +130,11 @@
         onpointermove={({ pointerType }) => pointerType === "mouse" && (activeId = command.id)}
         onclick={() => run(command)}
       >
-        <span class="title">{command.title}</span>
+        <span class="title truncate">{command.title}</span>
         {#if command.isChosen}
           <span class="chosen" role="img" aria-label={texts.chosen}><Icon name="check" size={14} /></span>
         {/if}
-        <span class="group">{isInGroup ? "" : command.group}</span>
+        <span class="group minor truncate">{isInGroup ? "" : command.group}</span>
         <span class="key"
           >{#if key !== ""}<kbd>{key}</kbd>{/if}</span
         >
@@ -191,19 +191,12 @@
     text-overflow: ellipsis;
   }
 
-  input::placeholder {
-    color: var(--muted);
-    opacity: 1;
-  }
-
   ul {
     max-block-size: min(420px, 55dvh);
-    margin: 0;
     padding: 6px;
     overflow-y: auto;
     overscroll-behavior: contain;
     scroll-padding-block: 6px;
-    list-style: none;
   }
 
   li {
@@ -225,13 +218,6 @@
     box-shadow: inset 0 0 0 1px var(--accent);
   }
 
-  .title,
-  .group {
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
-  }
-
   .chosen {
     display: grid;
     color: var(--accent);
@@ -240,8 +226,6 @@
   .group {
     flex: 1 1 0;
     min-inline-size: 20%;
-    color: var(--muted);
-    font-size: 12px;
     text-align: end;
   }
 
@@ -252,18 +236,12 @@
   }
 
   kbd {
-    padding: 1px 6px;
-    border-radius: 4px;
-    background: var(--surface-2);
-    box-shadow: 0 0 0 1px var(--line);
     color: var(--muted);
-    font: 11px var(--mono);
   }
 
   p {
     display: flex;
     gap: 16px;
-    margin: 0;
     padding: 8px 16px;
     border-block-start: 1px solid var(--line);
     color: var(--muted);

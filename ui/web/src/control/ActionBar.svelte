@@ -291,7 +291,6 @@
   }
 
   p {
-    margin: 0;
     font-size: 12px;
     overflow-wrap: anywhere;
   }

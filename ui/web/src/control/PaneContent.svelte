@@ -63,7 +63,6 @@
 
 <style>
   p {
-    margin: 0;
     padding: 12px 16px;
     color: var(--muted);
   }

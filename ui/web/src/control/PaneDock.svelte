@@ -66,7 +66,7 @@
       </div>
     {/each}
   </div>
-  {#if panes.isBlocked}<p role="alert">{paneStrings.paneBlocked}</p>{/if}
+  {#if panes.isBlocked}<p class="banner caution" role="alert">{paneStrings.paneBlocked}</p>{/if}
 </section>
 
 <style>
@@ -92,14 +92,6 @@
     min-inline-size: min(320px, 100%);
     min-block-size: 0;
     scroll-snap-align: start;
-  }
-
-  p {
-    margin: 0;
-    padding: 6px 16px;
-    background: var(--warn-soft);
-    color: var(--warn);
-    font-size: 12px;
   }
 
   /* A phone has room for one thing at a time. */

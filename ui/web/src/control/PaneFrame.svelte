@@ -50,7 +50,7 @@
 <!-- svelte-ignore a11y_no_noninteractive_element_interactions (the buttons and the search field do the same) -->
 <section aria-label={frame.title} {onkeydown} bind:this={section}>
   <header>
-    <h2 title={visible(frame.title)}>
+    <h2 class="truncate" title={visible(frame.title)}>
       <bdi>{visible(frame.title)}</bdi>{#if frame.note !== ""}<span>{visible(frame.note)}</span>{/if}
     </h2>
     <div class="tools">{@render tools()}</div>
@@ -109,13 +109,8 @@
   h2 {
     flex: 1 1 120px;
     min-inline-size: 0;
-    margin: 0;
     font-size: 12px;
-    font-weight: 600;
     line-height: 28px;
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
 
   span {

@@ -74,7 +74,6 @@
   }
 
   p {
-    margin: 0;
     padding: 16px;
   }
 </style>

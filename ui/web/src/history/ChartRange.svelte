@@ -41,7 +41,7 @@
   }
 </script>
 
-<div class="range">
+<div class="range minor">
   <RangeChoice charts={open} />
   {#if charts}
     <span
@@ -61,14 +61,11 @@
     justify-content: space-between;
     gap: 4px 8px;
     padding: 8px 18px 0;
-    color: var(--muted);
-    font-size: 12px;
     font-variant-numeric: tabular-nums;
   }
 
   p {
     flex-basis: 100%;
-    margin: 0;
     color: var(--warn);
   }
 </style>

@@ -91,20 +91,14 @@
     align-items: center;
   }
 
-  b {
-    font-weight: 600;
-  }
-
   ul,
   p {
-    margin: 0;
     border-block-start: 1px solid var(--line);
   }
 
   ul {
     max-block-size: 32vh;
     padding: 4px 0;
-    list-style: none;
     overflow-y: auto;
     scrollbar-width: thin;
   }
@@ -116,7 +110,6 @@
   }
 
   li :global(svg) {
-    flex: none;
     margin-block-start: 1px;
   }
 
@@ -125,7 +118,6 @@
     overflow-wrap: anywhere;
   }
 
-  .minor,
   p {
     color: var(--muted);
   }

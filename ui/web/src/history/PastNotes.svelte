@@ -38,7 +38,7 @@
   style:inset-inline-end="{covered + 16}px"
 >
   <div role="status">
-    {#if note !== ""}<p><Icon name="help" size={14} />{note}</p>{/if}
+    {#if note !== ""}<p class="notice"><Icon name="help" size={14} />{note}</p>{/if}
   </div>
   {#if past.comparison}
     <DifferenceList
@@ -70,21 +70,15 @@
   }
 
   p {
-    display: flex;
-    gap: 7px;
-    margin: 0;
     padding: 8px 12px;
     border-radius: var(--radius);
     background: var(--surface);
     box-shadow:
       var(--shadow-s),
       0 0 0 1px var(--line-strong);
-    overflow-wrap: anywhere;
   }
 
   p :global(svg) {
-    flex: none;
-    margin-block-start: 2px;
     color: var(--past);
   }
 

@@ -33,7 +33,7 @@
 </script>
 
 <div class="period">
-  <p class="facts">
+  <p class="facts minor truncate">
     <span class="wide">{historyStrings.barsMean(overview.activity.stepMs)}</span>
     {#if isFile}
       <span>{historyStrings.fileReach(from, formatMoment(reach.toMs, nowMs))}</span>
@@ -55,7 +55,7 @@
     {#if !isFile}<ExportLink {span} onproblem={(reason) => (exportProblem = reason)} />{/if}
   </div>
 </div>
-{#if problem !== ""}<p class="problem" role="alert"><Icon name="warn" size={14} />{problem}</p>{/if}
+{#if problem !== ""}<p class="notice" role="alert"><Icon name="warn" size={14} />{problem}</p>{/if}
 
 <style>
   .period,
@@ -70,32 +70,14 @@
     flex: none;
   }
 
-  p {
-    margin: 0;
-  }
-
-  .facts {
-    overflow: hidden;
-    color: var(--muted);
-    text-overflow: ellipsis;
-    white-space: nowrap;
-  }
-
   .facts span:not(:last-child)::after {
     content: "·";
     margin-inline: 7px 4px;
   }
 
-  .problem {
-    display: flex;
-    gap: 6px;
-    padding-block-start: 4px;
+  .notice {
+    padding: 4px 0 0;
     color: var(--warn);
-  }
-
-  .problem :global(svg) {
-    flex: none;
-    margin-block-start: 2px;
   }
 
   @media (width < 760px) {

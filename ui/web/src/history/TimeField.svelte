@@ -56,10 +56,6 @@
     inline-size: 100%;
   }
 
-  input::placeholder {
-    color: var(--muted);
-  }
-
   input[aria-invalid="true"] {
     box-shadow: inset 0 0 0 1px var(--danger);
   }
@@ -68,7 +64,6 @@
     position: absolute;
     inset-block-end: calc(100% + 8px);
     inline-size: 220px;
-    margin: 0;
     padding: 6px 10px;
     border-radius: var(--radius-s);
     background: var(--danger-soft);

@@ -171,7 +171,7 @@
       {#if lastMs !== undefined}
         <Icon name="clock" size={14} />
         {#if fileEnd === ""}
-          <span class="moment"
+          <span class="truncate"
             ><b>{timesMs.map((atMs) => formatMoment(atMs, nowMs)).join(" → ")}</b><span
               class:wide={timesMs.length > 1}>, {formatTimeAgo(lastMs, nowMs)}</span
             ></span
@@ -179,7 +179,7 @@
         {:else}
           <!-- The clock of a file stands at its end, so an age would make an old incident look recent. -->
           {@const [firstMs = lastMs, ...othersMs] = timesMs}
-          <span class="moment"
+          <span class="truncate"
             ><b
               >{[formatFullDate(firstMs), ...othersMs.map((atMs) => formatMoment(atMs, firstMs))].join(
                 " → ",
@@ -310,12 +310,9 @@
   .time {
     min-inline-size: 0;
     block-size: 30px;
-    margin: 0;
     color: var(--past);
   }
 
-  .time :global(svg),
-  .back,
   .toggle {
     flex: none;
   }
@@ -323,15 +320,6 @@
   .open .time {
     block-size: 40px;
     font-size: 13px;
-  }
-
-  .moment {
-    overflow: hidden;
-    text-overflow: ellipsis;
-  }
-
-  b {
-    font-weight: 600;
   }
 
   .live {

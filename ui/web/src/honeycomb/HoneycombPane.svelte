@@ -133,7 +133,7 @@
 </script>
 
 <section aria-label={words.label}>
-  <div class="tools not-on-screens" style:margin-inline-end="{covered}px">
+  <div class="tools not-on-screens minor" style:margin-inline-end="{covered}px">
     <p>
       {strings.nodeCount(nodes.length)}{groupCount > 1 ? ` · ${words.groupCount(groupCount)}` : ""}
     </p>
@@ -203,8 +203,6 @@
     align-items: center;
     gap: 8px;
     padding: 8px 16px;
-    color: var(--muted);
-    font-size: 12px;
     white-space: nowrap;
     overflow-x: auto;
     scrollbar-width: none;
@@ -212,7 +210,6 @@
 
   .tools > p {
     flex: 1;
-    margin: 0;
     font-variant-numeric: tabular-nums;
   }
 

@@ -38,7 +38,7 @@
   }
 </script>
 
-<div class="legend" role="group" aria-label={words.legend}>
+<div class="legend minor" role="group" aria-label={words.legend}>
   {#if metric}
     <div class="scale">
       <b>{metric.label}</b>
@@ -83,8 +83,6 @@
     min-block-size: 42px;
     padding: 4px 16px;
     border-block-start: 1px solid var(--line);
-    color: var(--muted);
-    font-size: 12px;
     font-variant-numeric: tabular-nums;
     white-space: nowrap;
   }
@@ -98,7 +96,6 @@
   .scale {
     display: flex;
     align-items: center;
-    margin: 0;
   }
 
   p {

@@ -5,14 +5,11 @@
 </script>
 
 <!-- Shown if a part of the page cannot be loaded, for example because the peer has a newer version now. -->
-<p role="alert">{strings.scriptFailed}</p>
+<p class="caution" role="alert">{strings.scriptFailed}</p>
 
 <style>
   p {
     position: relative;
-    margin: 0;
     padding: 8px 16px;
-    background: var(--warn-soft);
-    color: var(--warn);
   }
 </style>

@@ -33,8 +33,6 @@
     align-items: baseline;
     gap: 0 7px;
     margin: 0 0 6px;
-    font-size: 13px;
-    font-weight: 600;
   }
 
   span {

@@ -50,10 +50,6 @@
     pointer-events: none;
   }
 
-  p {
-    margin: 0;
-  }
-
   p:first-child {
     font-weight: 600;
   }

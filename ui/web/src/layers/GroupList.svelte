@@ -48,8 +48,8 @@
         onblur={() => onpreview("")}
       >
         <span class="tag" style:background={colourOf(group, palette)}>{group.tag}</span>
-        <span class="name">{group.name}</span>
-        {#if host}<span class="host" title={group.host}>{host}</span>{/if}
+        <span class="name truncate">{group.name}</span>
+        {#if host}<span class="host truncate" title={group.host}>{host}</span>{/if}
         <span class="summary">{summaryOf(group)}</span>
         {#if isPinned && group.kind === "network" && !hasAllPairs(group)}
           <span class="summary">{layerStrings.tooManyPairs}</span>
@@ -65,9 +65,7 @@
 <style>
   ul {
     min-block-size: 0;
-    margin: 0;
     padding: 0 4px 4px;
-    list-style: none;
     overflow: auto;
     overscroll-behavior: contain;
     scrollbar-width: thin;
@@ -110,13 +108,6 @@
 
   .name {
     font-weight: 550;
-  }
-
-  .name,
-  .host {
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
 
   .host,

@@ -97,7 +97,6 @@
   }
 
   p {
-    margin: 0;
     padding: 2px 12px 9px;
     color: var(--muted);
   }

@@ -67,7 +67,7 @@
                 >{member.label}</button
               >
             {/if}
-            <span class="minor path" title={member.detail}>{member.detail}</span>
+            <span class="minor truncate" title={member.detail}>{member.detail}</span>
             <span class="minor">{roleOf(group, member)}</span>
           </li>
         {/each}
@@ -92,7 +92,6 @@
   }
 
   h4 {
-    margin: 0;
     font-size: 13px;
     font-weight: 500;
     overflow-wrap: anywhere;
@@ -100,7 +99,6 @@
 
   ul {
     margin: 0 0 6px;
-    padding: 0;
   }
 
   li {
@@ -110,17 +108,5 @@
     gap: 14px;
     padding-block: 3px;
     overflow-wrap: anywhere;
-  }
-
-  .minor {
-    color: var(--muted);
-    font-size: 12px;
-    font-weight: 400;
-  }
-
-  .path {
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
 </style>

@@ -7,7 +7,7 @@
 
 {#each links as { href, text } (href)}
   <a class="link" {href} target="_blank" rel="noopener noreferrer" title={href}
-    ><span>{text}</span><Icon name="window" size={11} /></a
+    ><span class="truncate">{text}</span><Icon name="window" size={11} /></a
   >
 {/each}
 
@@ -24,15 +24,5 @@
 
   a:not(:last-of-type) {
     margin-inline-end: 10px;
-  }
-
-  span {
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
-  }
-
-  a :global(svg) {
-    flex: none;
   }
 </style>

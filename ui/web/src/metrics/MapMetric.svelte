@@ -83,8 +83,6 @@
     display: flex;
     flex-wrap: wrap;
     gap: 2px 6px;
-    margin: 0;
-    padding: 0;
   }
 
   p {
@@ -93,7 +91,6 @@
 
   strong {
     color: var(--text);
-    font-weight: 600;
   }
 
   .preview {

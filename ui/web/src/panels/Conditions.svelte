@@ -10,7 +10,7 @@
 
 <ul>
   {#each conditions as { text, trouble } (text)}
-    <li class={trouble}>
+    <li class="pill" class:caution={trouble === "warn"} class:danger={trouble === "danger"}>
       {#if trouble !== ""}<Icon name="warn" size={13} />{/if}{text}
     </li>
   {/each}
@@ -21,26 +21,7 @@
     display: flex;
     flex-wrap: wrap;
     gap: 6px;
-    margin: 0;
     padding: 12px 18px 0;
-    list-style: none;
-  }
-
-  li {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
-    padding: 2px 9px;
-    border-radius: 12px;
-    background: var(--surface-2);
-    font-size: 12px;
-    line-height: 20px;
-    font-variant-numeric: tabular-nums;
-  }
-
-  .warn {
-    background: var(--warn-soft);
-    color: var(--warn);
   }
 
   .danger {

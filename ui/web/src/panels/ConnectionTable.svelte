@@ -148,10 +148,6 @@
     padding-inline-start: 10px;
   }
 
-  b {
-    font-weight: 600;
-  }
-
   .name {
     display: flex;
     align-items: center;
@@ -174,13 +170,8 @@
     flex-shrink: 9999;
   }
 
-  .at,
-  .minor {
+  .at {
     color: var(--muted);
-  }
-
-  .minor {
-    font-size: 12px;
   }
 
   .edge {

@@ -161,8 +161,8 @@
           <EdgeTitle {...ends} onopen={(id) => session.go.open({ topologyId: card.topologyId, id })} />
         {:else}
           <div class="names">
-            <h2 title={summary?.label}>{name}</h2>
-            {#if status && status.subtitle !== ""}<p title={status.subtitle}>
+            <h2 class="truncate" title={summary?.label}>{name}</h2>
+            {#if status && status.subtitle !== ""}<p class="minor truncate" title={status.subtitle}>
                 {status.subtitle}
               </p>{/if}
           </div>
@@ -203,7 +203,7 @@
           {#each summary?.parents ?? [] as parent (`${parent.topologyId} ${parent.id}`)}
             {@const topology = session.find(parent.topologyId)}
             {@const parentCard = { topologyId: parent.topologyId, id: parent.id }}
-            <span class="parent">
+            <span class="parent pill">
               <button type="button" title={parent.label} onclick={() => session.go.open(parentCard)}
                 ><span class="kind">{kindOf(parent.topologyId)}</span>
                 {parent.label}</button
@@ -218,7 +218,7 @@
             </span>
           {/each}
           {#if elsewhere}
-            <button type="button" class="elsewhere" onclick={() => session.go.showInTopology(card)}>
+            <button type="button" class="elsewhere pill" onclick={() => session.go.showInTopology(card)}>
               <Icon name="map" size={13} />{panelStrings.showIn(elsewhere.name)}
             </button>
           {/if}
@@ -243,14 +243,14 @@
           )}
         </p>
       {:else if detail.status === "gone"}
-        <p class="gone" role="status">
+        <p class="notice caution" role="status">
           {#if edgeCard}{edge ? panelStrings.edgeGone : panelStrings.edgeMissing}{:else}{node
               ? panelStrings.detailsGone
               : panelStrings.detailsMissing}{/if}
         </p>
       {/if}
       {#if status?.stale}
-        <p class="gone">{panelStrings.stale[status.stale](status.age)}</p>
+        <p class="notice caution">{panelStrings.stale[status.stale](status.age)}</p>
       {/if}
       {#if isRaw}
         <RawDetails {card} {name} {moment} />
@@ -356,24 +356,13 @@
     min-inline-size: 0;
   }
 
-  h2,
-  .names p {
-    margin: 0;
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
-  }
-
   h2 {
     font-size: 15px;
-    font-weight: 600;
     line-height: 20px;
     letter-spacing: -0.005em;
   }
 
   .names p {
-    color: var(--muted);
-    font-size: 12px;
     line-height: 16px;
   }
 
@@ -383,15 +372,10 @@
     gap: 6px;
   }
 
-  .parent,
-  .elsewhere {
-    display: inline-flex;
-    align-items: center;
+  .parent {
+    gap: 0;
     max-inline-size: 100%;
-    block-size: 24px;
-    border-radius: 12px;
-    background: var(--surface-2);
-    font-size: 12px;
+    padding: 0;
     overflow: hidden;
   }
 
@@ -426,8 +410,6 @@
   }
 
   .elsewhere {
-    gap: 5px;
-    padding-inline: 9px;
     background: var(--accent-soft);
     color: var(--accent);
   }
@@ -446,12 +428,8 @@
     outline-offset: -2px;
   }
 
-  .gone {
+  .notice {
     margin: 12px 18px 0;
-    padding: 8px 12px;
-    border-radius: var(--radius-s);
-    background: var(--warn-soft);
-    color: var(--warn);
   }
 
   .past {
@@ -466,7 +444,6 @@
 
   .note {
     padding: 14px 18px;
-    margin: 0;
     color: var(--muted);
   }
 </style>

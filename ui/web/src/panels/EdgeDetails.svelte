@@ -56,24 +56,24 @@
   }
 </script>
 
-<p class="status" class:confirmed={edge.confirmed}>
+<p class="status minor" class:confirmed={edge.confirmed}>
   <span class="mark" aria-hidden="true"></span>
   {#if edge.confirmed}{panelStrings.edgeConfirmed}{:else}{outside
       ? panelStrings.edgeOutside
       : panelStrings.edgeOneSided}{/if}
 </p>
-{#if edge.stale && edge.stale.state !== "unknown"}<p class="status fading">
+{#if edge.stale && edge.stale.state !== "unknown"}<p class="status fading minor">
     <span class="mark" aria-hidden="true"></span>{panelStrings.edgeStale[edge.stale.state](
       formatAge(nowMs - edge.stale.sinceMs),
     )}
-  </p>{:else if edge.fading}<p class="status fading">
+  </p>{:else if edge.fading}<p class="status fading minor">
     <span class="mark" aria-hidden="true"></span>{panelStrings.edgeFading(age)}
   </p>{/if}
 
 {#if tiles.length > 0}
   <div class="tiles">
     {#each tiles as { label, value } (label)}<div class="tile">
-        <span title={label}>{label}</span><b>{value}</b>
+        <span class="minor truncate" title={label}>{label}</span><b>{value}</b>
       </div>{/each}
   </div>
 {/if}
@@ -81,7 +81,7 @@
 {#if edge.relations.length > 0}
   <Section title={panelStrings.relations} count={edge.relations.length + edge.overflow}>
     <RelationTable relations={edge.relations} {nowMs} {onopen} />
-    {#if edge.overflow > 0}<p class="note">{panelStrings.relationsMore(edge.overflow)}</p>{/if}
+    {#if edge.overflow > 0}<p class="footnote">{panelStrings.relationsMore(edge.overflow)}</p>{/if}
   </Section>
 {/if}
 
@@ -94,8 +94,6 @@
     display: flex;
     gap: 8px;
     margin: 12px 18px 0;
-    color: var(--muted);
-    font-size: 12px;
   }
 
   .status + .status {
@@ -143,23 +141,8 @@
     background: var(--surface-2);
   }
 
-  .tile span {
-    color: var(--muted);
-    font-size: 12px;
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
-  }
-
   b {
-    font-weight: 600;
     font-variant-numeric: tabular-nums;
     white-space: nowrap;
-  }
-
-  .note {
-    margin: 6px 0 0;
-    color: var(--warn);
-    font-size: 12px;
   }
 </style>

@@ -31,7 +31,7 @@
     <span aria-hidden="true">→</span><span class="hidden-visually">{panelStrings.edgeTo}</span>
     {@render end(target)}
   </h2>
-  {#if minor !== ""}<p title={minor}>{minor}</p>{/if}
+  {#if minor !== ""}<p class="minor" title={minor}>{minor}</p>{/if}
 </div>
 
 <style>
@@ -44,9 +44,7 @@
     display: flex;
     flex-wrap: wrap;
     gap: 0 6px;
-    margin: 0;
     font-size: 15px;
-    font-weight: 600;
     line-height: 20px;
   }
 
@@ -72,9 +70,6 @@
   }
 
   p {
-    margin: 0;
-    color: var(--muted);
-    font-size: 12px;
     line-height: 16px;
     overflow-wrap: anywhere;
   }

@@ -61,7 +61,7 @@
 
 <div class="card" class:open={isOpen}>
   <p>
-    <span class="label"
+    <span class="label minor truncate"
       >{chart && isPointed && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}</span
     ><span class="value" class:pointed={cursorMs !== null}>{value}</span>
   </p>
@@ -122,21 +122,12 @@
     align-items: baseline;
     justify-content: space-between;
     gap: 8px;
-    margin: 0;
     padding-inline: 11px;
   }
 
   /* A chart ends at the lower edge of the card. */
   p:not(:has(+ svg)) {
     padding-block-end: 9px;
-  }
-
-  .label {
-    overflow: hidden;
-    color: var(--muted);
-    font-size: 12px;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
 
   .value {

@@ -93,7 +93,7 @@
       groups={[{ id: "", port: null, rows: servers.rows }]}
       {onopen}
     />
-    {#if servers.more > 0}<p>{panelStrings.relationsMore(servers.more)}</p>{/if}
+    {#if servers.more > 0}<p class="footnote">{panelStrings.relationsMore(servers.more)}</p>{/if}
   </Section>
 {/if}
 
@@ -109,7 +109,7 @@
       groups={ports.rows.map((port) => ({ id: port.id, port, rows: port.clients }))}
       {onopen}
     />
-    {#if ports.more > 0}<p>{panelStrings.relationsMore(ports.more)}</p>{/if}
+    {#if ports.more > 0}<p class="footnote">{panelStrings.relationsMore(ports.more)}</p>{/if}
   </Section>
 {/if}
 
@@ -141,12 +141,6 @@
 {/each}
 
 <style>
-  p {
-    margin: 6px 0 0;
-    color: var(--warn);
-    font-size: 12px;
-  }
-
   .metrics {
     display: grid;
     grid-template-columns: repeat(2, minmax(0, 1fr));

@@ -50,7 +50,9 @@
 <section id="peers" aria-label={panelStrings.peersLabel} style:padding-inline-end="{covered}px">
   <header>
     <h2 bind:this={heading} tabindex="-1">{panelStrings.peersTitle}</h2>
-    {#if mesh && mesh.listen.length > 0}<p>{panelStrings.peersListen(mesh.listen.join(", "))}</p>{/if}
+    {#if mesh && mesh.listen.length > 0}<p class="minor truncate">
+        {panelStrings.peersListen(mesh.listen.join(", "))}
+      </p>{/if}
     <button
       type="button"
       class="icon-button"
@@ -64,20 +66,20 @@
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->
   <div class="body" tabindex="0" role="region" aria-label={panelStrings.peersTitle}>
     {#if !mesh}
-      <p class="note" role="status">{panelStrings.peersLoading}</p>
+      <p class="minor" role="status">{panelStrings.peersLoading}</p>
     {:else}
       {#each mesh.problems as problem, i (i)}
-        <p class="problem"><Icon name="warn" size={14} /><span>{problem}</span></p>
+        <p class="notice caution"><Icon name="warn" size={14} /><span>{problem}</span></p>
       {/each}
-      {#if mesh.open}<p class="note">{panelStrings.peersOpen}</p>{/if}
+      {#if mesh.open}<p class="minor">{panelStrings.peersOpen}</p>{/if}
       {#if unwatched.answer.total > 0 && !session.isPast && session.screen === ""}
-        <p class="note">
+        <p class="minor">
           {unwatchedStrings.sentence(unwatched.count)}
           <button type="button" class="link" popovertarget="unwatched">{unwatchedStrings.show}</button>
         </p>
       {/if}
       {#if mesh.peers.length === 0}
-        <p class="note">{isHosted ? panelStrings.peersNoHost : panelStrings.peersNone}</p>
+        <p class="minor">{isHosted ? panelStrings.peersNoHost : panelStrings.peersNone}</p>
       {:else}
         <table>
           <thead>
@@ -129,7 +131,7 @@
       {/if}
       {#if mesh.names.length > 0}
         <h3>{panelStrings.discovery}</h3>
-        <dl>
+        <dl class="terms">
           {#each mesh.names as { name, state, addresses }, i (i)}
             <dt>{name}</dt>
             <dd>{state}{addresses.length > 0 ? `: ${addresses.join(", ")}` : ""}</dd>
@@ -159,9 +161,7 @@
   }
 
   h2 {
-    margin: 0;
     font-size: 14px;
-    font-weight: 600;
   }
 
   h2:focus-visible {
@@ -170,13 +170,6 @@
 
   header p {
     flex: 1;
-    min-inline-size: 0;
-    margin: 0;
-    color: var(--muted);
-    font-size: 12px;
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
 
   header button {
@@ -196,26 +189,13 @@
     outline-offset: -2px;
   }
 
-  .note,
-  .problem {
+  .body > p {
     margin: 0 0 10px;
-    color: var(--muted);
     font-size: 12px;
   }
 
-  .problem {
-    display: flex;
-    gap: 8px;
-    padding: 6px 10px;
-    border-radius: var(--radius-s);
-    background: var(--warn-soft);
-    color: var(--warn);
-    overflow-wrap: anywhere;
-  }
-
-  .problem :global(svg) {
-    flex: none;
-    margin-block-start: 1px;
+  .notice {
+    padding-block: 6px;
   }
 
   table {
@@ -249,11 +229,6 @@
     text-align: end;
   }
 
-  .minor {
-    color: var(--muted);
-    font-size: 12px;
-  }
-
   .mark {
     display: inline-block;
     inline-size: 9px;
@@ -284,16 +259,7 @@
     font-weight: 550;
   }
 
-  dl {
-    display: grid;
-    grid-template-columns: max-content minmax(0, 1fr);
-    gap: 3px 14px;
-    margin: 0;
-    font-size: 12px;
-  }
-
   dd {
-    margin: 0;
     color: var(--muted);
     overflow-wrap: anywhere;
   }

@@ -38,10 +38,6 @@
 </dl>
 
 <style>
-  dl {
-    margin: 0;
-  }
-
   div {
     display: grid;
     grid-template-columns: minmax(72px, 34%) minmax(0, 1fr);
@@ -58,7 +54,6 @@
     display: flex;
     align-items: start;
     gap: 4px;
-    margin: 0;
   }
 
   dd > span {

@@ -50,7 +50,7 @@
   </table>
 {/if}
 <ShowMore hidden={table.rows.length - SHOWN} bind:open={all} />
-{#if table.truncationCount > 0}<p>{panelStrings.truncated(table.truncationCount)}</p>{/if}
+{#if table.truncationCount > 0}<p class="footnote">{panelStrings.truncated(table.truncationCount)}</p>{/if}
 
 <style>
   table {
@@ -74,11 +74,5 @@
 
   tbody tr {
     border-block-start: 1px solid var(--line);
-  }
-
-  p {
-    margin: 6px 0 0;
-    color: var(--warn);
-    font-size: 12px;
   }
 </style>

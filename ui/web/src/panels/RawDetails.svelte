@@ -88,7 +88,6 @@
   }
 
   pre {
-    margin: 0;
     padding-inline: 18px;
     font: 12px/1.5 var(--mono);
     white-space: pre-wrap;

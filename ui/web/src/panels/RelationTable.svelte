@@ -79,7 +79,7 @@
         <td class="numeric">{relation.open === null ? "" : formatNumber(relation.open)}</td>
         <td class="numeric">{bytes === null ? "" : formatRate(bytes)}</td>
       </tr>
-      {#if more !== ""}<tr class="more"><td colspan={HEADS.length}>{more}</td></tr>{/if}
+      {#if more !== ""}<tr class="more minor"><td colspan={HEADS.length}>{more}</td></tr>{/if}
     </tbody>
   {/each}
 </table>
@@ -128,12 +128,6 @@
     padding-block: 0 5px;
     white-space: normal;
     overflow-wrap: anywhere;
-  }
-
-  .minor,
-  .more {
-    color: var(--muted);
-    font-size: 12px;
   }
 
   .faint :is(th, td) {

@@ -164,7 +164,7 @@
 
 <section aria-label={words.label} style:padding-inline-end="{covered}px" style:--found={palette.found}>
   <div class="tools not-in-kiosk">
-    <nav aria-label={words.path}>
+    <nav class="minor" aria-label={words.path}>
       {#if depth === 0}
         <span>{sources.hosts ? summary : ""}</span>
       {:else}
@@ -224,7 +224,7 @@
       {/each}
     </div>
   </div>
-  <ul class="legend">
+  <ul class="legend minor">
     <li><i class="contained"></i>{words.inContainers}</li>
     <li><i class="outside"></i>{words.outside}</li>
     <li><i class="unused"></i>{words.unused}</li>
@@ -265,8 +265,6 @@
     align-items: center;
     gap: 7px;
     min-inline-size: 0;
-    color: var(--muted);
-    font-size: 12px;
     font-variant-numeric: tabular-nums;
     line-height: 24px;
     white-space: nowrap;
@@ -280,7 +278,6 @@
 
   nav b {
     color: var(--text);
-    font-weight: 600;
   }
 
   .button[aria-pressed="true"] {
@@ -314,7 +311,6 @@
   }
 
   .none {
-    margin: 0;
     padding: 32px 16px;
     color: var(--muted);
     text-align: center;
@@ -324,12 +320,8 @@
     display: flex;
     flex-wrap: wrap;
     gap: 2px 16px;
-    margin: 0;
     padding: 7px 16px;
     border-block-start: 1px solid var(--line);
-    color: var(--muted);
-    font-size: 12px;
-    list-style: none;
   }
 
   li {

@@ -112,7 +112,7 @@
         onclick={() => rest.onopen(usage)}>{nameOf(usage)}</button
       >
     {/if}
-    <span class="about">{about}</span>
+    <span class="about minor truncate">{about}</span>
     {#if status.stale}
       <span class="amount silent"><Icon name="clock" size={13} />{words.silent(status.age)}</span>
     {:else}
@@ -239,10 +239,6 @@
 
   .about {
     flex: 1;
-    color: var(--muted);
-    font-size: 12px;
-    overflow: hidden;
-    text-overflow: ellipsis;
   }
 
   .amount {
@@ -316,7 +312,6 @@
     display: grid;
     place-items: center;
     block-size: 100%;
-    margin: 0;
     padding-inline: 8px;
     color: var(--muted);
     font-size: 12px;

@@ -62,12 +62,6 @@
   }
 
   h2 {
-    margin: 0;
     font-size: 1.5em;
-    font-weight: 600;
-  }
-
-  p {
-    margin: 0;
   }
 </style>

@@ -108,7 +108,6 @@
 
   h1 {
     flex: 1;
-    margin: 0;
     overflow: hidden;
     font: inherit;
     text-overflow: ellipsis;
@@ -118,7 +117,6 @@
     display: flex;
     align-items: center;
     gap: 0.5em;
-    margin: 0;
     font-variant-numeric: tabular-nums;
   }
 

@@ -97,7 +97,6 @@
   }
 
   p {
-    margin: 0;
     color: var(--muted);
     font-size: 12px;
     overflow-wrap: anywhere;

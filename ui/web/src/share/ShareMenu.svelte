@@ -32,14 +32,14 @@
 </script>
 
 <div class="row">
-  <p>{rows.link.title}<span>{rows.link.hint}</span></p>
+  <p>{rows.link.title}<span class="minor">{rows.link.hint}</span></p>
   <button type="button" class="button wide" onclick={copy}>{shareStrings.copyLink}</button>
 </div>
 <h2>{shareStrings.save}</h2>
 {#each ROWS as { title, hint, formats } (title)}
   {@const disabled = !formats.every((format) => isPossible(format, context.session.mode))}
   <div class="row">
-    <p>{title}<span>{disabled ? shareStrings.onlyOnMap : hint}</span></p>
+    <p>{title}<span class="minor">{disabled ? shareStrings.onlyOnMap : hint}</span></p>
     {#each formats as format (format)}
       <button
         type="button"
@@ -59,8 +59,6 @@
     margin: 10px 0 4px;
     padding-block-start: 12px;
     border-block-start: 1px solid var(--line);
-    font-size: 13px;
-    font-weight: 600;
   }
 
   .wide {
@@ -79,13 +77,7 @@
     padding-inline: 0;
   }
 
-  p {
-    margin: 0;
-  }
-
   span {
     display: block;
-    color: var(--muted);
-    font-size: 12px;
   }
 </style>

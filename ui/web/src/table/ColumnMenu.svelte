@@ -74,11 +74,6 @@
     padding-block: 3px;
   }
 
-  input {
-    margin: 0;
-    accent-color: var(--accent);
-  }
-
   #columns .button {
     margin-block-start: 10px;
   }

@@ -164,7 +164,7 @@
 
 <section aria-label={tableStrings.label(session.title)} style:padding-inline-end="{covered}px">
   <div class="tools not-on-screens">
-    <p role="status">
+    <p class="minor" role="status">
       {tableStrings.count(strings.nodeCount(rows.length), session.nodes.size - rows.length)}
     </p>
     <ColumnMenu
@@ -223,7 +223,7 @@
                   colour={map?.colourOf(node, theme.palette)}
                 />
                 <span>{start}</span>{#if end !== ""}<span class="end">{end}</span>{/if}
-                {#if silent !== ""}<span class="silent">{silent}</span>{/if}
+                {#if silent !== ""}<span class="silent minor">{silent}</span>{/if}
               </span>
             </th>
             {#each columns as column (column.id)}
@@ -266,9 +266,6 @@
 
   .tools p {
     flex: 1;
-    margin: 0;
-    color: var(--muted);
-    font-size: 12px;
     font-variant-numeric: tabular-nums;
   }
 
@@ -360,8 +357,6 @@
 
   .name > .silent {
     flex-shrink: 9999;
-    color: var(--muted);
-    font-size: 12px;
   }
 
   table :global(.numeric) {
@@ -370,7 +365,6 @@
 
   .none {
     padding: 32px 16px;
-    margin: 0;
     color: var(--muted);
     text-align: center;
   }

@@ -68,23 +68,12 @@
 {/if}
 
 <style>
-  h2 {
-    margin: 0;
-    font-size: 13px;
-    font-weight: 600;
-  }
-
   p {
     margin: 6px 0 0;
   }
 
   h2 + p {
     margin-block: 2px 10px;
-  }
-
-  .minor {
-    color: var(--muted);
-    font-size: 12px;
   }
 
   .command {
@@ -105,7 +94,6 @@
 
   ul {
     margin: 10px 0 0;
-    padding: 0;
   }
 
   li {

@@ -12,7 +12,7 @@
 
 {#if account.isLoggedIn}
   {#if account.isHosted}<p class="note"><Prose text={viewStrings.invitationNote} /></p>{/if}
-  <dl>
+  <dl class="terms">
     <dt>{viewStrings.loginMay}</dt>
     <dd>{level ? viewStrings.loginLevels[level] : viewStrings.loginMayNothing}</dd>
     {#if status.expiresMs !== null}
@@ -34,25 +34,13 @@
 {/if}
 
 <style>
-  dl {
-    display: grid;
-    grid-template-columns: max-content minmax(0, 1fr);
-    gap: 4px 14px;
-    margin: 0 0 12px;
-    font-size: 12px;
+  dl,
+  .note {
+    margin-block-end: 12px;
   }
 
   dt {
     color: var(--muted);
-  }
-
-  dd,
-  p {
-    margin: 0;
-  }
-
-  .note {
-    margin-block-end: 12px;
   }
 
   code {

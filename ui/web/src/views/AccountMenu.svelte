@@ -83,7 +83,5 @@
 
   h2 {
     margin: 0 0 8px;
-    font-size: 13px;
-    font-weight: 600;
   }
 </style>

@@ -48,7 +48,7 @@
       {#if problems.length > 0}
         <ul>
           {#each problems as { probe, source } (`${probe.id} ${source.name}`)}
-            <li>
+            <li class="notice caution">
               <Icon name="warn" size={14} />
               <span
                 >{viewStrings.sourceProblem(
@@ -109,7 +109,6 @@
   h2 {
     margin: 14px 0 6px;
     font-size: 15px;
-    font-weight: 600;
   }
 
   p {
@@ -121,24 +120,7 @@
     display: grid;
     gap: 6px;
     margin: 14px 0 0;
-    padding: 0;
-    list-style: none;
     text-align: start;
-  }
-
-  li {
-    display: flex;
-    gap: 8px;
-    padding: 8px 10px;
-    border-radius: var(--radius-s);
-    background: var(--warn-soft);
-    color: var(--warn);
-    overflow-wrap: anywhere;
-  }
-
-  li :global(svg) {
-    flex: none;
-    margin-block-start: 2px;
   }
 
   .host {

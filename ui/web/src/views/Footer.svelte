@@ -45,7 +45,7 @@
   });
 </script>
 
-<footer>
+<footer class="minor">
   <span class="link {link.status}" class:hidden-visually={isInStrip} role="status"
     ><span class="state-dot" aria-hidden="true"></span>{status}</span
   >
@@ -103,12 +103,13 @@
         source.reason,
       )}
       <span class="problem" title="{reason} ({viewStrings.list(hosts)})"
-        ><Icon name="warn" size={13} /><span>{reason}</span></span
+        ><Icon name="warn" size={13} /><span class="truncate">{reason}</span></span
       >
     {/each}
   </span>
   {#if peer}
-    <span class="peer">{viewStrings.servedBy} <b>{peer.hostname}</b> {viewStrings.version(peer.version)}</span
+    <span class="peer truncate"
+      >{viewStrings.servedBy} <b>{peer.hostname}</b> {viewStrings.version(peer.version)}</span
     >
   {/if}
 </footer>
@@ -138,8 +139,6 @@
     scrollbar-width: none;
     background: var(--surface);
     border-block-start: 1px solid var(--line);
-    color: var(--muted);
-    font-size: 12px;
     white-space: nowrap;
   }
 
@@ -225,15 +224,6 @@
     color: var(--warn);
   }
 
-  .problem :global(svg) {
-    flex: none;
-  }
-
-  .problem span {
-    overflow: hidden;
-    text-overflow: ellipsis;
-  }
-
   @media (width < 760px) {
     footer {
       flex-wrap: wrap;
@@ -254,12 +244,6 @@
     .peer {
       margin-inline-start: auto;
     }
-  }
-
-  .peer {
-    min-inline-size: 0;
-    overflow: hidden;
-    text-overflow: ellipsis;
   }
 
   .peer b {

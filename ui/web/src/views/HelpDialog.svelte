@@ -65,7 +65,7 @@
       <section>
         <h3>{helpStrings.helpSearch}</h3>
         <dl>
-          {#each helpStrings.searches as [query, what] (query)}<dt><code>{query}</code></dt>
+          {#each helpStrings.searches as [query, what] (query)}<dt><kbd>{query}</kbd></dt>
             <dd>{what}</dd>{/each}
         </dl>
       </section>
@@ -122,9 +122,7 @@
   }
 
   h2 {
-    margin: 0;
     font-size: 16px;
-    font-weight: 600;
   }
 
   h3 {
@@ -152,11 +150,6 @@
     cursor: pointer;
   }
 
-  input {
-    margin: 0;
-    accent-color: var(--accent);
-  }
-
   .columns {
     display: grid;
     grid-template-columns: repeat(auto-fit, minmax(240px, 1fr));
@@ -167,7 +160,6 @@
     display: grid;
     grid-template-columns: max-content 1fr;
     gap: 7px 12px;
-    margin: 0;
   }
 
   @media (width >= 1000px) {
@@ -190,17 +182,11 @@
   }
 
   dd {
-    margin: 0;
     color: var(--muted);
   }
 
-  kbd,
-  code {
-    padding: 1px 6px;
-    border-radius: 4px;
-    background: var(--surface-2);
-    box-shadow: 0 0 0 1px var(--line);
-    font: 12px var(--mono);
+  kbd {
+    font-size: 12px;
     white-space: nowrap;
   }
 
@@ -208,9 +194,6 @@
     display: flex;
     flex-wrap: wrap;
     gap: 8px 18px;
-    margin: 0;
-    padding: 0;
-    list-style: none;
   }
 
   li {

@@ -26,14 +26,14 @@
 </script>
 
 {#if account.problem !== ""}
-  <p class="problem" role="alert">
+  <p class="notice caution" role="alert">
     <Icon name="warn" size={14} /><span><Prose text={sentence(account.problem)} /></span>
   </p>
 {/if}
 {#if account.httpsAddress !== ""}
   <p>{viewStrings.loginHttps}</p>
   <p><a href={account.httpsAddress}>{account.httpsAddress.replace(/#.*/, "")}</a></p>
-  <p class="note"><Prose text={viewStrings.loginHttpsNote} /></p>
+  <p class="note minor"><Prose text={viewStrings.loginHttpsNote} /></p>
 {:else}
   <p><Prose text={how} /></p>
   <form onsubmit={submit}>
@@ -58,25 +58,6 @@
 
   a {
     color: var(--accent);
-  }
-
-  .note {
-    color: var(--muted);
-    font-size: 12px;
-  }
-
-  .problem {
-    display: flex;
-    gap: 8px;
-    padding: 8px 10px;
-    border-radius: var(--radius-s);
-    background: var(--warn-soft);
-    color: var(--warn);
-  }
-
-  .problem :global(svg) {
-    flex: none;
-    margin-block-start: 2px;
   }
 
   form {

@@ -264,7 +264,6 @@
   .tip {
     position: absolute;
     max-inline-size: min(360px, 70%);
-    margin: 0;
     padding: 4px 9px;
     border-radius: var(--radius-s);
     background: var(--surface);
@@ -285,7 +284,6 @@
   .loading {
     position: absolute;
     inset: 45% 0 auto;
-    margin: 0;
     color: var(--muted);
     text-align: center;
     animation: appear 300ms 400ms backwards;

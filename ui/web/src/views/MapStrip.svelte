@@ -94,20 +94,20 @@
     {@const text = viewStrings.missingEdges(missingEdges)}
     <button
       type="button"
-      class="trouble"
+      class="trouble pill"
       title={text}
       onclick={() => session.go.setPanel("changes", "missing")}
-      ><Icon name="edge" size={13} /><span>{text}</span></button
+      ><Icon name="edge" size={13} /><span class="truncate">{text}</span></button
     >
   {/if}
   {#each findings as finding (finding.kind)}
     <button
       type="button"
-      class={finding.kind}
+      class="{finding.kind} pill"
       title={finding.text}
       aria-pressed={"search" in finding ? finding.search === session.filterQuery : undefined}
       onclick={() => show(finding)}
-      ><Icon name={ICONS[finding.kind]} size={13} /><span>{finding.text}</span></button
+      ><Icon name={ICONS[finding.kind]} size={13} /><span class="truncate">{finding.text}</span></button
     >
   {/each}
 </div>
@@ -118,12 +118,12 @@
   style:max-inline-size="calc(100% - {covered}px)"
 >
   {#if outside > 0}
-    <button type="button" class="hint" onclick={() => map?.viewpoint.fit()}
+    <button type="button" class="hint pill" onclick={() => map?.viewpoint.fit()}
       ><Icon name="fit" size={13} />{viewStrings.outside(outside)}</button
     >
   {/if}
   {#if gain >= GAIN_HINT}
-    <button type="button" class="hint" onclick={() => map?.tidy()}
+    <button type="button" class="hint pill" onclick={() => map?.tidy()}
       ><Icon name="tidy" size={13} />{viewStrings.tidyHint}</button
     >
   {/if}
@@ -146,24 +146,15 @@
   }
 
   button {
-    display: inline-flex;
     flex: none;
-    align-items: center;
     gap: 6px;
     padding: 4px 11px 4px 9px;
-    border-radius: 16px;
     background: var(--surface);
     box-shadow: 0 0 0 1px var(--line-strong);
-    font-size: 12px;
-    font-variant-numeric: tabular-nums;
-    line-height: 18px;
   }
 
   span {
     max-inline-size: min(420px, 70vw);
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
 
   button:hover,

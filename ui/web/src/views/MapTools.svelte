@@ -135,7 +135,6 @@
     display: flex;
     flex-wrap: wrap;
     gap: 0 6px;
-    margin: 0;
     color: var(--muted);
     font-size: 12px;
     font-variant-numeric: tabular-nums;

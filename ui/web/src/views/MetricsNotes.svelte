@@ -32,27 +32,21 @@
 </script>
 
 {#if incomplete}
-  <p class="incomplete" role="status">{sentence(incomplete)}</p>
+  <p class="pill caution" role="status">{sentence(incomplete)}</p>
 {/if}
 {#if isLarge && summaries?.hosts}
-  <p title={viewStrings.summariesHelp}>{viewStrings.summaries(summaries.hosts, summaries.ageSeconds)}</p>
+  <p class="pill minor" title={viewStrings.summariesHelp}>
+    {viewStrings.summaries(summaries.hosts, summaries.ageSeconds)}
+  </p>
 {/if}
 
 <style>
   p {
     flex: none;
-    margin: 0;
     padding: 4px 11px;
-    border-radius: 16px;
-    background: var(--surface);
-    color: var(--muted);
-    font-size: 12px;
-    font-variant-numeric: tabular-nums;
-    line-height: 18px;
   }
 
-  .incomplete {
-    background: var(--warn-soft);
-    color: var(--warn);
+  .minor {
+    background: var(--surface);
   }
 </style>

@@ -70,10 +70,6 @@
 </svg>
 
 <style>
-  svg {
-    flex: none;
-  }
-
   .accent {
     color: var(--accent);
   }

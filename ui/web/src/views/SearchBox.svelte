@@ -91,7 +91,6 @@
   }
 
   .search > :global(svg) {
-    flex: none;
     color: var(--muted);
   }
 
@@ -105,18 +104,11 @@
     text-overflow: ellipsis;
   }
 
-  input::placeholder {
-    color: var(--muted);
-    opacity: 1;
-  }
-
   kbd {
-    padding: 0 6px;
-    border-radius: 4px;
     background: var(--surface);
-    box-shadow: 0 0 0 1px var(--line);
     color: var(--muted);
-    font: 11px/18px var(--mono);
+    padding-block: 0;
+    line-height: 18px;
   }
 
   @media (width < 900px) {

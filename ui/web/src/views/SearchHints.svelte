@@ -86,7 +86,9 @@
           title={hint.description}
           onclick={() => hint.choose()}
         >
-          <span class="label">{hint.label}</span><span class="description">{hint.description}</span>
+          <span class="label truncate">{hint.label}</span><span class="description minor truncate"
+            >{hint.description}</span
+          >
         </li>
       {/each}
     </ul>
@@ -123,15 +125,8 @@
   }
 
   p {
-    margin: 0;
     padding: 6px 8px;
     color: var(--warn);
-  }
-
-  ul {
-    margin: 0;
-    padding: 0;
-    list-style: none;
   }
 
   ul + ul {
@@ -156,17 +151,10 @@
   .label {
     flex: none;
     max-inline-size: 60%;
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
 
   .description {
     flex: 1;
-    overflow: hidden;
-    color: var(--muted);
     text-align: end;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
 </style>

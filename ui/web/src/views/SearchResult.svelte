@@ -13,7 +13,7 @@
   const { onlyFound } = $derived(session.state.view);
 </script>
 
-<span class="found" class:none={found === 0} role="status">
+<span class="found minor" class:none={found === 0} role="status">
   {viewStrings.searchFound(found, session.state.nodes.size)}
 </span>
 <button
@@ -31,8 +31,6 @@
 
 <style>
   .found {
-    color: var(--muted);
-    font-size: 12px;
     white-space: nowrap;
     font-variant-numeric: tabular-nums;
   }

@@ -29,6 +29,5 @@
   h2 {
     margin: 0 0 12px;
     font-size: 15px;
-    font-weight: 600;
   }
 </style>

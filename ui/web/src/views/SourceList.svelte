@@ -9,16 +9,16 @@
 
 <h2>{viewStrings.sourcesTitle}</h2>
 {#each probes as probe (probe.id)}
-  <h3>{probe.hostname} <span>{probe.version}</span></h3>
+  <h3>{probe.hostname} <span class="minor">{probe.version}</span></h3>
   <ul>
     {#each probe.sources as source (source.name)}
       <li>
         <span class="state-dot {source.state}" aria-hidden="true"></span>
         <b>{source.name}</b>
-        <span class="state"
+        <span class="minor"
           >{viewStrings.sourceStates[source.state]}{source.mode === "" ? "" : `, ${source.mode}`}</span
         >
-        <span class="cost">
+        <span class="cost minor">
           {#if source.lost > 0}<span class="lost">{viewStrings.sourceLost(source.lost)}</span>{/if}
           {source.cpuPercent > 0 ? viewStrings.sourceCost(formatPercent(source.cpuPercent)) : ""}
         </span>
@@ -38,32 +38,15 @@
     background: var(--warn);
   }
 
-  h2 {
-    margin: 0;
-    font-size: 13px;
-    font-weight: 600;
-  }
-
   h3 {
     margin: 12px 0 4px;
     font-size: 12px;
     font-weight: 550;
   }
 
-  h3 span,
-  .state,
-  .cost {
-    color: var(--muted);
-    font-weight: 400;
-    font-size: 12px;
-  }
-
   ul {
     display: grid;
     gap: 2px;
-    margin: 0;
-    padding: 0;
-    list-style: none;
   }
 
   li {

@@ -93,7 +93,7 @@
   <span class="space"></span>
   {#if session.groupings.length > 1 && (session.mode === "map" || session.mode === "honeycomb")}
     <label class="choices">
-      <span class="label">{viewStrings.groupingLabel}</span>
+      <span class="label minor">{viewStrings.groupingLabel}</span>
       <select
         class="field"
         value={grouping}
@@ -211,8 +211,6 @@
   }
 
   .label {
-    color: var(--muted);
-    font-size: 12px;
     white-space: nowrap;
   }
 </style>

@@ -68,7 +68,6 @@
   }
 
   h1 {
-    margin: 0;
     font-size: 15px;
     font-weight: 650;
     letter-spacing: -0.01em;

@@ -94,24 +94,9 @@
     >
   {/snippet}
   {#if problem !== ""}
-    <p class="problem" role="alert"><Prose text={problem} /></p>
+    <p class="banner caution" role="alert"><Prose text={problem} /></p>
   {:else if json === ""}
-    <p role="status">{paneStrings.paneLoading}</p>
+    <p class="banner" role="status">{paneStrings.paneLoading}</p>
   {/if}
   <Lines label={frame.title} {isWrapped} {onlyFound} hidesPrefix onready={start} />
 </PaneFrame>
-
-<style>
-  p {
-    margin: 0;
-    padding: 4px 14px;
-    color: var(--muted);
-    font-size: 12px;
-    overflow-wrap: anywhere;
-  }
-
-  .problem {
-    background: var(--warn-soft);
-    color: var(--warn);
-  }
-</style>

@@ -49,7 +49,7 @@
   {onkeydown}
 />
 {#if found}
-  <span role="status">{paneStrings.lineFound(found.current, found.lines)}</span>
+  <span class="minor" role="status">{paneStrings.lineFound(found.current, found.lines)}</span>
   <button
     type="button"
     class="icon-button"
@@ -91,8 +91,6 @@
 
   span {
     padding-inline: 6px;
-    color: var(--muted);
-    font-size: 12px;
     white-space: nowrap;
     font-variant-numeric: tabular-nums;
   }

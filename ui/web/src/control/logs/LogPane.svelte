@@ -176,22 +176,24 @@
     >
   {/snippet}
   {#if status.type === "refused"}
-    <p class="problem" role="alert">
+    <p class="banner caution" role="alert">
       <Prose text={sentence(status.reason) || paneStrings.logGone} />
       {#if status.reason !== ""}
         <button type="button" class="button" onclick={restart}>{paneStrings.loadAgain}</button>
       {/if}
     </p>
   {:else if status.type === "lost"}
-    <p class="problem" role="status">
+    <p class="banner caution" role="status">
       {sentence(status.reason) || paneStrings.logLost}
       {paneStrings.logAgain}
     </p>
   {:else if lines === 0}
-    <p role="status">{status.type === "loading" ? paneStrings.paneLoading : paneStrings.logEmpty}</p>
+    <p class="banner" role="status">
+      {status.type === "loading" ? paneStrings.paneLoading : paneStrings.logEmpty}
+    </p>
   {/if}
-  {#if downloadProblem !== ""}<p class="problem" role="alert">{downloadProblem}</p>{/if}
-  {#if removed > 0}<p>{paneStrings.logRemoved(removed)}</p>{/if}
+  {#if downloadProblem !== ""}<p class="banner caution" role="alert">{downloadProblem}</p>{/if}
+  {#if removed > 0}<p class="banner">{paneStrings.logRemoved(removed)}</p>{/if}
   <Lines
     label={frame.title}
     {isWrapped}
@@ -200,23 +202,10 @@
     bind:isFollowing
     onready={start}
   />
-  {#if hasStderr}<p class="legend"><i></i>{paneStrings.logStderr}</p>{/if}
+  {#if hasStderr}<p class="legend banner"><i></i>{paneStrings.logStderr}</p>{/if}
 </PaneFrame>
 
 <style>
-  p {
-    margin: 0;
-    padding: 4px 14px;
-    color: var(--muted);
-    font-size: 12px;
-    overflow-wrap: anywhere;
-  }
-
-  .problem {
-    background: var(--warn-soft);
-    color: var(--warn);
-  }
-
   .button {
     color: var(--text);
   }

@@ -145,7 +145,7 @@
 
 <PaneFrame {frame}>
   {#snippet tools()}
-    <span role="status">{note}</span>
+    <span class="minor" role="status">{note}</span>
     <button
       type="button"
       class="icon-button"
@@ -163,15 +163,15 @@
     >
   {/snippet}
   {#if status.type === "waiting"}
-    <p role="status">
+    <p class="banner" role="status">
       <span>{paneStrings.terminalWaiting}</span>
       <button type="button" class="button" onclick={connectByHand}>{paneStrings.terminalFirst[action]}</button
       >
     </p>
   {:else if status.type === "connecting"}
-    <p role="status">{paneStrings.terminalConnecting}</p>
+    <p class="banner" role="status">{paneStrings.terminalConnecting}</p>
   {:else if status.type !== "open"}
-    <p class="ended" role="alert">
+    <p class="banner caution" role="alert">
       <span><Prose text={explain(status)} /></span>
       <button type="button" class="button" onclick={connectByHand}>{paneStrings.terminalAgain[action]}</button
       >
@@ -186,20 +186,6 @@
     flex-wrap: wrap;
     align-items: center;
     gap: 4px 12px;
-    margin: 0;
-    padding: 4px 14px;
-    color: var(--muted);
-    font-size: 12px;
-  }
-
-  .ended {
-    background: var(--warn-soft);
-    color: var(--warn);
-  }
-
-  span[role="status"] {
-    color: var(--muted);
-    font-size: 12px;
   }
 
   .button {
