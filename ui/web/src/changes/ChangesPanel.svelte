@@ -56,7 +56,7 @@
   }
 </script>
 
-<section id="changes" aria-label={viewStrings.changes} style:padding-inline-end="{covered}px">
+<section class="dock" id="changes" aria-label={viewStrings.changes} style:padding-inline-end="{covered}px">
   <h2 class="hidden-visually">{viewStrings.changes}</h2>
   <header>
     <div class="tabs" role="tablist" aria-label={changeStrings.tabsLabel}>
@@ -100,7 +100,13 @@
     </button>
   </header>
   {#key tab}
-    <div id="changes-body" class="body" tabindex="0" role="tabpanel" aria-labelledby="changes-tab-{tab}">
+    <div
+      id="changes-body"
+      class="body scroll"
+      tabindex="0"
+      role="tabpanel"
+      aria-labelledby="changes-tab-{tab}"
+    >
       {#if tab === "changes"}
         <ChangeList {session} {period} {nowMs} inquiry={changes} />
       {:else if tab === "outside"}
@@ -119,12 +125,8 @@
 <style>
   /* The height does not depend on the rows, so that the map does not move when an answer arrives. */
   section {
-    display: flex;
-    flex-direction: column;
     block-size: min(40vh, 420px);
     max-block-size: 100%;
-    background: var(--surface);
-    border-block-start: 1px solid var(--line);
     container-type: inline-size;
   }
 
@@ -187,14 +189,8 @@
 
   .body {
     position: relative;
-    flex: 1;
-    min-block-size: 0;
     padding: 0 18px 12px;
-    overflow: auto;
     overscroll-behavior: contain;
-    scrollbar-width: thin;
-    scrollbar-color: var(--line-strong) transparent;
-    outline-offset: -2px;
   }
 
   @media (width < 760px) {

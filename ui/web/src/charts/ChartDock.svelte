@@ -103,6 +103,7 @@
 
 {#if rows.length > 0}
   <section
+    class="dock"
     bind:this={section}
     tabindex="-1"
     id="charts"
@@ -147,14 +148,11 @@
 
 <style>
   section {
-    display: flex;
-    flex-direction: column;
     block-size: min(52vh, 170px + var(--count) * 80px);
     min-block-size: 130px;
-    border-block-start: 1px solid var(--line-strong);
-    background: var(--surface);
     outline-offset: -2px;
     isolation: isolate;
+    border-color: var(--line-strong);
   }
 
   header {

@@ -154,18 +154,6 @@
     inline-size: min(600px, 100vw - 20px);
     max-inline-size: none;
     margin-block-start: min(14vh, 120px);
-    padding: 0;
-    border: 0;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line-strong);
-    color: var(--text);
-  }
-
-  dialog::backdrop {
-    background: rgb(10 14 22 / 0.4);
   }
 
   .head {

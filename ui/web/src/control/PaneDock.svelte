@@ -30,6 +30,7 @@
 </script>
 
 <section
+  class="dock"
   id="panes"
   aria-label={paneStrings.panes}
   style:--height="{height}px"
@@ -72,11 +73,8 @@
 <style>
   section {
     position: relative;
-    display: flex;
-    flex-direction: column;
     block-size: var(--height);
-    background: var(--surface);
-    border-block-start: 1px solid var(--line-strong);
+    border-color: var(--line-strong);
   }
 
   .panes {

@@ -22,7 +22,7 @@
   const listed = $derived(groups.flatMap(({ all }) => all.slice(0, LISTED_MAX)));
 </script>
 
-<section aria-label={historyStrings.differences}>
+<section class="card" aria-label={historyStrings.differences}>
   <button type="button" class="counts" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
     {#each groups as { mark, all } (mark)}
       <span class="count"
@@ -58,11 +58,6 @@
 <style>
   section {
     inline-size: 296px;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
     overflow: hidden;
   }
 

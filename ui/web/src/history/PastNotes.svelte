@@ -38,7 +38,7 @@
   style:inset-inline-end="{covered + 16}px"
 >
   <div role="status">
-    {#if note !== ""}<p class="notice"><Icon name="help" size={14} />{note}</p>{/if}
+    {#if note !== ""}<p class="notice card low"><Icon name="help" size={14} />{note}</p>{/if}
   </div>
   {#if past.comparison}
     <DifferenceList
@@ -72,10 +72,6 @@
   p {
     padding: 8px 12px;
     border-radius: var(--radius);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-s),
-      0 0 0 1px var(--line-strong);
   }
 
   p :global(svg) {

@@ -178,13 +178,6 @@
     inset: 0;
   }
 
-  .scroll {
-    outline-offset: -2px;
-    overflow: auto;
-    scrollbar-width: thin;
-    scrollbar-color: var(--line-strong) transparent;
-  }
-
   svg {
     display: block;
     fill: none;

@@ -132,8 +132,8 @@
   ]);
 </script>
 
-<section aria-label={words.label}>
-  <div class="tools not-on-screens minor" style:margin-inline-end="{covered}px">
+<section class="view" aria-label={words.label}>
+  <div class="view-tools not-on-screens minor" style:margin-inline-end="{covered}px">
     <p>
       {strings.nodeCount(nodes.length)}{groupCount > 1 ? ` · ${words.groupCount(groupCount)}` : ""}
     </p>
@@ -180,35 +180,20 @@
     {:else if session.shown.loaded && nodes.length === 0}
       <EmptyState {session} {isHosted} {covered} />
     {:else}
-      <p class="loading" role="status">{words.loading}</p>
+      <p class="view-empty" role="status">{words.loading}</p>
     {/if}
   </div>
   <Legend {nodes} {looks} {metric} />
 </section>
 
 <style>
-  section {
-    position: absolute;
-    inset: 0;
-    display: flex;
-    flex-direction: column;
-    grid-area: 1 / 1 / 2 / 2;
-    background: var(--surface);
-    isolation: isolate;
-  }
-
-  .tools {
-    display: flex;
-    flex: none;
-    align-items: center;
-    gap: 8px;
-    padding: 8px 16px;
+  .view-tools {
     white-space: nowrap;
     overflow-x: auto;
     scrollbar-width: none;
   }
 
-  .tools > p {
+  .view-tools > p {
     flex: 1;
     font-variant-numeric: tabular-nums;
   }
@@ -233,11 +218,5 @@
   .stale :global(canvas) {
     filter: grayscale(0.85);
     opacity: 0.6;
-  }
-
-  .loading {
-    padding-block-start: 32px;
-    color: var(--muted);
-    text-align: center;
   }
 </style>

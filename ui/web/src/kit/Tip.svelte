@@ -22,7 +22,7 @@
 </script>
 
 <div
-  class="tip"
+  class="tip tooltip"
   aria-hidden="true"
   bind:offsetWidth={width}
   bind:offsetHeight={height}
@@ -38,16 +38,6 @@
     z-index: 1;
     inline-size: max-content;
     max-inline-size: min(320px, 90vw);
-    padding: 6px 10px;
-    border-radius: var(--radius-s);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line-strong);
-    font-size: 12px;
-    font-variant-numeric: tabular-nums;
-    overflow-wrap: anywhere;
-    pointer-events: none;
   }
 
   p:first-child {

@@ -32,7 +32,7 @@
   $effect(() => () => onpreview(""));
 </script>
 
-<ul>
+<ul class="scroll">
   {#each rows as group (group.id)}
     {@const isPinned = group === pinned}
     {@const host = hostOf(group, groups)}
@@ -64,12 +64,9 @@
 
 <style>
   ul {
-    min-block-size: 0;
     padding: 0 4px 4px;
-    overflow: auto;
     overscroll-behavior: contain;
-    scrollbar-width: thin;
-    scrollbar-color: var(--line-strong) transparent;
+    flex-basis: auto;
   }
 
   button {

@@ -30,7 +30,7 @@
 
 <svelte:window bind:innerWidth={pageWidth} />
 
-<section aria-label={name} {@attach keepClear(viewpoint)}>
+<section class="card low" aria-label={name} {@attach keepClear(viewpoint)}>
   <header>
     <button type="button" class="title" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
       {name}{#if groups.length > 0}<span>{groups.length}</span>{/if}
@@ -67,11 +67,6 @@
     flex-direction: column;
     inline-size: min(284px, 100% - 84px);
     max-block-size: min(420px, 50%);
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-s),
-      0 0 0 1px var(--line-strong);
     font-size: 12px;
   }
 

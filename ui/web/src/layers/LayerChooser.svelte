@@ -14,7 +14,7 @@
   const layer = $derived(layerOf(session));
 </script>
 
-<div>
+<div class="on-map minor">
   <span aria-hidden="true">{layerStrings.label}</span>
   <SegmentedControl
     label={layerStrings.label}
@@ -25,18 +25,6 @@
 </div>
 
 <style>
-  div {
-    display: flex;
-    align-items: center;
-    gap: 8px;
-    border-radius: var(--radius);
-    background: var(--bg);
-    box-shadow: 0 0 0 4px var(--bg);
-    color: var(--muted);
-    font-size: 12px;
-    pointer-events: auto;
-  }
-
   /* Narrow screens have `LayerButton` instead. */
   @media (width < 760px) {
     div {

@@ -32,7 +32,7 @@
 
 {#if session.shown.loaded}
   <div
-    class="legend"
+    class="legend card low"
     role="group"
     aria-label={metricStrings.legend}
     style:--covered="{covered}px"
@@ -69,10 +69,6 @@
     max-inline-size: calc(100% - 72px - var(--covered));
     padding: 8px 12px;
     border-radius: var(--radius);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-s),
-      0 0 0 1px var(--line);
     font-size: 12px;
     font-variant-numeric: tabular-nums;
     pointer-events: none;

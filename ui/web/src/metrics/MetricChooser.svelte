@@ -54,7 +54,7 @@
   >
   {pinned}<Icon name="chevron" size={13} /></button
 >
-<div id="metrics" popover="auto" bind:this={menu} {ontoggle}>
+<div id="metrics" class="dropdown" popover="auto" bind:this={menu} {ontoggle}>
   <div
     role="menu"
     tabindex="-1"
@@ -91,28 +91,9 @@
   }
 
   #metrics {
-    position: fixed;
-    inset: 96px 16px auto auto;
+    --top: 96px;
     max-block-size: 70vh;
-    margin: 0;
     padding: 5px;
-    border: 0;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
-    color: var(--text);
-  }
-
-  /* New browsers can place the menu below its button. */
-  @supports (position-area: block-end) {
-    #metrics {
-      inset: auto;
-      margin-block-start: 4px;
-      position-area: block-end span-inline-start;
-      position-try-fallbacks: flip-inline;
-    }
   }
 
   #metrics button {

@@ -126,6 +126,7 @@
 
 {#if card}
   <aside
+    class="card"
     class:sheet={isSheet}
     class:collapsed={isCollapsed}
     aria-label={panelStrings.detailsLabel(name)}
@@ -235,7 +236,13 @@
       {/if}
     </header>
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->
-    <div id="details" class="body" tabindex="0" role="region" aria-label={panelStrings.detailsLabel(name)}>
+    <div
+      id="details"
+      class="body scroll"
+      tabindex="0"
+      role="region"
+      aria-label={panelStrings.detailsLabel(name)}
+    >
       {#if session.isPast}
         <p class="past" role="status">
           <Icon name="clock" size={13} />{(isAbsent ? panelStrings.absentAt : panelStrings.asAt)(
@@ -294,11 +301,6 @@
     display: flex;
     flex-direction: column;
     inline-size: calc(100% - 24px);
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
     /* If the panel is short, the header scrolls too, so that all buttons can be reached. */
     overflow: hidden auto;
     animation: enter var(--quick) ease-out;
@@ -415,17 +417,9 @@
   }
 
   .body {
-    flex: 1;
     min-block-size: 120px;
     padding-block-end: 16px;
-    overflow-y: auto;
     overscroll-behavior: contain;
-    scrollbar-width: thin;
-    scrollbar-color: var(--line-strong) transparent;
-  }
-
-  .body:focus-visible {
-    outline-offset: -2px;
   }
 
   .notice {

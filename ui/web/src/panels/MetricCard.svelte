@@ -59,7 +59,7 @@
   }
 </script>
 
-<div class="card" class:open={isOpen}>
+<div class="tile" class:open={isOpen}>
   <p>
     <span class="label minor truncate"
       >{chart && isPointed && pointed ? formatMoment(pointed.atMs, period.toMs) : metric.label}</span
@@ -90,7 +90,7 @@
 </div>
 
 <style>
-  .card {
+  .tile {
     position: relative;
     display: flex;
     flex-direction: column;

@@ -47,7 +47,7 @@
   }
 </script>
 
-<section id="peers" aria-label={panelStrings.peersLabel} style:padding-inline-end="{covered}px">
+<section class="dock" id="peers" aria-label={panelStrings.peersLabel} style:padding-inline-end="{covered}px">
   <header>
     <h2 bind:this={heading} tabindex="-1">{panelStrings.peersTitle}</h2>
     {#if mesh && mesh.listen.length > 0}<p class="minor truncate">
@@ -64,7 +64,7 @@
     </button>
   </header>
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->
-  <div class="body" tabindex="0" role="region" aria-label={panelStrings.peersTitle}>
+  <div class="body scroll" tabindex="0" role="region" aria-label={panelStrings.peersTitle}>
     {#if !mesh}
       <p class="minor" role="status">{panelStrings.peersLoading}</p>
     {:else}
@@ -144,12 +144,8 @@
 
 <style>
   section {
-    display: flex;
-    flex-direction: column;
     min-block-size: 0;
     max-block-size: min(45vh, 420px);
-    background: var(--surface);
-    border-block-start: 1px solid var(--line);
   }
 
   header {
@@ -177,16 +173,9 @@
   }
 
   .body {
-    min-block-size: 0;
     padding: 10px 18px 14px;
-    overflow: auto;
     overscroll-behavior: contain;
-    scrollbar-width: thin;
-    scrollbar-color: var(--line-strong) transparent;
-  }
-
-  .body:focus-visible {
-    outline-offset: -2px;
+    flex-basis: auto;
   }
 
   .body > p {

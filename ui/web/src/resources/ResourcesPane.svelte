@@ -162,8 +162,13 @@
   />
 {/snippet}
 
-<section aria-label={words.label} style:padding-inline-end="{covered}px" style:--found={palette.found}>
-  <div class="tools not-in-kiosk">
+<section
+  class="view"
+  aria-label={words.label}
+  style:padding-inline-end="{covered}px"
+  style:--found={palette.found}
+>
+  <div class="view-tools not-in-kiosk">
     <nav class="minor" aria-label={words.path}>
       {#if depth === 0}
         <span>{sources.hosts ? summary : ""}</span>
@@ -212,7 +217,7 @@
         <div class="head" style:block-size="{headPx}px">{@render row(head, path[0], true)}</div>
       {/key}
     {/if}
-    {#if emptiness !== ""}<p class="none" role="status">{emptiness}</p>{/if}
+    {#if emptiness !== ""}<p class="view-empty" role="status">{emptiness}</p>{/if}
     <div
       class="rows"
       style:block-size="{rows.length * rowPx}px"
@@ -241,22 +246,10 @@
       transparent 0 5px,
       color-mix(in srgb, var(--surface) 55%, transparent) 5px 8px
     );
-
-    position: absolute;
-    inset: 0;
-    display: flex;
-    flex-direction: column;
-    grid-area: 1 / 1 / 2 / 2;
-    background: var(--surface);
-    isolation: isolate;
   }
 
-  .tools {
-    display: flex;
+  .view-tools {
     flex-wrap: wrap;
-    align-items: center;
-    gap: 6px 8px;
-    padding: 8px 16px;
   }
 
   nav {
@@ -287,13 +280,9 @@
   }
 
   .scroll {
-    flex: 1;
-    min-block-size: 0;
     outline: none;
-    overflow: hidden auto;
     overflow-anchor: none;
-    scrollbar-width: thin;
-    scrollbar-color: var(--line-strong) transparent;
+    overflow-x: hidden;
   }
 
   .stale {
@@ -308,12 +297,6 @@
   .head {
     margin-block-end: 8px;
     border-block-end: 1px solid var(--line);
-  }
-
-  .none {
-    padding: 32px 16px;
-    color: var(--muted);
-    text-align: center;
   }
 
   .legend {

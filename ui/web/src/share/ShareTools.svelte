@@ -78,18 +78,7 @@
   }
 
   #share {
-    position: fixed;
     inset: auto;
-    margin: 0;
-    padding: 14px 16px 16px;
-    border: 0;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
-    color: var(--text);
-    overflow-y: auto;
   }
 
   p {

@@ -25,7 +25,7 @@
 <button type="button" class="button" popovertarget="columns"
   ><Icon name="columns" size={13} />{tableStrings.columns}</button
 >
-<div id="columns" popover="auto" role="dialog" aria-label={tableStrings.columns}>
+<div id="columns" class="dropdown" popover="auto" role="dialog" aria-label={tableStrings.columns}>
   {#each sorted as { id, label } (id)}
     <label><input type="checkbox" checked={isShown(id)} onchange={() => toggle(id)} />{label}</label>
   {/each}
@@ -42,29 +42,10 @@
   }
 
   #columns {
-    position: fixed;
-    inset: 140px 16px auto auto;
+    --top: 140px;
     inline-size: 230px;
     max-block-size: min(460px, 60vh);
-    margin: 0;
     padding: 10px 14px 14px;
-    border: 0;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
-    color: var(--text);
-    overflow-y: auto;
-  }
-
-  /* New browsers can place the menu below its button. */
-  @supports (position-area: block-end) {
-    #columns {
-      inset: auto;
-      margin-block-start: 4px;
-      position-area: block-end span-inline-start;
-    }
   }
 
   label {

@@ -162,8 +162,8 @@
   }
 </script>
 
-<section aria-label={tableStrings.label(session.title)} style:padding-inline-end="{covered}px">
-  <div class="tools not-on-screens">
+<section class="view" aria-label={tableStrings.label(session.title)} style:padding-inline-end="{covered}px">
+  <div class="view-tools not-on-screens">
     <p class="minor" role="status">
       {tableStrings.count(strings.nodeCount(rows.length), session.nodes.size - rows.length)}
     </p>
@@ -241,40 +241,16 @@
           ></tr>{/if}
       </tbody>
     </table>
-    {#if rows.length === 0 && session.nodes.size > 0}<p class="none">{tableStrings.nothingFound}</p>{/if}
+    {#if rows.length === 0 && session.nodes.size > 0}<p class="view-empty">
+        {tableStrings.nothingFound}
+      </p>{/if}
   </div>
 </section>
 
 <style>
-  section {
-    position: absolute;
-    inset: 0;
-    display: flex;
-    flex-direction: column;
-    background: var(--surface);
-    /* Otherwise the header of the table would cover the details. */
-    isolation: isolate;
-  }
-
-  .tools {
-    display: flex;
-    flex: none;
-    align-items: center;
-    gap: 8px;
-    padding: 8px 16px;
-  }
-
-  .tools p {
+  .view-tools p {
     flex: 1;
     font-variant-numeric: tabular-nums;
-  }
-
-  .scroll {
-    flex: 1;
-    min-block-size: 0;
-    overflow: auto;
-    scrollbar-width: thin;
-    scrollbar-color: var(--line-strong) transparent;
   }
 
   table {
@@ -361,11 +337,5 @@
 
   table :global(.numeric) {
     text-align: end;
-  }
-
-  .none {
-    padding: 32px 16px;
-    color: var(--muted);
-    text-align: center;
   }
 </style>

@@ -67,18 +67,8 @@
   }
 
   #account {
-    position: fixed;
     inset: 50px 16px auto auto;
     inline-size: min(360px, calc(100vw - 32px));
-    margin: 0;
-    padding: 14px 16px 16px;
-    border: 0;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
-    color: var(--text);
   }
 
   h2 {

@@ -25,7 +25,7 @@
 </script>
 
 <div class="free" style:padding-inline-end="{covered}px">
-  <div class="empty" role="status">
+  <div class="empty card" role="status">
     <span class="mark"><Icon name={absence ? "clock" : "map"} size={26} /></span>
     {#if absence}
       <h2>{absence.title}</h2>
@@ -88,11 +88,6 @@
     pointer-events: auto;
     max-inline-size: min(460px, 90%);
     padding: 28px 32px;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
     text-align: center;
   }
 

@@ -39,7 +39,7 @@
 </script>
 
 <div
-  class="bar"
+  class="bar card low"
   role="group"
   aria-label={viewStrings.focus}
   style:max-inline-size="calc(100% - {covered + 84}px)"
@@ -76,11 +76,6 @@
     align-items: center;
     gap: 6px 8px;
     padding: 4px 12px 4px 4px;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-s),
-      0 0 0 1px var(--line-strong);
     font-size: 12px;
   }
 </style>

@@ -252,19 +252,8 @@
   }
 
   #sources {
-    position: fixed;
     inset: auto auto 40px 16px;
     inline-size: min(440px, calc(100vw - 32px));
     max-block-size: 60vh;
-    margin: 0;
-    padding: 14px 16px 16px;
-    border: 0;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
-    color: var(--text);
-    overflow: auto;
   }
 </style>

@@ -97,18 +97,6 @@
 <style>
   dialog {
     inline-size: min(980px, 92vw);
-    padding: 0;
-    border: 0;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
-    color: var(--text);
-  }
-
-  dialog::backdrop {
-    background: rgb(10 14 22 / 0.4);
   }
 
   .body {

@@ -224,7 +224,7 @@
   {/if}
   {#if tip !== ""}
     <p
-      class="tip"
+      class="tip tooltip"
       aria-hidden="true"
       style:left={toLeft ? null : `${pointer.x + TIP_GAP}px`}
       style:right={toLeft ? `${size.width - pointer.x + TIP_GAP}px` : null}
@@ -265,15 +265,6 @@
     position: absolute;
     max-inline-size: min(360px, 70%);
     padding: 4px 9px;
-    border-radius: var(--radius-s);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line-strong);
-    font-size: 12px;
-    font-variant-numeric: tabular-nums;
-    overflow-wrap: anywhere;
-    pointer-events: none;
   }
 
   canvas.stale {

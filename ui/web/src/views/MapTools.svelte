@@ -37,7 +37,7 @@
 
 <div class="bottom not-on-screens" style:visibility={hasFocusBar ? "hidden" : null}>
   {#if weighable}
-    <div class="lines">
+    <div class="lines on-map minor">
       <span aria-hidden="true">{viewStrings.linesLabel}</span>
       <SegmentedControl
         label={viewStrings.linesLabel}
@@ -49,7 +49,7 @@
   {/if}
   {#if isLayered}<LayerChooser {session} />{/if}
 
-  <p class="counts">
+  <p class="counts on-map minor">
     <span>{strings.nodeCount(session.nodes.size)}</span>
     <span>{strings.edgeCount(session.graph.edgeCount)}</span>
     {#if hidden > 0}<span>{viewStrings.hiddenCount(hidden)}</span>{/if}
@@ -62,7 +62,7 @@
   </p>
 </div>
 
-<div class="tools not-in-kiosk" bind:this={tools}>
+<div class="tools not-in-kiosk card low" bind:this={tools}>
   {#if isLayered}<LayerButton {session} />{/if}
   <button
     type="button"
@@ -114,30 +114,11 @@
     pointer-events: none;
   }
 
-  /* The map can be behind these texts. */
-  .lines,
   .counts {
-    border-radius: var(--radius);
-    background: var(--bg);
-    box-shadow: 0 0 0 4px var(--bg);
-  }
-
-  .lines {
-    pointer-events: auto;
-    display: flex;
-    align-items: center;
-    gap: 8px;
-    color: var(--muted);
-    font-size: 12px;
-  }
-
-  .counts {
-    display: flex;
     flex-wrap: wrap;
     gap: 0 6px;
-    color: var(--muted);
-    font-size: 12px;
     font-variant-numeric: tabular-nums;
+    pointer-events: none;
   }
 
   .counts span + span::before {
@@ -157,10 +138,6 @@
     flex-direction: column;
     padding: 3px;
     border-radius: var(--radius);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-s),
-      0 0 0 1px var(--line);
     transition: inset-inline-end var(--quick);
   }
 

@@ -97,7 +97,7 @@
 
 <!-- The search box keeps the focus while the user clicks. -->
 <!-- svelte-ignore a11y_no_static_element_interactions -->
-<div class="hints" onmousedown={(event) => event.preventDefault()}>
+<div class="hints card" onmousedown={(event) => event.preventDefault()}>
   {#if problem !== ""}<p role="alert"><Prose text={sentence(problem)} /></p>{/if}
   <div id="search-hints" role="listbox" aria-label={viewStrings.searchHints}>
     {@render group(viewStrings.searchContinue, suggestions)}
@@ -113,10 +113,6 @@
     min-inline-size: min(360px, 90vw);
     padding: 4px;
     border-radius: var(--radius);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
     font-size: 12px;
   }
 

@@ -9,7 +9,7 @@
   let { account }: Props = $props();
 </script>
 
-<main aria-labelledby="shut-out">
+<main class="card" aria-labelledby="shut-out">
   <h2 id="shut-out">{account.isHosted ? viewStrings.invitationShutOut : viewStrings.loginShutOut}</h2>
   <LoginForm {account} />
 </main>
@@ -19,11 +19,6 @@
     margin: auto;
     inline-size: min(440px, calc(100% - 32px));
     padding: 24px 28px 28px;
-    border-radius: var(--radius-l);
-    background: var(--surface);
-    box-shadow:
-      var(--shadow-l),
-      0 0 0 1px var(--line);
   }
 
   h2 {

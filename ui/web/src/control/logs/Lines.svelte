@@ -68,7 +68,7 @@
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex, a11y_no_noninteractive_element_interactions (a scrolling region must be reachable by keyboard) -->
 <div
-  class="scroller"
+  class="scroller scroll"
   class:wrapped={isWrapped}
   class:only-found={onlyFound}
   class:without-prefix={hidesPrefix}
@@ -87,17 +87,8 @@
 
 <style>
   .scroller {
-    flex: 1;
-    min-block-size: 0;
-    overflow: auto;
     overscroll-behavior: contain;
-    scrollbar-width: thin;
-    scrollbar-color: var(--line-strong) transparent;
     background: var(--pane);
-  }
-
-  .scroller:focus-visible {
-    outline-offset: -2px;
   }
 
   .lines {
