@@ -24,13 +24,13 @@
   const all = $derived(keyed(rows, keyOf));
 </script>
 
-<table aria-label={label} class:sortable={typeof head === "function"}>
+<table class="data-table" aria-label={label} class:sortable={typeof head === "function"}>
   {#if typeof head === "function"}
     {@render head()}
   {:else}
     <thead>
       <tr>
-        {#each head as title (title)}<th scope="col" class="title minor">{title}</th>{/each}
+        {#each head as title (title)}<th scope="col">{title}</th>{/each}
       </tr>
     </thead>
   {/if}
@@ -47,31 +47,10 @@
 {/if}
 
 <style>
-  table {
-    inline-size: 100%;
-    border-collapse: collapse;
-    font-variant-numeric: tabular-nums;
-  }
-
-  .title,
   tbody :global(:is(th, td)) {
-    padding: 5px 0 5px 12px;
-    font-weight: 400;
-    text-align: start;
+    padding-block: 5px;
     vertical-align: baseline;
-  }
-
-  .title:first-child,
-  tbody :global(:is(th, td):first-child) {
-    padding-inline-start: 0;
-  }
-
-  .title {
-    white-space: nowrap;
-  }
-
-  tbody tr {
-    border-block-start: 1px solid var(--line);
+    white-space: normal;
   }
 
   tbody tr:hover {

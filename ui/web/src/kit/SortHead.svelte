@@ -19,8 +19,11 @@
   <tr aria-rowindex="1">
     {#each heads as head, i (i)}
       <th scope="col" class:numeric={head.numeric} aria-sort={ariaSort(head.id)}>
-        <button type="button" title={head.label} onclick={() => onsort(clickSort(sort, head))}
-          >{head.label}</button
+        <button
+          type="button"
+          class="minor truncate"
+          title={head.label}
+          onclick={() => onsort(clickSort(sort, head))}>{head.label}</button
         >
       </th>
     {/each}
@@ -28,31 +31,9 @@
 </thead>
 
 <style>
-  th {
-    padding: 4px 0 4px 12px;
-    font-weight: 400;
-    text-align: start;
-    white-space: nowrap;
-  }
-
-  th:first-child {
-    padding-inline-start: 0;
-  }
-
-  .numeric {
-    text-align: end;
-  }
-
   button {
     max-inline-size: 100%;
-    overflow: hidden;
     border-radius: 3px;
-    color: var(--muted);
-    font-size: 12px;
-    text-overflow: ellipsis;
-  }
-
-  button:focus-visible {
     outline-offset: -2px;
   }
 

@@ -62,7 +62,7 @@
     list.reduce((sum, { rows }) => sum + Math.max(1, rows.length), 0);
 </script>
 
-<table aria-label={label} {@attach steady.watch}>
+<table class="data-table" aria-label={label} {@attach steady.watch}>
   <SortHead heads={HEADS} {sort} onsort={(next) => (sort = next)} />
   {#each all ? sorted : first as { id, port, rows } (id)}
     <tbody>
@@ -106,32 +106,10 @@
 <ShowMore hidden={count(sorted) - count(first)} bind:open={all} />
 
 <style>
-  table {
-    inline-size: 100%;
-    border-collapse: collapse;
-    font-variant-numeric: tabular-nums;
-  }
-
-  th,
-  td {
-    padding: 4px 0 4px 12px;
-    font-weight: 400;
-    text-align: start;
-    white-space: nowrap;
-  }
-
-  :is(th, td):first-child {
-    padding-inline-start: 0;
-  }
-
   /* The name takes the space that the numbers leave. */
   tbody th {
     inline-size: 100%;
     max-inline-size: 0;
-  }
-
-  tbody tr {
-    border-block-start: 1px solid var(--line);
   }
 
   .port th {
@@ -192,10 +170,6 @@
 
   :is(.edge, .link):focus-visible {
     outline-offset: -2px;
-  }
-
-  .numeric {
-    text-align: end;
   }
 
   /* On a phone, cut names would all look the same. */

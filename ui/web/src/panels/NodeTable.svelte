@@ -51,13 +51,13 @@
   ]);
 </script>
 
-<table aria-label={label} {@attach steady.watch}>
+<table class="data-table" aria-label={label} {@attach steady.watch}>
   <SortHead {heads} {sort} onsort={(next) => (chosen = next)} />
   <tbody>
     {#each shown as node (node.id)}
       <tr>
         <th scope="row" title={node.label}>
-          <button type="button" class="link" onclick={() => onopen(node.id)}>{node.label}</button>
+          <button type="button" class="link truncate" onclick={() => onopen(node.id)}>{node.label}</button>
         </th>
         {#each columns as column (column.id)}
           {@const value = nodeCell(node, column, nowMs)}
@@ -70,28 +70,10 @@
 <ShowMore hidden={nodes.length - SHOWN} bind:open={all} />
 
 <style>
-  table {
-    inline-size: 100%;
-    border-collapse: collapse;
-    font-variant-numeric: tabular-nums;
-  }
-
-  th,
-  td {
-    padding: 4px 0 4px 12px;
-    font-weight: 400;
-    text-align: start;
-    white-space: nowrap;
-  }
-
   td {
     max-inline-size: 150px;
     overflow: hidden;
     text-overflow: ellipsis;
-  }
-
-  :is(th, td):first-child {
-    padding-inline-start: 0;
   }
 
   /* The name takes the space that the values leave. */
@@ -103,19 +85,6 @@
   .link {
     display: block;
     max-inline-size: 100%;
-    overflow: hidden;
-    text-overflow: ellipsis;
-  }
-
-  .link:focus-visible {
     outline-offset: -2px;
-  }
-
-  tbody tr {
-    border-block-start: 1px solid var(--line);
-  }
-
-  .numeric {
-    text-align: end;
   }
 </style>

@@ -81,7 +81,7 @@
       {#if mesh.peers.length === 0}
         <p class="minor">{isHosted ? panelStrings.peersNoHost : panelStrings.peersNone}</p>
       {:else}
-        <table>
+        <table class="data-table">
           <thead>
             <tr>
               <th scope="col">{heads.host}</th>
@@ -185,37 +185,6 @@
 
   .notice {
     padding-block: 6px;
-  }
-
-  table {
-    inline-size: 100%;
-    border-collapse: collapse;
-    font-variant-numeric: tabular-nums;
-  }
-
-  th,
-  td {
-    padding: 4px 0 4px 12px;
-    font-weight: 400;
-    text-align: start;
-    white-space: nowrap;
-  }
-
-  :is(th, td):first-child {
-    padding-inline-start: 0;
-  }
-
-  thead th {
-    color: var(--muted);
-    font-size: 12px;
-  }
-
-  tbody tr {
-    border-block-start: 1px solid var(--line);
-  }
-
-  .numeric {
-    text-align: end;
   }
 
   .mark {

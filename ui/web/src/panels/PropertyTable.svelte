@@ -31,7 +31,7 @@
 {#if list}
   <PropertyList {rows} {nowMs} />
 {:else}
-  <table aria-label={table.label}>
+  <table class="data-table" aria-label={table.label}>
     <thead>
       <tr>
         {#each table.columns as column (column.id)}<th scope="col">{column.label}</th>{/each}
@@ -53,26 +53,10 @@
 {#if table.truncationCount > 0}<p class="footnote">{panelStrings.truncated(table.truncationCount)}</p>{/if}
 
 <style>
-  table {
-    inline-size: 100%;
-    border-collapse: collapse;
-  }
-
   th,
   td {
-    padding: 4px 12px 4px 0;
-    text-align: start;
     vertical-align: top;
     overflow-wrap: anywhere;
-  }
-
-  th {
-    color: var(--muted);
-    font-size: 12px;
-    font-weight: 400;
-  }
-
-  tbody tr {
-    border-block-start: 1px solid var(--line);
+    white-space: normal;
   }
 </style>

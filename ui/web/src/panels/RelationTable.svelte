@@ -58,7 +58,7 @@
   {#if host !== ""}<span class="minor">{host}</span>{/if}
 {/snippet}
 
-<table aria-label={panelStrings.relations} {@attach steady.watch}>
+<table class="data-table" aria-label={panelStrings.relations} {@attach steady.watch}>
   <SortHead heads={HEADS} {sort} onsort={(next) => (sort = next)} />
   {#each shown as relation, i (i)}
     {@const more = note(relation)}
@@ -86,27 +86,18 @@
 <ShowMore hidden={relations.length - SHOWN} bind:open={all} />
 
 <style>
-  table {
-    inline-size: 100%;
-    border-collapse: collapse;
-    font-variant-numeric: tabular-nums;
-  }
-
   th,
   td {
-    padding: 4px 0 2px 10px;
-    font-weight: 400;
-    text-align: start;
+    padding-block-end: 2px;
     vertical-align: top;
-    white-space: nowrap;
   }
 
-  :is(th, td):first-child {
-    padding-inline-start: 0;
+  td:not(:first-child) {
+    padding-inline-start: 10px;
   }
 
-  tbody {
-    border-block-start: 1px solid var(--line);
+  .more {
+    border: 0;
   }
 
   /* Long names wrap. They are not cut, because the name of a process ends with its pid. */
@@ -132,9 +123,5 @@
 
   .faint :is(th, td) {
     color: var(--muted);
-  }
-
-  .numeric {
-    text-align: end;
   }
 </style>
