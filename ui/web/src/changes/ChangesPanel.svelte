@@ -3,7 +3,7 @@
   import type { Session } from "../session";
   import { strings } from "../strings";
   import { viewStrings } from "../views/strings";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
   import type { Change, MissingRelation } from "./answers";
   import ChangeList from "./ChangeList.svelte";
@@ -89,15 +89,7 @@
         />
       {/if}
     </div>
-    <button
-      type="button"
-      class="icon-button"
-      aria-label={strings.close}
-      title="{strings.close} (esc)"
-      onclick={onclose}
-    >
-      <Icon name="close" />
-    </button>
+    <IconButton icon="close" label={strings.close} keys="esc" onclick={onclose} />
   </header>
   {#key tab}
     <div
@@ -183,10 +175,6 @@
     gap: 8px;
   }
 
-  .icon-button {
-    flex: none;
-  }
-
   .body {
     position: relative;
     padding: 0 18px 12px;
@@ -225,7 +213,7 @@
       padding-inline-start: 6px;
     }
 
-    .icon-button {
+    header > :global(.icon-button) {
       margin: 5px 0 5px auto;
     }
 

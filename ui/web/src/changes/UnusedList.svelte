@@ -109,18 +109,6 @@
 </Answer>
 
 <style>
-  .button {
-    display: inline-flex;
-    align-items: center;
-    gap: 6px;
-  }
-
-  .button[aria-pressed="true"] {
-    background: var(--accent-soft);
-    box-shadow: inset 0 0 0 1px var(--accent);
-    color: var(--accent);
-  }
-
   h3 {
     margin: 10px 0 2px;
   }

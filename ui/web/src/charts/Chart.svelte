@@ -7,7 +7,7 @@
   import type { Metric } from "../model/protocol";
   import { sampleAt } from "../panels/sparkline";
   import type { Palette } from "../scene/palette";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import type { Feed } from "./feed.svelte";
   import { INSETS, Plot, TIME_AXIS_PX } from "./plot";
   import type { Series } from "./series";
@@ -82,12 +82,13 @@
       >{sample ? formatMetric(format, sample.value) : feed.isLoaded ? chartStrings.noValue : ""}</span
     >
     <span class="note truncate" role="status" title={feed.note}>{feed.note}</span>
-    <button
-      type="button"
-      class="icon-button not-on-screens"
-      aria-label={chartStrings.close(metric.label, nodeLabel)}
-      onclick={onclose}><Icon name="close" size={13} /></button
-    >
+    <IconButton
+      icon="close"
+      label={chartStrings.close(metric.label, nodeLabel)}
+      size={13}
+      class="not-on-screens"
+      onclick={onclose}
+    />
   </div>
   <div class="plot" bind:clientWidth={width} bind:clientHeight={height}>
     <div class="canvas" role="img" aria-label={summary} bind:this={parent}></div>
@@ -117,6 +118,7 @@
   }
 
   .title {
+    --icon-button: 24px;
     display: flex;
     align-items: center;
     gap: 8px;
@@ -126,14 +128,9 @@
   }
 
   /* The buttons lie over the area of the time cursor. */
-  button {
+  .title > :global(button) {
     z-index: 1;
     block-size: 24px;
-  }
-
-  .icon-button {
-    flex: none;
-    inline-size: 24px;
   }
 
   .node {

@@ -8,7 +8,7 @@
   import { sampleAt } from "../panels/sparkline";
   import type { Session } from "../session";
   import type { Theme } from "../theme.svelte";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import { CHARTS_MAX, keyOf, OpenCharts, parseChartIds, type ChartId } from "./address";
   import Chart from "./Chart.svelte";
   import { cursor } from "./cursor.svelte";
@@ -117,13 +117,12 @@
       <p class="minor truncate not-on-screens">
         {rows.length < CHARTS_MAX ? chartStrings.addHint : chartStrings.full(CHARTS_MAX)}
       </p>
-      <button
-        type="button"
-        class="icon-button not-on-screens"
-        aria-label={chartStrings.closeAll}
-        title={chartStrings.closeAll}
-        onclick={() => charts.closeAll()}><Icon name="close" /></button
-      >
+      <IconButton
+        icon="close"
+        label={chartStrings.closeAll}
+        class="not-on-screens"
+        onclick={() => charts.closeAll()}
+      />
     </header>
     <div class="scroller">
       <div class="charts">
@@ -173,7 +172,7 @@
     font-weight: 550;
   }
 
-  .icon-button {
+  header > :global(.icon-button) {
     margin-inline-start: auto;
   }
 

@@ -4,6 +4,7 @@
   import { QUERY_CHARS_MAX } from "../model/url";
   import { strings } from "../strings";
   import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import type { Command, CommandContext } from "./command";
   import { isComposing } from "./keyboard.svelte";
   import { keyLabel } from "./keys";
@@ -113,9 +114,7 @@
       oninput={(event) => ([typed, activeId] = [event.currentTarget.value, ""])}
       {onkeydown}
     />
-    <button type="button" class="icon-button" aria-label={strings.close} onclick={onclose}>
-      <Icon name="close" />
-    </button>
+    <IconButton icon="close" label={strings.close} onclick={onclose} />
   </div>
   <ul id="commands" role="listbox" tabindex="-1" aria-label={texts.palette} hidden={rows.length === 0}>
     {#each rows as command, i (command.id)}

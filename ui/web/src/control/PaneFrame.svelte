@@ -15,7 +15,7 @@
   import { visible } from "../model/format";
   import { strings } from "../strings";
   import { paneStrings } from "./strings";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
 
   interface Props {
     frame: Frame;
@@ -56,20 +56,8 @@
     <div class="tools">{@render tools()}</div>
     {#if frame.onclose}
       <div class="window">
-        <button
-          type="button"
-          class="icon-button"
-          aria-label={paneStrings.paneMove}
-          title={paneStrings.paneMove}
-          onclick={frame.onmove}><Icon name="window" size={15} /></button
-        >
-        <button
-          type="button"
-          class="icon-button"
-          aria-label={strings.close}
-          title={strings.close}
-          onclick={frame.onclose}><Icon name="close" size={15} /></button
-        >
+        <IconButton icon="window" label={paneStrings.paneMove} size={15} onclick={frame.onmove} />
+        <IconButton icon="close" label={strings.close} size={15} onclick={frame.onclose} />
       </div>
     {/if}
   </header>
@@ -92,6 +80,7 @@
 
   /* The buttons for the window stay in the corner when the tools need another row. */
   header {
+    --icon-button: 26px;
     position: relative;
     display: flex;
     flex-wrap: wrap;
@@ -142,11 +131,6 @@
   .window {
     position: absolute;
     inset: 5px 6px auto auto;
-  }
-
-  header :global(.icon-button) {
-    inline-size: 26px;
-    block-size: 26px;
   }
 
   /* The buttons for the window are larger on touch screens. */

@@ -52,13 +52,3 @@
 <a class="link" {href} title={historyStrings.exportHint} onclick={save}
   ><Icon name="download" size={14} />{isBusy ? historyStrings.exporting : historyStrings.export}</a
 >
-
-<style>
-  a {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
-    min-block-size: 26px;
-    text-decoration: none;
-  }
-</style>

@@ -372,8 +372,6 @@
   }
 
   .step {
-    display: grid;
-    place-items: center;
     inline-size: 28px;
     padding: 0;
   }

@@ -204,11 +204,6 @@
     gap: 8px;
   }
 
-  select,
-  .button {
-    color: var(--text);
-  }
-
   .cells {
     position: relative;
     flex: 1;

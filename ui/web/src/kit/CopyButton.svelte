@@ -1,7 +1,7 @@
 <script lang="ts">
   import { copyText } from "../clipboard";
   import Icon from "./Icon.svelte";
-  import { panelStrings } from "../panels/strings";
+  import { kitStrings } from "./strings";
 
   interface Props {
     text: string;
@@ -28,32 +28,14 @@
 
 <button
   type="button"
+  class="icon-button small"
   class:done={result === "copied"}
-  aria-label={panelStrings.copy(what)}
-  title={result === "" ? panelStrings.copy(what) : panelStrings[result]}
+  aria-label={kitStrings.copy(what)}
+  title={result === "" ? kitStrings.copy(what) : kitStrings[result]}
   onclick={copy}><Icon name={result === "copied" ? "check" : "copy"} size={13} /></button
-><span class="hidden-visually" role="status">{result === "" ? "" : panelStrings[result]}</span>
+><span class="hidden-visually" role="status">{result === "" ? "" : kitStrings[result]}</span>
 
 <style>
-  button {
-    display: inline-grid;
-    flex: none;
-    place-items: center;
-    inline-size: 20px;
-    block-size: 20px;
-    border-radius: 4px;
-    color: var(--muted);
-  }
-
-  button:hover {
-    background: var(--hover);
-    color: var(--text);
-  }
-
-  button:focus-visible {
-    outline-offset: -2px;
-  }
-
   .done {
     color: var(--accent);
   }

@@ -1,7 +1,11 @@
-<script lang="ts">
+<script lang="ts" generics="Value extends string">
+  import Icon from "./Icon.svelte";
+  import type { IconName } from "./icons";
+
   interface Choice {
-    value: string;
+    value: Value;
     label: string;
+    icon?: IconName;
     title?: string;
     badge?: string;
   }
@@ -10,7 +14,7 @@
     choices: readonly Choice[];
     /** The chosen values. There can be several if the choices belong to an option group with `union`. */
     chosen: readonly string[];
-    onchoose: (value: string) => void;
+    onchoose: (value: Value) => void;
   }
   let { label, choices, chosen, onchoose }: Props = $props();
 </script>
@@ -23,7 +27,8 @@
       title={choice.title}
       onclick={() => onchoose(choice.value)}
     >
-      {choice.label}{#if choice.badge}<span class="badge">{choice.badge}</span>{/if}
+      {#if choice.icon}<Icon name={choice.icon} size={14} />{/if}<span>{choice.label}</span
+      >{#if choice.badge}<span class="badge">{choice.badge}</span>{/if}
     </button>
   {/each}
 </div>
@@ -52,6 +57,10 @@
     transition:
       background var(--quick),
       color var(--quick);
+  }
+
+  button:has(:global(svg)) {
+    padding-inline: 9px;
   }
 
   button:hover {

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { panelStrings } from "../panels/strings";
+  import { kitStrings } from "./strings";
 
   interface Props {
     /** Number of rows that are hidden while `open` is false. */
@@ -10,8 +10,8 @@
 </script>
 
 {#if hidden > 0}
-  <button type="button" aria-expanded={open} onclick={() => (open = !open)}>
-    {open ? panelStrings.less : panelStrings.more(hidden)}
+  <button type="button" class="link" aria-expanded={open} onclick={() => (open = !open)}>
+    {open ? kitStrings.less : kitStrings.more(hidden)}
   </button>
 {/if}
 
@@ -19,13 +19,6 @@
   button {
     margin-block-start: 4px;
     padding: 3px 0;
-    color: var(--accent);
     font-size: 12px;
-    border-radius: 3px;
-  }
-
-  button:hover {
-    text-decoration: underline;
-    text-underline-offset: 2px;
   }
 </style>

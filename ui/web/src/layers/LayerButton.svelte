@@ -1,26 +1,17 @@
 <script lang="ts">
   import type { Session } from "../session";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import { layerOf, showNextLayer } from "./choice";
   import { layerStrings } from "./strings";
 
   let { session }: { session: Session } = $props();
 </script>
 
-<button
-  type="button"
-  class="icon-button"
-  aria-label={layerStrings.next}
+<IconButton
+  class="layer-button"
+  icon="layers"
+  label={layerStrings.next}
+  keys="n"
   aria-pressed={layerOf(session) !== ""}
-  title="{layerStrings.next} (n)"
-  onclick={() => showNextLayer(session)}><Icon name="layers" /></button
->
-
-<style>
-  /* Wide screens have `LayerChooser` instead. */
-  @media (width >= 760px) {
-    button {
-      display: none;
-    }
-  }
-</style>
+  onclick={() => showNextLayer(session)}
+/>

@@ -4,6 +4,7 @@
   import type { Viewpoint } from "../scene/viewpoint";
   import { strings } from "../strings";
   import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import type { Layer } from "./choice";
   import { linesOf } from "./legend";
   import type { Group } from "./sharing";
@@ -36,15 +37,7 @@
       {name}{#if groups.length > 0}<span>{groups.length}</span>{/if}
       <Icon name={isOpen ? "chevron" : "up"} size={12} />
     </button>
-    <button
-      type="button"
-      class="icon-button not-on-screens"
-      aria-label={strings.close}
-      title={strings.close}
-      onclick={onclose}
-    >
-      <Icon name="close" size={14} />
-    </button>
+    <IconButton icon="close" label={strings.close} size={14} class="not-on-screens" onclick={onclose} />
   </header>
   {#if isOpen}{@render children()}{/if}
   <div role="status">

@@ -2,7 +2,7 @@
   import Section from "../kit/Section.svelte";
   import { panelWidth } from "../panels/width";
   import type { Session } from "../session";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import { setLayer, TOPOLOGY } from "./choice";
   import { layerWith } from "./groups";
   import type { Group, Member } from "./sharing";
@@ -48,13 +48,12 @@
       {@const title = `${layerStrings.kinds[group.kind]} ${group.name}`}
       <div class="group">
         <h4><span class="minor">{layerStrings.kinds[group.kind]}</span> {group.name}</h4>
-        <button
-          type="button"
-          class="icon-button"
-          aria-label={layerStrings.showOnMap(group.name)}
-          title={layerStrings.showOnMap(group.name)}
-          onclick={() => show(group)}><Icon name="map" size={13} /></button
-        >
+        <IconButton
+          icon="map"
+          label={layerStrings.showOnMap(group.name)}
+          size={13}
+          onclick={() => show(group)}
+        />
       </div>
       <ul aria-label={title}>
         {#each group.members.slice(0, MEMBERS_MAX) as member (member.id)}
@@ -85,10 +84,6 @@
     align-items: center;
     justify-content: space-between;
     border-block-start: 1px solid var(--line);
-  }
-
-  .icon-button {
-    flex: none;
   }
 
   h4 {

@@ -13,12 +13,8 @@
 
 <style>
   a {
-    display: inline-flex;
-    align-items: center;
-    gap: 4px;
     max-inline-size: 100%;
     min-block-size: 24px;
-    text-decoration: none;
     vertical-align: middle;
   }
 

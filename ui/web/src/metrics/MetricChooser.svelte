@@ -48,7 +48,7 @@
   }
 </script>
 
-<button type="button" class="button chooser" popovertarget="metrics" aria-haspopup="menu"
+<button type="button" class="button" popovertarget="metrics" aria-haspopup="menu"
   ><span class="muted" aria-hidden="true">{metricStrings.short}</span><span class="hidden-visually"
     >{metricStrings.chooser}:</span
   >
@@ -79,12 +79,6 @@
 </div>
 
 <style>
-  .chooser {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
-  }
-
   .muted {
     color: var(--muted);
     font-weight: 400;

@@ -2,7 +2,7 @@
   import { formatNumber, formatRate } from "../model/format";
   import { sortRows, type Sort } from "../model/sort";
   import type { Card } from "../model/url";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import SortHead from "../kit/SortHead.svelte";
   import { SteadyRows } from "../views/steady-rows.svelte";
   import type { ConnectionRow, PortRow } from "./connections";
@@ -80,13 +80,13 @@
         <tr>
           <th scope="row" title={row.minor === "" ? row.label : `${row.label}, ${row.minor}`}>
             <span class="name">
-              {#if edge}<button
-                  type="button"
-                  class="edge"
-                  aria-label={panelStrings.edgeDetailsOf(row.label)}
-                  title={panelStrings.edgeDetailsOf(row.label)}
-                  onclick={() => onopen(edge)}><Icon name="edge" size={14} /></button
-                >{/if}
+              {#if edge}<IconButton
+                  icon="edge"
+                  label={panelStrings.edgeDetailsOf(row.label)}
+                  small
+                  size={14}
+                  onclick={() => onopen(edge)}
+                />{/if}
               {#if node}<button type="button" class="link" onclick={() => onopen(node)}>{row.label}</button
                 >{:else}<span>{row.label}</span>{/if}
               {#if !port && row.port > 0}<span class="at">{panelStrings.port(row.protocol, row.port)}</span
@@ -152,23 +152,11 @@
     color: var(--muted);
   }
 
-  .edge {
-    display: grid;
-    flex: none;
-    place-items: center;
-    inline-size: 20px;
-    block-size: 20px;
+  .name > :global(.icon-button) {
     margin-block: -2px;
-    border-radius: 4px;
-    color: var(--muted);
   }
 
-  .edge:hover {
-    background: var(--hover);
-    color: var(--accent);
-  }
-
-  :is(.edge, .link):focus-visible {
+  .link:focus-visible {
     outline-offset: -2px;
   }
 

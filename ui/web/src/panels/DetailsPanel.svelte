@@ -23,6 +23,7 @@
   import type { Theme } from "../theme.svelte";
   import type { Session } from "../session";
   import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import NodeIcon from "../views/NodeIcon.svelte";
   import Outdated from "../kit/Outdated.svelte";
   import NodeDetails from "./NodeDetails.svelte";
@@ -135,15 +136,7 @@
     <header>
       <div class="title">
         {#if cards.length > 1}
-          <button
-            type="button"
-            class="icon-button"
-            aria-label={panelStrings.back}
-            title={panelStrings.back}
-            onclick={() => session.go.closeTop()}
-          >
-            <Icon name="back" />
-          </button>
+          <IconButton icon="back" label={panelStrings.back} onclick={() => session.go.closeTop()} />
         {/if}
         {#if summary && status}
           <NodeIcon
@@ -169,35 +162,20 @@
           </div>
         {/if}
         {#if width === 0}
-          <button
-            type="button"
-            class="icon-button"
-            aria-label={collapseLabel}
-            title={collapseLabel}
+          <IconButton
+            icon={isCollapsed ? "chevron" : "map"}
+            label={collapseLabel}
             onclick={() => (wantsMap = !wantsMap)}
-          >
-            <Icon name={isCollapsed ? "chevron" : "map"} />
-          </button>
+          />
         {/if}
-        <button
-          type="button"
-          class="icon-button json"
-          aria-label={panelStrings.json}
+        <IconButton
+          icon="json"
+          label={panelStrings.json}
+          class="json"
           aria-pressed={isRaw}
-          title={panelStrings.json}
           onclick={() => (isRaw = !isRaw)}
-        >
-          <Icon name="json" />
-        </button>
-        <button
-          type="button"
-          class="icon-button"
-          aria-label={strings.close}
-          title="{strings.close} (esc)"
-          onclick={() => session.go.closeAll()}
-        >
-          <Icon name="close" />
-        </button>
+        />
+        <IconButton icon="close" label={strings.close} keys="esc" onclick={() => session.go.closeAll()} />
       </div>
       {#if (summary && summary.parents.length > 0) || elsewhere}
         <div class="parents">
@@ -322,7 +300,7 @@
     border: 0;
   }
 
-  .collapsed :is(.body, .json),
+  .collapsed :global(:is(.body, .json)),
   .collapsed header > :global(:not(.title, :has(form))) {
     display: none;
   }
@@ -349,7 +327,7 @@
     gap: 10px;
   }
 
-  .title > .icon-button:first-child {
+  .title > :global(.icon-button:first-child) {
     margin-inline-start: -8px;
   }
 

@@ -7,6 +7,7 @@
   import { unwatchedStrings } from "../unwatched/strings";
   import { unwatched } from "../unwatched/watch.svelte";
   import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import { panelStrings } from "./strings";
 
   interface Props {
@@ -53,15 +54,7 @@
     {#if mesh && mesh.listen.length > 0}<p class="minor truncate">
         {panelStrings.peersListen(mesh.listen.join(", "))}
       </p>{/if}
-    <button
-      type="button"
-      class="icon-button"
-      aria-label={strings.close}
-      title="{strings.close} (esc)"
-      onclick={onclose}
-    >
-      <Icon name="close" />
-    </button>
+    <IconButton icon="close" label={strings.close} keys="esc" onclick={onclose} />
   </header>
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (a scrolling region must be reachable by keyboard) -->
   <div class="body scroll" tabindex="0" role="region" aria-label={panelStrings.peersTitle}>
@@ -168,7 +161,7 @@
     flex: 1;
   }
 
-  header button {
+  header > :global(.icon-button) {
     margin-inline-start: auto;
   }
 

@@ -4,7 +4,7 @@
   import type { Card } from "../model/url";
   import { saveFile } from "../control/logs/download";
   import { detailUrl, edgeUrl, get, optionsAt } from "../net/api";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import CopyButton from "../kit/CopyButton.svelte";
   import { panelStrings } from "./strings";
 
@@ -47,13 +47,12 @@
   {@const text = json}
   <div class="tools">
     <CopyButton {text} what={panelStrings.jsonLabel} />
-    <button
-      type="button"
-      aria-label={panelStrings.download}
-      title={panelStrings.download}
+    <IconButton
+      icon="download"
+      label={panelStrings.download}
+      small
       onclick={() => saveFile(`${name}.json`, new Blob([text], { type: "application/json" }))}
-      ><Icon name="download" size={13} /></button
-    >
+    />
   </div>
   <pre>{text.split("\n").map(visible).join("\n")}</pre>
 {/if}
@@ -71,20 +70,6 @@
     justify-content: end;
     gap: 4px;
     padding: 6px 18px 0;
-  }
-
-  .tools button {
-    display: grid;
-    place-items: center;
-    inline-size: 20px;
-    block-size: 20px;
-    border-radius: 4px;
-    color: var(--muted);
-  }
-
-  .tools button:hover {
-    background: var(--hover);
-    color: var(--text);
   }
 
   pre {

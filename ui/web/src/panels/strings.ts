@@ -33,9 +33,6 @@ export const panelStrings = {
 
   showOnMap: (name: string, topology: string): string => `Show ${name} in ${topology}`,
 
-  copy: (what: string): string => `Copy ${what}`,
-  copied: "Copied",
-  copyFailed: "The browser does not allow copying",
   json: "Show as JSON",
   jsonLabel: "JSON of the details",
   jsonFailed: "The peer did not send the details.",
@@ -93,8 +90,6 @@ export const panelStrings = {
   relationsMore: (more: number): string =>
     `${plural(more, "more connection is", "more connections are")} not listed.`,
   info: "Info",
-  more: (rows: number): string => `Show ${rows} more`,
-  less: "Show less",
   truncated: (rows: number): string => `${plural(rows, "row was", "rows were")} left out by the host.`,
   noValue: "no value",
   chartToggle: (label: string): string => `Chart of ${label}`,

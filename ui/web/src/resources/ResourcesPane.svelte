@@ -273,12 +273,6 @@
     color: var(--text);
   }
 
-  .button[aria-pressed="true"] {
-    background: var(--accent-soft);
-    box-shadow: inset 0 0 0 1px var(--accent);
-    color: var(--accent);
-  }
-
   .scroll {
     outline: none;
     overflow-anchor: none;

@@ -7,6 +7,7 @@
   import type { NodeSummary } from "../model/protocol";
   import { statusOf } from "../model/status";
   import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import Tip from "../kit/Tip.svelte";
   import { boxesOf, withoutOutside, type Box } from "./boxes";
   import type { Matches } from "./matches";
@@ -119,13 +120,12 @@
       <span class="amount" title={excessNoteOf(usage, resource)}>{amountOf(usage, resource)}</span>
     {/if}
     {#if !rest.isHead && usage.kind !== "process"}
-      <button
-        type="button"
-        class="icon-button"
-        aria-label={words.zoomInto(nameOf(usage))}
-        title={words.zoomInto(nameOf(usage))}
-        onclick={() => rest.onzoom(usage)}><Icon name="fit" size={14} /></button
-      >
+      <IconButton
+        icon="fit"
+        label={words.zoomInto(nameOf(usage))}
+        size={14}
+        onclick={() => rest.onzoom(usage)}
+      />
     {/if}
   </div>
   <div class="bar" bind:clientWidth={width}>
@@ -252,10 +252,8 @@
     color: var(--warn);
   }
 
-  .icon-button {
-    flex: none;
-    inline-size: 26px;
-    block-size: 26px;
+  .head > :global(.icon-button) {
+    --icon-button: 26px;
     margin-inline: -4px;
   }
 

@@ -31,14 +31,6 @@
 >
 
 <style>
-  a {
-    display: inline-flex;
-    align-items: center;
-    gap: 4px;
-    min-block-size: 26px;
-    text-decoration: none;
-  }
-
   span {
     position: fixed;
     inset: auto auto 44px 50%;

@@ -58,7 +58,6 @@
   div {
     display: flex;
     gap: 6px;
-    color: var(--text);
   }
 
   .idle:not(:has(:focus-visible)) {

@@ -3,6 +3,7 @@
   import type { CommandContext } from "../commands/command";
   import { viewStrings } from "../views/strings";
   import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import Outdated from "../kit/Outdated.svelte";
   import { copyLink } from "./copy-link";
   import { notice } from "./notice.svelte";
@@ -34,13 +35,7 @@
 <svelte:window onresize={() => corner && place()} />
 
 <div class="share">
-  <button
-    type="button"
-    class="icon-button"
-    aria-label={viewStrings.copyLink}
-    title={viewStrings.copyLink}
-    onclick={copyLink}><Icon name="link" /></button
-  >
+  <IconButton icon="link" label={viewStrings.copyLink} onclick={copyLink} />
   <button type="button" class="button" popovertarget="share" title={viewStrings.shareHint} bind:this={button}
     ><Icon name="download" size={14} /><span>{viewStrings.share}</span></button
   >
@@ -70,8 +65,7 @@
 </div>
 
 <style>
-  .share,
-  .button {
+  .share {
     display: inline-flex;
     align-items: center;
     gap: 5px;
@@ -109,7 +103,7 @@
 
   /* The menu can copy the link too. */
   @media (width < 560px) {
-    .icon-button {
+    .share > :global(.icon-button) {
       display: none;
     }
   }

@@ -35,12 +35,6 @@
 </div>
 
 <style>
-  .button {
-    display: inline-flex;
-    align-items: center;
-    gap: 6px;
-  }
-
   #columns {
     --top: 140px;
     inline-size: 230px;

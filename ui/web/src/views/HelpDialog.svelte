@@ -5,7 +5,7 @@
   import { helpStrings } from "./help-strings";
   import { widthOf } from "../scene/edge-style";
   import { outlineOf } from "../scene/shapes";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import NodeIcon from "./NodeIcon.svelte";
 
   interface Props {
@@ -37,9 +37,7 @@
   <div class="body">
     <header>
       <h2 id="help-title">{helpStrings.helpTitle}</h2>
-      <button type="button" class="icon-button" aria-label={strings.close} onclick={onclose}>
-        <Icon name="close" />
-      </button>
+      <IconButton icon="close" label={strings.close} onclick={onclose} />
     </header>
     <div class="settings" role="group" aria-label={helpStrings.helpSettings}>
       {#each settings as setting (setting.id)}

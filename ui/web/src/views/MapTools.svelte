@@ -7,7 +7,7 @@
   import type { MapView } from "../scene/map";
   import type { Session } from "../session";
   import { LINE_MODES } from "../model/url";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
 
   interface Props {
@@ -64,42 +64,10 @@
 
 <div class="tools not-in-kiosk card low" bind:this={tools}>
   {#if isLayered}<LayerButton {session} />{/if}
-  <button
-    type="button"
-    class="icon-button"
-    aria-label={viewStrings.zoomIn}
-    title="{viewStrings.zoomIn} (+)"
-    onclick={() => map?.viewpoint.zoomBy(1)}
-  >
-    <Icon name="plus" />
-  </button>
-  <button
-    type="button"
-    class="icon-button"
-    aria-label={viewStrings.zoomOut}
-    title="{viewStrings.zoomOut} (−)"
-    onclick={() => map?.viewpoint.zoomBy(-1)}
-  >
-    <Icon name="minus" />
-  </button>
-  <button
-    type="button"
-    class="icon-button"
-    aria-label={viewStrings.fit}
-    title="{viewStrings.fit} (f)"
-    onclick={() => map?.viewpoint.fit()}
-  >
-    <Icon name="fit" />
-  </button>
-  <button
-    type="button"
-    class="icon-button"
-    aria-label={viewStrings.tidy}
-    title="{viewStrings.tidy} (a)"
-    onclick={() => map?.tidy()}
-  >
-    <Icon name="tidy" />
-  </button>
+  <IconButton icon="plus" label={viewStrings.zoomIn} keys="+" onclick={() => map?.viewpoint.zoomBy(1)} />
+  <IconButton icon="minus" label={viewStrings.zoomOut} keys="−" onclick={() => map?.viewpoint.zoomBy(-1)} />
+  <IconButton icon="fit" label={viewStrings.fit} keys="f" onclick={() => map?.viewpoint.fit()} />
+  <IconButton icon="tidy" label={viewStrings.tidy} keys="a" onclick={() => map?.tidy()} />
 </div>
 
 <style>
@@ -139,6 +107,13 @@
     padding: 3px;
     border-radius: var(--radius);
     transition: inset-inline-end var(--quick);
+  }
+
+  /* Wide screens have `LayerChooser` instead. */
+  @media (width >= 760px) {
+    .tools > :global(.layer-button) {
+      display: none;
+    }
   }
 
   /* Narrow screens have room for one row. The tabs show the number of nodes too. */

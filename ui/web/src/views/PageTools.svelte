@@ -5,7 +5,7 @@
   import { PALETTE_KEYS } from "../commands/keys";
   import type { Theme } from "../theme.svelte";
   import AccountMenu from "./AccountMenu.svelte";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import { viewStrings } from "./strings";
 
   interface Props {
@@ -17,31 +17,16 @@
 </script>
 
 <AccountMenu {account} />
-<button
-  type="button"
-  class="icon-button"
-  aria-label={viewStrings.commands}
-  title="{viewStrings.commands} ({PALETTE_KEYS})"
+<IconButton
+  icon="command"
+  label={viewStrings.commands}
+  keys={PALETTE_KEYS}
   aria-keyshortcuts="Control+K Meta+K"
   onclick={() => onopen("palette")}
->
-  <Icon name="command" />
-</button>
-<button
-  type="button"
-  class="icon-button"
-  aria-label={theme.name === "dark" ? viewStrings.themeToLight : viewStrings.themeToDark}
-  title={theme.name === "dark" ? viewStrings.themeToLight : viewStrings.themeToDark}
+/>
+<IconButton
+  icon={theme.name === "dark" ? "sun" : "moon"}
+  label={theme.name === "dark" ? viewStrings.themeToLight : viewStrings.themeToDark}
   onclick={() => theme.darkness.toggle()}
->
-  <Icon name={theme.name === "dark" ? "sun" : "moon"} />
-</button>
-<button
-  type="button"
-  class="icon-button"
-  aria-label={viewStrings.help}
-  title="{viewStrings.help} (?)"
-  onclick={() => onopen("help")}
->
-  <Icon name="help" />
-</button>
+/>
+<IconButton icon="help" label={viewStrings.help} keys="?" onclick={() => onopen("help")} />

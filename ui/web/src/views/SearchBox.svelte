@@ -67,6 +67,7 @@
 
 <style>
   .search {
+    --icon-button: 24px;
     position: relative;
     display: flex;
     align-items: center;

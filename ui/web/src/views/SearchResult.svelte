@@ -1,7 +1,7 @@
 <!-- The number of found nodes and the buttons in the search box. -->
 <script lang="ts">
   import type { Session } from "../session";
-  import Icon from "../kit/Icon.svelte";
+  import IconButton from "../kit/IconButton.svelte";
   import { viewStrings } from "./strings";
 
   interface Props {
@@ -16,18 +16,14 @@
 <span class="found minor" class:none={found === 0} role="status">
   {viewStrings.searchFound(found, session.state.nodes.size)}
 </span>
-<button
-  type="button"
-  aria-label={viewStrings.searchOnlyFound}
-  title={viewStrings.searchOnlyFound}
+<IconButton
+  icon="filter"
+  label={viewStrings.searchOnlyFound}
+  small
   aria-pressed={onlyFound}
   onclick={() => session.go.setOnlyFound(!onlyFound)}
->
-  <Icon name="filter" size={13} />
-</button>
-<button type="button" aria-label={viewStrings.searchClear} onclick={() => session.go.setQuery("")}>
-  <Icon name="close" size={13} />
-</button>
+/>
+<IconButton icon="close" label={viewStrings.searchClear} small onclick={() => session.go.setQuery("")} />
 
 <style>
   .found {
@@ -38,24 +34,5 @@
   .none {
     color: var(--text);
     font-weight: 600;
-  }
-
-  button {
-    display: grid;
-    place-items: center;
-    inline-size: 24px;
-    block-size: 24px;
-    border-radius: 4px;
-    color: var(--muted);
-  }
-
-  button:hover {
-    background: var(--hover);
-    color: var(--text);
-  }
-
-  button[aria-pressed="true"] {
-    background: var(--accent-soft);
-    color: var(--accent);
   }
 </style>

@@ -167,13 +167,6 @@
     color: var(--accent);
   }
 
-  .changes,
-  .options {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
-  }
-
   .unused {
     display: none;
   }

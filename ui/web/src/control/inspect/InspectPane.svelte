@@ -5,7 +5,7 @@
   import { inspectUrl } from "../../net/control";
   import { actionStrings } from "../action-strings";
   import { paneStrings } from "../strings";
-  import Icon from "../../kit/Icon.svelte";
+  import IconButton from "../../kit/IconButton.svelte";
   import Prose from "../../kit/Prose.svelte";
   import { saveFile } from "../logs/download";
   import type { Found, LineView, ViewLine } from "../logs/line-view";
@@ -77,21 +77,13 @@
 <PaneFrame {frame}>
   {#snippet tools()}
     <LineTools {found} bind:onlyFound bind:isWrapped enterStep={1} onsearch={search} ongo={go} />
-    <button
-      type="button"
-      class="icon-button"
-      aria-label={paneStrings.loadAgain}
-      title={paneStrings.loadAgain}
-      onclick={load}><Icon name="reload" size={15} /></button
-    >
-    <button
-      type="button"
-      class="icon-button"
-      aria-label={paneStrings.download}
-      title={paneStrings.download}
+    <IconButton icon="reload" label={paneStrings.loadAgain} size={15} onclick={load} />
+    <IconButton
+      icon="download"
+      label={paneStrings.download}
+      size={15}
       onclick={() => saveFile(`${target.name}.json`, new Blob([json]))}
-      ><Icon name="download" size={15} /></button
-    >
+    />
   {/snippet}
   {#if problem !== ""}
     <p class="banner caution" role="alert"><Prose text={problem} /></p>

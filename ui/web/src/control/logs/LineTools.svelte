@@ -1,7 +1,7 @@
 <script lang="ts">
   import { isComposing } from "../../commands/keyboard.svelte";
   import { paneStrings } from "../strings";
-  import Icon from "../../kit/Icon.svelte";
+  import IconButton from "../../kit/IconButton.svelte";
   import type { Found } from "./line-view";
 
   interface Props {
@@ -50,37 +50,23 @@
 />
 {#if found}
   <span class="minor" role="status">{paneStrings.lineFound(found.current, found.lines)}</span>
-  <button
-    type="button"
-    class="icon-button"
-    aria-label={paneStrings.linePrevious}
-    title="{paneStrings.linePrevious} ({keys[0]})"
-    onclick={() => ongo(-1)}><Icon name="up" size={14} /></button
-  >
-  <button
-    type="button"
-    class="icon-button"
-    aria-label={paneStrings.lineNext}
-    title="{paneStrings.lineNext} ({keys[1]})"
-    onclick={() => ongo(1)}><Icon name="chevron" size={14} /></button
-  >
-  <button
-    type="button"
-    class="icon-button"
+  <IconButton icon="up" label={paneStrings.linePrevious} keys={keys[0]} size={14} onclick={() => ongo(-1)} />
+  <IconButton icon="chevron" label={paneStrings.lineNext} keys={keys[1]} size={14} onclick={() => ongo(1)} />
+  <IconButton
+    icon="filter"
+    label={paneStrings.lineOnlyFound}
+    size={14}
     aria-pressed={onlyFound}
-    aria-label={paneStrings.lineOnlyFound}
-    title={paneStrings.lineOnlyFound}
-    onclick={() => (onlyFound = !onlyFound)}><Icon name="filter" size={14} /></button
-  >
+    onclick={() => (onlyFound = !onlyFound)}
+  />
 {/if}
-<button
-  type="button"
-  class="icon-button"
+<IconButton
+  icon="wrap"
+  label={paneStrings.wrap}
+  size={15}
   aria-pressed={isWrapped}
-  aria-label={paneStrings.wrap}
-  title={paneStrings.wrap}
-  onclick={() => (isWrapped = !isWrapped)}><Icon name="wrap" size={15} /></button
->
+  onclick={() => (isWrapped = !isWrapped)}
+/>
 
 <style>
   .field {

@@ -7,7 +7,7 @@
   import { authorization } from "../../net/token";
   import { actionStrings } from "../action-strings";
   import { paneStrings } from "../strings";
-  import Icon from "../../kit/Icon.svelte";
+  import IconButton from "../../kit/IconButton.svelte";
   import Prose from "../../kit/Prose.svelte";
   import PaneFrame, { type Frame } from "../PaneFrame.svelte";
   import { parseAnsi } from "./ansi";
@@ -145,35 +145,33 @@
 <PaneFrame {frame}>
   {#snippet tools()}
     <LineTools {found} bind:onlyFound bind:isWrapped enterStep={-1} onsearch={search} ongo={go} />
-    <button
-      type="button"
-      class="icon-button"
+    <IconButton
+      icon="clock"
+      label={paneStrings.logTimes}
+      size={15}
       aria-pressed={!hidesTimes}
-      aria-label={paneStrings.logTimes}
-      title={paneStrings.logTimes}
-      onclick={() => (hidesTimes = !hidesTimes)}><Icon name="clock" size={15} /></button
-    >
-    <button
-      type="button"
-      class="icon-button"
+      onclick={() => (hidesTimes = !hidesTimes)}
+    />
+    <IconButton
+      icon="follow"
+      label={paneStrings.logFollow}
+      size={15}
       aria-pressed={isFollowing}
-      aria-label={paneStrings.logFollow}
-      title={paneStrings.logFollow}
-      onclick={() => (isFollowing = !isFollowing)}><Icon name="follow" size={15} /></button
-    >
+      onclick={() => (isFollowing = !isFollowing)}
+    />
     <select class="field" aria-label={paneStrings.logRange} bind:value={rangeName} onchange={restart}>
       {#each Object.entries(paneStrings.logRanges) as [name, label] (name)}<option value={name}
           >{label}</option
         >{/each}
     </select>
-    <button
-      type="button"
-      class="icon-button"
-      aria-pressed={download !== null}
-      aria-label={paneStrings.download}
+    <IconButton
+      icon="download"
+      label={paneStrings.download}
       title={download ? paneStrings.downloading : paneStrings.download}
-      onclick={save}><Icon name="download" size={15} /></button
-    >
+      size={15}
+      aria-pressed={download !== null}
+      onclick={save}
+    />
   {/snippet}
   {#if status.type === "refused"}
     <p class="banner caution" role="alert">
@@ -206,10 +204,6 @@
 </PaneFrame>
 
 <style>
-  .button {
-    color: var(--text);
-  }
-
   select {
     block-size: 24px;
     padding-inline: 4px;

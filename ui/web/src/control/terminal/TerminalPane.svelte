@@ -7,7 +7,7 @@
   import { inspectUrl, terminalUrl } from "../../net/control";
   import type { ThemeName } from "../../scene/palette";
   import { paneStrings } from "../strings";
-  import Icon from "../../kit/Icon.svelte";
+  import IconButton from "../../kit/IconButton.svelte";
   import Prose from "../../kit/Prose.svelte";
   import PaneFrame, { type Frame } from "../PaneFrame.svelte";
   import type { Handover } from "../panes.svelte";
@@ -146,21 +146,21 @@
 <PaneFrame {frame}>
   {#snippet tools()}
     <span class="minor" role="status">{note}</span>
-    <button
-      type="button"
-      class="icon-button"
-      aria-label={paneStrings.copy}
-      title="{paneStrings.copy} (ctrl+shift+c)"
-      bind:this={copyButton}
-      onclick={copySelection}><Icon name="copy" size={15} /></button
-    >
-    <button
-      type="button"
-      class="icon-button"
-      aria-label={paneStrings.terminalPaste}
-      title="{paneStrings.terminalPaste} (ctrl+shift+v)"
-      onclick={paste}><Icon name="paste" size={15} /></button
-    >
+    <IconButton
+      icon="copy"
+      label={paneStrings.copy}
+      keys="ctrl+shift+c"
+      size={15}
+      {@attach (button) => void (copyButton = button)}
+      onclick={copySelection}
+    />
+    <IconButton
+      icon="paste"
+      label={paneStrings.terminalPaste}
+      keys="ctrl+shift+v"
+      size={15}
+      onclick={paste}
+    />
   {/snippet}
   {#if status.type === "waiting"}
     <p class="banner" role="status">
@@ -186,10 +186,6 @@
     flex-wrap: wrap;
     align-items: center;
     gap: 4px 12px;
-  }
-
-  .button {
-    color: var(--text);
   }
 
   .screen {
