@@ -202,7 +202,8 @@ simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB o
 
 .PHONY: page-e2e
 page-e2e: setup $(PAGE) ## test the web page in a browser, with synthetic hosts
-	cd $(WEB) && npm run e2e
+	$(LINTING_CARGO) build --locked --workspace --bin scope
+	cd $(WEB) && SCOPE_BIN=$(abspath $(TARGET))/debug/scope npm run e2e
 
 .PHONY: unit-as-root
 unit-as-root: setup $(PAGE) ## run the unit tests that need root

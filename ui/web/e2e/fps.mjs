@@ -3,8 +3,8 @@
  *
  *   node e2e/fps.mjs 1000 5000 10000
  *
- * The arguments are the sizes of the maps, in nodes. An argument can also be the address of a real peer, such as one of
- * `scope launch --demo 1000`. With `--lines=traffic`, the thickness of edges shows their traffic.
+ * The arguments are the sizes of demos, in containers. An argument can also be the address of a peer.
+ * With `--lines=traffic`, the thickness of edges shows their traffic.
  * With `--hover`, the pointer moves over the map.
  *
  * For each size, the script measures the whole map and a close view. It makes three runs of four seconds without a pause, so the
@@ -12,7 +12,7 @@
  * Browsers report only tasks of more than 50 ms.
  */
 import { openBrowser } from "./browser.mjs";
-import { MockPeer } from "./mock.mjs";
+import { startDemo } from "./demo.mjs";
 
 const RUNS = 3;
 const RUN_MS = 4000;
@@ -89,8 +89,7 @@ function watchTasks() {
 }
 
 for (const map of process.argv.slice(2).filter((arg) => !flags.includes(arg))) {
-  const mock = URL.canParse(map) ? null : new MockPeer({ nodes: Number(map) });
-  const url = mock ? await mock.listen() : map;
+  const { url, stop } = URL.canParse(map) ? { url: map } : await startDemo(Number(map));
   const { page, close } = await openBrowser();
   await page.addInitScript(timeFirstMap);
   await page.waitForTimeout(BROWSER_START_MS);
@@ -115,5 +114,5 @@ for (const map of process.argv.slice(2).filter((arg) => !flags.includes(arg))) {
     `${count} nodes: shown after ${shown.toFixed(0)} ms; whole ${results[0]}, close ${results[1]}; longest task ${longest} ms`,
   );
   await close();
-  await mock?.stop();
+  await stop?.();
 }
