@@ -202,7 +202,7 @@ simulate: ## simulate meshes of 100 and 1,000 peers; takes 40 minutes and 8 GB o
 
 .PHONY: page-e2e
 page-e2e: setup $(PAGE) ## test the web page in a browser, with synthetic hosts
-	$(LINTING_CARGO) build --locked --workspace --bin scope
+	$(LINTING_CARGO) build --locked --quiet --workspace --tests
 	cd $(WEB) && SCOPE_BIN=$(abspath $(TARGET))/debug/scope npm run e2e
 
 .PHONY: unit-as-root

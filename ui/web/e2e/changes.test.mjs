@@ -4,15 +4,14 @@ import { test } from "node:test";
 import {
   assertAccessible,
   ignoreErrors,
-  mock,
   node,
-  open,
   page,
   panel,
   places,
   select,
   waitForNodes,
 } from "./fixture.mjs";
+import { mock, open } from "./mock-fixture.mjs";
 import { DAY } from "./mock-changes.mjs";
 import { MockHistory } from "./mock-history.mjs";
 
@@ -38,14 +37,6 @@ function waitForColour(colour, isShown = true) {
     { polling: 100 },
   );
 }
-
-test("a peer without a history has no button and gets no questions", async () => {
-  const asked = [];
-  page.on("request", (request) => request.url().includes("api/changes") && asked.push(request.url()));
-  await open("#/containers?panel=changes");
-  await page.getByText("served by").waitFor();
-  assert.deepEqual([await button().count(), await changes().count(), asked], [0, 0, []]);
-});
 
 test("the panel lists what has changed, marks it on the map, and selects it", async () => {
   mock.changes.fill();

@@ -2,19 +2,8 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import {
-  assertAccessible,
-  browser,
-  ignoreErrors,
-  mock,
-  open,
-  page,
-  panel,
-  select,
-  url,
-  waitForNodes,
-  watch,
-} from "./fixture.mjs";
+import { assertAccessible, browser, ignoreErrors, page, panel, select, watch } from "./fixture.mjs";
+import { mock, open, url } from "./mock-fixture.mjs";
 import { container, hostNode } from "./synthetic.mjs";
 
 /** Opens the page with a login link, and the details of a container. */
@@ -105,24 +94,16 @@ test("over plain HTTP from another machine, a login is not sent, and the page of
   assert.ok(mock.controls.codes.has(code), "the code was not used");
 });
 
-test("the map is also live if a proxy blocks WebSockets, and the page says what does not work then", async () => {
-  mock.controls.refusalOfSocket = () => "HTTP/1.1 403 Refused\r\nconnection: close\r\n\r\n";
-  await page.goto(url);
-  await page.getByText("a proxy blocks WebSockets, so logs and terminals do not work").waitFor();
-  mock.remove(mock.byName("redis").id);
-  await waitForNodes(["client", "web", "api"]);
-  await page.goto("about:blank");
-  ignoreErrors("403");
-});
-
-test("the page says what is wrong if a proxy passes on neither WebSockets nor event streams", async () => {
-  mock.controls.refusalOfSocket = () => "HTTP/1.1 403 Refused\r\nconnection: close\r\n\r\n";
-  mock.servesEvents = false;
-  await page.goto(url);
-  await page.getByText("it must pass on the header").waitFor();
-  await page.goto("about:blank");
-  ignoreErrors("403");
-  ignoreErrors("404");
+test("a kiosk shows no map after its login has ended, and says why", async () => {
+  mock.controls.isClosed = true;
+  await open(`#/containers?screen=kiosk&token=${mock.controls.createToken("view")}`);
+  mock.controls.tokens.clear();
+  // The page repeats its requests at once when it becomes visible.
+  await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+  await page.getByRole("alert").getByText("This login was revoked").waitFor();
+  assert.equal(await page.locator("canvas").count(), 0);
+  await assertAccessible();
+  ignoreErrors("401");
 });
 
 test("forbidden actions are disabled and say why", async () => {
@@ -231,7 +212,7 @@ test("the palette asks the same questions as the buttons, and leaves ctrl+k to a
 
 test("a signal reaches the process that the page shows, and no newer one with its number", async () => {
   await openAs("exec");
-  await panel("web").getByRole("button", { name: "worker-7" }).click();
+  await page.goto(`${url}#/containers?${new URLSearchParams({ node: "processes~tokyo;7" })}`);
   await action("Send a signal", "worker-7").click();
   await panel("worker-7").getByLabel("Signal").selectOption("HUP");
   await action("Send", "worker-7").click();
@@ -249,7 +230,7 @@ test("a signal reaches the process that the page shows, and no newer one with it
 
 test("the details say why a container on another host cannot be controlled", async () => {
   await openAs("exec");
-  mock.add(container("far", { host: "osaka" }));
+  mock.put(container("far", { host: "osaka" }));
   await select("far");
   await panel("far")
     .getByText("Cannot reach osaka: it does not answer (addresses: 192.0.2.11:4030).")

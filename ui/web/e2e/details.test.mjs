@@ -1,22 +1,28 @@
-/** Tests of the details panel in Chromium, against a mock peer. */
+/** Tests of the details panel in Chromium, against the real server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assertAccessible, mock, node, open, page, panel, select, url, waitForNodes } from "./fixture.mjs";
-import { container } from "./synthetic.mjs";
+import { demo, nodesOf, open, REDIS, WEB } from "./demo-fixture.mjs";
+import { assertAccessible, node, page, panel, select, waitForNodes } from "./fixture.mjs";
 
 test("no table of the details is wider than the panel", async () => {
-  const long = container("a-service-with-a-rather-long-name-that-nobody-can-remember", { image: "redis" });
-  const web = mock.byName("web");
-  mock.nodes.set(long.id, long);
-  mock.nodes.set(web.id, { ...web, adjacency: [...web.adjacency, long.id] });
+  const long = "a-service-with-a-rather-long-name-that-nobody-can-remember";
+  await page.route(/api\/(topology\/containers|edge)\//, async (route) => {
+    const response = await route.fetch();
+    await route.fulfill({
+      response,
+      body: (await response.text()).replace(/"label":"(shop-)?redis/g, `"label":"${long}`),
+    });
+  });
+  const url = await demo();
+  const { [WEB]: web, [REDIS]: redis } = await nodesOf(url);
   const card = (key, ...ids) => `#/containers?${key}=${encodeURIComponent(["containers", ...ids].join("~"))}`;
   for (const width of [1440, 1280, 390]) {
     await page.setViewportSize({ width, height: 800 });
-    for (const hash of [card("node", web.id), card("edge", web.id, long.id)]) {
+    for (const hash of [card("node", web.id), card("edge", web.id, redis.id)]) {
       await page.goto("about:blank");
       await page.goto(url + hash);
       const tables = page.getByRole("complementary").getByRole("table");
-      await tables.first().waitFor();
+      await tables.getByText(long).first().waitFor();
       const tooWide = await page.getByRole("complementary").evaluate((aside) =>
         [aside, ...aside.querySelectorAll("*")]
           .filter((element) => element.scrollWidth > element.clientWidth && element.clientWidth > 0)
@@ -30,24 +36,35 @@ test("no table of the details is wider than the panel", async () => {
 
 test("values can be copied, and everything is available as JSON", async () => {
   await open();
-  await select("web");
-  await panel("web").getByRole("button", { name: "Copy Image name" }).focus();
+  await select(WEB);
+  await panel(WEB).getByRole("button", { name: "Copy Image name" }).focus();
   await page.keyboard.press("Enter");
   const search = page.getByRole("combobox", { name: "Search nodes" });
   await search.press("Control+V");
-  assert.equal(await search.inputValue(), "nginx:latest");
+  assert.equal(await search.inputValue(), "example.org/shop/web");
   await search.fill("");
-  await panel("web").getByRole("button", { name: "Show as JSON" }).click();
-  const text = await panel("web").locator("pre").textContent();
-  assert.equal(JSON.parse(text).node.label, "web");
+  await panel(WEB).getByRole("button", { name: "Show as JSON" }).click();
+  const text = await panel(WEB).locator("pre").textContent();
+  assert.equal(JSON.parse(text).node.label, WEB);
   await assertAccessible();
 });
 
 test("a parent can be shown on its own map", async () => {
+  const image = "example.org/shop/web";
   await open();
-  await select("web");
-  await panel("web").getByRole("button", { name: "Show nginx in by image" }).click();
-  await waitForNodes(["alpine", "nginx", "node", "redis"]);
-  await panel("nginx").waitFor();
-  await node("nginx").locator('[aria-pressed="true"]').waitFor({ state: "attached" });
+  await select(WEB);
+  await panel(WEB)
+    .getByRole("button", { name: `Show ${image} in by image` })
+    .click();
+  await waitForNodes([
+    "traefik",
+    image,
+    "example.org/shop/api",
+    "postgres",
+    "redis",
+    "The Internet",
+    "api.stripe.com",
+  ]);
+  await panel(image).waitFor();
+  await node(image).locator('[aria-pressed="true"]').waitFor({ state: "attached" });
 });

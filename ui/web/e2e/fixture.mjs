@@ -1,19 +1,17 @@
 /**
- * What all page tests need: a browser, and for each test a new page and a new mock peer. A test fails if the page reports an
- * error, for example content that the content security policy has blocked.
+ * What all page tests need: a browser, and for each test a new page. A test fails if the page reports an error, for example
+ * content that the content security policy has blocked. The server comes from `demo-fixture.mjs` or `mock-fixture.mjs`.
  */
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach } from "node:test";
 import { assertNoViolations } from "./accessibility.mjs";
 import { onErrors, openBrowser } from "./browser.mjs";
 import { recordTexts } from "./map-texts.mjs";
-import { MockPeer } from "./mock.mjs";
 
 export let browser;
-export let mock;
-export let url;
 export let page;
 let errors;
+const cleanups = [];
 
 before(async () => {
   browser = await openBrowser();
@@ -25,16 +23,15 @@ after(async () => {
 });
 
 beforeEach(async () => {
-  mock = new MockPeer();
-  url = await mock.listen();
   errors = [];
   page = await browser.context.newPage();
   watch(page);
 });
 
 afterEach(async () => {
+  await page.unrouteAll({ behavior: "ignoreErrors" });
   for (const open of browser.context.pages().slice(1)) await open.close();
-  await mock.stop();
+  for (const cleanup of cleanups.splice(0)) await cleanup();
   assert.deepEqual(
     errors.filter((text) => !/ERR_CONNECTION_REFUSED|net::ERR/.test(text)),
     [],
@@ -52,11 +49,9 @@ export function ignoreErrors(text) {
   errors = errors.filter((error) => !error.includes(text));
 }
 
-/** Starts a new peer at the address of the stopped one. */
-export async function restartMock() {
-  const { port } = mock;
-  mock = new MockPeer();
-  await mock.listen(port);
+/** Runs `cleanup` after the pages of this test are closed. A failed check of the errors would skip another `afterEach`. */
+export function afterTest(cleanup) {
+  cleanups.push(cleanup);
 }
 
 export const node = (label) => page.locator(`[aria-label="Nodes"] [data-label="${label}"]`);
@@ -81,13 +76,6 @@ export async function places() {
   return page.$$eval('[aria-label="Nodes"] li', (items) =>
     Object.fromEntries(items.map((li) => [li.dataset.label, [li.dataset.x, li.dataset.y]])),
   );
-}
-
-/** Opens the page and waits for the first map. */
-export async function open(hash = "", address = url) {
-  await page.goto(address + hash);
-  await waitForNodes(["client", "web", "api", "redis"]);
-  await places();
 }
 
 /** Opens the details of a node. */

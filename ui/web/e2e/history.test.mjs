@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { beforeEach, test } from "node:test";
-import { assertAccessible, ignoreErrors, mock, page, places, select, url, waitForNodes } from "./fixture.mjs";
+import { assertAccessible, ignoreErrors, page, places, select, waitForNodes } from "./fixture.mjs";
+import { mock, url } from "./mock-fixture.mjs";
 import { historyOf } from "./history-strip.mjs";
 import { mapTexts, waitForTexts } from "./map-texts.mjs";
 import { MINUTE_MS, recordIncident } from "./mock-history.mjs";
@@ -36,7 +37,7 @@ async function openLive(hash = "") {
 
 test("a drag asks for one map at a time, skips the times between, and is one entry in the browser's history", async () => {
   await openLive();
-  const streamClosed = new Promise((resolve) => [...mock.clients][0].connection.on("close", resolve));
+  const streamClosed = new Promise((resolve) => [...mock.clients][0].socket.on("close", resolve));
   const before = await entries();
   let release;
   const released = new Promise((resolve) => (release = resolve));
@@ -143,18 +144,6 @@ test("details, search, table and counts are those of the moment, and the past ha
   ignoreErrors("status of 404");
 });
 
-test("a layer is that of the moment, and is off in a comparison", async () => {
-  mock.sharing.fill();
-  await page.goto(`${url}#/containers?layer=networks&time=${iso(times.start)}`);
-  const list = page.getByRole("region", { name: "Networks" });
-  // The mock has only the networks of the present. Three of their members did not exist then.
-  await list.getByText("1 of 3 possible pairs talk · 3 not on the map").waitFor();
-  assert.equal(requestsOf("sharing")[0].searchParams.get("timestamp"), iso(times.start));
-  assert.equal(await page.getByRole("button", { name: "not watched" }).count(), 0);
-  await ui.button("Compare").click();
-  await list.getByText("Layers are off").waitFor();
-});
-
 test("a comparison marks and lists the differences on a map that does not move", async () => {
   await page.goto(`${url}#/containers?time=${iso(times.joined)}`);
   await waitForNodes(JOINED);
@@ -243,4 +232,12 @@ test("a file starts at its end and has no present, and a peer without a history 
   await page.getByText("served by").waitFor();
   await page.getByRole("contentinfo").getByText("Live", { exact: true }).waitFor();
   assert.equal(await ui.strip.count(), 0);
+});
+
+test("in the past, the resources view shows the hosts of that moment", async () => {
+  const time = iso(times.start + 1000);
+  mock.hosts = [];
+  await page.goto(`${url}#/containers?view=resources&time=${time}`);
+  await page.getByRole("group", { name: "tokyo" }).getByText("The history has no values").waitFor();
+  assert.equal(requestsOf("topology/hosts/")[0].searchParams.get("timestamp"), time);
 });

@@ -1,9 +1,9 @@
 /** What people want to know from the page, and how many clicks they need until the answer is on the screen. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { browser, mock, node, open, page, panel, url, waitForNodes, watch } from "./fixture.mjs";
+import { API, demo, editJson, freezeLive, open, POSTGRES, REDIS, WEB } from "./demo-fixture.mjs";
+import { browser, node, page, panel, waitForNodes, watch } from "./fixture.mjs";
 import * as map from "./map-texts.mjs";
-import { container } from "./synthetic.mjs";
 
 let clicks = 0;
 
@@ -36,15 +36,24 @@ async function assertSeen(locator) {
 const row = (label, table, text) =>
   panel(label).getByRole("table", { name: table }).getByRole("row").filter({ hasText: text });
 
-test("who talks to redis, and how much: 1 click", async () => {
-  mock.edgeStats.set("api>redis", { open: 3, sent: 1200, received: 53_000 });
+test("who talks to postgres, and how much: 1 click", async () => {
+  // The traffic of a demo changes all the time.
+  const traffic = { count: "3", open: "3", sent: "53000", received: "1200" };
+  await editJson("**/api/topology/containers/*", ({ node }) => {
+    for (const cell of node.connections[0].connections[0].metadata)
+      cell.value = traffic[cell.id] ?? cell.value;
+  });
   await open();
   clicks = 0;
-  await clickNode("redis");
-  await assertSeen(row("redis", "Used by", "api"));
-  const cells = await row("redis", "Used by", "api").getByRole("cell").allTextContents();
-  assert.deepEqual(cells, ["3", "3", "51.8 KB/s", "1.17 KB/s"], "recent, open, sent and received by redis");
-  await assertSeen(panel("redis").getByText("3 open  ↑ 51.8 KB/s  ↓ 1.17 KB/s"));
+  await clickNode("postgres");
+  await assertSeen(row(POSTGRES, "Used by", API));
+  const cells = await row(POSTGRES, "Used by", API).getByRole("cell").allTextContents();
+  assert.deepEqual(
+    cells,
+    ["3", "3", "51.8 KB/s", "1.17 KB/s"],
+    "recent, open, sent and received by postgres",
+  );
+  await assertSeen(panel(POSTGRES).getByText("3 open  ↑ 51.8 KB/s  ↓ 1.17 KB/s"));
   assert.equal(clicks, 1);
 });
 
@@ -52,7 +61,7 @@ test("what does web depend on: 1 click", async () => {
   await open();
   clicks = 0;
   await clickNode("web");
-  await assertSeen(row("web", "Uses", "api"));
+  await assertSeen(row(WEB, "Uses", API));
   assert.equal(clicks, 1);
 });
 
@@ -63,7 +72,7 @@ test("what uses the CPU: 1 click", async () => {
   const rows = page.getByRole("grid").getByRole("row");
   await assertSeen(rows.nth(1));
   const shares = await rows.evaluateAll((all) =>
-    all.slice(1).map((one) => parseFloat(one.cells[1].textContent)),
+    all.slice(1, 6).map((one) => parseFloat(one.cells[1].textContent)),
   );
   assert.equal(await rows.nth(0).getByRole("columnheader").nth(1).textContent(), "CPU");
   assert.deepEqual(
@@ -71,45 +80,46 @@ test("what uses the CPU: 1 click", async () => {
     [...shares].sort((a, b) => b - a),
     "the largest first",
   );
-  assert.equal(shares.length, 4);
+  assert.equal(shares.filter((share) => share > 0).length, 5);
   assert.equal(clicks, 1);
 });
 
 test("what is in trouble: no click", async () => {
-  mock.update({ ...mock.byName("api"), troubles: ["unhealthy"] });
+  await freezeLive((_, named) => (named(API).troubles = ["unhealthy"]));
   await open();
-  await assertSeen(page.getByRole("button", { name: "1 in trouble: api unhealthy" }));
+  await assertSeen(page.getByRole("button", { name: `1 in trouble: ${API} unhealthy` }));
   await map.waitForTexts(page, ["!", "unhealthy"]);
 });
 
 test("only one compose project: 1 click", async () => {
-  await open();
-  mock.add(container("blog-db", { project: "blog" }), container("wiki-db", { project: "wiki" }));
-  await page.reload();
+  await page.goto(await demo(30));
   clicks = 0;
   await clickTitle("blog");
-  await waitForNodes(["blog-db"]);
-  await map.waitForTexts(page, ["blog", "db"], ["wiki"]);
+  await waitForNodes(["blog-wordpress-1", "blog-mariadb-1"]);
+  await map.waitForTexts(page, ["blog", "mariadb"], ["shop"]);
   assert.equal(clicks, 1);
 });
 
 test("which ports of a host are open, and who uses them: 2 clicks", async () => {
-  await open();
+  await page.goto(await demo(1));
   clicks = 0;
   await click(page.getByRole("navigation").getByRole("button", { name: /^Hosts/ }));
-  await waitForNodes(["tokyo"]);
-  await clickNode("tokyo");
-  await assertSeen(row("tokyo", "Used by", ":22 sshd · no clients"));
-  await assertSeen(row("tokyo", "Used by", ":80 nginx · published at 0.0.0.0:8088"));
-  await assertSeen(row("tokyo", "Used by", "198.51.100.7"));
+  await waitForNodes(["vm-1", "vm-2", "The Internet"]);
+  await clickNode("vm-1");
+  await assertSeen(row("vm-1", "Used by", ":22 sshd · no clients"));
+  await assertSeen(row("vm-1", "Used by", ":443 traefik · published at 0.0.0.0:443"));
+  await assertSeen(row("vm-1", "Used by", "203.0.113.").first());
   assert.equal(clicks, 2);
 });
 
 test("give a colleague this view: 1 click, also on a page without encryption", async () => {
   // The browser offers its new clipboard functions only to encrypted pages and to those of the same machine.
-  const address = url.replace("127.0.0.1", "other-machine.test");
-  await open("#/containers?view=table&sort=name&q=web+or+redis&columns=docker_cpu_total_usage", address);
-  await node("web").waitFor({ state: "attached" });
+  const address = (await demo()).replace("127.0.0.1", "other-machine.test");
+  await open(
+    "#/containers?view=table&sort=name&q=name:web+or+name:redis&columns=docker_cpu_total_usage",
+    address,
+  );
+  await node(WEB).waitFor({ state: "attached" });
   clicks = 0;
   await click(page.getByRole("button", { name: "Copy a link to this view" }));
   await page.getByText("The link is copied. It opens exactly this view.").waitFor();
@@ -125,7 +135,7 @@ test("give a colleague this view: 1 click, also on a page without encryption", a
   await names.first().waitFor();
   assert.deepEqual(
     (await names.allTextContents()).map((text) => text.trim()),
-    ["redis", "web"],
+    [REDIS, WEB],
   );
   assert.deepEqual(await colleague.getByRole("columnheader").allTextContents(), ["Name", "CPU"]);
 });

@@ -1,12 +1,10 @@
 /** The mock peer's answers to the questions about the history: `api/changes`, `api/ports` and `api/unused`. */
+import { sendJson } from "./mock-json.mjs";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 const MIB = 1024 * 1024;
-
-/** Names of containers that each larger cluster has, for `fill`. */
-export const SHOP = { client: "edge-proxy-1", web: "shop-web-1", api: "shop-api-1", redis: "shop-db-1" };
 
 export class MockChanges {
   constructor(peer) {
@@ -25,13 +23,12 @@ export class MockChanges {
   }
 
   /** Returns whether the request was a question. */
-  answer(response, url, path) {
+  answer(request, response, url, path) {
     const kind = /^api\/(changes|ports|unused)$/.exec(path)?.[1];
     if (!kind || !this.isOn) return false;
     this.asked.push(path + url.search);
     const body = this.error === "" ? this.report(kind, url.searchParams) : { error: this.error };
-    response.writeHead(this.error === "" ? 200 : 503, { "content-type": "application/json" });
-    response.end(JSON.stringify(body));
+    sendJson(request, response, this.error === "" ? 200 : 503, body);
     return true;
   }
 
@@ -47,6 +44,7 @@ export class MockChanges {
       time: this.ago(0),
       knownSince: this.ago(this.knownForMs),
       ...this.envelope,
+      ...(key === "unused" && { memoryBytes: rows.reduce((sum, row) => sum + row.memoryBytes, 0) }),
       [key]: rows.map((row) => ({ ...row, nodes: nodesOf(row, nodes) })),
     };
   }
@@ -79,8 +77,9 @@ export class MockChanges {
     };
   }
 
-  /** Adds a history in which each question has an answer. The arguments are names of containers. */
-  fill({ client, web, api, redis } = { client: "client", web: "web", api: "api", redis: "redis" }) {
+  /** Adds a history in which each question has an answer. */
+  fill() {
+    const [client, web, api, redis] = ["client", "web", "api", "redis"];
     const change = (agoMs, kind, name, detail = "") => ({
       at: this.ago(agoMs),
       kind,

@@ -2,6 +2,8 @@
  * Logins and controls of the mock peer. Routes, parameters, status codes and texts are those of a real peer. The comments name the
  * files in `ui/src` that define them. The state of containers is in the nodes of the mock peer.
  */
+import { sendJson } from "./mock-json.mjs";
+
 /** Each level includes the levels before it. */
 const LEVELS = ["view", "logs", "lifecycle", "exec", "host"];
 const includes = (level, needed) => LEVELS.indexOf(level) >= LEVELS.indexOf(needed);
@@ -147,7 +149,6 @@ export class MockControls {
    * Returns whether it has answered.
    */
   async answer(request, response, url, path) {
-    if (!/^api(\/|$)/.test(path)) return false;
     try {
       if (path === "api/login") await this.login(request, response);
       else {
@@ -157,22 +158,21 @@ export class MockControls {
       }
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      json(response, { error: error.message }, error.status);
+      sendJson(request, response, error.status, { error: error.message });
     }
     return true;
   }
 
-  /** The HTTP response that refuses a request for a WebSocket. Empty if the request is accepted. */
+  /** Why a request for a WebSocket is refused. `null` if the request is accepted. */
   refusalOfSocket(request, path) {
     try {
       const found = this.authorize(request, path);
       if (found?.handler === "logs") this.container(found.ids[0]);
       else if (found) this.checkPlace();
-      return "";
+      return null;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      const body = JSON.stringify({ error: error.message });
-      return `HTTP/1.1 ${error.status} Refused\r\nconnection: close\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
+      return error;
     }
   }
 
@@ -240,23 +240,22 @@ export class MockControls {
           401,
           "this login link was used before, or is older than a day; run `sudo scope login` for a new one",
         );
-      json(response, { token: this.createToken(level) });
+      sendJson(request, response, 200, { token: this.createToken(level) });
       return;
     }
     const { level, isLoggedIn } = this.caller(request);
-    json(response, {
+    sendJson(request, response, 200, {
       level: level && (includes(this.limit, level) ? level : this.limit),
       id: isLoggedIn ? "4f5e6a7b8c9d0e1f" : null,
       expires: isLoggedIn ? "2027-01-20T10:00:00Z" : null,
       isEncrypted: this.isEncrypted,
       httpsPort: this.httpsPort,
-      hosted: this.isHosted,
+      ...(this.isHosted && { hosted: true }),
     });
   }
 
   container(id) {
-    const { mock } = this;
-    const node = [...mock.nodes.values(), mock.stopped].find((one) => one.id === `${id};<container>`);
+    const node = this.mock.nodes.get(`${id};<container>`);
     if (!node) throw new Refusal(404, `this host has no container ${id}`);
     return node;
   }
@@ -272,19 +271,24 @@ export class MockControls {
     });
   }
 
-  hostActions(response, { caller }) {
-    json(response, this.actions(caller, ["shell"]));
+  hostActions(response, { request, caller }) {
+    sendJson(request, response, 200, this.actions(caller, ["shell"]));
   }
 
-  processActions(response, { caller, ids: [pid] }) {
-    json(response, this.actions(caller, ["signal"], { started: this.startOf(pid) }));
+  processActions(response, { request, caller, ids: [pid] }) {
+    sendJson(request, response, 200, this.actions(caller, ["signal"], { started: this.startOf(pid) }));
   }
 
-  containerActions(response, { caller, ids: [id] }) {
+  containerActions(response, { request, caller, ids: [id] }) {
     const node = this.container(id);
     const hasInput = !this.withoutInput.has(node.label);
     const possible = POSSIBLE[stateOf(node).split(" ")[0]].filter((id) => id !== "attach" || hasInput);
-    json(response, this.actions(caller, possible, { controlsHost: this.controlsHost.get(node.label) }));
+    sendJson(
+      request,
+      response,
+      200,
+      this.actions(caller, possible, { controlsHost: this.controlsHost.get(node.label) }),
+    );
   }
 
   /** Start time of a process in clock ticks since boot. */
@@ -307,7 +311,7 @@ export class MockControls {
   }
 
   /** Like `host_api.rs` and `host_api/changes.rs`. */
-  async change(response, { url, ids: [id, action] }) {
+  async change(response, { request, url, ids: [id, action] }) {
     const node = this.container(id);
     if (!ACTIONS[action]) throw new Refusal(404, `the action ${action} does not exist`);
     const signal = action === "kill" ? signalOf(url, "KILL") : "";
@@ -321,7 +325,8 @@ export class MockControls {
     this.changes.push([action, node.label, signal].filter(Boolean).join(" "));
     if (action !== "kill") this.running.set(id, action);
     const changed = this.apply(node, action, signal);
-    if (this.isSlow) json(response, { message: `the container runtime still works on this: ${action}` }, 202);
+    if (this.isSlow)
+      sendJson(request, response, 202, { message: `the container runtime still works on this: ${action}` });
     await changed;
     if (!this.isSlow) response.writeHead(204).end();
   }
@@ -343,9 +348,9 @@ export class MockControls {
       if (terminal.url.pathname.includes(node.id.split(";")[0])) terminal.exit(137);
   }
 
-  inspect(response, { ids: [id] }) {
+  inspect(response, { request, ids: [id] }) {
     const node = this.container(id);
-    json(response, {
+    sendJson(request, response, 200, {
       Id: id,
       Name: `/${node.label}`,
       State: { Status: stateOf(node).split(" ")[0].toLowerCase(), Pid: 1234 },
@@ -539,8 +544,4 @@ async function body(request) {
   const chunks = [];
   for await (const chunk of request) chunks.push(chunk);
   return Buffer.concat(chunks).toString();
-}
-
-function json(response, content, status = 200) {
-  response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(content));
 }

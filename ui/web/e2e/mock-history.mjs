@@ -1,6 +1,7 @@
 /** The history of the mock peer: a list of past maps, and the routes that show them. docs/api.md describes the routes. */
+import { sendJson } from "./mock-json.mjs";
 import { LiveClient } from "./mock-live.mjs";
-import { container, edgeStatsFor, hostNode } from "./synthetic.mjs";
+import { container, hostNode } from "./synthetic.mjs";
 
 export const MINUTE_MS = 60_000;
 
@@ -41,7 +42,7 @@ export class MockHistory {
       containers: known.map((node) => ({ ...node, stale: staleOf(node.labelMinor) })),
       hosts: Object.keys(hosts).map((name) => ({
         ...hostNode(name),
-        ...(hosts[name] === "unknown" && { metadata: [], metrics: [] }),
+        ...(hosts[name] === "unknown" && { metadata: [] }),
         stale: staleOf(name),
       })),
     });
@@ -71,8 +72,7 @@ export class MockHistory {
     const params = url.searchParams;
     if (!path.startsWith("api/history") && !params.has("timestamp")) return false;
     this.requests.push(url);
-    const send = (body, status = 200) =>
-      response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(body));
+    const send = (body, status = 200) => sendJson(request, response, status, body);
     if (path === "api/history") send(this.overview(params));
     else if (path === "api/history/export")
       response
@@ -117,7 +117,7 @@ export class MockHistory {
     const peer = this.peerAt(atMs);
     const unknown = peer.hosts.filter(({ stale }) => stale?.state === "unknown");
     return {
-      ...this.difference(params.get("since"), peer.view(params.get("topology"), params)),
+      ...this.difference(params.get("since"), peer.view(params.get("topology"), params), atMs),
       timestamp: iso(atMs),
       ...(move && !change && { atEnd: true }),
       recorded: this.stateAt(atMs) !== undefined,
@@ -126,17 +126,17 @@ export class MockHistory {
   }
 
   /** A message of the live stream that leads from the map at the position `since` to `nodes`. A longer uptime is no change. */
-  difference(since, nodes) {
+  difference(since, nodes, atMs) {
     const last = this.replays.get(since);
     this.replays.delete(since);
-    const client = last?.client ?? new LiveClient("", null, edgeStatsFor);
+    const client = last?.client ?? new LiveClient();
     const withoutUptime = (key, value) => (value?.dataType === "duration" ? undefined : value);
     const texts = new Map(nodes.map((node) => [node.id, JSON.stringify(node, withoutUptime)]));
     const position = `${(this.lastReplay += 1)}.1`;
     this.replays.set(position, { client, texts });
     const update = nodes.filter(({ id }) => last?.texts.get(id) !== texts.get(id));
     const remove = [...(last?.texts.keys() ?? [])].filter((id) => !texts.has(id));
-    return { ...client.messageOf({ update, remove, reset: !last }), position };
+    return { ...client.messageOf({ nodes: update, remove, reset: !last }, atMs), position };
   }
 
   metrics(params) {
@@ -153,15 +153,15 @@ export class MockHistory {
           value: mean * (1 + 0.4 * Math.sin(atMs / 700_000) + 0.1 * Math.sin(atMs / 90_000)),
         })),
     });
-    const metrics = [series("docker_cpu_total_usage", 30), series("docker_memory_usage", 2 ** 28)];
+    const metrics = [series("docker_cpu_total_usage", 30)];
     return { from: iso(fromMs), to: iso(toMs), metrics, problem: null };
   }
 }
 
 /** Containers with `startedMs` have run since then. */
-function withUptime(node, atMs) {
-  if (node.startedMs === undefined) return node;
-  const value = String(Math.floor((atMs - node.startedMs) / 1000));
+function withUptime({ startedMs, ...node }, atMs) {
+  if (startedMs === undefined) return node;
+  const value = String(Math.floor((atMs - startedMs) / 1000));
   return {
     ...node,
     metadata: node.metadata.map((row) => (row.dataType === "duration" ? { ...row, value } : row)),

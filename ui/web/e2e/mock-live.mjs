@@ -1,25 +1,17 @@
-/** Sends the messages of `api/live` to one client of the mock peer. docs/api.md describes them. */
+/** Creates and sends the messages of `api/live` for one client of the mock peer. docs/api.md describes them. */
 import { deflateRawSync } from "node:zlib";
 
-/** A summary without metrics, and with only the values of its rows. Adds the rest of each row to `rows`. */
-function compact({ metrics, metadata, tables, ...node }, rows) {
-  void metrics; // these are in columns
-  const values = {};
-  for (const { id, value, ...kind } of metadata ?? []) [values[id], rows[id]] = [value, kind];
-  const labels = tables?.find(({ id }) => id === "docker_label_")?.rows ?? [];
-  const pairs = labels.map(({ entries }) => [entries.label, entries.value]);
-  return { ...node, values, labels: Object.fromEntries(pairs) };
-}
+/** The statistics of each edge. */
+export const EDGE = { open: 3, sent: 1200, received: 53_000, confirmed: true, fading: false };
+
+/** Like a real peer, the mock omits empty lists. */
+export const unlessEmpty = (list) => (list.length > 0 ? list : undefined);
 
 export class LiveClient {
-  /**
-   * `connection` is a WebSocket, or the response to a request for server-sent events. `statsOf` returns the statistics of an edge, or
-   * `null`.
-   */
-  constructor(topology, connection, statsOf) {
-    this.statsOf = statsOf;
+  /** A client of the history has no `socket`. */
+  constructor(topology, socket) {
     this.topology = topology;
-    this.connection = connection;
+    this.socket = socket;
     this.keys = new Map();
     this.lastKey = 0;
     this.number = 0;
@@ -30,63 +22,66 @@ export class LiveClient {
     return this.keys.get(id);
   }
 
-  close() {
-    if (this.connection.terminate) this.connection.terminate();
-    else this.connection.destroy();
+  send(diff, atMs) {
+    this.socket.send(deflateRawSync(JSON.stringify(this.messageOf(diff, atMs))));
   }
 
-  send(diff) {
-    const message = this.messageOf(diff);
-    const text = JSON.stringify(message);
-    if (this.connection.terminate) this.connection.send(deflateRawSync(text));
-    else this.connection.write(`id: ${message.position}\ndata: ${text}\n\n`);
-  }
-
-  /**
-   * `add` and `update` are lists of nodes with their metrics, `remove` is a list of ids. `measured` are nodes of which only the metrics
-   * have changed. Each list can be missing or `null`.
-   */
-  messageOf({ add, update, remove, reset, measured }) {
-    this.number += 1;
-    const removed = (remove ?? []).filter((id) => this.keys.has(id)).map((id) => this.keys.get(id));
-    for (const id of remove ?? []) this.keys.delete(id);
-    const changed = [...(add ?? []), ...(update ?? [])];
+  /** `nodes` are the new and the changed nodes, and `remove` is a list of ids. */
+  messageOf({ nodes = [], remove = [], reset }, atMs) {
+    const removed = remove.filter((id) => this.keys.has(id)).map((id) => this.keys.get(id));
+    for (const id of remove) this.keys.delete(id);
     const rows = {};
-    const nodes = changed.map((node) => ({ ...compact(node, rows), key: this.keyOf(node.id) }));
-    const metrics = this.metricsOf([...changed, ...(measured ?? [])]);
-    const position = `0000000a.${this.number}`;
-    return { position, reset, nodes, rows, removed, metrics, edges: this.edgesOf(changed) };
+    const compact = nodes.map(({ metadata, adjacency, ...node }) => {
+      for (const { id, label, priority, dataType = "" } of metadata)
+        rows[id] = { label, priority, dataType, truncate: 0 };
+      const values = Object.fromEntries(metadata.map(({ id, value }) => [id, value]));
+      return {
+        ...node,
+        key: this.keyOf(node.id),
+        values,
+        adjacency: unlessEmpty(adjacency),
+        metrics: undefined,
+      };
+    });
+    return {
+      position: `0000000a.${(this.number += 1)}`,
+      time: new Date(atMs).toISOString(),
+      ...(reset && { reset }),
+      ...(nodes.length > 0 && { nodes: compact, rows }),
+      removed: unlessEmpty(removed),
+      metrics: unlessEmpty(this.metricsOf(nodes)),
+      edges: this.edgesOf(nodes),
+    };
   }
 
   /** The metrics of `nodes`, in columns. */
   metricsOf(nodes) {
-    const columns = new Map();
-    for (const { id, metrics } of nodes) {
-      for (const { value, valueEmpty, max, samples, ...metric } of metrics ?? []) {
-        void samples; // only details have samples
-        if (!columns.has(metric.id)) columns.set(metric.id, { ...metric, keys: [], values: [], max: [] });
-        const column = columns.get(metric.id);
-        column.keys.push(this.keyOf(id));
-        column.values.push(valueEmpty ? null : value);
+    const columns = {};
+    for (const node of nodes) {
+      for (const { value, max, ...metric } of node.metrics ?? []) {
+        const column = (columns[metric.id] ??= { ...metric, group: "", keys: [], values: [], max: [] });
+        column.keys.push(this.keyOf(node.id));
+        column.values.push(node.stale ? null : value);
         column.max.push(max);
       }
     }
-    return [...columns.values()];
+    return Object.values(columns);
   }
 
   /** The statistics of all edges that begin at `nodes`, in columns. */
   edgesOf(nodes) {
-    const names = ["ports", "open", "sent", "received", "confirmed", "fading"];
-    const columns = Object.fromEntries(["sources", "targets", ...names].map((name) => [name, []]));
-    for (const { id, adjacency } of nodes) {
-      for (const target of adjacency ?? []) {
-        const stats = this.statsOf(id, target);
-        if (!stats) continue;
-        columns.sources.push(this.keyOf(id));
-        columns.targets.push(this.keyOf(target));
-        for (const name of names) columns[name].push(stats[name] ?? null);
-      }
-    }
-    return columns;
+    const edges = nodes.flatMap(({ id, adjacency }) =>
+      adjacency.map((to) => ({
+        sources: this.keyOf(id),
+        targets: this.keyOf(to),
+        ports: [8080],
+        stale: null,
+        ...EDGE,
+      })),
+    );
+    return (
+      edges[0] &&
+      Object.fromEntries(Object.keys(edges[0]).map((name) => [name, edges.map((edge) => edge[name])]))
+    );
   }
 }

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { after, beforeEach, test } from "node:test";
-import { assertAccessible, mock, open, page, panel, select, url } from "./fixture.mjs";
+import { assertAccessible, page, panel, select } from "./fixture.mjs";
+import { mock, open, url } from "./mock-fixture.mjs";
 import { MockPeer } from "./mock.mjs";
 
 let acme;
@@ -116,7 +117,6 @@ test("the login screen asks for an invitation, also without encryption", async (
 
 test("a tenant without hosts shows the command that connects one", async () => {
   acme.view = () => [];
-  acme.probes = [];
   acme.peers = [];
   await page.goto(address(acme) + invitation(acme));
   await page.getByRole("heading", { name: "No host is connected" }).waitFor();

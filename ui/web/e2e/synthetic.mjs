@@ -1,4 +1,4 @@
-/** Generates a cluster of any size for the mock peer. The same seed gives the same nodes. */
+/** Nodes for the mock peer, and clusters of any size for `tests/quality.test.ts`. The same seed gives the same nodes. */
 
 const NAMES = ["client", "web", "api", "redis"];
 /** Names of projects. If there are more projects, the names get numbers. */
@@ -22,10 +22,9 @@ const SERVICES_OUTSIDE = [
   ["registry.example.com", "registry", "Example"],
   ["login.example.com", "identity", "Example"],
 ];
-const MIB = 1024 * 1024;
 
 /** Mulberry32, a small pseudo-random number generator. */
-export function random(seed) {
+function random(seed) {
   let state = seed >>> 0;
   return () => {
     state = (state + 0x6d2b79f5) >>> 0;
@@ -50,12 +49,6 @@ export function container(
     adjacency,
     metadata: [
       { id: "docker_image_name", label: "Image name", value: `${image}:latest`, priority: 2 },
-      {
-        id: "docker_container_command",
-        label: "Command",
-        value: `/usr/bin/${image} --listen 0.0.0.0`,
-        priority: 3,
-      },
       ...(project
         ? [{ id: "compose_project", label: "Compose project", value: project, priority: 3.5 }]
         : []),
@@ -64,85 +57,23 @@ export function container(
         : []),
       { id: "docker_container_state_human", label: "State", value: state, priority: 4 },
       { id: "docker_container_uptime", label: "Uptime", value: "7384", priority: 5, dataType: "duration" },
-      {
-        id: "docker_container_restart_count",
-        label: "Restart #",
-        value: "0",
-        priority: 6,
-        dataType: "number",
-      },
-      { id: "docker_container_ips", label: "IPs", value: "172.20.0.4", priority: 7 },
-      {
-        id: "docker_container_created",
-        label: "Created",
-        value: "2026-11-22T06:14:03Z",
-        priority: 8,
-        dataType: "datetime",
-      },
-      { id: "docker_container_id", label: "ID", value: hex(name).repeat(8), priority: 10, truncate: 12 },
     ],
     parents: [
       { id: `${image};<container_image>`, label: image, topologyId: "containers-by-image" },
       { id: `${host};<host>`, label: host, topologyId: "hosts" },
     ],
-    metrics: metrics(name, 0),
-    tables: null,
-    an_unknown_field: { from: "a newer peer" },
+    metrics: [
+      {
+        id: "docker_cpu_total_usage",
+        label: "CPU",
+        format: "percent",
+        priority: 1,
+        value: 18,
+        min: 0,
+        max: 100,
+      },
+    ],
   };
-}
-
-const RATES = [
-  ["docker_network_received", "Network in"],
-  ["docker_network_sent", "Network out"],
-  ["docker_disk_read", "Disk read"],
-  ["docker_disk_written", "Disk written"],
-];
-
-/** The metrics of a container. If `samples` is true, they have two minutes of history. */
-export function metrics(name, tick, samples = false) {
-  const phase = [...name].reduce((sum, char) => sum + char.charCodeAt(0), 0);
-  const cpuAt = (t) =>
-    Math.max(0, 18 + 16 * Math.sin((t + phase) / 6) + 9 * Math.sin((t * 2.7 + phase) / 5) + (phase % 40));
-  const memoryAt = (t) => (180 + (phase % 300) + 20 * Math.sin((t + phase) / 20)) * MIB;
-  const history = (at) =>
-    samples
-      ? Array.from({ length: 60 }, (_, i) => ({
-          date: new Date(Date.now() - (59 - i) * 2000).toISOString(),
-          value: at(tick - 59 + i),
-        }))
-      : null;
-  return [
-    {
-      id: "docker_cpu_total_usage",
-      label: "CPU",
-      format: "percent",
-      value: cpuAt(tick),
-      max: 100,
-      priority: 1,
-      samples: history(cpuAt),
-    },
-    {
-      id: "docker_memory_usage",
-      label: "Memory",
-      format: "filesize",
-      value: memoryAt(tick),
-      max: 1024 * MIB,
-      priority: 2,
-      samples: history(memoryAt),
-    },
-    ...RATES.map(([id, label], i) => {
-      const rateAt = (t) => Math.round(10 ** ((phase + i) % 7) * (3 + Math.sin((t + phase) / 4)));
-      return {
-        id,
-        label,
-        format: "rate",
-        value: rateAt(tick),
-        max: 0,
-        priority: 3 + i,
-        samples: history(rateAt),
-      };
-    }),
-  ];
 }
 
 /** Four containers in a chain: client → web → api → redis. */
@@ -159,7 +90,6 @@ export function chain() {
  * proxy connects the Internet to the projects, and a monitoring server connects to their exporters.
  */
 export function cluster(count, seed = 7) {
-  if (count <= NAMES.length) return chain().slice(0, count);
   const roll = random(seed);
   const outside = [internet(), ...services()];
   const proxy = container("edge-proxy-1", { image: "traefik", project: "edge", service: "proxy" });
@@ -238,19 +168,6 @@ function services() {
   }));
 }
 
-/** Generates edge statistics from the two ids: up to 4,000 open connections, and up to 64 MB/s in each direction. */
-export function edgeStatsFor(source, target) {
-  const share = (salt) => parseInt(hex(`${source}>${target}${salt}`), 16) / 2 ** 32;
-  return {
-    ports: [8080],
-    open: Math.floor(10 ** (3.6 * share("open"))),
-    sent: Math.floor(2 ** (26 * share("sent"))),
-    received: Math.floor(2 ** (26 * share("received"))),
-    confirmed: share("confirmed") > 0.2,
-    fading: share("fading") < 0.1,
-  };
-}
-
 export function hostNode(name) {
   return {
     id: `${name};<host>`,
@@ -262,20 +179,20 @@ export function hostNode(name) {
       { id: "kernel_version", label: "Kernel version", value: "6.12.9", priority: 1 },
       { id: "uptime", label: "Uptime", value: "345600", priority: 2, dataType: "duration" },
     ],
-    metrics: [{ id: "load1", label: "Load (1m)", format: "", group: "load", value: 0.42, priority: 11 }],
-    adjacency: null,
+    adjacency: [],
   };
 }
 
-/** A process of the host `tokyo` in the format of the API's node details. */
-export function processNode(pid) {
+/** A process of the host `tokyo` in the format of the API's node summaries. */
+export function processNode(id) {
+  const [, pid] = id.split(";");
   return {
-    id: `tokyo;${pid}`,
+    id,
     label: `worker-${pid}`,
     labelMinor: `tokyo (${pid})`,
     rank: "worker",
     shape: "square",
-    metadata: [{ id: "pid", label: "PID", value: String(pid), priority: 1, dataType: "number" }],
+    metadata: [{ id: "pid", label: "PID", value: pid, priority: 1, dataType: "number" }],
     parents: [{ id: "tokyo;<host>", label: "tokyo", topologyId: "hosts" }],
     adjacency: [],
   };

@@ -1,9 +1,9 @@
-/** Tests of the table in Chromium, against a mock peer. */
+/** Tests of the table in Chromium, against the real server. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { assertAccessible, mock, open, page, panel, places } from "./fixture.mjs";
-import { MockPeer } from "./mock.mjs";
+import { API, demo, freezeLive, open, SHOP, WEB } from "./demo-fixture.mjs";
+import { assertAccessible, page, panel, places } from "./fixture.mjs";
 
 const grid = () => page.getByRole("grid");
 const names = async () =>
@@ -12,23 +12,31 @@ const names = async () =>
 test("map and table share selection, search and options, and the map does not move", async () => {
   await open();
   const before = await places();
-  await page.getByRole("combobox", { name: "Search nodes" }).fill("web or redis");
+  await page.getByRole("combobox", { name: "Search nodes" }).fill("name:web or name:redis");
   await page.keyboard.press("Tab");
   await page.getByRole("button", { name: "Table", exact: true }).click();
-  await grid().getByRole("row", { name: /^web/ }).click();
-  await panel("web").waitFor();
+  await grid()
+    .getByRole("row", { name: /^shop-web/ })
+    .click();
+  await panel(WEB).waitFor();
   assert.equal((await names()).length, 2);
   assert.match(page.url(), /view=table/);
   await page.getByRole("button", { name: "Map", exact: true }).click();
   await grid().waitFor({ state: "detached" });
-  await panel("web").waitFor();
-  assert.equal(await page.getByRole("combobox", { name: "Search nodes" }).inputValue(), "web or redis");
+  await panel(WEB).waitFor();
+  assert.equal(
+    await page.getByRole("combobox", { name: "Search nodes" }).inputValue(),
+    "name:web or name:redis",
+  );
   assert.deepEqual(await places(), before);
   await page.goBack();
-  await grid().locator('[aria-selected="true"]', { hasText: "web" }).waitFor();
+  await grid().locator('[aria-selected="true"]', { hasText: WEB }).waitFor();
   await page.getByRole("button", { name: "Options" }).click();
   await page.getByRole("group", { name: "stopped" }).getByRole("button", { name: "Stopped" }).click();
-  await page.getByText("0 nodes, 1 hidden by the search").waitFor();
+  await grid().getByRole("rowheader").first().waitFor({ state: "detached" });
+  await page.getByRole("group", { name: "stopped" }).getByRole("button", { name: "Both" }).click();
+  await page.getByRole("combobox", { name: "Search nodes" }).fill("name:nothing");
+  await page.getByText("0 nodes, 7 hidden by the search").waitFor();
   await page.getByText("No node matches the search.").waitFor();
 });
 
@@ -45,27 +53,28 @@ test("the keyboard reaches every row and opens its details", async () => {
         ?.querySelector("th")
         .textContent.trim(),
     );
-  assert.equal(await active(), "client");
+  assert.equal(await active(), API);
   await page.keyboard.press("End");
-  assert.equal(await active(), "web");
+  assert.equal(await active(), "The Internet");
   await page.keyboard.press("Enter");
-  await panel("web").waitFor();
+  await panel("The Internet").waitFor();
   await page.keyboard.press("Escape");
-  await panel("web").waitFor({ state: "detached" });
+  await panel("The Internet").waitFor({ state: "detached" });
   await page.keyboard.press("v");
   await grid().waitFor({ state: "detached" });
 });
 
 test("rows do not move under the pointer", async () => {
+  let message;
+  const send = await freezeLive((first) => (message = first));
   await open("#/containers?view=table");
-  await grid().getByRole("row").nth(4).waitFor();
+  await grid().getByRole("row").nth(SHOP.length).waitFor();
   const [first, ...others] = await names();
   await grid().getByRole("row", { name: first }).hover();
-  const load = (label, value) => {
-    const one = mock.byName(label);
-    return { ...one, metrics: one.metrics.map((metric) => ({ ...metric, value })) };
-  };
-  mock.update(load(first, 1), ...others.map((label, i) => load(label, 1000 + i)));
+  const cpu = message.metrics.find(({ label }) => label === "CPU");
+  const { key } = message.nodes.find(({ label }) => label === first);
+  const values = cpu.keys.map((other) => (other === key ? 1 : 50 + other));
+  send({ position: message.position, time: message.time, metrics: [{ ...cpu, values }] });
   await grid().getByRole("row", { name: first }).getByRole("gridcell", { name: "1 %" }).waitFor();
   assert.deepEqual(await names(), [first, ...others]);
   await page.mouse.move(5, 5);
@@ -95,35 +104,32 @@ test("columns can be chosen, and the file contains them with exact values", asyn
   assert.match(file.suggestedFilename(), /^scope-containers-[\d-]{17}\.csv$/);
   const lines = (await readFile(await file.path(), "utf8")).split("\r\n");
   assert.equal(lines[0], "\uFEFFName,Memory (B),ID");
-  assert.match(lines[1], /^api,\d+(\.\d+)?,[0-9a-f]{64}$/);
-  assert.equal(lines.length, 6);
+  assert.match(lines[2], /^shop-api-1,\d+(\.\d+)?,[0-9a-f]{64}$/);
+  assert.equal(lines.length, SHOP.length + 2);
 });
 
 test("thousands of rows need few elements", async () => {
-  const large = new MockPeer({ nodes: 5000 });
-  const count = large.nodes.size;
-  try {
-    await page.goto(`${await large.listen()}#/containers?view=table`);
-    await page
-      .getByRole("status")
-      .filter({ hasText: `${count.toLocaleString("en")} nodes` })
-      .waitFor();
-    await grid().getByRole("rowheader").first().waitFor();
-    const first = await names();
-    assert.ok(first.length < 60, `${first.length} rows in the document`);
-    assert.equal(await grid().getAttribute("aria-rowcount"), String(count + 1));
-    await grid().focus();
-    await page.keyboard.press("End");
-    await page.locator(`[aria-rowindex="${count + 1}"]`).waitFor();
-    assert.ok((await names()).length < 60);
-  } finally {
-    await large.stop();
-  }
+  let count;
+  await freezeLive(({ nodes }) => (count = nodes.length));
+  await page.goto(`${await demo(2000)}#/containers?view=table`);
+  await grid().getByRole("rowheader").first().waitFor();
+  assert.ok(count > 2000);
+  await page
+    .getByRole("status")
+    .filter({ hasText: `${count.toLocaleString("en")} nodes` })
+    .waitFor();
+  const first = await names();
+  assert.ok(first.length < 60, `${first.length} rows in the document`);
+  assert.equal(await grid().getAttribute("aria-rowcount"), String(count + 1));
+  await grid().focus();
+  await page.keyboard.press("End");
+  await page.locator(`[aria-rowindex="${count + 1}"]`).waitFor();
+  assert.ok((await names()).length < 60);
 });
 
 test("axe finds no problem in the table, in both themes", async () => {
   await open("#/containers?view=table");
-  await grid().getByRole("row").nth(4).waitFor();
+  await grid().getByRole("row").nth(SHOP.length).waitFor();
   await assertAccessible();
   await page.getByRole("button", { name: "Columns" }).click();
   await assertAccessible();
@@ -132,5 +138,4 @@ test("axe finds no problem in the table, in both themes", async () => {
   await grid().getByRole("row").nth(1).click();
   await page.getByRole("complementary").waitFor();
   await assertAccessible();
-  await page.getByRole("button", { name: "Switch to the light theme" }).click();
 });
