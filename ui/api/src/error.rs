@@ -10,6 +10,7 @@ use utoipa::ToSchema;
 pub struct Error {
     /// The kind of the error, for programs. Peers of version 0.1.0 send none.
     #[serde(default)]
+    #[schema(required)]
     pub code: ErrorCode,
     /// The cause and the way out, for people. The text can change.
     #[serde(rename = "error")]

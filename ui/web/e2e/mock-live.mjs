@@ -1,5 +1,6 @@
-/** Creates and sends the messages of `api/live` for one client of the mock peer. docs/api.md describes them. */
+/** Creates and sends the messages of `api/live` for one client of the mock peer. */
 import { deflateRawSync } from "node:zlib";
+import { liveText } from "./mock-json.mjs";
 
 /** The statistics of each edge. */
 export const EDGE = { open: 3, sent: 1200, received: 53_000, confirmed: true, fading: false };
@@ -23,7 +24,7 @@ export class LiveClient {
   }
 
   send(diff, atMs) {
-    this.socket.send(deflateRawSync(JSON.stringify(this.messageOf(diff, atMs))));
+    this.socket.send(deflateRawSync(liveText(this.messageOf(diff, atMs))));
   }
 
   /** `nodes` are the new and the changed nodes, and `remove` is a list of ids. */

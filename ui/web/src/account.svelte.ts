@@ -197,7 +197,7 @@ export class Account {
   /** Returns the token for a code. If there is none, the result is empty and {@link problem} says why. */
   private async exchange(code: string): Promise<string> {
     const outcome = await request("POST", pathUrl(document.baseURI, "api/login"), { code });
-    const token = outcome.ok ? text(fields(outcome.body)?.["token"]) : "";
+    const token = outcome.ok ? text(fields<"NewToken">(outcome.body)?.token) : "";
     if (token === "") this.problem = (outcome.ok ? "" : outcome.message) || strings.loginFailed;
     return token;
   }

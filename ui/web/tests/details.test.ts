@@ -203,7 +203,7 @@ test("a container shows how it is doing", () => {
   }
 });
 
-test("tables show properties or columns, and how many rows were left out", () => {
+test("tables show properties, and how many rows were left out", () => {
   show({
     tables: [
       {
@@ -213,19 +213,11 @@ test("tables show properties or columns, and how many rows were left out", () =>
         rows: [{ id: "r", entries: { label: "team", value: "core" } }],
         truncationCount: 3,
       },
-      {
-        id: "peers",
-        label: "Peers",
-        type: "multicolumn-table",
-        columns: [{ id: "size", label: "Size", dataType: "filesize" }],
-        rows: [{ id: "s", entries: { size: "2048" } }],
-      },
       { id: "none", label: "Nothing", type: "property-list", rows: null },
     ],
   });
   expect(screen.getByText("core")).toBeTruthy();
   expect(screen.getByText("3 rows were left out by the host.")).toBeTruthy();
-  expect(screen.getByRole("cell", { name: "2 KB" })).toBeTruthy();
   expect(screen.queryByText("Nothing")).toBeNull();
 });
 

@@ -4,6 +4,7 @@ import {
   list,
   nonEmptyText,
   quantity,
+  record,
   shownText,
   text,
   timestamp,
@@ -109,98 +110,101 @@ export interface UnusedContainer {
   nodes: RowNodes;
 }
 
-export const parseChanges = reportOf("changes", (f): Change => {
-  const relation = fields(f["relation"]);
+export const parseChanges = reportOf("changes", (f: Fields<"Located_Change">): Change => {
+  const relation = fields<"SeenRelation">(f.relation);
   return {
-    atMs: timestamp(f["at"]) ?? 0,
-    kind: text(f["kind"]),
-    subject: parseEnd(f["subject"]),
-    detail: shownText(f["detail"]),
+    atMs: timestamp(f.at) ?? 0,
+    kind: text(f.kind),
+    subject: parseEnd(f.subject),
+    detail: shownText(f.detail),
     relation: relation && parseRelation(relation),
     nodes: parseNodes(f),
   };
 });
 
-export const parseMissing = reportOf("missing", (f): MissingRelation => ({
+export const parseMissing = reportOf("missing", (f: Fields<"Located_MissingRelation">): MissingRelation => ({
   ...parseRelation(f),
-  hours: wholeNumber(f["hours"]),
+  hours: wholeNumber(f.hours),
   nodes: parseNodes(f),
 }));
 
-export const parsePorts = reportOf("ports", (f): OpenPort => ({
-  owner: parseEnd(f["owner"]),
-  program: shownText(f["program"]),
-  protocol: shownText(f["protocol"]),
-  port: wholeNumber(f["port"]),
-  addresses: list(f["addresses"], shownText),
-  published: list(f["published"], shownText),
+export const parsePorts = reportOf("ports", (f: Fields<"Located_OpenPort">): OpenPort => ({
+  owner: parseEnd(f.owner),
+  program: shownText(f.program),
+  protocol: shownText(f.protocol),
+  port: wholeNumber(f.port),
+  addresses: list(f.addresses, shownText),
+  published: list(f.published, shownText),
   // An unknown value must not make a port look safer than it may be.
-  reachable: REACHES.find((reach) => reach === f["reachable"]) ?? "network",
-  networks: list(f["networks"], shownText),
-  users: list(f["users"], fields).map((user) => ({
-    client: parseEnd(user["client"]),
-    connections: wholeNumber(user["connections"]),
-    lastSeenMs: timestamp(user["lastSeen"]) ?? 0,
+  reachable: REACHES.find((reach) => reach === f.reachable) ?? "network",
+  networks: list(f.networks, shownText),
+  users: list(f.users, fields<"PortUser">).map((user) => ({
+    client: parseEnd(user.client),
+    connections: wholeNumber(user.connections),
+    lastSeenMs: timestamp(user.lastSeen) ?? 0,
   })),
-  moreUsers: wholeNumber(f["moreUsers"]),
+  moreUsers: wholeNumber(f.moreUsers),
   nodes: parseNodes(f),
 }));
 
-export const parseUnused = reportOf("unused", (f): UnusedContainer => ({
-  subject: parseEnd(f["subject"]),
-  id: text(f["id"]),
-  name: shownText(f["name"]),
-  image: shownText(f["image"]),
-  lastUsedMs: timestamp(f["lastUsed"]),
-  listens: f["listens"] === true,
-  lastOutgoingMs: timestamp(f["lastOutgoing"]),
-  memoryBytes: quantity(f["memoryBytes"]),
+export const parseUnused = reportOf("unused", (f: Fields<"Located_UnusedContainer">): UnusedContainer => ({
+  subject: parseEnd(f.subject),
+  id: text(f.id),
+  name: shownText(f.name),
+  image: shownText(f.image),
+  lastUsedMs: timestamp(f.lastUsed),
+  listens: f.listens === true,
+  lastOutgoingMs: timestamp(f.lastOutgoing),
+  memoryBytes: quantity(f.memoryBytes),
   nodes: parseNodes(f),
 }));
 
 /** Makes the parser of an answer that has its rows in the field `key`. */
-function reportOf<Row>(key: string, parseRow: (f: Fields) => Row): (raw: unknown) => Report<Row> {
+function reportOf<F, Row>(
+  key: keyof Fields<"QueryResponse">,
+  parseRow: (f: F) => Row,
+): (raw: unknown) => Report<Row> {
   return (raw) => {
-    const f = fields(raw) ?? {};
+    const f = fields<"QueryResponse">(raw) ?? {};
     return {
-      timeMs: timestamp(f["time"]) ?? 0,
-      rows: list(f[key], fields).map(parseRow),
-      omitted: wholeNumber(f["omitted"]),
-      knownSinceMs: timestamp(f["knownSince"]),
-      hosts: wholeNumber(f["hosts"]),
-      silentHosts: list(f["silentHosts"], fields).map(parseProblem),
-      problems: list(f["problems"], fields).map(parseProblem),
+      timeMs: timestamp(f.time) ?? 0,
+      rows: list(f[key], (row) => record(row) as F | null).map(parseRow),
+      omitted: wholeNumber(f.omitted),
+      knownSinceMs: timestamp(f.knownSince),
+      hosts: wholeNumber(f.hosts),
+      silentHosts: list(f.silentHosts, fields<"HostNote">).map(parseProblem),
+      problems: list(f.problems, fields<"HostNote">).map(parseProblem),
     };
   };
 }
 
-function parseProblem(f: Fields): HostProblem {
-  return { name: shownText(f["name"]) || shownText(f["id"]), reason: shownText(f["reason"]) };
+function parseProblem(f: Fields<"HostNote">): HostProblem {
+  return { name: shownText(f.name) || shownText(f.id), reason: shownText(f.reason) };
 }
 
 function parseEnd(raw: unknown): End {
-  const f = fields(raw) ?? {};
-  const [project, name] = [shownText(f["project"]), shownText(f["name"])];
+  const f = fields<"End">(raw) ?? {};
+  const [project, name] = [shownText(f.project), shownText(f.name)];
   const label = project === "" ? name : `${project}/${name}`;
-  return { kind: text(f["kind"]), name, label, host: shownText(f["host"]) };
+  return { kind: text(f.kind), name, label, host: shownText(f.host) };
 }
 
-function parseRelation(f: Fields): Relation {
+function parseRelation(f: Fields<"SeenRelation">): Relation {
   return {
-    client: parseEnd(f["client"]),
-    server: parseEnd(f["server"]),
-    protocol: shownText(f["protocol"]),
-    port: wholeNumber(f["port"]),
-    programs: list(f["programs"], shownText),
-    addresses: list(f["addresses"], shownText),
-    lastSeenMs: timestamp(f["lastSeen"]) ?? 0,
-    connections: wholeNumber(f["connections"]),
-    bytes: wholeNumber(f["bytesSent"]) + wholeNumber(f["bytesReceived"]),
-    hoursSeen: wholeNumber(f["hoursSeen"]),
+    client: parseEnd(f.client),
+    server: parseEnd(f.server),
+    protocol: shownText(f.protocol),
+    port: wholeNumber(f.port),
+    programs: list(f.programs, shownText),
+    addresses: list(f.addresses, shownText),
+    lastSeenMs: timestamp(f.lastSeen) ?? 0,
+    connections: wholeNumber(f.connections),
+    bytes: wholeNumber(f.bytesSent) + wholeNumber(f.bytesReceived),
+    hoursSeen: wholeNumber(f.hoursSeen),
   };
 }
 
-function parseNodes(row: Fields): RowNodes {
-  const ids = (role: string): string[] => list(fields(row["nodes"])?.[role], nonEmptyText);
+function parseNodes(row: Pick<Fields<"Located_Change">, "nodes">): RowNodes {
+  const ids = (role: keyof Fields<"RowNodes">): string[] => list(row.nodes?.[role], nonEmptyText);
   return { subject: ids("subject"), client: ids("client"), server: ids("server") };
 }

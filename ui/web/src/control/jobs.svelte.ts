@@ -57,7 +57,7 @@ export class Jobs {
       const message = actionStrings.actionFailed(action.label, outcome.message);
       this.set(target, { ...job, status: "failed", message });
     } else if (outcome.status === ACCEPTED) {
-      const message = sentence(text(fields(outcome.body)?.["message"])) || job.message;
+      const message = sentence(text(fields<"StillWorking">(outcome.body)?.message)) || job.message;
       const slow: Job = { ...job, status: "slow", message };
       this.set(target, slow);
       this.forget(slow, SLOW_MS);

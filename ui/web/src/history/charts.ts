@@ -1,5 +1,5 @@
 /** Loads and parses `GET api/history/metrics`: the stored metrics of a node. */
-import { fields, list, shownText, withId } from "../model/parse";
+import { fields, list, shownText, withId, type Fields } from "../model/parse";
 import { parseSample, type Sample } from "../model/protocol";
 import type { NodeCard } from "../model/url";
 import { get, pathUrl } from "../net/api";
@@ -52,7 +52,7 @@ const DISTANCES_MIN = 4;
 
 const parseSeries = withId(
   "id",
-  (f, id) => [id, list(f["samples"], parseSample).sort((a, b) => a.atMs - b.atMs)] as const,
+  (f: Fields<"Series">, id) => [id, list(f.samples, parseSample).sort((a, b) => a.atMs - b.atMs)] as const,
 );
 
 /** Never throws. If the request fails, the charts are empty and have a `problem`. */
@@ -72,7 +72,7 @@ export async function loadCharts(
 }
 
 export function parseCharts(raw: unknown): Charts {
-  const series = new Map(list(fields(raw)?.["metrics"], parseSeries));
+  const series = new Map(list(fields<"StoredMetrics">(raw)?.metrics, parseSeries));
   const { fromMs, toMs } = parseSpan(raw) ?? { fromMs: 0, toMs: 1 };
   const starts = [...series.values()].flatMap((samples) => samples[0]?.atMs ?? []);
   const firstMs = starts.length > 0 ? Math.min(...starts) : null;
@@ -85,7 +85,7 @@ export function parseCharts(raw: unknown): Charts {
       period: { fromMs: firstMs ?? fromMs, toMs, gapMs: Math.max(STORED_GAP_MS, GAP_FACTOR * usualMs) },
     };
   };
-  return { chartOf, firstMs, problem: shownText(fields(raw)?.["problem"]) };
+  return { chartOf, firstMs, problem: shownText(fields<"StoredMetrics">(raw)?.problem) };
 }
 
 /** 0 if there are too few samples. */

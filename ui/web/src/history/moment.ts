@@ -1,7 +1,7 @@
 /** Turns the answers of `GET api/history/map` into whole maps. docs/api.md describes the answers. */
 import type { StatsByEdge } from "../model/edges";
 import { LiveNodes } from "../model/live";
-import { fields, list, shownText, text, withId } from "../model/parse";
+import { fields, list, shownText, text, withId, type Fields } from "../model/parse";
 import type { NodeSummary } from "../model/protocol";
 import { each, type Steps } from "../model/steps";
 
@@ -23,7 +23,10 @@ export interface Moment {
   edgeStats: StatsByEdge;
 }
 
-const parseUnknownHost = withId("id", (f, id): UnknownHost => ({ id, name: shownText(f["name"]) || id }));
+const parseUnknownHost = withId("id", (f: Fields<"UnknownHost">, id): UnknownHost => ({
+  id,
+  name: shownText(f.name) || id,
+}));
 
 /** Follows one marker. Each answer has only the difference from the answer before it. */
 export class MomentReader {
@@ -34,8 +37,8 @@ export class MomentReader {
 
   /** Returns `null` if the answer has no time. */
   *apply(raw: unknown): Steps<Moment | null> {
-    const f = fields(raw);
-    const time = text(f?.["timestamp"]);
+    const f = fields<"PastMap">(raw);
+    const time = text(f?.timestamp);
     const atMs = Date.parse(time);
     const diff = Number.isFinite(atMs) ? yield* this.stream.apply(raw, atMs) : null;
     if (!f || !diff) return null;
@@ -43,12 +46,12 @@ export class MomentReader {
     for (const id of diff.remove) nodes.delete(id);
     yield* each(diff.nodes, (node) => nodes.set(node.id, node));
     this.nodes = nodes;
-    this.position = text(f["position"]);
-    const unknownHosts = list(f["unknownHosts"], parseUnknownHost);
+    this.position = text(f.position);
+    const unknownHosts = list(f.unknownHosts, parseUnknownHost);
     return {
       time,
       atMs,
-      isRecorded: f["recorded"] !== false,
+      isRecorded: f.recorded !== false,
       unknownHosts,
       nodes,
       edgeStats: diff.edgeStats,

@@ -17,25 +17,25 @@ export interface Overview {
 
 /** Returns `null` if the answer has no time. */
 export function parseOverview(raw: unknown, isFile: boolean): Overview | null {
-  const f = fields(raw);
+  const f = fields<"Overview">(raw);
   const toMs = timestamp(f?.[isFile ? "to" : "now"]);
   if (!f || toMs === null) return null;
-  const activity = fields(f["activity"]) ?? {};
+  const activity = fields<"Activity">(f.activity) ?? {};
   return {
-    reach: { fromMs: Math.min(toMs, timestamp(f["from"]) ?? toMs), toMs },
-    bytes: wholeNumber(f["bytes"]),
-    bytesMax: wholeNumber(f["bytesMax"]),
-    problem: shownText(f["problem"] ?? fields(f["relations"])?.["problem"]),
+    reach: { fromMs: Math.min(toMs, timestamp(f.from) ?? toMs), toMs },
+    bytes: wholeNumber(f.bytes),
+    bytesMax: wholeNumber(f.bytesMax),
+    problem: shownText(f.problem ?? f.relations?.problem),
     activity: {
-      fromMs: timestamp(activity["from"]) ?? 0,
-      stepMs: Math.max(MINUTE_MS, number(activity["stepSeconds"]) * 1000),
-      changes: list(activity["changes"], wholeNumber),
+      fromMs: timestamp(activity.from) ?? 0,
+      stepMs: Math.max(MINUTE_MS, number(activity.stepSeconds) * 1000),
+      changes: list(activity.changes, wholeNumber),
     },
-    gaps: list(f["gaps"], parseSpan),
+    gaps: list(f.gaps, parseSpan),
   };
 }
 
 export function parseSpan(raw: unknown): Span | null {
-  const [fromMs, toMs] = [timestamp(fields(raw)?.["from"]), timestamp(fields(raw)?.["to"])];
+  const [fromMs, toMs] = [timestamp(fields<"Period">(raw)?.from), timestamp(fields<"Period">(raw)?.to)];
   return fromMs !== null && toMs !== null && fromMs < toMs ? { fromMs, toMs } : null;
 }

@@ -197,7 +197,7 @@ export class Past {
     // The user may have moved the marker meanwhile.
     if (answer.type !== "ok" || !cursor.moment || this.markers[marker] !== from) return;
     const { steps } = this;
-    if (fields(answer.body)?.["atEnd"] === true) this.end = direction;
+    if (fields<"PastMap">(answer.body)?.atEnd === true) this.end = direction;
     else if (continues) this.slide({ [marker]: cursor.time });
     else this.jump({ [marker]: cursor.time });
     this.steps = steps;

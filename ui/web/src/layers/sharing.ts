@@ -1,5 +1,5 @@
 /** What containers share: the answer of `api/sharing`. */
-import { fields, list, shownText, wholeNumber, withId } from "../model/parse";
+import { fields, list, shownText, wholeNumber, withId, type Fields } from "../model/parse";
 
 export type GroupKind = "network" | "namespace" | "volume";
 
@@ -31,35 +31,35 @@ export interface Sharing {
 }
 
 export function parseSharing(raw: unknown): Sharing {
-  const answer = fields(raw) ?? {};
+  const answer = fields<"Sharing">(raw) ?? {};
   return {
     groups: [
-      ...parseGroups(answer["networks"], "network"),
-      ...parseGroups(answer["namespaces"], "namespace"),
-      ...parseGroups(answer["volumes"], "volume"),
+      ...parseGroups(answer.networks, "network"),
+      ...parseGroups(answer.namespaces, "namespace"),
+      ...parseGroups(answer.volumes, "volume"),
     ],
-    omitted: wholeNumber(answer["omitted"]),
+    omitted: wholeNumber(answer.omitted),
   };
 }
 
 function parseGroups(raw: unknown, kind: GroupKind): Group[] {
-  const parseGroup = withId("id", (f, id) => ({
+  const parseGroup = withId("id", (f: Fields<"Group">, id) => ({
     id: `${kind}:${id}`,
     kind,
-    name: shownText(f["name"]),
-    host: shownText(f["host"]),
-    members: withUniqueIds(list(f["members"], parseMember)),
+    name: shownText(f.name),
+    host: shownText(f.host),
+    members: withUniqueIds(list(f.members, parseMember)),
   }));
   return withUniqueIds(list(raw, parseGroup))
     .filter(({ members }) => members.length > 1)
     .sort((a, b) => a.name.localeCompare(b.name) || a.host.localeCompare(b.host));
 }
 
-const parseMember = withId("id", (f, id) => ({
+const parseMember = withId("id", (f: Fields<"Member">, id) => ({
   id,
-  label: shownText(f["label"]),
-  detail: shownText(f["detail"]),
-  isReadOnly: f["readOnly"] === true,
+  label: shownText(f.label),
+  detail: shownText(f.detail),
+  isReadOnly: f.readOnly === true,
 }));
 
 function withUniqueIds<T extends { id: string }>(entries: readonly T[]): T[] {

@@ -1,6 +1,6 @@
 /** What can be done with a node: its target on a host, and the actions. */
 import { CONTAINER, HOST, PANE_ACTIONS, type PaneAction } from "./pane";
-import { list, quantity, shownText, text, withId } from "./parse";
+import { list, quantity, shownText, text, withId, type Fields } from "./parse";
 import type { NodeSummary } from "./protocol";
 
 export type TargetKind = "container" | "process" | "host";
@@ -84,16 +84,16 @@ export function isPaneAction(id: Action["id"]): id is PaneAction {
 
 /** Parses the answer of `…/actions`. Actions that this page does not know are left out. */
 export function parseActions(raw: unknown): Action[] {
-  const parse = withId("id", (f, id): Action | null => {
+  const parse = withId("id", (f: Fields<"Action">, id): Action | null => {
     const known = [...PANE_ACTIONS, ...CHANGES].find((action) => action === id);
     if (!known) return null;
     return {
       id: known,
-      label: shownText(f["label"]) || known,
-      isAllowed: f["isAllowed"] === true,
-      reason: shownText(f["reason"]),
-      needsConfirmation: f["needsConfirmation"] === true,
-      started: text(f["started"]),
+      label: shownText(f.label) || known,
+      isAllowed: f.isAllowed === true,
+      reason: shownText(f.reason),
+      needsConfirmation: f.needsConfirmation === true,
+      started: text(f.started),
     };
   });
   return list(raw, parse);

@@ -1,14 +1,14 @@
 /** The connections of one edge. */
 import { parseStats, type EdgeStats } from "./edges";
 import {
-  wholeNumber,
   fields,
-  quantity,
   list,
-  timestamp,
   nonEmptyText,
+  quantity,
   shownText,
   text,
+  timestamp,
+  wholeNumber,
   type Fields,
 } from "./parse";
 
@@ -72,66 +72,64 @@ export interface EdgeDetail extends DetailedEdgeStats {
 /** Maximum number of relations listed for one edge. */
 export const RELATIONS_MAX = 1000;
 
-function parseDetailedStats(f: Fields): DetailedEdgeStats {
+function parseDetailedStats(f: Fields<"ConnectionTraffic">): DetailedEdgeStats {
   return {
     ...parseStats(f),
-    opened: quantity(f["opened"]),
-    rttMicros: quantity(f["rttMicros"]),
-    retransmits: quantity(f["retransmits"]),
-    firstSeenMs: timestamp(f["firstSeen"]),
-    lastSeenMs: timestamp(f["lastSeen"]),
-    seenBy: list(f["seenBy"], nonEmptyText),
+    opened: quantity(f.opened),
+    rttMicros: quantity(f.rttMicros),
+    retransmits: quantity(f.retransmits),
+    firstSeenMs: timestamp(f.firstSeen),
+    lastSeenMs: timestamp(f.lastSeen),
+    seenBy: list(f.seenBy, nonEmptyText),
   };
 }
 
 function parseEnd(raw: unknown): EdgeEnd | null {
-  const f = fields(raw);
-  const id = text(f?.["id"]);
-  return f && id !== ""
-    ? { id, label: shownText(f["label"]) || id, labelMinor: shownText(f["labelMinor"]) }
-    : null;
+  const f = fields<"EdgeNode">(raw);
+  const id = text(f?.id);
+  return f && id !== "" ? { id, label: shownText(f.label) || id, labelMinor: shownText(f.labelMinor) } : null;
 }
 
 function parseRelationEnd(raw: unknown): RelationEnd {
-  const f = fields(raw) ?? {};
-  const [id, topologyId] = [text(f["node"]), text(f["topology"])];
+  const f = fields<"RelationEnd">(raw) ?? {};
+  const [id, topologyId] = [text(f.node), text(f.topology)];
   return {
-    label: shownText(f["label"]) || id || "?",
-    host: shownText(f["host"]),
+    label: shownText(f.label) || id || "?",
+    host: shownText(f.host),
     node: id !== "" && topologyId !== "" ? { topologyId, id } : null,
   };
 }
 
 function parseRelation(raw: unknown): Relation | null {
-  const f = fields(raw);
+  const f = fields<"RelationDetail">(raw);
   return (
     f && {
       ...parseDetailedStats(f),
-      protocol: text(f["protocol"]) || "tcp",
-      port: wholeNumber(f["port"]),
-      client: parseRelationEnd(f["client"]),
-      server: parseRelationEnd(f["server"]),
-      address: text(f["address"]),
-      via: text(f["via"]),
-      masquerade: text(f["masquerade"]),
-      name: shownText(f["name"]),
-      reportedBy: list(f["toldBy"], (host) => shownText(host) || null),
+      protocol: text(f.protocol) || "tcp",
+      port: wholeNumber(f.port),
+      client: parseRelationEnd(f.client),
+      server: parseRelationEnd(f.server),
+      address: text(f.address),
+      via: text(f.via),
+      masquerade: text(f.masquerade),
+      name: shownText(f.name),
+      reportedBy: list(f.toldBy, (host) => shownText(host) || null),
     }
   );
 }
 
 /** Parses `GET api/edge/{source}/{target}`. Returns `null` if the response has no edge. */
 export function parseEdge(raw: unknown): EdgeDetail | null {
-  const f = fields(raw);
-  const source = parseEnd(f?.["source"]);
-  const target = parseEnd(f?.["target"]);
+  const f = fields<"EdgeDetail">(raw);
+  const source = parseEnd(f?.source);
+  const target = parseEnd(f?.target);
   if (!f || !source || !target) return null;
-  const relations = list(f["relations"], parseRelation);
+  const relations = list(f.relations, parseRelation);
   return {
     ...parseDetailedStats(f),
     source,
     target,
     relations: relations.slice(0, RELATIONS_MAX),
-    overflow: wholeNumber(f["more"]) + Math.max(0, relations.length - RELATIONS_MAX),
+    overflow: wholeNumber(f.more) + Math.max(0, relations.length - RELATIONS_MAX),
   };
 }

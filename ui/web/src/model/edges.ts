@@ -1,5 +1,5 @@
 /** Short statistics for all edges of a map. The details of one edge are in `edge-details.ts`. */
-import { wholeNumber, fields, quantity, list, type Fields } from "./parse";
+import { fields, list, quantity, record, wholeNumber, type Fields } from "./parse";
 import { parseStale, type Stale } from "./protocol";
 import { each, type Steps } from "./steps";
 
@@ -26,15 +26,17 @@ export type StatsByEdge = ReadonlyMap<string, EdgeStats>;
 
 export const NO_EDGE_STATS: StatsByEdge = new Map();
 
-export function parseStats(f: Fields): EdgeStats {
+export function parseStats(
+  f: Partial<Record<keyof Fields<"ConnectionTraffic"> & keyof Fields<"EdgeColumns">, unknown>>,
+): EdgeStats {
   return {
-    open: quantity(f["open"]),
-    sent: quantity(f["sent"]),
-    received: quantity(f["received"]),
+    open: quantity(f.open),
+    sent: quantity(f.sent),
+    received: quantity(f.received),
     // If the peer sends no `confirmed`, the edge counts as confirmed.
-    confirmed: f["confirmed"] !== false,
-    fading: f["fading"] === true,
-    stale: parseStale(f["stale"]),
+    confirmed: f.confirmed !== false,
+    fading: f.fading === true,
+    stale: parseStale(f.stale),
   };
 }
 
@@ -46,13 +48,13 @@ export function parseEdgeColumns(
   raw: unknown,
   visit: (source: number, target: number, stats: EdgeStats) => void,
 ): Steps {
-  const columns = Object.entries(fields(raw) ?? {});
-  const row: Fields = {};
-  return each(list(fields(raw)?.["sources"], wholeNumber), (source, i) => {
+  const columns = Object.entries(record(raw) ?? {}) as [keyof Fields<"EdgeColumns">, unknown][];
+  const row: Partial<Record<keyof Fields<"EdgeColumns">, unknown>> = {};
+  return each(list(fields<"EdgeColumns">(raw)?.sources, wholeNumber), (source, i) => {
     for (const [name, values] of columns) row[name] = Array.isArray(values) ? values[i] : null;
     const stats = parseStats(row);
-    if (row["ports"]) stats.ports = list(row["ports"], wholeNumber);
-    visit(source, wholeNumber(row["targets"]), stats);
+    if (row.ports) stats.ports = list(row.ports, wholeNumber);
+    visit(source, wholeNumber(row.targets), stats);
   });
 }
 

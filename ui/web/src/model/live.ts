@@ -1,7 +1,7 @@
 /** Turns the messages of `GET api/live` into diffs. docs/api.md describes the messages. */
 import { edgeKey } from "../layout/geometry";
 import { NO_EDGE_STATS, parseEdgeColumns, type EdgeStats, type StatsByEdge } from "./edges";
-import { fields, list, number, shownText, text, withId, wholeNumber, type Fields } from "./parse";
+import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
 import {
   metadataRow,
   parseNode,
@@ -22,22 +22,22 @@ interface Column {
   max: unknown[];
 }
 
-const parseColumn = withId("id", (f, id): Column => ({
+const parseColumn = withId("id", (f: Fields<"MetricColumn">, id): Column => ({
   metric: {
     id,
-    label: shownText(f["label"]) || id,
-    format: text(f["format"]),
-    group: text(f["group"]),
+    label: shownText(f.label) || id,
+    format: text(f.format),
+    group: text(f.group),
     value: 0,
     valueEmpty: true,
-    priority: number(f["priority"]),
-    min: number(f["min"]),
+    priority: number(f.priority),
+    min: number(f.min),
     max: 0,
     samples: [],
   },
-  keys: list(f["keys"], wholeNumber),
-  values: Array.isArray(f["values"]) ? f["values"] : [],
-  max: Array.isArray(f["max"]) ? f["max"] : [],
+  keys: list(f.keys, wholeNumber),
+  values: Array.isArray(f.values) ? f.values : [],
+  max: Array.isArray(f.max) ? f.max : [],
 }));
 
 /**
@@ -57,31 +57,31 @@ class RowPool<Row> {
 
   /** A row for each field of an object. */
   ofFields(raw: unknown, create: (name: string, value: string) => Row): Row[] {
-    return Object.entries(fields(raw) ?? {}).map(([name, value]) =>
+    return Object.entries(record(raw) ?? {}).map(([name, value]) =>
       this.get(name, text(value), () => create(name, shownText(value))),
     );
   }
 }
 
 /** The nodes in a message, by their keys. A node has only the values of its rows. The field `rows` has the rest. */
-function* parseNodes(message: Fields, receivedMs: number): Steps<Map<number, NodeSummary>> {
-  const kinds = fields(message["rows"]) ?? {};
+function* parseNodes(message: Fields<"StreamMessage">, receivedMs: number): Steps<Map<number, NodeSummary>> {
+  const kinds = record(message.rows) ?? {};
   const [metadata, labels, parents] = [
     new RowPool<MetadataRow>(),
     new RowPool<Label>(),
     new RowPool<Parent>(),
   ];
   const nodes = new Map<number, NodeSummary>();
-  yield* each(list(message["nodes"], fields), (entry) => {
+  yield* each(list(message.nodes, fields<"KeyedSummary">), (entry) => {
     const node = parseNode(entry);
     if (!node) return;
     node.receivedMs = receivedMs;
-    node.metadata = metadata.ofFields(entry["values"], (id, value) =>
-      metadataRow({ ...fields(kinds[id]), value }, id),
+    node.metadata = metadata.ofFields(entry.values, (id, value) =>
+      metadataRow({ ...fields<"RowKind">(kinds[id]), value }, id),
     );
-    node.labels = labels.ofFields(entry["labels"], (name, value) => ({ name: shownText(name), value }));
+    node.labels = labels.ofFields(entry.labels, (name, value) => ({ name: shownText(name), value }));
     node.parents = node.parents.map((parent) => parents.get(parent.topologyId, parent.id, () => parent));
-    nodes.set(wholeNumber(entry["key"]), node);
+    nodes.set(wholeNumber(entry.key), node);
   });
   return nodes;
 }
@@ -93,29 +93,29 @@ export class LiveNodes {
 
   /** Applies a message. Returns the changes, or `null` if the message is not an object. See {@link NodeSummary.receivedMs}. */
   *apply(raw: unknown, receivedMs = Date.now()): Steps<Diff | null> {
-    const f = fields(raw);
+    const f = fields<"StreamMessage">(raw);
     if (!f) return null;
-    const reset = f["reset"] === true;
+    const reset = f.reset === true;
     if (reset) {
       this.nodes.clear();
       this.edgeStats = NO_EDGE_STATS;
     }
-    const removed = list(f["removed"], wholeNumber);
+    const removed = list(f.removed, wholeNumber);
     const changed = yield* parseNodes(f, receivedMs);
     // A changed node comes with the statistics of all its edges.
     const outdated = [...removed, ...changed.keys()].flatMap((key) => this.nodes.get(key) ?? []);
     const remove = removed.flatMap((key) => this.nodes.get(key)?.id ?? []);
     for (const key of removed) this.nodes.delete(key);
-    for (const column of list(f["metrics"], parseColumn)) yield* this.measure(column, changed);
+    for (const column of list(f.metrics, parseColumn)) yield* this.measure(column, changed);
     for (const [key, node] of changed) this.nodes.set(key, node);
-    yield* this.measureEdges(outdated, f["edges"]);
+    yield* this.measureEdges(outdated, f.edges);
     yield NEW_SLICE; // the caller copies all nodes
     return { reset, nodes: [...changed.values()], remove, edgeStats: this.edgeStats };
   }
 
   /** Replaces the statistics of the edges that begin at `outdated`, and those in the columns. */
   private *measureEdges(outdated: readonly NodeSummary[], columns: unknown): Steps {
-    if (outdated.length === 0 && !fields(columns)) return;
+    if (outdated.length === 0 && !record(columns)) return;
     const next = new Map<string, EdgeStats>();
     yield* each(this.edgeStats, ([key, stats]) => next.set(key, stats));
     yield* each(outdated, ({ id, adjacency }) =>

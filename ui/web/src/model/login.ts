@@ -1,5 +1,5 @@
 /** Logins: what this browser may do, and the links that log it in. No requests and no storage here. */
-import { fields, text, timestamp, wholeNumber } from "./parse";
+import { fields, record, text, timestamp, wholeNumber } from "./parse";
 
 /** What a login allows. Each level includes the levels before it. */
 export const LEVELS = ["view", "logs", "lifecycle", "exec", "host"] as const;
@@ -39,15 +39,15 @@ export function includes(level: Level | null, needed: Level): boolean {
 
 /** Parses `GET api/login`. Returns `null` if the answer is not an object. */
 export function parseLoginStatus(raw: unknown): LoginStatus | null {
-  const f = fields(raw);
+  const f = fields<"LoginStatus">(raw);
   return (
     f && {
-      level: parseLevel(f["level"]),
-      id: text(f["id"]),
-      expiresMs: timestamp(f["expires"]),
-      isSecure: f["isEncrypted"] === true,
-      httpsPort: wholeNumber(f["httpsPort"]),
-      isHosted: f["hosted"] === true,
+      level: parseLevel(f.level),
+      id: text(f.id),
+      expiresMs: timestamp(f.expires),
+      isSecure: f.isEncrypted === true,
+      httpsPort: wholeNumber(f.httpsPort),
+      isHosted: f.hosted === true,
     }
   );
 }
@@ -82,7 +82,7 @@ export function levelOfToken(token: string): Level | null {
   try {
     // The signature after the JSON text is binary. Its length is always 64 bytes.
     const message = atob(payload.replaceAll("-", "+").replaceAll("_", "/")).slice(0, -64);
-    return parseLevel(fields(JSON.parse(message))?.["level"]);
+    return parseLevel(record(JSON.parse(message))?.level);
   } catch {
     return null;
   }

@@ -2,7 +2,17 @@
  * Types and parser for `GET api/peers`: the mesh as seen by the serving peer, the one that serves this page. All times are
  * by the clock of that peer.
  */
-import { wholeNumber, fields, withId, list, nonEmptyText, number, shownText, text } from "./parse";
+import {
+  fields,
+  list,
+  nonEmptyText,
+  number,
+  shownText,
+  text,
+  wholeNumber,
+  withId,
+  type Fields,
+} from "./parse";
 import type { Liveness } from "./peer-counts";
 
 export interface MeshLink {
@@ -49,48 +59,48 @@ export function parseLiveness(raw: unknown): Liveness {
 }
 
 function parseLink(raw: unknown): MeshLink | null {
-  const f = fields(raw);
+  const f = fields<"PeerLinkReport">(raw);
   return (
     f && {
       // A service knows only the IP address of a host, because a proxy may be in between. It reports port 0.
-      address: text(f["address"]).replace(/:0$/, ""),
-      incoming: f["direction"] === "incoming",
-      rttMs: typeof f["rttMs"] === "number" ? f["rttMs"] : null,
-      bytesIn: number(f["bytesIn"]),
-      bytesOut: number(f["bytesOut"]),
+      address: text(f.address).replace(/:0$/, ""),
+      incoming: f.direction === "incoming",
+      rttMs: typeof f.rttMs === "number" ? f.rttMs : null,
+      bytesIn: number(f.bytesIn),
+      bytesOut: number(f.bytesOut),
     }
   );
 }
 
-const parseName = withId("name", (f, name): DiscoveredName => ({
+const parseName = withId("name", (f: Fields<"DiscoveryNameReport">, name): DiscoveredName => ({
   name,
-  state: text(f["state"]),
-  addresses: list(f["addresses"], nonEmptyText),
+  state: text(f.state),
+  addresses: list(f.addresses, nonEmptyText),
 }));
 
 /** Parses `GET api/peers`. Returns `null` if the response is not an object. */
 export function parseMesh(raw: unknown): Mesh | null {
-  const f = fields(raw);
+  const f = fields<"MeshReport">(raw);
   if (!f) return null;
-  const own = fields(f["mesh"]) ?? {};
-  const atMs = Date.parse(text(f["time"])) || 0;
-  const parsePeer = withId("id", (p, id): MeshPeer => ({
+  const own = fields<"LocalPeerReport">(f.mesh) ?? {};
+  const atMs = Date.parse(text(f.time)) || 0;
+  const parsePeer = withId("id", (p: Fields<"PeerReport">, id): MeshPeer => ({
     id,
-    host: shownText(p["host"]),
-    addresses: list(p["addresses"], nonEmptyText),
-    agent: shownText(p["agent"]),
-    liveness: parseLiveness(p["life"]),
-    heardAtMs: atMs - number(p["lastHeardMs"]),
-    lag: wholeNumber(p["lag"]),
-    link: parseLink(p["link"]),
-    isSelf: p["isSelf"] === true,
+    host: shownText(p.host),
+    addresses: list(p.addresses, nonEmptyText),
+    agent: shownText(p.agent),
+    liveness: parseLiveness(p.life),
+    heardAtMs: atMs - number(p.lastHeardMs),
+    lag: wholeNumber(p.lag),
+    link: parseLink(p.link),
+    isSelf: p.isSelf === true,
   }));
   return {
-    open: own["open"] === true,
-    listen: list(own["listen"], nonEmptyText),
-    problems: list(own["problems"], nonEmptyText),
-    names: list(f["discovery"], parseName),
-    peers: list(f["peers"], parsePeer),
+    open: own.open === true,
+    listen: list(own.listen, nonEmptyText),
+    problems: list(own.problems, nonEmptyText),
+    names: list(f.discovery, parseName),
+    peers: list(f.peers, parsePeer),
   };
 }
 

@@ -1,5 +1,5 @@
 /** The details of one node. Like the parsers of `protocol.ts`, these never throw. */
-import { fields, list, number, shownText, text, wholeNumber, withId } from "./parse";
+import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
 import { parsePort, type ListeningPort } from "./ports";
 import { parseNode, type NodeSummary } from "./protocol";
 
@@ -13,8 +13,6 @@ export interface Column {
 export interface MetadataTable {
   id: string;
   label: string;
-  type: string;
-  columns: Column[];
   rows: { id: string; entries: Record<string, string> }[];
   /** Number of rows that the peer left out. */
   truncationCount: number;
@@ -54,68 +52,66 @@ export interface NodeDetail extends NodeSummary {
 }
 
 function texts(raw: unknown): Record<string, string> {
-  return Object.fromEntries(Object.entries(fields(raw) ?? {}).map(([key, value]) => [key, shownText(value)]));
+  return Object.fromEntries(Object.entries(record(raw) ?? {}).map(([key, value]) => [key, shownText(value)]));
 }
 
-const parseColumn = withId("id", (f, id): Column => ({
+const parseColumn = withId("id", (f: Fields<"TableColumn">, id): Column => ({
   id,
-  label: shownText(f["label"]) || id,
-  dataType: text(f["dataType"]),
-  defaultSort: f["defaultSort"] === true,
+  label: shownText(f.label) || id,
+  dataType: text(f.dataType),
+  defaultSort: f.defaultSort === true,
 }));
 
-const parseTable = withId("id", (f, id): MetadataTable => ({
+const parseTable = withId("id", (f: Fields<"MetadataTable">, id): MetadataTable => ({
   id,
-  label: shownText(f["label"]) || id,
-  type: text(f["type"]),
-  columns: list(f["columns"], parseColumn),
+  label: shownText(f.label) || id,
   rows: list(
-    f["rows"],
-    withId("id", (row, rowId) => ({ id: rowId, entries: texts(row["entries"]) })),
+    f.rows,
+    withId("id", (row: Fields<"MetadataTableRow">, rowId) => ({ id: rowId, entries: texts(row.entries) })),
   ),
-  truncationCount: number(f["truncationCount"]),
+  truncationCount: number(f.truncationCount),
 }));
 
-const parseChildren = withId("topologyId", (f, topologyId): ChildGroup => ({
+const parseChildren = withId("topologyId", (f: Fields<"ChildTable">, topologyId): ChildGroup => ({
   topologyId,
-  label: shownText(f["label"]) || topologyId,
-  columns: list(f["columns"], parseColumn),
-  nodes: list(f["nodes"], parseNode),
+  label: shownText(f.label) || topologyId,
+  columns: list(f.columns, parseColumn),
+  nodes: list(f.nodes, parseNode),
 }));
 
 /** The peer sends the values of a connection as a list of `{id, value}`. The result is an object with the ids as keys. */
-const parseConnection = withId("id", (f, id): Connection => ({
+const parseConnection = withId("id", (f: Fields<"ConnectionRow">, id): Connection => ({
   id,
-  nodeId: text(f["nodeId"]),
-  label: shownText(f["label"]),
-  labelMinor: shownText(f["labelMinor"]),
+  nodeId: text(f.nodeId),
+  label: shownText(f.label),
+  labelMinor: shownText(f.labelMinor),
   values: Object.fromEntries(
     list(
-      f["metadata"],
-      withId("id", (m, key): [string, string] => [key, shownText(m["value"])]),
+      f.metadata,
+      withId("id", (m: Fields<"TableCell">, key): [string, string] => [key, shownText(m.value)]),
     ),
   ),
 }));
 
-const parseConnections = withId("id", (f, id): ConnectionGroup => ({
+const parseConnections = withId("id", (f: Fields<"ConnectionTable">, id): ConnectionGroup => ({
   id,
-  topologyId: text(f["topologyId"]),
-  label: shownText(f["label"]) || id,
-  columns: list(f["columns"], parseColumn),
-  connections: list(f["connections"], parseConnection),
-  more: wholeNumber(f["more"]),
+  topologyId: text(f.topologyId),
+  label: shownText(f.label) || id,
+  columns: list(f.columns, parseColumn),
+  connections: list(f.connections, parseConnection),
+  more: wholeNumber(f.more),
 }));
 
 /** Parses `GET api/topology/{t}/{id}`. Returns `null` if the response has no node. */
 export function parseDetail(raw: unknown): NodeDetail | null {
-  const f = fields(fields(raw)?.["node"]);
+  const f = fields<"Detail">(fields<"NodeDetails">(raw)?.node);
   const node = parseNode(f);
   if (!f || !node) return null;
   return {
     ...node,
-    tables: list(f["tables"], parseTable),
-    children: list(f["children"], parseChildren),
-    connections: list(f["connections"], parseConnections),
-    ports: list(f["ports"], parsePort),
+    tables: list(f.tables, parseTable),
+    children: list(f.children, parseChildren),
+    connections: list(f.connections, parseConnections),
+    ports: list(f.ports, parsePort),
   };
 }

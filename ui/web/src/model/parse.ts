@@ -1,14 +1,25 @@
 /**
  * Helpers that read JSON from the peer. The peer can be older or newer than the page, so an invalid value is no error. It
- * becomes an empty value or `null`.
+ * becomes an empty value or `null`. The names of the fields come from the OpenAPI document, see `npm run types`.
  */
+import type { components } from "../net/schema";
 
 import { visible } from "./format";
 
-export type Fields = Record<string, unknown>;
+type Schemas = components["schemas"];
 
-export function fields(raw: unknown): Fields | null {
-  return typeof raw === "object" && raw !== null && !Array.isArray(raw) ? (raw as Fields) : null;
+/** An object of the API. Each field can be missing. */
+export type Fields<Name extends keyof Schemas> = Partial<Schemas[Name]>;
+
+/** An object whose keys are data, such as the labels of a container. */
+export function record(raw: unknown): Record<string, unknown> | null {
+  return typeof raw === "object" && raw !== null && !Array.isArray(raw)
+    ? (raw as Record<string, unknown>)
+    : null;
+}
+
+export function fields<Name extends keyof Schemas = never>(raw: unknown): Fields<Name> | null {
+  return record(raw) as Fields<Name> | null;
 }
 
 export function text(raw: unknown): string {
@@ -57,9 +68,9 @@ export function wholeNumber(raw: unknown): number {
 }
 
 /** Makes a parser for objects whose field `key` contains an id. The parser returns `null` if the id is missing or empty. */
-export function withId<T>(key: string, build: (f: Fields, id: string) => T): (raw: unknown) => T | null {
+export function withId<F, T>(key: keyof F, build: (f: F, id: string) => T): (raw: unknown) => T | null {
   return (raw) => {
-    const f = fields(raw);
+    const f = record(raw) as F | null;
     const id = f ? text(f[key]) : "";
     return f && id !== "" ? build(f, id) : null;
   };

@@ -9,6 +9,6 @@ export type PeerCounts = Readonly<Record<Liveness, number>>;
 export const NO_PEERS: PeerCounts = { live: 0, suspect: 0, gone: 0 };
 
 export function parsePeerCounts(raw: unknown): PeerCounts {
-  const f = fields(raw) ?? {};
-  return { live: wholeNumber(f["live"]), suspect: wholeNumber(f["suspect"]), gone: wholeNumber(f["gone"]) };
+  const f = fields<"LivenessCounts">(raw) ?? {};
+  return { live: wholeNumber(f.live), suspect: wholeNumber(f.suspect), gone: wholeNumber(f.gone) };
 }

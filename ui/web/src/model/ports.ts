@@ -1,5 +1,5 @@
 /** The ports on which the processes of a node accept connections. */
-import { list, fields, nonEmptyText, shownText, text, wholeNumber } from "./parse";
+import { fields, list, nonEmptyText, shownText, text, wholeNumber } from "./parse";
 
 export interface ListeningPort {
   protocol: string;
@@ -13,14 +13,14 @@ export interface ListeningPort {
 }
 
 export function parsePort(raw: unknown): ListeningPort | null {
-  const f = fields(raw);
-  const port = wholeNumber(f?.["port"]);
+  const f = fields<"ListeningPort">(raw);
+  const port = wholeNumber(f?.port);
   if (!f || port === 0) return null;
   return {
-    protocol: text(f["protocol"]) || "tcp",
+    protocol: text(f.protocol) || "tcp",
     port,
-    addresses: list(f["addresses"], nonEmptyText),
-    published: list(f["published"], nonEmptyText),
-    programs: list(f["programs"], (program) => shownText(program) || null),
+    addresses: list(f.addresses, nonEmptyText),
+    published: list(f.published, nonEmptyText),
+    programs: list(f.programs, (program) => shownText(program) || null),
   };
 }

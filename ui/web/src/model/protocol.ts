@@ -7,15 +7,15 @@
 import type { StatsByEdge } from "./edges";
 import { parsePeerCounts, type PeerCounts } from "./peer-counts";
 import {
-  wholeNumber,
   fields,
-  withId,
   list,
   nonEmptyText,
   number,
   shownText,
   text,
   timestamp,
+  wholeNumber,
+  withId,
   type Fields,
 } from "./parse";
 
@@ -81,7 +81,6 @@ export interface NodeSummary {
   shape: string;
   /** Icon of a node outside the cluster, for example `database` for a known service. Empty if the node has none. */
   icon: string;
-  tag: string;
   stack: boolean;
   /**
    * Whether the node represents something that is not part of the topology. Examples are the Internet and, on the map of
@@ -187,98 +186,99 @@ export interface Probe {
 /** Metadata rows with this priority or a higher number are hidden until the user asks for more. */
 export const MORE_PRIORITY = 10;
 
-export const metadataRow = (f: Fields, id: string): MetadataRow => ({
+export const metadataRow = (f: Fields<"MetadataRow">, id: string): MetadataRow => ({
   id,
-  label: shownText(f["label"]) || id,
-  value: shownText(f["value"]),
-  priority: number(f["priority"]),
-  dataType: text(f["dataType"]),
-  truncate: number(f["truncate"]),
+  label: shownText(f.label) || id,
+  value: shownText(f.value),
+  priority: number(f.priority),
+  dataType: text(f.dataType),
+  truncate: number(f.truncate),
 });
 
 const parseMetadata = withId("id", metadataRow);
 
-const parseParent = withId("id", (f, id): Parent => ({
+const parseParent = withId("id", (f: Fields<"ParentNode">, id): Parent => ({
   id,
-  label: shownText(f["label"]) || id,
-  topologyId: text(f["topologyId"]),
+  label: shownText(f.label) || id,
+  topologyId: text(f.topologyId),
 }));
 
 export function parseSample(raw: unknown): Sample | null {
-  const f = fields(raw);
-  const atMs = Date.parse(text(f?.["date"]));
-  return f && Number.isFinite(atMs) ? { atMs, value: number(f["value"]) } : null;
+  const f = fields<"MetricSample">(raw);
+  const atMs = Date.parse(text(f?.date));
+  return f && Number.isFinite(atMs) ? { atMs, value: number(f.value) } : null;
 }
 
-const parseMetric = withId("id", (f, id): Metric => ({
+const parseMetric = withId("id", (f: Fields<"MetricRow">, id): Metric => ({
   id,
-  label: shownText(f["label"]) || id,
-  format: text(f["format"]),
-  group: text(f["group"]),
-  value: number(f["value"]),
-  valueEmpty: f["valueEmpty"] === true,
-  priority: number(f["priority"]),
-  min: number(f["min"]),
-  max: number(f["max"]),
-  samples: list(f["samples"], parseSample),
+  label: shownText(f.label) || id,
+  format: text(f.format),
+  group: text(f.group),
+  value: number(f.value),
+  valueEmpty: f.valueEmpty === true,
+  priority: number(f.priority),
+  min: number(f.min),
+  max: number(f.max),
+  samples: list(f.samples, parseSample),
 }));
 
 export function parseStale(raw: unknown): Stale | null {
-  const f = fields(raw);
+  const f = fields<"StaleSince">(raw);
   if (!f) return null;
-  const state = f["state"] === "gone" || f["state"] === "unknown" ? f["state"] : "suspect";
-  return { state, sinceMs: Date.parse(text(f["since"])) || 0 };
+  const state = f.state === "gone" || f.state === "unknown" ? f.state : "suspect";
+  return { state, sinceMs: Date.parse(text(f.since)) || 0 };
 }
 
 /** Parses one node of a topology. Returns `null` if the node has no id. */
-export const parseNode = withId("id", (f, id): NodeSummary => ({
+export const parseNode = withId("id", (f: Fields<"KeyedSummary">, id): NodeSummary => ({
   id,
-  label: shownText(f["label"]) || id,
-  labelMinor: shownText(f["labelMinor"]),
-  rank: text(f["rank"]),
-  shape: text(f["shape"]),
-  icon: text(f["icon"]),
-  tag: text(f["tag"]),
-  stack: f["stack"] === true,
-  pseudo: f["pseudo"] === true,
-  stale: parseStale(f["stale"]),
-  troubles: list(f["troubles"], shownText),
-  createdMs: timestamp(f["created"]),
-  metadata: list(f["metadata"], parseMetadata),
-  parents: list(f["parents"], parseParent),
-  metrics: list(f["metrics"], parseMetric),
+  label: shownText(f.label) || id,
+  labelMinor: shownText(f.labelMinor),
+  rank: text(f.rank),
+  shape: text(f.shape),
+  icon: text(f.icon),
+  stack: f.stack === true,
+  pseudo: f.pseudo === true,
+  stale: parseStale(f.stale),
+  troubles: list(f.troubles, shownText),
+  createdMs: timestamp(f.created),
+  metadata: list(f.metadata, parseMetadata),
+  parents: list(f.parents, parseParent),
+  metrics: list(f.metrics, parseMetric),
   labels: [],
-  adjacency: list(f["adjacency"], nonEmptyText),
+  adjacency: list(f.adjacency, nonEmptyText),
   receivedMs: Date.now(),
 }));
 
-const parseOption = withId("id", (f, id): OptionGroup => ({
+const parseOption = withId("id", (f: Fields<"OptionGroup">, id): OptionGroup => ({
   id,
-  defaultValue: text(f["defaultValue"]),
-  union: f["selectType"] === "union",
-  noneLabel: text(f["noneLabel"]),
+  defaultValue: text(f.defaultValue),
+  union: f.selectType === "union",
+  noneLabel: text(f.noneLabel),
   choices: list(
-    f["options"],
-    withId("value", (c, value) => ({ value, label: shownText(c["label"]) || value })),
+    f.options,
+    withId("value", (c: Fields<"Choice">, value) => ({ value, label: shownText(c.label) || value })),
   ),
 }));
 
 function parseTopology(raw: unknown): Topology | null {
-  const f = fields(raw);
-  const id = text(f?.["url"]).split("/").pop() ?? "";
+  const f = fields<"TopologyEntry">(raw);
+  const id = text(f?.url).split("/").pop() ?? "";
   if (!f || id === "") return null;
-  const stats = fields(f["stats"]) ?? {};
+  const stats = fields<"TopologyStats">(f.stats) ?? {};
   return {
     id,
-    name: text(f["name"]) || id,
-    rank: number(f["rank"]),
-    hideIfEmpty: f["hide_if_empty"] === true,
-    options: list(f["options"], parseOption),
+    name: text(f.name) || id,
+    rank: number(f.rank),
+    hideIfEmpty: f.hide_if_empty === true,
+    options: list(f.options, parseOption),
     // Sub-topologies of a sub-topology are ignored, because the page shows only one level.
-    subTopologies: list(f["sub_topologies"], (sub) => parseTopology({ ...fields(sub), sub_topologies: [] })),
-    nodeCount: number(stats["nonpseudo_node_count"] ?? stats["node_count"]),
-    edgeCount: number(stats["edge_count"]),
-    filteredCount: number(stats["filtered_nodes"]),
+    subTopologies: list(f.sub_topologies, (sub) =>
+      parseTopology({ ...fields<"TopologyEntry">(sub), sub_topologies: [] }),
+    ),
+    nodeCount: number(stats.nonpseudo_node_count ?? stats.node_count),
+    edgeCount: number(stats.edge_count),
+    filteredCount: number(stats.filtered_nodes),
   };
 }
 
@@ -289,43 +289,43 @@ export function parseTopologies(raw: unknown): Topology[] {
 
 /** Parses `GET api`. Returns `null` if the response is not an object. */
 export function parsePeer(raw: unknown): Peer | null {
-  const f = fields(raw);
+  const f = fields<"About">(raw);
   return (
     f && {
-      id: text(f["id"]),
-      version: text(f["version"]),
-      hostname: shownText(f["hostname"]),
-      timeMs: Date.parse(text(f["time"])),
-      peerCounts: parsePeerCounts(f["peers"]),
-      openMesh: f["openMesh"] === true,
-      meshProblems: number(f["meshProblems"]),
-      hasHistory: fields(f["capabilities"])?.["historic_reports"] === true,
-      fileEnd: text(fields(f["file"])?.["to"]),
-      embedOrigins: list(f["embedOrigins"], nonEmptyText),
-      hasChanges: fields(f["capabilities"])?.["changes"] === true,
+      id: text(f.id),
+      version: text(f.version),
+      hostname: shownText(f.hostname),
+      timeMs: Date.parse(text(f.time)),
+      peerCounts: parsePeerCounts(f.peers),
+      openMesh: f.openMesh === true,
+      meshProblems: number(f.meshProblems),
+      hasHistory: f.capabilities?.historic_reports === true,
+      fileEnd: text(f.file?.to),
+      embedOrigins: list(f.embedOrigins, nonEmptyText),
+      hasChanges: f.capabilities?.changes === true,
     }
   );
 }
 
-const parseSource = withId("name", (f, name): Source => ({
+const parseSource = withId("name", (f: Fields<"ProbeSource">, name): Source => ({
   name,
-  state: f["state"] === "degraded" || f["state"] === "off" ? f["state"] : "ok",
-  mode: shownText(f["mode"]),
-  reason: shownText(f["reason"]),
-  cpuPercent: number(f["cpuPercent"]),
-  lost: wholeNumber(f["lost"]),
+  state: f.state === "degraded" || f.state === "off" ? f.state : "ok",
+  mode: shownText(f.mode),
+  reason: shownText(f.reason),
+  cpuPercent: number(f.cpuPercent),
+  lost: wholeNumber(f.lost),
 }));
 
 /** Parses `GET api/probes`. */
 export function parseProbes(raw: unknown): Probe[] {
   return list(
     raw,
-    withId("id", (f, id): Probe => ({
+    withId("id", (f: Fields<"Probe">, id): Probe => ({
       id,
-      hostname: shownText(f["hostname"]) || id,
-      version: shownText(f["version"]),
-      stale: parseStale(f["stale"]),
-      sources: list(f["sources"], parseSource),
+      hostname: shownText(f.hostname) || id,
+      version: shownText(f.version),
+      stale: parseStale(f.stale),
+      sources: list(f.sources, parseSource),
     })),
   );
 }

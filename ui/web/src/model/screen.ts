@@ -28,6 +28,6 @@ export function* largestHosts(nodes: Iterable<NodeSummary>): Steps<string[]> {
 }
 
 export function parseSummaries(raw: unknown): Summaries {
-  const f = fields(raw);
-  return { hosts: wholeNumber(f?.["summaryHosts"]), ageSeconds: wholeNumber(f?.["summaryAgeSeconds"]) };
+  const f = fields<"Screen">(raw);
+  return { hosts: wholeNumber(f?.summaryHosts), ageSeconds: wholeNumber(f?.summaryAgeSeconds) };
 }

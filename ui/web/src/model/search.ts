@@ -1,5 +1,5 @@
 /** What the peer says about searches. It evaluates them itself. docs/usage.md describes their language. */
-import { fields, list, number, shownText, text, withId, wholeNumber } from "./parse";
+import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
 
 /** The answer of `GET api/search/{t}`. */
 export interface SearchResult {
@@ -45,30 +45,30 @@ export const matching = <T>(
 ): ReadonlyMap<string, T> => new Map([...nodes].filter(([id]) => matches.has(id)));
 
 export function parseResult(raw: unknown, query: string): SearchResult {
-  const f = fields(raw);
-  const matches = Object.entries(fields(f?.["matches"]) ?? {});
+  const f = fields<"SearchResult">(raw);
+  const matches = Object.entries(record(f?.matches) ?? {});
   return {
     query,
     matches: new Map(matches.map(([id, reasons]) => [id, list(reasons, shownText)])),
-    hidden: wholeNumber(f?.["hidden"]),
-    incomplete: shownText(f?.["incomplete"]),
+    hidden: wholeNumber(f?.hidden),
+    incomplete: shownText(f?.incomplete),
   };
 }
 
 /** The problem of a refused search. Empty if the search is only incomplete, because then the user is still typing. */
 export function parseProblem(raw: unknown, query: string): string {
-  const f = fields(raw);
-  return number(f?.["position"]) > [...query].length ? "" : shownText(f?.["error"]);
+  const f = fields<"Error">(raw);
+  return number(f?.position) > [...query].length ? "" : shownText(f?.error);
 }
 
 export const parseSearchFields = (raw: unknown): SearchField[] =>
   list(
     raw,
-    withId("name", (f, name) => ({
+    withId("name", (f: Fields<"FieldCompletion">, name) => ({
       name,
-      example: text(f["example"]),
-      description: text(f["description"]),
-      values: list(f["values"], shownText),
+      example: text(f.example),
+      description: text(f.description),
+      values: list(f.values, shownText),
     })),
   );
 

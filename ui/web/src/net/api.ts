@@ -155,7 +155,7 @@ export async function errorOf(response: Response): Promise<string> {
 
 /** The explanation in the body of an error response. Empty if there is none. */
 export function messageOf(body: unknown): string {
-  return shownText(fields(body)?.["error"]);
+  return shownText(fields<"Error">(body)?.error);
 }
 
 async function errorBody(response: Response): Promise<unknown> {

@@ -105,7 +105,7 @@ export class LiveStream {
       this.restart();
       return;
     }
-    this.position = text(fields(message)?.["position"]);
+    this.position = text(fields<"StreamMessage">(message)?.position);
     this.events.onMessage(message);
   }
 

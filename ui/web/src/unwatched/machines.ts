@@ -1,5 +1,5 @@
 /** The machines that talk to the cluster but run no peer: the answer of `api/unwatched`. */
-import { fields, list, quantity, shownText, wholeNumber, withId } from "../model/parse";
+import { fields, list, quantity, shownText, wholeNumber, withId, type Fields } from "../model/parse";
 
 export interface Machine {
   address: string;
@@ -25,22 +25,22 @@ export interface Unwatched {
 }
 
 export function parseUnwatched(raw: unknown): Unwatched {
-  const answer = fields(raw) ?? {};
-  const byAddress = new Map(list(answer["machines"], parseMachine).map((one) => [one.address, one]));
+  const answer = fields<"UnwatchedResponse">(raw) ?? {};
+  const byAddress = new Map(list(answer.machines, parseMachine).map((one) => [one.address, one]));
   return {
-    total: Math.max(byAddress.size, wholeNumber(answer["total"])),
+    total: Math.max(byAddress.size, wholeNumber(answer.total)),
     machines: [...byAddress.values()],
     // People paste the command into a shell, so it must have no hidden characters.
-    command: shownText(answer["command"]),
-    hint: shownText(answer["hint"]),
+    command: shownText(answer.command),
+    hint: shownText(answer.hint),
   };
 }
 
-const parseMachine = withId("address", (f, address) => ({
+const parseMachine = withId("address", (f: Fields<"Machine">, address) => ({
   address: shownText(address),
-  name: shownText(f["name"]),
-  hosts: list(f["hosts"], shownText),
-  serves: list(f["serves"], quantity),
-  uses: list(f["uses"], quantity),
-  mayBeRouter: f["mayBeRouter"] === true,
+  name: shownText(f.name),
+  hosts: list(f.hosts, shownText),
+  serves: list(f.serves, quantity),
+  uses: list(f.uses, quantity),
+  mayBeRouter: f.mayBeRouter === true,
 }));

@@ -2,7 +2,7 @@
   import { onMount } from "svelte";
   import type { Target } from "../../model/control";
   import { sentence } from "../../model/format";
-  import { fields } from "../../model/parse";
+  import { record } from "../../model/parse";
   import { request } from "../../net/api";
   import { inspectUrl, terminalUrl } from "../../net/control";
   import type { ThemeName } from "../../scene/palette";
@@ -91,7 +91,7 @@
 
   async function hasTerminal(): Promise<boolean> {
     const outcome = await request("GET", inspectUrl(document.baseURI, target));
-    return !outcome.ok || fields(fields(outcome.body)?.["Config"])?.["Tty"] !== false;
+    return !outcome.ok || record(record(outcome.body)?.["Config"])?.["Tty"] !== false;
   }
 
   function useTerminal(isUsed: boolean): void {

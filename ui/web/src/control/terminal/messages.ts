@@ -6,7 +6,7 @@
  * number of bytes of output before the page acknowledges them. So a slow browser slows down the program, and no output waits in
  * the memory of a peer.
  */
-import { fields, list, text } from "../../model/parse";
+import { fields, list, text, type Fields } from "../../model/parse";
 
 /** Name of the protocol. */
 export const PROTOCOL = "v5.channel.k8s.io";
@@ -42,18 +42,18 @@ export function decodeMessage(message: Uint8Array): SessionMessage {
 }
 
 function decodeResult(json: string): SessionMessage {
-  let result: ReturnType<typeof fields>;
+  let result: Fields<"TerminalResult"> | null;
   try {
-    result = fields(JSON.parse(json));
+    result = fields<"TerminalResult">(JSON.parse(json));
   } catch {
     result = null;
   }
-  if (result?.["status"] === "Success") return { type: "exited", code: 0 };
-  const causes = list(fields(result?.["details"])?.["causes"], fields);
-  const exit = causes.find((cause) => cause["reason"] === "ExitCode");
-  const code = Number.parseInt(text(exit?.["message"]), 10);
+  if (result?.status === "Success") return { type: "exited", code: 0 };
+  const causes = list(result?.details?.causes, fields<"TerminalCause">);
+  const exit = causes.find((cause) => cause.reason === "ExitCode");
+  const code = Number.parseInt(text(exit?.message), 10);
   if (exit) return { type: "exited", code: Number.isInteger(code) ? code : null };
-  return { type: "failed", reason: text(result?.["message"]) };
+  return { type: "failed", reason: text(result?.message) };
 }
 
 /** The message for bytes that the user has typed. */
