@@ -1,5 +1,7 @@
 //! The traffic of one connection, and sums over several connections.
 
+use topology::model::gauges::Counters;
+
 /// Traffic and round trip time of a TCP connection so far. Linux 4.1 and newer deliver them in `struct tcp_info`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TcpInfo {
@@ -10,8 +12,8 @@ pub struct TcpInfo {
     pub received: u64,
     /// Smoothed round trip time in microseconds (RFC 6298); 0 before the first measurement.
     pub rtt_micros: u32,
-    /// Segments sent again.
-    pub retransmits: u32,
+    /// The counters of this end.
+    pub counters: Counters<u32>,
 }
 
 /// A number of connections, and the sum of their traffic.
@@ -23,15 +25,15 @@ pub struct TrafficTotals {
     pub sent: u64,
     /// Bytes received.
     pub received: u64,
-    /// Segments sent again.
-    pub retransmits: u64,
+    /// The counters of this end.
+    pub counters: Counters<u64>,
 }
 
 impl TrafficTotals {
     /// One connection.
     #[must_use]
     pub fn of_one(info: TcpInfo) -> Self {
-        Self { count: 1, sent: info.sent, received: info.received, retransmits: info.retransmits.into() }
+        Self { count: 1, sent: info.sent, received: info.received, counters: info.counters.map(u64::from) }
     }
 
     /// The traffic alone, with a count of 0.
@@ -60,7 +62,7 @@ impl TrafficTotals {
             let part = u128::from(total) * u128::from(count) / u128::from(self.count.max(1));
             u64::try_from(part).unwrap_or(total)
         };
-        Self { count, sent: part(self.sent), received: part(self.received), retransmits: part(self.retransmits) }
+        Self { count, sent: part(self.sent), received: part(self.received), counters: self.counters.map(part) }
     }
 
     fn combine(self, other: Self, operation: fn(u64, u64) -> u64) -> Self {
@@ -68,7 +70,7 @@ impl TrafficTotals {
             count: operation(self.count, other.count),
             sent: operation(self.sent, other.sent),
             received: operation(self.received, other.received),
-            retransmits: operation(self.retransmits, other.retransmits),
+            counters: self.counters.zip(other.counters, operation),
         }
     }
 }

@@ -17,6 +17,7 @@ use crate::cluster::claims::AddressClaims;
 use crate::cluster::resolve::NetworkCounts;
 use crate::model::address::{self, IpNetwork};
 use crate::model::fact::FlowKey;
+use crate::model::gauges::Counters;
 use crate::model::id::{HostId, Timestamp};
 use crate::model::services::{Service, ServiceCatalog};
 
@@ -124,8 +125,9 @@ pub struct SummedTraffic {
     pub received: u64,
     /// Smoothed round trip time in microseconds; 0 if unknown.
     pub rtt_micros: u32,
-    /// Number of segments that the owner retransmitted.
-    pub retransmits: u32,
+    /// The totals of the owner.
+    #[serde(flatten)]
+    pub counters: Counters<u32>,
     /// Whether the last connection ended more than a few seconds ago.
     pub fading: bool,
     /// When the first connection was seen, by the clock of its host.

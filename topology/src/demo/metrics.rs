@@ -120,7 +120,7 @@ fn flows(loads: &[Load<'_>], step: u64, at: Timestamp) -> FlowGauges {
             gauges.sent.push(traffic(0));
             gauges.received.push(traffic(1));
             gauges.rtt.push(200 + flow.serial % 90 * 10);
-            gauges.retransmits.push(0);
+            gauges.counters_mut().values().for_each(|column| column.push(0));
             gauges.idle.push(0);
         }
     }

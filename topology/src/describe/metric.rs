@@ -1,15 +1,17 @@
 //! Metric rows: the current values and recent samples of a node, with Weave Scope's names and formats.
 
+mod table;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::cluster::{Cluster, HostEntry};
-use crate::model::fact::{Container, Host, Process};
-use crate::model::gauges::{ByteRate, ContainerGauges, GaugeHistory, GaugeSummary, TimedValue};
+use crate::model::gauges::{ByteRate, GaugeHistory, GaugeSummary, TimedValue};
 use crate::model::id::{ContainerId, Timestamp};
 use crate::model::rfc3339;
 use crate::view::node::NodeSubject;
 use crate::view::{ViewKind, ViewMembers};
+use table::{Column, METRICS, Max, Metric, Unit, Values};
 
 /// One metric of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -71,41 +73,6 @@ pub(crate) enum SampleSelection {
 /// The period in which Weave Scope keeps samples.
 const RECENT_MS: u64 = 15_000;
 
-struct Metric {
-    id: &'static str,
-    label: &'static str,
-    format: &'static str,
-    group: &'static str,
-    priority: f64,
-}
-
-const fn metric(id: &'static str, label: &'static str, format: &'static str, priority: f64) -> Metric {
-    Metric { id, label, format, group: "", priority }
-}
-
-const HOST_CPU: Metric = metric("host_cpu_usage_percent", "CPU", "percent", 1.0);
-const HOST_MEMORY: Metric = metric("host_mem_usage_bytes", "Memory", "filesize", 2.0);
-const LOAD1: Metric = Metric { group: "load", ..metric("load1", "Load (1m)", "", 11.0) };
-const CONTAINER_CPU: Metric = metric("docker_cpu_total_usage", "CPU", "percent", 1.0);
-const CONTAINER_MEMORY: Metric = metric("docker_memory_usage", "Memory", "filesize", 2.0);
-const NETWORK_RECEIVED: Metric = metric("docker_network_received", "Network in", "rate", 3.0);
-const NETWORK_SENT: Metric = metric("docker_network_sent", "Network out", "rate", 4.0);
-const DISK_READ: Metric = metric("docker_disk_read", "Disk read", "rate", 5.0);
-const DISK_WRITTEN: Metric = metric("docker_disk_written", "Disk written", "rate", 6.0);
-const PROCESS_CPU: Metric = metric("process_cpu_usage_percent", "CPU", "percent", 1.0);
-const PROCESS_MEMORY: Metric = metric("process_memory_usage_bytes", "Memory", "filesize", 2.0);
-const OPEN_FILES: Metric = metric("open_files_count", "Open files", "integer", 3.0);
-
-/// The metrics of a container that are rates, with their columns.
-const CONTAINER_RATES: [(Metric, RateColumn); 4] = [
-    (NETWORK_RECEIVED, |block| &block.network_received),
-    (NETWORK_SENT, |block| &block.network_sent),
-    (DISK_READ, |block| &block.disk_read),
-    (DISK_WRITTEN, |block| &block.disk_written),
-];
-
-type RateColumn = fn(&ContainerGauges) -> &[ByteRate];
-
 /// The things whose metrics are only in the gauges of their host, and not in its summary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Measured {
@@ -131,39 +98,34 @@ impl Measured {
     }
 
     pub(crate) fn has_metric(self, label: &str) -> bool {
-        self.metrics().iter().any(|(metric, _)| metric.label == label)
+        self.metric(label).is_some()
     }
 
     /// The highest value of a metric that the top entries of a host can have left out. `None` if they left out nothing.
     pub(crate) fn omitted_max(self, label: &str, gauges: &GaugeHistory) -> Option<f64> {
-        self.metrics().iter().find(|(metric, _)| metric.label == label).and_then(|(_, omitted)| omitted(gauges))
+        let metric = self.metric(label)?;
+        let highest = match metric.column {
+            Column::Container(Values::Small(column)) => gauges.omitted_container_max(column),
+            Column::Container(Values::Large(column)) => gauges.omitted_container_max(column),
+            Column::Container(Values::Rates(column)) => gauges.omitted_container_max(column),
+            Column::Process(Values::Small(column)) => gauges.omitted_process_max(column),
+            Column::Process(Values::Large(column)) => gauges.omitted_process_max(column),
+            Column::Process(Values::Rates(column)) => gauges.omitted_process_max(column),
+            Column::Host(_) => None,
+        };
+        highest.map(|highest| metric.unit.shown(highest))
     }
 
-    fn metrics(self) -> &'static [(Metric, OmittedMax)] {
-        match self {
-            Self::Containers => &[
-                (CONTAINER_CPU, |gauges| Some(number(gauges.omitted_container_max(|block| &block.cpu)?) / 100.0)),
-                (CONTAINER_MEMORY, |gauges| {
-                    Some(number(gauges.omitted_container_max(|block| &block.memory_kib)?) * 1024.0)
-                }),
-                (NETWORK_RECEIVED, |gauges| gauges.omitted_container_max(|block| &block.network_received).map(number)),
-                (NETWORK_SENT, |gauges| gauges.omitted_container_max(|block| &block.network_sent).map(number)),
-                (DISK_READ, |gauges| gauges.omitted_container_max(|block| &block.disk_read).map(number)),
-                (DISK_WRITTEN, |gauges| gauges.omitted_container_max(|block| &block.disk_written).map(number)),
-            ],
-            Self::Processes => &[
-                (PROCESS_CPU, |gauges| Some(number(gauges.omitted_process_max(|block| &block.cpu)?) / 100.0)),
-                (PROCESS_MEMORY, |gauges| {
-                    Some(number(gauges.omitted_process_max(|block| &block.memory_kib)?) * 1024.0)
-                }),
-                (OPEN_FILES, |gauges| gauges.omitted_process_max(|block| &block.open_files).map(number)),
-            ],
-        }
+    fn metric(self, label: &str) -> Option<&'static Metric> {
+        let is_own = |metric: &Metric| {
+            matches!(
+                (self, &metric.column),
+                (Self::Containers, Column::Container(_)) | (Self::Processes, Column::Process(_))
+            )
+        };
+        METRICS.iter().find(|metric| metric.label == label && is_own(metric))
     }
 }
-
-/// [`Measured::omitted_max`] for one metric.
-type OmittedMax = fn(&GaugeHistory) -> Option<f64>;
 
 /// Samples for one row.
 struct Series {
@@ -196,11 +158,12 @@ impl Series {
     fn row(self, metric: &Metric, max: Option<f64>) -> MetricRow {
         let newest = self.newest.as_ref();
         let samples = self.all.as_deref().unwrap_or(self.newest.as_slice());
+        let (format, group) = metric.unit.format_and_group();
         MetricRow {
             id: metric.id,
             label: metric.label,
-            format: metric.format,
-            group: metric.group,
+            format,
+            group,
             value: newest.map_or(0.0, |sample| sample.value),
             value_empty: newest.is_none(),
             priority: metric.priority,
@@ -211,30 +174,6 @@ impl Series {
             samples: self.all,
         }
     }
-}
-
-/// Converts a value from hundredths, the unit of many gauges.
-fn hundredths((at, value): (Timestamp, u32)) -> (Timestamp, f64) {
-    (at, f64::from(value) / 100.0)
-}
-
-fn kib((at, value): (Timestamp, u64)) -> (Timestamp, f64) {
-    (at, number(value.saturating_mul(1024)))
-}
-
-fn count((at, value): (Timestamp, u32)) -> (Timestamp, f64) {
-    (at, f64::from(value))
-}
-
-/// `None` if the rate is unknown.
-fn rate((at, rate): TimedValue<ByteRate>) -> Option<TimedValue<f64>> {
-    Some((at, number(rate.bytes_per_second()?)))
-}
-
-/// A number for JSON. Exact below 2⁵³.
-#[expect(clippy::cast_precision_loss, reason = "8 PiB and more are shown to three digits")]
-fn number(value: u64) -> f64 {
-    value as f64
 }
 
 impl MetricRow {
@@ -255,62 +194,79 @@ impl MetricRow {
 /// The metrics of a host, container or process. Groups, services and pseudo nodes have none.
 pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelection) -> Vec<MetricRow> {
     let Some(entry) = subject.peer().and_then(|peer| cluster.host(peer)) else { return Vec::new() };
-    let rows = match subject {
-        NodeSubject::Host { host, .. } => of_host(host, entry, keep),
-        NodeSubject::Container { container, .. } => of_container(container, entry, keep),
-        NodeSubject::Process { process, host, .. } => of_process(process, host, &entry.gauges, keep),
-        NodeSubject::Group { .. } | NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => Vec::new(),
+    let series = |metric: &Metric| match subject {
+        NodeSubject::Host { .. } => metric.of_host(entry.host_samples(), keep),
+        NodeSubject::Container { container, .. } if container.state.is_running() => {
+            metric.of_container(&container.id, &entry.gauges, keep)
+        }
+        NodeSubject::Process { process, .. } => metric.of_process(process.id.pid, &entry.gauges, keep),
+        _ => None,
     };
-    rows.into_iter().map(|row| row.adjusted_to_host(entry)).collect()
+    let row = |metric| Some(series(metric)?.row(metric, max(metric.max, subject, entry, keep)).adjusted_to_host(entry));
+    METRICS.iter().filter_map(row).collect()
 }
 
-fn of_host(host: &Host, entry: &HostEntry, keep: SampleSelection) -> Vec<MetricRow> {
-    let cpu = entry.host_samples().map(|block| hundredths((block.at, block.cpu)));
-    let memory = entry.host_samples().map(|block| kib((block.at, block.memory_kib)));
-    let load = entry.host_samples().map(|block| hundredths((block.at, block.load1)));
-    vec![
-        Series::new(keep, cpu).row(&HOST_CPU, Some(100.0)),
-        Series::new(keep, memory).row(&HOST_MEMORY, Some(number(host.memory_bytes))),
-        Series::new(keep, load).row(&LOAD1, None),
-    ]
-}
-
-fn of_container(container: &Container, entry: &HostEntry, keep: SampleSelection) -> Vec<MetricRow> {
-    if !container.state.is_running() {
-        return Vec::new();
+/// `None` stands for the greatest sample.
+fn max(max: Max, subject: &NodeSubject, entry: &HostEntry, keep: SampleSelection) -> Option<f64> {
+    let (host, is_live_view) = (&entry.graph.host, keep == SampleSelection::Newest);
+    let host_memory = Unit::Count.shown(host.memory_bytes);
+    match (max, subject) {
+        (Max::PercentPerCpu, _) if !is_live_view => Some(100.0 * f64::from(host.cpus.max(1))),
+        (Max::Percent | Max::PercentPerCpu, _) => Some(100.0),
+        (Max::ContainerMemory, NodeSubject::Container { container, .. }) => {
+            let limit = entry.gauges.container(&container.id, |block| &block.memory_max_kib).next_back();
+            Some(limit.map_or(host_memory, |(_, limit)| Unit::Kib.shown(limit)))
+        }
+        (Max::HostMemory | Max::ContainerMemory, _) => Some(host_memory),
+        (Max::OpenFiles, NodeSubject::Process { process, .. }) => {
+            process.open_files_max.map(|max| Unit::Count.shown(max))
+        }
+        (Max::GreatestRate, _) => is_live_view.then_some(0.0),
+        (Max::OpenFiles | Max::GreatestSample, _) => None,
     }
-    let gauges = &entry.gauges;
-    let cpu = gauges.container(&container.id, |block| &block.cpu).map(hundredths);
-    let memory = gauges.container(&container.id, |block| &block.memory_kib).map(kib);
-    let limit = gauges.container(&container.id, |block| &block.memory_max_kib).next_back().map(kib);
-    let limit = limit.map_or(number(entry.graph.host.memory_bytes), |(_, limit)| limit);
-    let usage = [
-        Series::new(keep, cpu).row(&CONTAINER_CPU, Some(100.0)),
-        Series::new(keep, memory).row(&CONTAINER_MEMORY, Some(limit)),
-    ];
-    let rates = CONTAINER_RATES.map(|(metric, column)| {
-        let samples = || gauges.container(&container.id, column);
-        // Older samples must not stand in for a rate that is unknown now.
-        let known = samples().next_back().and_then(rate).map(|_| samples().filter_map(rate));
-        // A maximum that follows the value would double the size of the live stream's columns.
-        let max = (keep == SampleSelection::Newest).then_some(0.0);
-        Series::new(keep, known.into_iter().flatten()).row(&metric, max)
-    });
-    usage.into_iter().chain(rates).collect()
 }
 
-fn of_process(process: &Process, host: &Host, gauges: &GaugeHistory, keep: SampleSelection) -> Vec<MetricRow> {
-    let pid = process.id.pid;
-    let cpu = gauges.process(pid, |block| &block.cpu).map(hundredths);
-    let memory = gauges.process(pid, |block| &block.memory_kib).map(kib);
-    let files = gauges.process(pid, |block| &block.open_files).map(count);
-    // Weave Scope's maximum grows with the number of CPUs, although its values are shares of all CPUs too.
-    let cpus = if keep == SampleSelection::Newest { 1 } else { host.cpus.max(1) };
-    vec![
-        Series::new(keep, cpu).row(&PROCESS_CPU, Some(100.0 * f64::from(cpus))),
-        Series::new(keep, memory).row(&PROCESS_MEMORY, Some(number(host.memory_bytes))),
-        Series::new(keep, files).row(&OPEN_FILES, process.open_files_max.map(number)),
-    ]
+/// Each function returns `None` if the metric is for another kind of node.
+impl Metric {
+    fn of_host(&self, samples: impl DoubleEndedIterator<Item = GaugeSummary>, keep: SampleSelection) -> Option<Series> {
+        let Column::Host(value) = self.column else { return None };
+        Some(self.series(samples.map(|sample| (sample.at, value(&sample))), keep))
+    }
+
+    fn of_container(&self, id: &ContainerId, gauges: &GaugeHistory, keep: SampleSelection) -> Option<Series> {
+        Some(match self.column {
+            Column::Container(Values::Small(column)) => self.series(gauges.container(id, column), keep),
+            Column::Container(Values::Large(column)) => self.series(gauges.container(id, column), keep),
+            Column::Container(Values::Rates(column)) => self.series(known_rates(gauges.container(id, column)), keep),
+            _ => return None,
+        })
+    }
+
+    fn of_process(&self, pid: u32, gauges: &GaugeHistory, keep: SampleSelection) -> Option<Series> {
+        Some(match self.column {
+            Column::Process(Values::Small(column)) => self.series(gauges.process(pid, column), keep),
+            Column::Process(Values::Large(column)) => self.series(gauges.process(pid, column), keep),
+            Column::Process(Values::Rates(column)) => self.series(known_rates(gauges.process(pid, column)), keep),
+            _ => return None,
+        })
+    }
+
+    fn series(
+        &self,
+        samples: impl DoubleEndedIterator<Item = TimedValue<impl Into<u64>>>,
+        keep: SampleSelection,
+    ) -> Series {
+        Series::new(keep, samples.map(|(at, value)| (at, self.unit.shown(value.into()))))
+    }
+}
+
+/// Empty if the newest rate is unknown, because older samples must not stand in for it.
+fn known_rates(
+    mut samples: impl DoubleEndedIterator<Item = TimedValue<ByteRate>>,
+) -> impl DoubleEndedIterator<Item = TimedValue<u64>> {
+    let known = |(at, rate): TimedValue<ByteRate>| Some((at, rate.bytes_per_second()?));
+    let newest = samples.next_back().and_then(known);
+    newest.map(|newest| samples.filter_map(known).chain([newest])).into_iter().flatten()
 }
 
 /// One value of a metric, without a node. Charts of the past consist of these.
@@ -327,38 +283,25 @@ pub struct MetricValue {
 impl MetricValue {
     /// The values of a host.
     #[must_use]
-    pub fn of_host(GaugeSummary { at, cpu, memory_kib, load1 }: GaugeSummary) -> Vec<Self> {
-        Self::known([
-            (HOST_CPU, Some(hundredths((at, cpu)))),
-            (HOST_MEMORY, Some(kib((at, memory_kib)))),
-            (LOAD1, Some(hundredths((at, load1)))),
-        ])
+    pub fn of_host(summary: GaugeSummary) -> Vec<Self> {
+        Self::newest(|metric| metric.of_host([summary].into_iter(), SampleSelection::Newest))
     }
 
     /// The newest values of a container.
     #[must_use]
     pub fn of_container(id: &ContainerId, gauges: &GaugeHistory) -> Vec<Self> {
-        let usage = [
-            (CONTAINER_CPU, gauges.container(id, |block| &block.cpu).next_back().map(hundredths)),
-            (CONTAINER_MEMORY, gauges.container(id, |block| &block.memory_kib).next_back().map(kib)),
-        ];
-        let rates =
-            CONTAINER_RATES.map(|(metric, column)| (metric, gauges.container(id, column).next_back().and_then(rate)));
-        Self::known(usage.into_iter().chain(rates))
+        Self::newest(|metric| metric.of_container(id, gauges, SampleSelection::Newest))
     }
 
     /// The newest values of a process.
     #[must_use]
     pub fn of_process(pid: u32, gauges: &GaugeHistory) -> Vec<Self> {
-        Self::known([
-            (PROCESS_CPU, gauges.process(pid, |block| &block.cpu).next_back().map(hundredths)),
-            (PROCESS_MEMORY, gauges.process(pid, |block| &block.memory_kib).next_back().map(kib)),
-            (OPEN_FILES, gauges.process(pid, |block| &block.open_files).next_back().map(count)),
-        ])
+        Self::newest(|metric| metric.of_process(pid, gauges, SampleSelection::Newest))
     }
 
-    fn known(values: impl IntoIterator<Item = (Metric, Option<TimedValue<f64>>)>) -> Vec<Self> {
-        let known = |(metric, value): (Metric, Option<_>)| value.map(|(at, value)| Self { id: metric.id, at, value });
-        values.into_iter().filter_map(known).collect()
+    fn newest(series: impl Fn(&Metric) -> Option<Series>) -> Vec<Self> {
+        let value =
+            |metric: &Metric| series(metric)?.newest.map(|it| Self { id: metric.id, at: it.date, value: it.value });
+        METRICS.iter().filter_map(value).collect()
     }
 }

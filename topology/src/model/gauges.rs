@@ -9,6 +9,7 @@
 
 mod byte_rate;
 mod containers;
+mod flows;
 mod top;
 
 use std::collections::VecDeque;
@@ -19,6 +20,8 @@ use serde::{Deserialize, Serialize};
 use crate::model::id::{ContainerId, Timestamp};
 pub use byte_rate::ByteRate;
 pub use containers::{ContainerGauges, ContainerSample, IoRates};
+pub(crate) use flows::KnownCounters;
+pub use flows::{COUNTERS, CounterName, Counters, FlowGauges, FlowSample};
 pub use top::{TOP_ROWS, TopGauges};
 
 /// Maximum number of blocks of each kind, except flows. With one block every two seconds, this is two minutes.
@@ -130,78 +133,6 @@ pub struct ProcessGauges {
     pub memory_kib: Vec<u64>,
     /// Number of open file descriptors. Counted less often than the other values.
     pub open_files: Vec<u32>,
-}
-
-/// Values of the flows, one row each.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct FlowGauges {
-    /// When the values were read.
-    pub at: Timestamp,
-    /// [`crate::model::fact::Flow::serial`] of each flow, ascending.
-    #[serde(with = "gaps")]
-    pub serials: Vec<u32>,
-    /// Number of open connections.
-    pub open: Vec<u32>,
-    /// Number of connections that ended in the last 15 seconds.
-    pub ended: Vec<u32>,
-    /// Number of connections since the flow was first seen, including open ones.
-    pub opened: Vec<u32>,
-    /// Bytes per second that the flow's owner sent and the remote side acknowledged, to two significant digits.
-    pub sent: Vec<u64>,
-    /// Bytes per second that the flow's owner received, to two significant digits.
-    pub received: Vec<u64>,
-    /// Smoothed round trip time in microseconds, to two significant digits; 0 if unknown.
-    pub rtt: Vec<u32>,
-    /// Number of segments that the flow's owner retransmitted since the flow was first seen.
-    pub retransmits: Vec<u32>,
-    /// Seconds from the end of the last connection until `at`; 0 while a connection is open.
-    pub idle: Vec<u32>,
-}
-
-/// Values of one flow at one time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct FlowSample {
-    /// When the values were read.
-    pub at: Timestamp,
-    /// Number of open connections.
-    pub open: u32,
-    /// Number of connections that ended in the last 15 seconds.
-    pub ended: u32,
-    /// Number of connections since the flow was first seen, including open ones.
-    pub opened: u32,
-    /// Bytes per second that the flow's owner sent.
-    pub sent: u64,
-    /// Bytes per second that the flow's owner received.
-    pub received: u64,
-    /// Smoothed round trip time in microseconds, if known.
-    pub rtt: Option<u32>,
-    /// Number of segments that the flow's owner retransmitted since the flow was first seen.
-    pub retransmits: u32,
-    /// Seconds from the end of the last connection until `at`; 0 while a connection is open.
-    pub idle: u32,
-}
-
-impl FlowGauges {
-    /// The values of one flow. `None` if the block does not contain the flow. A value that is missing in a column is 0.
-    #[must_use]
-    pub fn figures(&self, serial: u32) -> Option<FlowSample> {
-        fn at<V: Copy + Default>(column: &[V], row: usize) -> V {
-            column.get(row).copied().unwrap_or_default()
-        }
-        let row = self.serials.binary_search(&serial).ok()?;
-        Some(FlowSample {
-            at: self.at,
-            open: at(&self.open, row),
-            ended: at(&self.ended, row),
-            opened: at(&self.opened, row),
-            sent: at(&self.sent, row),
-            received: at(&self.received, row),
-            rtt: Some(at(&self.rtt, row)).filter(|rtt| *rtt > 0),
-            retransmits: at(&self.retransmits, row),
-            idle: at(&self.idle, row),
-        })
-    }
 }
 
 /// Encodes a column as its first number, followed by the differences between neighbouring numbers. Differences wrap

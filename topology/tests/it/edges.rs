@@ -107,7 +107,7 @@ fn figures(of: &topology::describe::detail::ConnectionMetrics) -> String {
     }
     let (open, opened) = (text(of.open), text(of.opened));
     let (sent, received) = (text(of.sent), text(of.received));
-    format!("{open}/{opened} {sent}/{received} {} {}", text(of.rtt_micros), text(of.retransmits))
+    format!("{open}/{opened} {sent}/{received} {} {}", text(of.rtt_micros), text(of.counters.retransmits))
 }
 
 /// The connections of a node, one per line.

@@ -43,7 +43,7 @@ async fn an_edge_has_details_even_if_options_hide_it() {
         "firstSeen": "1970-01-01T00:00:00.001Z", "lastSeen": "2026-11-22T09:30:00Z", "seenBy": [],
     });
     let mut want = json!({
-        "topology": "containers",
+        "topology": "containers", "counters": [{ "id": "retransmits", "label": "Retransmits" }],
         "source": { "id": format!("{};<container>", id('a')), "label": "client", "labelMinor": "a" },
         "target": { "id": format!("{};<container>", id('b')), "label": "web", "labelMinor": "a" },
         "relations": [{

@@ -176,6 +176,7 @@ export class MockPeer {
       target: end(target),
       ...EDGE,
       ...seen,
+      counters: [],
       relations: [],
     };
   }

@@ -29,6 +29,7 @@ test("known statistics are shown", () => {
     received: 53_000,
     rttMicros: 180,
     retransmits: 0,
+    counters: [{ id: "retransmits", label: "Retransmits" }],
     seenBy: ["eBPF"],
   });
   for (const text of ["1.17 KB/s", "51.8 KB/s", "0.18 ms", "↑ To db", "↓ From db", "120", "eBPF"])
@@ -101,6 +102,6 @@ test("a relation shows address translation and the hosts that report it", () => 
   });
   const note = screen.getByText(/^db\.example\.com 172\.18\.0\.3/).textContent;
   expect(note).toBe(
-    "db.example.com 172.18.0.3 · client connects to 10.0.0.2:8080 · server sees client as 10.0.0.1 · 1 retransmit · reported by alpha only",
+    "db.example.com 172.18.0.3 · client connects to 10.0.0.2:8080 · server sees client as 10.0.0.1 · retransmits: 1 · reported by alpha only",
   );
 });

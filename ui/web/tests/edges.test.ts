@@ -99,7 +99,7 @@ test("an edge is parsed with its relations, and unknown values are null", () => 
     opened: null,
     sent: null,
     rttMicros: 180,
-    retransmits: null,
+    counters: [],
     confirmed: true,
     fading: false,
     stale: null,

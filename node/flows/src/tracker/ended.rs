@@ -97,9 +97,9 @@ impl Tracker {
             self.wait(ended, Some(ListedEnd { remote_end, counted }), round);
             return;
         }
-        let TrafficTotals { sent, received, retransmits, .. } = ended.totals;
-        let retransmits = u32::try_from(retransmits).unwrap_or(u32::MAX);
-        let info = TcpInfo { sent, received, retransmits, rtt_micros: ended.rtt_micros };
+        let TrafficTotals { sent, received, counters, .. } = ended.totals;
+        let counters = counters.map(|count| u32::try_from(count).unwrap_or(u32::MAX));
+        let info = TcpInfo { sent, received, counters, rtt_micros: ended.rtt_micros };
         self.flows.observe(counted.flow, netns, &remote_end, evidence, now);
         self.flows.replace(&counted, &CountedConnection { info, is_open: false, ..counted }, Some(now.clock));
     }

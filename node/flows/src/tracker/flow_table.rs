@@ -547,7 +547,7 @@ impl FlowTable {
             gauges.sent.push(two_digits(entry.sent_rate));
             gauges.received.push(two_digits(entry.received_rate));
             gauges.rtt.push(clamped(two_digits(entry.rtt_micros.into())));
-            gauges.retransmits.push(clamped(entry.total().retransmits));
+            gauges.counters_mut().zip(entry.total().counters, |column, count| column.push(clamped(count)));
             gauges.idle.push(clamped(now.clock.saturating_duration_since(entry.active_at).as_secs()));
         }
         (self.published.as_ref() != Some(&gauges)).then(|| {

@@ -323,7 +323,7 @@ fn ended(netns: Netns, pids: &[u32], text: &str, count: u64) -> EndedConnections
         remote: remote.ip(),
         port: if direction == Direction::Outgoing { remote.port() } else { local.port() },
         client_port: if direction == Direction::Outgoing { local.port() } else { remote.port() },
-        totals: TrafficTotals { count, sent: 100 * count, received: 1000 * count, retransmits: 0 },
+        totals: TrafficTotals { count, sent: 100 * count, received: 1000 * count, ..TrafficTotals::default() },
         rtt_micros: 50,
     }
 }
@@ -442,7 +442,7 @@ fn a_connection_older_than_the_source_counts_only_if_a_scan_listed_it() {
 #[test]
 fn the_bytes_of_a_connection_are_counted_once_in_any_order_of_the_reports() {
     let end = || EndedConnections {
-        totals: TrafficTotals { count: 1, sent: 1_000_000, received: 5000, retransmits: 0 },
+        totals: TrafficTotals { count: 1, sent: 1_000_000, received: 5000, ..TrafficTotals::default() },
         ..ended(WEB, &[7], ENDED, 1)
     };
     let open = "7 172.17.0.2:4000 > 10.9.9.9:80 1000000 5000";

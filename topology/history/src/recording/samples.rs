@@ -222,22 +222,29 @@ fn process_block(table: &GaugeTable) -> Gauges {
     })
 }
 
+/// The column of a counter. The first counter is older than the columns 5 to 7.
+fn counter_column(counter: usize) -> usize {
+    if counter == 0 { 4 } else { 7 + counter }
+}
+
 fn flow_table(block: &FlowGauges) -> GaugeTable {
-    let FlowGauges { at, serials, open, ended, opened, sent, received, rtt, retransmits, idle } = block;
-    let [open, ended, opened, rtt, retransmits, idle] =
-        [open, ended, opened, rtt, retransmits, idle].map(|it| widen(it));
-    GaugeTable::new(
-        at.0,
-        &widen(serials),
-        &[open, ended, opened, rtt, retransmits, idle, sent.clone(), received.clone()],
-    )
+    let mut columns = [&block.open, &block.ended, &block.opened, &block.rtt, &block.idle].map(|it| widen(it)).to_vec();
+    columns.extend([block.sent.clone(), block.received.clone()]);
+    block.counters().values().enumerate().for_each(|(at, values)| columns.insert(counter_column(at), widen(values)));
+    GaugeTable::new(block.at.0, &widen(&block.serials), &columns)
 }
 
 fn flow_block(table: &GaugeTable) -> Gauges {
-    let [open, ended, opened, rtt, retransmits, idle] = [0, 1, 2, 3, 4, 5].map(|column| narrow(table.column(column)));
+    let [open, ended, opened, rtt, idle] = [0, 1, 2, 3, 5].map(|column| narrow(table.column(column)));
     let (at, serials) = (Timestamp(table.at), narrow(&table.keys));
     let (sent, received) = (table.column(6).into(), table.column(7).into());
-    Gauges::Flows(FlowGauges { at, serials, open, ended, opened, sent, received, rtt, retransmits, idle })
+    let mut block = FlowGauges { at, serials, open, ended, opened, sent, received, rtt, idle, ..FlowGauges::default() };
+    block
+        .counters_mut()
+        .values()
+        .enumerate()
+        .for_each(|(at, values)| *values = narrow(table.column(counter_column(at))));
+    Gauges::Flows(block)
 }
 
 fn widen(column: &[u32]) -> Vec<u64> {

@@ -7,7 +7,7 @@
 //!   including clients that have ended. So the client's number is taken if the client's host has counted every
 //!   connection that ended.
 //! - Round trip time: the client's value is taken, because the client waits for the server.
-//! - Retransmitted segments: both values are added, because each end counts only its own.
+//! - Counters, such as retransmitted segments: both values are added, because each end counts only its own.
 
 mod relation_parts;
 mod shared_flows;
@@ -21,6 +21,7 @@ use utoipa::ToSchema;
 use crate::cluster::resolve::{FlowRef, Relation};
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Direction, Evidence, Flow, ProbeStatus, Protocol};
+use crate::model::gauges::{Counters, KnownCounters};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::{HostLiveness, StaleSince};
 use crate::model::rfc3339;
@@ -49,9 +50,10 @@ pub struct ConnectionMetrics {
     /// Smoothed round trip time in microseconds. The longest one if there are several relations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rtt_micros: Option<u32>,
-    /// Number of segments retransmitted since the first connection.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub retransmits: Option<u32>,
+    /// The totals of both ends since the first connection.
+    #[serde(flatten, serialize_with = "KnownCounters::serialize")]
+    #[schema(value_type = KnownCounters)]
+    pub counters: Counters<Option<u32>>,
 }
 
 /// Combines both values with `join`. If only one value is known, returns that value.
@@ -81,7 +83,7 @@ impl ConnectionMetrics {
             sent: bytes(told.sent),
             received: bytes(told.received),
             rtt_micros: told.rtt,
-            retransmits: (is_measured || told.retransmits > 0).then_some(told.retransmits),
+            counters: told.counters.map(|count| (is_measured || count > 0).then_some(count)),
         }
     }
 
@@ -94,7 +96,7 @@ impl ConnectionMetrics {
             sent: known(self.sent, other.sent, u64::saturating_add),
             received: known(self.received, other.received, u64::saturating_add),
             rtt_micros: self.rtt_micros.max(other.rtt_micros),
-            retransmits: known(self.retransmits, other.retransmits, u32::saturating_add),
+            counters: self.counters.zip(other.counters, |a, b| known(a, b, u32::saturating_add)),
         }
     }
 
@@ -108,7 +110,7 @@ impl ConnectionMetrics {
             sent: client.sent.max(server.sent),
             received: client.received.max(server.received),
             rtt_micros: client.rtt_micros.or(server.rtt_micros),
-            retransmits: known(client.retransmits, server.retransmits, u32::saturating_add),
+            counters: client.counters.zip(server.counters, |a, b| known(a, b, u32::saturating_add)),
         }
     }
 

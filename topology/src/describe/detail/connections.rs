@@ -12,6 +12,7 @@ use crate::cluster::resolve::Relation;
 use crate::cluster::sums::{self, FetchedAddresses};
 use crate::describe::summary;
 use crate::model::fact::Protocol;
+use crate::model::gauges::COUNTERS;
 use crate::model::id::HostId;
 use crate::view::node::NodeId;
 use crate::view::{View, ViewKind, part};
@@ -21,23 +22,28 @@ pub(super) const ROWS_MAX: usize = 1000;
 
 /// All possible columns. Port and count are always shown. Any other column is shown only if at least one row has a value for
 /// it. Columns with long values come last, because a panel has room for only the first few columns.
-const COLUMNS: [TableColumn; 15] = [
-    column("port", "Port", false, "number"),
-    column("count", "Count", true, "number"),
-    column("open", "Open now", false, "number"),
-    column("protocol", "Protocol", false, ""),
-    column("opened", "Opened", false, "number"),
-    column("sent", "Sent/s", false, "filesize"),
-    column("received", "Received/s", false, "filesize"),
-    column("rtt", "RTT (ms)", false, "number"),
-    column("retransmits", "Retransmits", false, "number"),
-    column("remote", "Remote", false, ""),
-    column("name", "DNS name", false, ""),
-    column("confirmed", "Reported by", false, ""),
-    column("first_seen", "First seen", false, "datetime"),
-    column("last_seen", "Last seen", false, "datetime"),
-    column("seen_by", "Seen by", false, ""),
-];
+fn all_columns() -> impl Iterator<Item = TableColumn> {
+    let numbers = [
+        column("port", "Port", false, "number"),
+        column("count", "Count", true, "number"),
+        column("open", "Open now", false, "number"),
+        column("protocol", "Protocol", false, ""),
+        column("opened", "Opened", false, "number"),
+        column("sent", "Sent/s", false, "filesize"),
+        column("received", "Received/s", false, "filesize"),
+        column("rtt", "RTT (ms)", false, "number"),
+    ];
+    let counters = COUNTERS.values().map(|name| column(name.id, name.label, false, "number"));
+    let texts = [
+        column("remote", "Remote", false, ""),
+        column("name", "DNS name", false, ""),
+        column("confirmed", "Reported by", false, ""),
+        column("first_seen", "First seen", false, "datetime"),
+        column("last_seen", "Last seen", false, "datetime"),
+        column("seen_by", "Seen by", false, ""),
+    ];
+    numbers.into_iter().chain(counters).chain(texts)
+}
 
 /// Identifies a row by the node at the other end, the port and the protocol. If the node itself or the node at the
 /// other end is outside the cluster, the remote address is part of the key too.
@@ -141,7 +147,7 @@ impl Rows {
 
 fn columns(rows: &[ConnectionRow]) -> Vec<TableColumn> {
     let has = |id| rows.iter().any(|row| row.metadata.iter().any(|cell| cell.id == id));
-    COLUMNS.into_iter().filter(|column| matches!(column.id, "port" | "count") || has(column.id)).collect()
+    all_columns().filter(|column| matches!(column.id, "port" | "count") || has(column.id)).collect()
 }
 
 fn cells(
@@ -154,7 +160,7 @@ fn cells(
     let traffic = row.tally.traffic();
     let figures = turned(traffic.figures);
     let ends = if traffic.confirmed { "both ends" } else { "one end" };
-    let values = [
+    let numbers = [
         ("port", Some(port.to_string())),
         ("count", figures.recent.map(|recent| recent.to_string())),
         ("open", figures.open.map(|open| open.to_string())),
@@ -163,7 +169,9 @@ fn cells(
         ("sent", figures.sent.map(|bytes| bytes.to_string())),
         ("received", figures.received.map(|bytes| bytes.to_string())),
         ("rtt", figures.rtt_micros.map(|micros| (f64::from(micros) / 1000.0).to_string())),
-        ("retransmits", figures.retransmits.map(|count| count.to_string())),
+    ];
+    let counters = COUNTERS.zip(figures.counters, |name, count| (name.id, count.map(|count| count.to_string())));
+    let texts = [
         ("remote", address.filter(|address| !sums::is_sum(*address)).map(|address| address.to_string())),
         ("name", row.name.clone()),
         ("confirmed", Some(ends.to_owned())),
@@ -171,7 +179,12 @@ fn cells(
         ("last_seen", traffic.last_seen.map(|at| at.to_string())),
         ("seen_by", Some(traffic.seen_by.join(", ")).filter(|sources| !sources.is_empty())),
     ];
-    values.into_iter().filter_map(|(id, value)| Some(TableCell { id, value: value? })).collect()
+    numbers
+        .into_iter()
+        .chain(counters.values())
+        .chain(texts)
+        .filter_map(|(id, value)| Some(TableCell { id, value: value? }))
+        .collect()
 }
 
 fn connection(

@@ -16,6 +16,7 @@ use crate::cluster::resolve::Relation;
 use crate::cluster::sums::{self, FetchedAddresses};
 use crate::describe::summary;
 use crate::model::fact::Direction;
+use crate::model::gauges::{COUNTERS, CounterName};
 use crate::model::graph::HostGraph;
 use crate::model::id::HostId;
 use crate::view::node::NodeId;
@@ -33,6 +34,8 @@ pub struct EdgeDetail {
     /// Metrics of all its connections together.
     #[serde(flatten)]
     pub traffic: ConnectionTraffic,
+    /// The names of the counters that the edge and its relations can have.
+    pub counters: Vec<CounterName>,
     /// The relations that the edge consists of, ordered by the labels of their ends. At most 1,000.
     pub relations: Vec<RelationDetail>,
     /// Number of relations that were left out. These are the relations with the fewest connections, and the
@@ -141,6 +144,7 @@ impl EdgeDetail {
             topology: kind.id(),
             source: from,
             target: to,
+            counters: COUNTERS.values().collect(),
             traffic: total.traffic(),
             relations,
             more,

@@ -14,6 +14,7 @@ use crate::cluster::{Cluster, HostEntry, sums};
 use crate::describe::detail::connection_metrics::{self, ConnectionMetrics};
 use crate::describe::metadata;
 use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, Listener};
+use crate::model::gauges::COUNTERS;
 use crate::model::id::{HostId, Timestamp};
 use crate::model::key::FactKey;
 use crate::model::liveness::HostLiveness;
@@ -128,10 +129,10 @@ fn flow_rows(peer: &HostId, entry: &HostEntry, flow: &Flow) -> Vec<(String, Stri
         ("bytes_sent_per_second", text(told.sent)),
         ("bytes_received_per_second", text(told.received)),
         ("rtt_micros", text(told.rtt_micros)),
-        ("retransmits", text(told.retransmits)),
         ("first_seen", text(connection_metrics::first_seen(entry, flow))),
         ("last_seen", text(connection_metrics::last_seen(entry, flow))),
         ("seen_by", metadata::join(flow.evidence.names())),
     ];
-    rows.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+    let counters = COUNTERS.zip(told.counters, |name, count| (name.id, text(count)));
+    rows.into_iter().chain(counters.values()).map(|(name, value)| (name.to_owned(), value)).collect()
 }

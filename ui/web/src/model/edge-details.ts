@@ -4,7 +4,7 @@ import {
   fields,
   list,
   nonEmptyText,
-  quantity,
+  quantity, record,
   shownText,
   text,
   timestamp,
@@ -17,7 +17,8 @@ export interface DetailedEdgeStats extends EdgeStats {
   /** Connections opened since the edge was first seen. */
   opened: number | null;
   rttMicros: number | null;
-  retransmits: number | null;
+  /** The known counters, such as retransmitted segments. The peer names them. */
+  counters: { id: string; label: string; value: number }[];
   /** Milliseconds since the Unix epoch, by the peer's clock. */
   firstSeenMs: number | null;
   lastSeenMs: number | null;
@@ -72,12 +73,15 @@ export interface EdgeDetail extends DetailedEdgeStats {
 /** Maximum number of relations listed for one edge. */
 export const RELATIONS_MAX = 1000;
 
-function parseDetailedStats(f: Fields<"ConnectionTraffic">): DetailedEdgeStats {
+function parseDetailedStats(f: Fields<"ConnectionTraffic">, names: Fields<"CounterName">[]): DetailedEdgeStats {
   return {
     ...parseStats(f),
     opened: quantity(f.opened),
     rttMicros: quantity(f.rttMicros),
-    retransmits: quantity(f.retransmits),
+    counters: names.flatMap(({ id, label }) => {
+const value = quantity(record(f)?.[text(id)]);
+return value === null ? [] : { id: text(id), label: text(label), value };
+}),
     firstSeenMs: timestamp(f.firstSeen),
     lastSeenMs: timestamp(f.lastSeen),
     seenBy: list(f.seenBy, nonEmptyText),
@@ -100,11 +104,11 @@ function parseRelationEnd(raw: unknown): RelationEnd {
   };
 }
 
-function parseRelation(raw: unknown): Relation | null {
+function parseRelation(raw: unknown, names: Fields<"CounterName">[]): Relation | null {
   const f = fields<"RelationDetail">(raw);
   return (
     f && {
-      ...parseDetailedStats(f),
+      ...parseDetailedStats(f, names),
       protocol: text(f.protocol) || "tcp",
       port: wholeNumber(f.port),
       client: parseRelationEnd(f.client),
@@ -124,9 +128,10 @@ export function parseEdge(raw: unknown): EdgeDetail | null {
   const source = parseEnd(f?.source);
   const target = parseEnd(f?.target);
   if (!f || !source || !target) return null;
-  const relations = list(f.relations, parseRelation);
+  const names = list(f.counters, fields<"CounterName">);
+const relations = list(f.relations, (relation) => parseRelation(relation, names));
   return {
-    ...parseDetailedStats(f),
+    ...parseDetailedStats(f, names),
     source,
     target,
     relations: relations.slice(0, RELATIONS_MAX),

@@ -32,11 +32,7 @@
   const rows = $derived(
     [
       row("opened", panelStrings.edgeOpened, edge.opened === null ? "" : formatNumber(edge.opened)),
-      row(
-        "retransmits",
-        panelStrings.edgeRetransmits,
-        edge.retransmits === null ? "" : formatNumber(edge.retransmits),
-      ),
+      ...edge.counters.map(({ id, label, value }) => row(id, label, formatNumber(value))),
       row("first", panelStrings.edgeFirstSeen, instant(edge.firstSeenMs), "datetime"),
       row("last", panelStrings.edgeLastSeen, instant(edge.lastSeenMs), "datetime"),
       row("by", panelStrings.edgeSeenBy, edge.seenBy.join(", ")),

@@ -77,7 +77,6 @@ export const panelStrings = {
   edgeReceived: (target: string): string => `↓ From ${target}`,
   edgeRtt: "Round trip time",
   edgeOpened: "Opened in total",
-  edgeRetransmits: "Retransmits",
   edgeFirstSeen: "First seen",
   edgeLastSeen: "Last seen",
   edgeSeenBy: "Sources",
@@ -137,7 +136,7 @@ function isLoopback(address: string): boolean {
 
 /** The values of a relation for which the table has no column. */
 function note(relation: Relation, age: string): string[] {
-  const { sent, received, rttMicros, retransmits, opened, reportedBy } = relation;
+  const { sent, received, rttMicros, counters, opened, reportedBy } = relation;
   return [
     [relation.name, relation.address].filter((part) => part !== "").join(" "),
     relation.via === "" ? "" : `client connects to ${relation.via}`,
@@ -145,7 +144,7 @@ function note(relation: Relation, age: string): string[] {
     sent === null ? "" : `↑ ${formatRate(sent)}`,
     received === null ? "" : `↓ ${formatRate(received)}`,
     rttMicros === null ? "" : formatMicros(rttMicros),
-    retransmits ? plural(retransmits, "retransmit", "retransmits") : "",
+    ...counters.map(({ label, value }) => (value > 0 ? `${label.toLowerCase()}: ${value}` : "")),
     opened === null ? "" : plural(opened, "opened", "opened"),
     relation.fading ? `last seen ${age === "" ? "some time" : age} ago` : "",
     relation.confirmed

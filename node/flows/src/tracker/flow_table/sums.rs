@@ -48,7 +48,7 @@ impl FlowEntry {
             sent: two_digits(self.sent_rate),
             received: two_digits(self.received_rate),
             rtt_micros: clamped(two_digits(self.rtt_micros.into())),
-            retransmits: clamped(self.total().retransmits),
+            counters: self.total().counters.map(clamped),
             fading: !self.flow.open,
             first_seen: self.flow.first_seen,
             last_seen: Timestamp(now.at.0.saturating_sub(idle.as_secs().saturating_mul(1000))),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use flows::{EndedConnections, SocketCookie, Task, TrafficTotals};
 use topology::model::fact::Direction;
+use topology::model::gauges::Counters;
 use topology::{Netns, ProcessId};
 
 /// `struct process`.
@@ -93,7 +94,12 @@ pub(super) fn ended(relation: &RelationBytes, figures: &FiguresBytes, task: Opti
         remote: address(at(relation, 32)),
         port,
         client_port,
-        totals: TrafficTotals { count: number(0), sent: number(1), received: number(2), retransmits: number(3) },
+        totals: TrafficTotals {
+            count: number(0),
+            sent: number(1),
+            received: number(2),
+            counters: Counters { retransmits: number(3) },
+        },
         rtt_micros: u32::try_from(number(4)).unwrap_or(0),
     }
 }
@@ -220,7 +226,7 @@ mod tests {
                 remote: remote.parse().expect("an address"),
                 port,
                 client_port: if ports.0 == port { ports.1 } else { ports.0 },
-                totals: TrafficTotals { count: 1, sent: 2, received: 3, retransmits: u64::MAX },
+                totals: TrafficTotals { count: 1, sent: 2, received: 3, counters: Counters { retransmits: u64::MAX } },
                 rtt_micros: 150,
             };
             assert_eq!(ended(&bytes, &figures([1, 2, 3, u64::MAX, 150]), None), want);

@@ -5,6 +5,7 @@ use netlink_packet_core::{NLMSG_ERROR, NlasIterator, Parseable};
 use netlink_packet_sock_diag::constants::{INET_DIAG_INFO, INET_DIAG_SKV6ONLY};
 use netlink_packet_sock_diag::inet::InetResponseHeader;
 use topology::model::fact::Protocol;
+use topology::model::gauges::Counters;
 
 use super::handshake::{BYTES_ACKED_AT, SendCounters};
 use super::request::{SOCK_DIAG_BY_FAMILY, TCPDIAG_GETSOCK};
@@ -107,6 +108,6 @@ fn figures(info: &[u8]) -> Option<TcpInfo> {
         sent: whole(BYTES_ACKED_AT)?,
         received: whole(BYTES_RECEIVED_AT)?,
         rtt_micros: half(RTT_AT)?,
-        retransmits: half(TOTAL_RETRANS_AT)?,
+        counters: Counters { retransmits: half(TOTAL_RETRANS_AT)? },
     })
 }

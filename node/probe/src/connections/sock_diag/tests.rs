@@ -101,7 +101,7 @@ fn a_dump_can_include_byte_counts() {
     for (local, remote, want) in cases {
         let got = figures(local, remote);
         assert_eq!(got.map(|it| (it.sent, it.received)), want, "{local} {remote}");
-        assert!(got.is_none_or(|it| it.rtt_micros > 0 && it.retransmits == 0), "{got:?}");
+        assert!(got.is_none_or(|it| it.rtt_micros > 0 && it.counters.retransmits == 0), "{got:?}");
     }
     assert!(without.iter().all(|socket| socket.figures.is_none()));
 }

@@ -85,7 +85,7 @@ impl TrafficAggregate {
                 sent: is_known(traffic.sent).then_some(traffic.sent),
                 received: is_known(traffic.received).then_some(traffic.received),
                 rtt_micros: (traffic.rtt_micros > 0).then_some(traffic.rtt_micros),
-                retransmits: is_known(traffic.retransmits.into()).then_some(traffic.retransmits),
+                counters: traffic.counters.map(|count| is_known(count.into()).then_some(count)),
             };
             let is_server = flow.key.direction == Direction::Incoming;
             self.figures = self.figures.plus(if is_server { metrics.mirrored() } else { metrics });
