@@ -2,6 +2,5 @@
 
 pub(crate) mod age;
 pub(crate) mod confirm;
-pub(crate) mod size;
 pub(crate) mod stdout;
 pub(crate) mod table;

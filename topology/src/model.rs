@@ -12,5 +12,6 @@ pub(crate) mod key;
 pub(crate) mod liveness;
 pub mod rfc3339;
 pub mod services;
+pub mod units;
 pub mod usage;
 pub mod workload;

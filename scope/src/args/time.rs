@@ -3,15 +3,12 @@
 use std::fmt;
 use std::time::Duration;
 
-use jiff::{Span, SpanRelativeTo};
 use topology::Timestamp;
+use topology::model::units::parse_duration;
 
 /// Parses a duration such as `90d`, `12h` or `1h30m`.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
-    let span = text.parse::<Span>().ok();
-    let duration = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
-    let positive =
-        duration.and_then(|duration| Duration::try_from(duration).ok()).filter(|duration| !duration.is_zero());
+    let positive = parse_duration(text).filter(|duration| !duration.is_zero());
     positive.ok_or_else(|| "give a duration, as in `90d`, `12h` or `30m`".to_owned())
 }
 

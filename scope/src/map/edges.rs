@@ -9,13 +9,13 @@ use api::printable::fitted;
 use serde::Serialize;
 use serde_json::json;
 use topology::describe::detail::{ConnectionTable, EdgeMetrics};
+use topology::model::units::size;
 
 use crate::args::EdgesArgs;
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
 use crate::client::target::{Container, find_container};
-use crate::output::size::size;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 

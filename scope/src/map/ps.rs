@@ -6,6 +6,7 @@ use anyhow::Result;
 use api::client::encoded;
 use api::printable::fitted;
 use serde_json::json;
+use topology::model::units::size;
 
 use crate::args::{Listed, PsArgs};
 use crate::client::local_peer;
@@ -13,7 +14,6 @@ use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
 use crate::client::target::{Container, SHORT_ID_CHARS};
 use crate::output::age::age;
-use crate::output::size::size;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 

@@ -15,12 +15,12 @@ use hyper::body::Body as _;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
 use tokio::time::timeout;
+use topology::model::units::whole_size;
 
 use crate::args::ExportArgs;
 use crate::client::host_answers::{note, parameter};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
-use crate::output::size::whole_size;
 use crate::output::stdout::print_line;
 use crate::process::signals::end_signal;
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::Result;
 use history::relations::UnusedContainer;
+use topology::model::units::whole_size;
 
 use crate::args::{PastTime, UnusedArgs};
 use crate::client::host_answers::{HostAnswers, Question, name};
-use crate::output::size::whole_size;
 
 /// Prints the containers, and the memory that they use together.
 pub(crate) fn unused(args: &UnusedArgs) -> Result<ExitCode> {

@@ -308,10 +308,7 @@ fn several_threads_give_the_same_edges_and_text_as_one() {
             let mut writer = CompactWriter::new(&cluster, Timestamp(0));
             let texts = writer.write(&(0..).zip(nodes.values().map(Arc::as_ref)).collect::<Vec<_>>());
             assert!(texts.len() > 100 && texts.len() == nodes.len());
-            (
-                serde_json::to_string(&(texts, writer.row_kinds())).expect("JSON"),
-                ViewEdges::of_view(&view, &cluster),
-            )
+            (serde_json::to_string(&(texts, writer.row_kinds())).expect("JSON"), ViewEdges::of_view(&view, &cluster))
         });
         assert!(one == two && !one.1.edges.is_empty(), "step {step}");
     }

@@ -8,10 +8,10 @@ use accounts::{TenantLimits, check_name};
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Subcommand};
 use node::service::ServiceUrl;
+use topology::model::units::parse_size;
 
 use super::database::DatabaseArgs;
 use crate::args::login::login_duration;
-use crate::output::size::parse_size;
 
 /// Largest value of a limit that counts something.
 const COUNT_MAX: u64 = 1_000_000;

@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use history::database::BYTES_MIN;
 use node::HistoryConfig;
-
-use crate::output::size::parse_size;
+use topology::model::units::parse_size;
 
 /// Flags that say how much a peer remembers.
 #[derive(Debug, Args)]

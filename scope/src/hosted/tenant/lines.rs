@@ -3,8 +3,8 @@
 use accounts::{InvitationReport, Tenant, TenantLimits, TenantReport, TokenReport};
 use api::printable::escaped;
 use jiff::Timestamp;
+use topology::model::units::size;
 
-use crate::output::size::size;
 use crate::output::table::{aligned, indented};
 
 /// The limits, as a part of a sentence.

@@ -1,9 +1,9 @@
 //! The lines of `scope status` about the two files of the history.
 
 use api::past::{FileState, Overview};
+use topology::model::units::whole_size;
 
 use super::printable_text;
-use crate::output::size::whole_size;
 
 /// Each file with its name. `None` if the peer does not write it.
 fn files(history: &Overview) -> [(&'static str, Option<FileState>); 2] {

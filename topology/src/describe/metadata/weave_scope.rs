@@ -7,6 +7,7 @@ use super::{MetadataRow, MetadataTable, NUMBER, TEXT, join, partial_table, port,
 use crate::cluster::Cluster;
 use crate::model::fact::{Container, Host, InterfaceAddress, Port};
 use crate::model::image_name::{image_name, image_tag};
+use crate::model::units::whole_size;
 use crate::view::node::{Node, NodeId, NodeSubject};
 
 /// Id and title of the table that describes the image of a container.
@@ -99,22 +100,6 @@ fn ports(container: &Container, host: &Host) -> String {
 }
 
 /// A size such as `2.0 MB` or `276 MB`. Empty for 0, which means that the size is unknown.
-#[expect(clippy::cast_precision_loss, reason = "shown to three digits")]
 pub(crate) fn size(bytes: u64) -> String {
-    let units = [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB"), (1.0, "B")];
-    let Some((factor, unit)) = units.into_iter().find(|(factor, _)| bytes as f64 >= *factor) else {
-        return String::new();
-    };
-    let value = bytes as f64 / factor;
-    format!("{value:.*} {unit}", usize::from(value < 9.95 && bytes >= 1000))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_are_written_as_in_weave_scope() {
-        assert_eq!([0, 5, 1_982_256, 276_400_000].map(size), ["", "5 B", "2.0 MB", "276 MB"]);
-    }
+    if bytes == 0 { String::new() } else { whole_size(bytes) }
 }

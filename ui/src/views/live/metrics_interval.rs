@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::http::time_parameter::parse_duration;
+use topology::model::units::parse_duration;
 
 /// The intervals that clients can get. There are few, so that clients share live views.
 const INTERVALS: [Duration; 4] =
@@ -41,8 +41,8 @@ mod tests {
             (Some("-1s"), None),
             (Some("1..5s"), None),
             (Some("1s "), None),
-            (Some("1 s"), None),
-            (Some("1day"), None),
+            (Some("1 s"), Some(1)),
+            (Some("1day"), Some(60)),
         ];
         for (text, want) in cases {
             assert_eq!(parse_metrics_interval(text), want.map(Duration::from_secs), "{text:?}");

@@ -1,9 +1,15 @@
-//! Numbers of bytes for people.
+//! Sizes and durations as people read and write them. The command line, the API, the search and the page use the same units.
 
+use std::time::Duration;
+
+use jiff::{Span, SpanRelativeTo};
+
+/// Each unit is 1,024 times the one before.
 const UNITS: [&str; 5] = ["B", "KB", "MB", "GB", "TB"];
 
-/// Formats a number of bytes. As on the page, a unit is 1,024 times the one before.
-pub(crate) fn size(bytes: f64) -> String {
+/// Formats a number of bytes.
+#[must_use]
+pub fn size(bytes: f64) -> String {
     let mut value = bytes;
     let mut unit = 0;
     // 1023.5 would be rounded to 1024.
@@ -17,18 +23,30 @@ pub(crate) fn size(bytes: f64) -> String {
 
 /// Like [`size`], for a whole number.
 #[expect(clippy::cast_precision_loss, reason = "people see two digits")]
-pub(crate) fn whole_size(bytes: u64) -> String {
+#[must_use]
+pub fn whole_size(bytes: u64) -> String {
     size(bytes as f64)
 }
 
 /// Parses a positive size such as `64MB`, `64MiB`, `64m` or `65536`. The units are those of [`size`].
-pub(crate) fn parse_size(text: &str) -> Result<usize, &'static str> {
+pub fn parse_size(text: &str) -> Result<usize, &'static str> {
     let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit()).unwrap_or(text.len()));
     let unit = unit.trim_start().to_uppercase().replace("IB", "B");
     let power = UNITS.iter().position(|known| [*known, known.trim_end_matches('B')].contains(&unit.as_str()));
     let bytes =
         power.and_then(|power| number.parse::<usize>().ok()?.checked_mul(1024_usize.checked_pow(power as u32)?));
     bytes.filter(|bytes| *bytes > 0).ok_or("give a whole number and a unit, as in `64MB` or `1GB`")
+}
+
+/// Parses a duration such as `500ms`, `.5s`, `1h30m`, `7d` or `0`. A day has 24 hours. `None` for a negative one.
+#[must_use]
+pub fn parse_duration(text: &str) -> Option<Duration> {
+    let span: Span = match text {
+        "0" => Span::new(),
+        _ if text.starts_with('.') => format!("0{text}").parse().ok()?,
+        _ => text.parse().ok()?,
+    };
+    span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok()
 }
 
 #[cfg(test)]
