@@ -17,10 +17,6 @@ use super::stream::STREAMS_PER_CONNECTION_MAX;
 use crate::swarm::requests::{MonitoredSocket, NetworkLimit, ReceivedData, Socket};
 use crate::swarm::{LinkDownReason, RequestStream, link};
 
-/// Yamux closes the whole connection if this limit is exceeded. The two sides notice the end of a stream at different times,
-/// so this limit must be higher than [`STREAMS_PER_CONNECTION_MAX`].
-const YAMUX_STREAMS_MAX: usize = 2 * STREAMS_PER_CONNECTION_MAX;
-
 /// Maximum content of a Yamux frame. Streams take turns after each frame, so small frames keep a terminal responsive.
 const YAMUX_FRAME_BYTES_MAX: usize = 4096;
 
@@ -72,14 +68,14 @@ impl Session {
         frame_blocks: NetworkLimit,
         calls: StreamCalls,
     ) -> Session {
-        let mut config = yamux::Config::default();
-        config.set_max_num_streams(YAMUX_STREAMS_MAX).set_split_send_size(YAMUX_FRAME_BYTES_MAX);
-        // With this value, the receive windows do not grow. So no stream has more than 256 KiB of unread data.
-        config.set_max_connection_receive_window(Some(YAMUX_STREAMS_MAX * yamux::DEFAULT_CREDIT as usize));
         let received = ReceivedData::new(remote, frame_blocks);
         let socket = MonitoredSocket::new(Box::new(SilenceLimit::new(socket)), received.clone());
         let mode = if side == Side::Client { Mode::Client } else { Mode::Server };
-        Session { yamux: Box::new(yamux::Connection::new(socket, config, mode)), received, calls }
+        Session {
+            yamux: Box::new(socket.multiplexed(mode, STREAMS_PER_CONNECTION_MAX, YAMUX_FRAME_BYTES_MAX)),
+            received,
+            calls,
+        }
     }
 
     /// Opens the stream of the link. Call it before the session runs, so that the other side gets this stream first.

@@ -19,10 +19,8 @@ use super::stream::{RequestStream, answer};
 use crate::swarm::dial::DialError;
 use gossip::PeerId;
 
-/// Yamux's own limit on the number of streams. Yamux closes the whole connection if this limit is exceeded. The two
-/// sides notice the end of a stream at different times, so this limit must be higher than
-/// [`STREAMS_PER_CONNECTION_MAX`].
-const YAMUX_STREAMS_MAX: usize = 2 * STREAMS_PER_CONNECTION_MAX;
+/// Maximum content of a Yamux frame. This is its default.
+const FRAME_BYTES_MAX: usize = 16 * 1024;
 
 /// Silence after which the other side counts as dead. Yamux pings every ten seconds, so one ping may be late.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
@@ -130,17 +128,13 @@ impl ConnectionTask {
             // opens a stream, the stream would fail. So this side waits longer.
             ConnectionRole::Acceptor(_) => (Mode::Server, idle_max.saturating_mul(2)),
         };
-        let mut config = yamux::Config::default();
-        config.set_max_num_streams(YAMUX_STREAMS_MAX);
-        // With this value, the receive windows do not grow. So no stream has more than 256 KiB of unread data.
-        config.set_max_connection_receive_window(Some(YAMUX_STREAMS_MAX * yamux::DEFAULT_CREDIT as usize));
         let received = ReceivedData::new(address.ip(), limits.shared.frame_blocks.clone());
         let socket = MonitoredSocket::new(socket, received.clone());
         let now = Instant::now();
         ConnectionTask {
             peer,
             address,
-            yamux: yamux::Connection::new(socket, config, mode),
+            yamux: socket.multiplexed(mode, STREAMS_PER_CONNECTION_MAX, FRAME_BYTES_MAX),
             role,
             limits,
             idle_max,

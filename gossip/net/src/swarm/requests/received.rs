@@ -171,6 +171,23 @@ pub(crate) struct MonitoredSocket {
 }
 
 impl MonitoredSocket {
+    /// Starts Yamux on this socket, for at most `streams_max` streams with at most 256 KiB of unread data each. Streams take turns after
+    /// each frame.
+    pub(crate) fn multiplexed(
+        self,
+        mode: yamux::Mode,
+        streams_max: usize,
+        frame_bytes_max: usize,
+    ) -> yamux::Connection<Self> {
+        // Yamux closes the whole connection above its limit, and the two sides notice the end of a stream at different times.
+        let streams_max = 2 * streams_max;
+        let mut config = yamux::Config::default();
+        config.set_max_num_streams(streams_max).set_split_send_size(frame_bytes_max);
+        // With this value, the receive windows do not grow.
+        config.set_max_connection_receive_window(Some(streams_max * yamux::DEFAULT_CREDIT as usize));
+        yamux::Connection::new(self, config, mode)
+    }
+
     pub(crate) fn new(socket: Box<dyn Socket>, received: Arc<ReceivedData>) -> MonitoredSocket {
         let (incoming, outgoing) = (HeaderScanner::default(), HeaderScanner::default());
         MonitoredSocket { socket, received, incoming, outgoing, has_refused: false }
