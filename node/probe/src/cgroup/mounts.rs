@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use procfs::process::MountInfo;
+
 use super::CgroupPaths;
 
 /// Maximum number of mounts per hierarchy. A hierarchy usually has one mount. In some containers it has a few, because
@@ -39,42 +41,25 @@ impl CgroupMounts {
     #[must_use]
     pub fn parse(text: &str) -> Self {
         let mut mounts = Self::default();
-        for line in text.lines() {
-            mounts.add(line);
+        // A host can have thousands of other mounts.
+        let lines = text.lines().filter(|line| line.contains(" - cgroup"));
+        for info in lines.filter_map(|line| MountInfo::from_line(line).ok()) {
+            let has = |controller| info.fs_type == "cgroup" && info.super_options.contains_key(controller);
+            let Self { unified, cpuacct, memory, blkio } = &mut mounts;
+            let lists = [
+                (info.fs_type == "cgroup2", unified),
+                (has("cpuacct"), cpuacct),
+                (has("memory"), memory),
+                (has("blkio"), blkio),
+            ];
+            for (_, list) in lists.into_iter().filter(|(is_mounted, list)| *is_mounted && list.len() < MOUNTS_MAX) {
+                list.push(CgroupMount {
+                    root: unescape(&info.root),
+                    point: unescape(&info.mount_point.to_string_lossy()).into(),
+                });
+            }
         }
         mounts
-    }
-
-    /// Parses one line: `ID PARENT MAJOR:MINOR ROOT POINT OPTIONS [TAG…] - TYPE SOURCE SUPER_OPTIONS`.
-    fn add(&mut self, line: &str) -> Option<()> {
-        let (of_mount, of_type) = line.split_once(" - ")?;
-        let mut of_type = of_type.split(' ');
-        let kind = of_type.next()?;
-        if !kind.starts_with("cgroup") {
-            return None;
-        }
-        let mut of_mount = of_mount.split(' ').skip(3);
-        let mount = CgroupMount { root: unescape(of_mount.next()?), point: unescape(of_mount.next()?).into() };
-        let keep = |mounts: &mut Vec<CgroupMount>| {
-            if mounts.len() < MOUNTS_MAX {
-                mounts.push(mount.clone());
-            }
-        };
-        match kind {
-            "cgroup2" => keep(&mut self.unified),
-            "cgroup" => {
-                for option in of_type.nth(1)?.split(',') {
-                    match option {
-                        "cpuacct" => keep(&mut self.cpuacct),
-                        "memory" => keep(&mut self.memory),
-                        "blkio" => keep(&mut self.blkio),
-                        _ => {}
-                    }
-                }
-            }
-            _ => {}
-        }
-        Some(())
     }
 
     /// The directories of a container's own cgroups in all mounted hierarchies.

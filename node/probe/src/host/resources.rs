@@ -97,7 +97,7 @@ pub struct HostMemory {
 
 impl HostMemory {
     /// Parses `/proc/meminfo`. Kernels before 3.14 do not report available memory, so free and cached pages are used
-    /// instead.
+    /// instead. The crate `procfs` fails unless the file has a dozen further fields.
     #[must_use]
     pub fn parse(meminfo: &str) -> Option<Self> {
         let field = |name: &str| {

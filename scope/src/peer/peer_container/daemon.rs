@@ -248,15 +248,14 @@ fn if_exists<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
 /// The container of a peer, and the daemon of the container. `None` if the peer does not run in a container of Docker or podman. Also
 /// `None` if the peer is not the main program of the container, for example in a development container.
 pub(crate) async fn container_of(pid: i32) -> Option<(ContainerDaemon, FoundContainer)> {
-    let read = |file| fs::read_to_string(format!("/proc/{pid}/{file}")).ok();
-    let id = cgroup::parse(&read("cgroup")?)?.id;
+    let id = cgroup::parse(&fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?)?.id;
+    let process = procfs::process::Process::new(pid).ok()?;
     // With `docker run --init`, the first process of the container is the parent of the peer.
-    let parent = read("status")?.lines().find_map(|line| line.strip_prefix("PPid:")?.trim().parse::<i64>().ok());
-    let is_first = |container: &FoundContainer| [Some(i64::from(pid)), parent].contains(&container.pid);
-    // The container of a peer usually has the socket of its runtime, at the same path as on the host. The mount point is the
-    // fifth field (proc_pid_mountinfo(5)).
-    let mounts = read("mountinfo")?;
-    let mounted = mounts.lines().filter_map(|line| line.split(' ').nth(4)).filter(|point| point.ends_with(".sock"));
+    let parent = process.stat().ok()?.ppid;
+    let is_first = |container: &FoundContainer| [pid, parent].map(|pid| Some(i64::from(pid))).contains(&container.pid);
+    // The container of a peer usually has the socket of its runtime, at the same path as on the host.
+    let mounts = process.mountinfo().ok()?;
+    let mounted = mounts.iter().filter_map(|mount| mount.mount_point.to_str()).filter(|point| point.ends_with(".sock"));
     for socket in mounted.chain(SOCKETS) {
         let Ok(daemon) = ContainerDaemon::at(Path::new(socket)) else { continue };
         // A daemon also finds a container whose name is the wanted ID. So the ID is compared.

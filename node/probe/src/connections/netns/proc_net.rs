@@ -1,6 +1,6 @@
 //! Reads sockets from `/proc/PID/net/{tcp,udp}{,6}`. This module is used if the kernel refuses sock_diag. Each socket is a
 //! line of text. Reading the text is slower and gives no figures, but it needs no privileges, and the thread does not have
-//! to enter the namespace.
+//! to enter the namespace. The crate `procfs` has a parser too, but it has no limit on the number of sockets.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
