@@ -8,6 +8,7 @@
 use std::future::pending;
 use std::time::Duration;
 
+use limits::Backoff;
 use probe::docker::DockerEndpoint;
 use serde::Deserialize;
 use serde_json::json;
@@ -203,7 +204,7 @@ impl Command {
 
     /// Finds the processes of the command. `None` if the command has ended and left no process behind.
     async fn session(&self, sessions: &TerminalSessions, start: &SessionStart) -> Option<ProcessSession> {
-        let mut pause = POLL_PAUSE_MIN;
+        let mut backoff = Backoff::new(POLL_PAUSE_MIN, POLL_PAUSE_MAX);
         loop {
             match self.inspect(STUCK_AFTER).await {
                 Ok(InspectedCommand { pid: leader @ 1.., .. }) => {
@@ -219,20 +220,20 @@ impl Command {
                     }
                 }
             }
-            wait_longer(&mut pause).await;
+            sleep(backoff.failed(std::time::Instant::now())).await;
         }
     }
 
     /// Waits for the exit code. `None` if Docker does not know it.
     async fn exit_code(&self) -> Option<i32> {
-        let mut pause = POLL_PAUSE_MIN;
+        let mut backoff = Backoff::new(POLL_PAUSE_MIN, POLL_PAUSE_MAX);
         loop {
             match self.inspect(ANSWER_TIMEOUT).await {
                 Ok(InspectedCommand { running: false, exit_code, .. }) => return exit_code,
                 Err(ControlError::NotFound(_)) => return None,
                 Ok(_) | Err(_) => {} // After an error, Docker may be restarting.
             }
-            wait_longer(&mut pause).await;
+            sleep(backoff.failed(std::time::Instant::now())).await;
         }
     }
 
@@ -248,12 +249,6 @@ impl Command {
         let path = format!("/exec/{}/resize?h={rows}&w={columns}", self.id);
         self.client.send(DockerRequest::post(path)).await.map(drop)
     }
-}
-
-/// Waits, and doubles the next wait.
-async fn wait_longer(pause: &mut Duration) {
-    sleep(*pause).await;
-    *pause = (*pause * 2).min(POLL_PAUSE_MAX);
 }
 
 /// Controls a command in a container. Dropping it ends the command.

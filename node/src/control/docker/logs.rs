@@ -11,6 +11,7 @@ use futures_util::{FutureExt as _, stream};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use jiff::Timestamp;
+use limits::backoff;
 use tokio::time::{sleep, timeout};
 use topology::ContainerId;
 use ui::control::{ControlError, ControlFuture, LogOptions, Output, OutputStream};
@@ -69,7 +70,7 @@ pub(super) async fn read(
         text: if has_times { LogText::new(is_tty, options.timestamps) } else { LogText::plain() },
         is_tty,
         resumed: None,
-        pause: RESUME_PAUSE,
+        empty_responses: 0,
     };
     Ok(Box::pin(stream::try_unfold(reader, |mut reader| async move {
         let output = reader.next().await?;
@@ -125,8 +126,8 @@ struct LogReader {
     text: LogText,
     /// Where the current answer began. `None` for the first answer.
     resumed: Option<LogPosition>,
-    /// The next wait. It doubles while the answers contain nothing new.
-    pause: Duration,
+    /// Number of responses in a row without anything new.
+    empty_responses: u32,
 }
 
 impl LogReader {
@@ -175,9 +176,9 @@ impl LogReader {
     /// Waits until the container may have new logs, and continues to read them. Returns false if the container has been removed.
     async fn resume(&mut self) -> io::Result<bool> {
         let has_new = self.resumed.as_ref() != Some(self.text.position());
-        self.pause = if has_new { RESUME_PAUSE } else { (self.pause * 2).min(RESUME_PAUSE_MAX) };
+        self.empty_responses = if has_new { 0 } else { self.empty_responses.saturating_add(1) };
         loop {
-            sleep(self.pause).await;
+            sleep(backoff::delay(self.empty_responses.saturating_add(1), RESUME_PAUSE, RESUME_PAUSE_MAX)).await;
             let container = match self.client.container(&self.id).await {
                 Ok(container) => container,
                 Err(ControlError::NotFound(_)) => return Ok(false),

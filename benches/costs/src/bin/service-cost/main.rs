@@ -17,6 +17,7 @@ use testkit::synthetic::process::{Service, TestTenant};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use costs::setting;
 use load::ConnectedTenant;
 use table::{kilobytes, megabytes, quantiles, row};
 
@@ -37,7 +38,7 @@ async fn main() {
     let service = start_service().await;
     let tenants = add_tenants(&service).await;
     let tenants = connect_hosts(&service, tenants).await;
-    let (viewed, others) = tenants.split_at(setting("VIEWERS", 100).min(tenants.len()));
+    let (viewed, others) = tenants.split_at((setting("VIEWERS", 100) as usize).min(tenants.len()));
     let without_viewers = data_bytes(&service);
     watch_maps(&service, viewed).await;
     // The traffic has a service of its own, so it can be measured while this one frees its memory.
@@ -57,7 +58,7 @@ async fn add_tenants(service: &Service) -> Vec<TestTenant> {
     let empty = data_bytes(service);
     row("memory of the empty service", &megabytes(Usage::of(service.pid()).resident_bytes as f64), "");
     let mut tenants = Vec::new();
-    for number in 0..setting("TENANTS", 1000) {
+    for number in 0..setting("TENANTS", 1000) as usize {
         tenants.push(service.add_tenant(&format!("tenant-{number}"), TenantLimits::default()).await);
     }
     // The service reads changes of the accounts twice a second.
@@ -67,7 +68,8 @@ async fn add_tenants(service: &Service) -> Vec<TestTenant> {
 }
 
 async fn connect_hosts(service: &Service, tenants: Vec<TestTenant>) -> Vec<ConnectedTenant> {
-    let (without_hosts, hosts, busy_percent) = (data_bytes(service), setting("HOSTS", 3), setting("BUSY", 0));
+    let (without_hosts, hosts, busy_percent) =
+        (data_bytes(service), setting("HOSTS", 3) as usize, setting("BUSY", 0) as usize);
     let started = Instant::now();
     let mut connected = Vec::new();
     for tenant in tenants {
@@ -114,10 +116,4 @@ async fn watch_maps(service: &Service, tenants: &[ConnectedTenant]) {
 fn data_bytes(service: &Service) -> f64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", service.pid())).expect("the service runs");
     costs::usage::bytes(&status, "RssAnon:") as f64
-}
-
-/// Reads a number from an environment variable.
-fn setting(name: &str, default: usize) -> usize {
-    let Ok(value) = std::env::var(name) else { return default };
-    value.parse().unwrap_or_else(|_| panic!("{name} is not a number: {value}"))
 }

@@ -28,7 +28,11 @@ pub(crate) struct HostTraffic {
 
 pub(crate) async fn measure() -> [HostTraffic; 2] {
     let service = start_service().await;
-    tokio::join!(measure_tenant(&service, "small", 3), measure_tenant(&service, "large", setting("LARGE", 300))).into()
+    tokio::join!(
+        measure_tenant(&service, "small", 3),
+        measure_tenant(&service, "large", setting("LARGE", 300) as usize)
+    )
+    .into()
 }
 
 async fn measure_tenant(service: &Service, name: &str, hosts: usize) -> HostTraffic {
