@@ -82,7 +82,7 @@ spec:
             httpGet:
               path: /healthz
               port: http
-            # A peer on a busy node can answer slowly. This is no reason to restart it.
+            # A peer on a busy node can respond slowly. This is no reason to restart it.
             timeoutSeconds: 10
           resources:
             requests:

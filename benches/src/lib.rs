@@ -12,14 +12,14 @@ use topology::{Timestamp, View, ViewKind, ViewOptions};
 /// Number of hosts in most benchmarks.
 pub const HOSTS: u32 = 50;
 
-/// A cluster with this number of hosts, with their facts and gauges.
+/// A cluster with this number of hosts, with their facts and metrics.
 #[must_use]
 pub fn writer(hosts: u32) -> ClusterWriter {
     let mut writer = ClusterWriter::default();
     for number in 0..hosts {
         let host = SyntheticHost::new(number, hosts);
         writer.apply(&host.peer(), host.changes());
-        writer.add_gauges(&host.peer(), host.gauges(Timestamp(1_800_000_000_000)));
+        writer.add_metrics(&host.peer(), host.metrics(Timestamp(1_800_000_000_000)));
     }
     writer
 }

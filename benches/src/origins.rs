@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use gossip::{
     ApplyOutcome, EntryChange, EntryKey, Epoch, Interval, LocalOrigin, OriginId, OriginPosition, PeerId, Replica,
-    ReplicaAnswer, ReplicaLimits, StateHash, Version, VersionRange,
+    ReplicaLimits, ReplicaResponse, StateHash, Version, VersionRange,
 };
 use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
@@ -142,8 +142,8 @@ impl HostOrigin {
     /// Never: [`HostOrigin::new`] publishes the facts of the host.
     #[must_use]
     pub fn snapshot(&self) -> Interval {
-        match self.replica.answer(&OriginPosition::nothing(self.local.id().peer), usize::MAX) {
-            ReplicaAnswer::Interval(snapshot) => snapshot,
+        match self.replica.respond(&OriginPosition::nothing(self.local.id().peer), usize::MAX) {
+            ReplicaResponse::Interval(snapshot) => snapshot,
             other => unreachable!("an empty replica gets a snapshot, not {other:?}"),
         }
     }

@@ -91,7 +91,7 @@ impl Identity {
         let keypair = match store_run(&state_dir, epoch, stored) {
             Ok(keypair) => keypair,
             Err(error) if error.is_disk_full() => {
-                warn!(%error, "the disk is full: this run has a temporary key, and logins of other runs are invalid");
+                warn!(%error, "the disk is full: this run has a temporary key, and tokens of other runs are invalid");
                 Keypair::generate_ed25519()
             }
             Err(error) => return Err(error.into()),

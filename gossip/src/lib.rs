@@ -72,4 +72,4 @@ pub use origin::state_hash::StateHash;
 pub use origin::version::{Epoch, OriginId, Version};
 pub use publish_queue::{Backlog, Priority, PublishQueue};
 pub use replica::partial_interval::{PartialInterval, PartialIntervalError};
-pub use replica::{ApplyError, ApplyOutcome, Replica, ReplicaAnswer};
+pub use replica::{ApplyError, ApplyOutcome, Replica, ReplicaResponse};

@@ -28,7 +28,7 @@
 //! - **Late parents.** A parent is late if another neighbour has announced a version, and the parent does not deliver
 //!   it within [`PARENT_DELAY_MAX`]. The child then requests the version from a neighbour that holds it. After two late
 //!   versions in a row, the neighbour that delivered the second late version becomes the parent. If the request gets no
-//!   answer, the child soon asks another neighbour.
+//!   response, the child soon asks another neighbour.
 //! - **New trees.** Until a parent has pushed a version, the tree may be cut off from its origin. So the child does not wait:
 //!   it requests an urgent version as soon as another neighbour announces it.
 //! - **Slow parents.** If the parent delivers a version in time, but after another neighbour has announced it, the other
@@ -48,8 +48,8 @@
 //!   Otherwise they wait for the next tick. All links of a peer share this tick, so a busy peer wakes up once and sends few,
 //!   large frames. The *have* of a lazy change causes no frame: it waits for the next one.
 //! - **Liveness.** Each peer sends keep-alives to one neighbour. If they stop or a link breaks, the neighbour reports the peer
-//!   as lost to all peers. A living peer answers with a **heartbeat**: the next element of a hash chain
-//!   ([`Heartbeat`](crate::wire::signing::Heartbeat)). `mesh/liveness.rs` has the details. A peer that does not answer becomes
+//!   as lost to all peers. A living peer responds with a **heartbeat**: the next element of a hash chain
+//!   ([`Heartbeat`](crate::wire::signing::Heartbeat)). `mesh/liveness.rs` has the details. A peer that does not respond becomes
 //!   [`PeerLiveness::Suspect`], then [`PeerLiveness::Gone`], and is finally forgotten. Only the number of its last version
 //!   stays stored. If a neighbour that still knows the peer announces this version, the peer stays forgotten. The clocks of two
 //!   peers are never compared.
@@ -111,8 +111,8 @@
 //!   mesh.
 //!
 //! Each host also has a budget for roll calls that no loss explains. False reports have no budget. They are not signed,
-//! so a peer cannot tell their author from an honest relay. If it dropped a report, the relay would get no answer and suspect a
-//! live peer. Each peer answers up to five reports a second. A peer that falls silent again and again can still cause a roll
+//! so a peer cannot tell their author from an honest relay. If it dropped a report, the relay would get no response and suspect a
+//! live peer. Each peer responds to up to five reports a second. A peer that falls silent again and again can still cause a roll
 //! call each second.
 //!
 //! [`Mesh::reached_limits`] returns the limits that were reached.

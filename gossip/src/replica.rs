@@ -100,7 +100,7 @@ pub enum ApplyError {
 
 /// The response to a request for the changes after a position.
 #[derive(Debug, PartialEq, Eq)]
-pub enum ReplicaAnswer {
+pub enum ReplicaResponse {
     /// The requester holds the same version as this replica.
     UpToDate,
     /// The requester holds a newer version than this replica.
@@ -349,19 +349,19 @@ impl Replica {
     /// The response to a request for the changes after `position`. An interval in the response takes at most about
     /// `budget_bytes`, unless its first change alone is longer. `usize::MAX` means no limit.
     #[must_use]
-    pub fn answer(&self, position: &OriginPosition, budget_bytes: usize) -> ReplicaAnswer {
+    pub fn respond(&self, position: &OriginPosition, budget_bytes: usize) -> ReplicaResponse {
         let asked = position.origin;
         let Some(held) = self.origins.get(&asked.peer) else {
-            return if position.version > Version::ZERO { ReplicaAnswer::Behind } else { ReplicaAnswer::UpToDate };
+            return if position.version > Version::ZERO { ReplicaResponse::Behind } else { ReplicaResponse::UpToDate };
         };
         let ours = (held.id().epoch, held.version());
         let theirs = (asked.epoch, position.version);
         if theirs >= ours {
-            return if theirs == ours { ReplicaAnswer::UpToDate } else { ReplicaAnswer::Behind };
+            return if theirs == ours { ReplicaResponse::UpToDate } else { ReplicaResponse::Behind };
         }
         let can_go_on = asked.epoch == held.id().epoch && position.removals_after >= held.gc_version();
         let since = if can_go_on { position.version } else { Version::ZERO };
-        ReplicaAnswer::Interval(held.interval(since, budget_bytes))
+        ReplicaResponse::Interval(held.interval(since, budget_bytes))
     }
 
     /// Drops the tombstones of a peer up to and including the version `up_to`. Peers that hold an older version then get a

@@ -122,18 +122,18 @@ impl Controls {
     /// runtimes that root runs, because a runtime of another user could claim any container. A runtime that hangs does not delay the
     /// others.
     async fn ask_for(&self, id: &ContainerId) -> Result<Box<dyn ContainerRuntime>, ControlError> {
-        let mut answers = FuturesUnordered::new();
+        let mut responses = FuturesUnordered::new();
         let docker = self.docker.iter().flat_map(|_| probe::docker::DAEMONS);
         for source in docker.chain(self.cri.iter().map(|config| config.runtime)) {
             let runtime = self.runtime(source)?;
-            answers.push(async move {
+            responses.push(async move {
                 let known = runtime.container(id.clone()).await;
                 known.map(|_| runtime)
             });
         }
         let mut refusal = None;
-        while let Some(answer) = answers.next().await {
-            match answer {
+        while let Some(response) = responses.next().await {
+            match response {
                 Ok(runtime) => return Ok(runtime),
                 // This error is more useful than the others: it says that the container does not exist, not that a runtime is
                 // missing.

@@ -1,14 +1,14 @@
-//! Configuration of controls and logins.
+//! Configuration of controls and tokens.
 
-use access::Level;
+use access::Role;
 use gossip::identity::secret::OperatorKey;
 
 /// The limits of what people can do on this host, and the ways to log in.
 #[derive(Clone, Debug)]
 pub struct ControlConfig {
-    /// The highest level on this host, whatever a login allows.
-    pub limit: Level,
-    /// Whether people can see the map without a login. If the mesh has no secret, they always can.
+    /// The highest role on this host, whatever a token allows.
+    pub limit: Role,
+    /// Whether people can see the map without a token. If the mesh has no secret, they always can.
     pub view_without_login: bool,
     /// The certificate of the web page. `None`: the peer creates one.
     pub certificate: Option<PemCertificate>,
@@ -40,6 +40,6 @@ impl std::fmt::Debug for PemCertificate {
 pub struct ProxyLogin {
     /// The header in which the proxy names the user.
     pub header: String,
-    /// The level of all users who log in at the proxy.
-    pub level: Level,
+    /// The role of all users who log in at the proxy.
+    pub role: Role,
 }

@@ -1,9 +1,9 @@
-//! Sets up the parts of the web server for logins and controls. Their files are in the state directory.
+//! Sets up the parts of the web server for tokens and controls. Their files are in the state directory.
 
 use std::io;
 use std::sync::Arc;
 
-use access::{Issuer, LoginKey, LoginVerifier, TokenError};
+use access::{Issuer, TokenError, TokenKey, TokenVerifier};
 use gossip::Identity;
 use gossip::identity::state_dir::{StateDir, StateDirError};
 use gossip_net::service::UplinkRole;
@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use topology::HostId;
 use tracing::warn;
-use ui::{AuditLog, CertificateError, RevokedLogins, Tls};
+use ui::{AuditLog, CertificateError, RevokedTokens, Tls};
 
 use crate::control::Controls;
 use crate::{Config, Membership, PemCertificate};
@@ -26,7 +26,7 @@ pub const CONTROL_SOCKET: &str = "control.sock";
 /// The audit log. It has one line of JSON for each action on this host. The second file has the actions that only read.
 const AUDIT_FILES: [&str; 2] = ["audit.log", "audit.reads.log"];
 
-/// The revoked logins, as JSON.
+/// The revoked tokens, as JSON.
 const REVOKED_FILE: &str = "revoked.json";
 
 /// The certificate that this peer has created, as JSON.
@@ -38,20 +38,20 @@ const FILE_BYTES_MAX: u64 = 16 << 20;
 /// At its start, the peer replaces a certificate that expires within this time.
 const RENEW_BEFORE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
-/// Separates the login key from other secrets that are derived from the peer's key.
-const LOGIN_KEY_DOMAIN: &[u8] = b"scope login key 1";
+/// Separates the token key from other secrets that are derived from the peer's key.
+const TOKEN_KEY_DOMAIN: &[u8] = b"scope login key 1";
 
-/// Why the logins or controls of a peer could not be set up.
+/// Why the tokens or controls of a peer could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum ControlSetupError {
     /// A file cannot be used.
     #[error(transparent)]
     File(#[from] StateDirError),
-    /// The list of revoked logins is damaged. Without it, revoked logins would be valid again.
+    /// The list of revoked tokens is damaged. Without it, revoked tokens would be valid again.
     #[error(
-        "cannot read the revoked logins: {0}; if you remove {REVOKED_FILE} from the state directory, they are valid again"
+        "cannot read the revoked tokens: {0}; if you remove {REVOKED_FILE} from the state directory, they are valid again"
     )]
-    RevokedLogins(io::Error),
+    RevokedTokens(io::Error),
     /// The certificate of the web page cannot be used.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
@@ -63,12 +63,12 @@ pub enum ControlSetupError {
     OperatorKey,
 }
 
-/// The parts that the web server needs for logins and controls, before the peer has started.
+/// The parts that the web server needs for tokens and controls, before the peer has started.
 #[derive(Debug)]
 pub(crate) struct ControlSetup {
-    key: LoginKey,
-    pub(crate) verifier: Arc<LoginVerifier>,
-    pub(crate) revoked: RevokedLogins,
+    key: TokenKey,
+    pub(crate) verifier: Arc<TokenVerifier>,
+    pub(crate) revoked: RevokedTokens,
     audit: AuditLog,
     certificate: Option<Tls>,
     local: UnixListener,
@@ -78,24 +78,24 @@ pub(crate) struct ControlSetup {
 impl ControlSetup {
     /// Reads and creates the files in the state directory.
     pub(crate) fn open(config: &Config, identity: &Identity, peer: &HostId) -> Result<Self, ControlSetupError> {
-        // Derived from the peer's key, so that logins stay valid when the peer restarts.
-        let seed = identity.keypair().derive_secret(LOGIN_KEY_DOMAIN).expect("an ed25519 key can derive secrets");
-        // With the operator key, a login for this peer controls all hosts. So logins that an earlier run without the key has
+        // Derived from the peer's key, so that tokens stay valid when the peer restarts.
+        let seed = identity.keypair().derive_secret(TOKEN_KEY_DOMAIN).expect("an ed25519 key can derive secrets");
+        // With the operator key, a token for this peer controls all hosts. So tokens that an earlier run without the key has
         // created must not be valid. The different name of the issuer ensures this.
         let issuer = match config.control.operator {
             Some(_) => format!("{peer} with the operator key"),
             None => peer.to_string(),
         };
-        let key = LoginKey::new(&seed, Issuer::Host(issuer));
+        let key = TokenKey::new(&seed, Issuer::Host(issuer));
         let verifier = verifier(config, &key, peer).map_err(|_| ControlSetupError::OperatorKey)?;
         let proxy_login = config.control.proxy_login.clone().map(|proxy| match proxy.header.parse() {
-            Ok(header) => Ok(ui::ProxyLogin { header, level: proxy.level }),
+            Ok(header) => Ok(ui::ProxyLogin { header, role: proxy.role }),
             Err(_) => Err(ControlSetupError::Header(proxy.header)),
         });
         Ok(Self {
             key,
             verifier: Arc::new(verifier),
-            revoked: revoked_logins(&config.state_dir)?,
+            revoked: revoked_tokens(&config.state_dir)?,
             audit: audit_log(&config.state_dir)?,
             // A peer that uses a service has no page, or shows it only on this machine.
             certificate: matches!(config.mesh, Membership::Peers(_)).then(|| certificate(config)).transpose()?,
@@ -118,7 +118,7 @@ impl ControlSetup {
                 Membership::Peers(_) => key.join_secret().cluster_label(),
                 Membership::Service(service) => service.token.tenant.operator_label(),
             };
-            LoginKey::new(key.seed(), Issuer::Operator { mesh })
+            TokenKey::new(key.seed(), Issuer::Operator { mesh })
         });
         let controls = ui::Controls {
             host: match host {
@@ -140,27 +140,27 @@ impl ControlSetup {
     }
 }
 
-/// Decides which tokens this peer accepts. `key` is its own login key.
-fn verifier(config: &Config, key: &LoginKey, peer: &HostId) -> Result<LoginVerifier, TokenError> {
+/// Decides which tokens this peer accepts. `key` is its own token key.
+fn verifier(config: &Config, key: &TokenKey, peer: &HostId) -> Result<TokenVerifier, TokenError> {
     let names = vec![peer.to_string(), crate::hostname(config)];
     match &config.mesh {
         Membership::Peers(mesh) => {
             let operator = mesh.secret.as_ref().and_then(|it| Some((it.cluster_label(), it.operator_key()?)));
-            LoginVerifier::new(key, operator, names)
+            TokenVerifier::new(key, operator, names)
         }
         Membership::Service(service) => match service.role {
             UplinkRole::Publisher => {
-                LoginVerifier::behind_service(service.token.tenant.operator_label(), service.operator, peer.to_string())
+                TokenVerifier::behind_service(service.token.tenant.operator_label(), service.operator, peer.to_string())
             }
             // A viewer would pass a token of the operator on to its target host, which the service may have invented.
-            UplinkRole::Viewer => LoginVerifier::new(key, None, names),
+            UplinkRole::Viewer => TokenVerifier::new(key, None, names),
         },
     }
 }
 
-fn revoked_logins(state_dir: &StateDir) -> Result<RevokedLogins, ControlSetupError> {
+fn revoked_tokens(state_dir: &StateDir) -> Result<RevokedTokens, ControlSetupError> {
     state_dir.read(REVOKED_FILE, FILE_BYTES_MAX)?; // refuses a file that another user controls
-    RevokedLogins::open(state_dir.path_of(REVOKED_FILE)).map_err(ControlSetupError::RevokedLogins)
+    RevokedTokens::open(state_dir.path_of(REVOKED_FILE)).map_err(ControlSetupError::RevokedTokens)
 }
 
 fn audit_log(state_dir: &StateDir) -> Result<AuditLog, StateDirError> {

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use access::{Level, LoginKey, LoginVerifier};
+use access::{Role, TokenKey, TokenVerifier};
 use history::database::DatabaseError;
 use history::recording::{ImportError, Recording, Replay};
 use prometheus_client::registry::Registry;
@@ -49,31 +49,31 @@ impl ExportedHistory {
         Ok(Self { from, to, cluster, recording })
     }
 
-    /// Serves the page until `stop` is cancelled. The map needs a login that `key` has signed.
+    /// Serves the page until `stop` is cancelled. The map needs a token that `key` has signed.
     ///
     /// # Errors
     /// If the listener has no local address.
     pub async fn serve(
         self,
         listener: TcpListener,
-        key: LoginKey,
+        key: TokenKey,
         version: &'static str,
         stop: CancellationToken,
     ) -> io::Result<()> {
         let own = self.recording.own();
         let hostname = self.cluster.host(own).map_or(own.as_str(), |host| host.graph.name()).to_owned();
         let about = ui::PeerAbout { id: own.to_string(), hostname, version };
-        let verifier = LoginVerifier::new(&key, None, Vec::new()).expect("no operator key can be invalid");
+        let verifier = TokenVerifier::new(&key, None, Vec::new()).expect("no operator key can be invalid");
         let controls = ui::Controls {
             host: Arc::new(ui::NoControls),
             peers: Arc::new(ui::NoControls),
             verifier: Arc::new(verifier),
             key,
-            limit: Level::View,
+            limit: Role::View,
             view_without_login: false,
             proxy_login: None,
             operator: None,
-            revoked: ui::RevokedLogins::default(),
+            revoked: ui::RevokedTokens::default(),
             audit: None,
         };
         // The server takes a closed channel as the end of the peer.

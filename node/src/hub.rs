@@ -18,14 +18,14 @@ mod copied_key;
 mod departures;
 mod dial_back;
 mod first_facts;
-mod gauges;
 mod local_facts;
 mod map;
 mod mesh_report;
 mod mesh_time;
+mod metrics;
 mod new_relations;
 mod publish;
-mod revoked_logins;
+mod revoked_tokens;
 
 use std::future::pending;
 
@@ -40,17 +40,17 @@ use tracing::info;
 use crate::metrics::PeerMetrics;
 use crate::network::{LocalMeshStatus, NetworkChannels};
 pub(crate) use copied_key::CopiedKey;
-pub(crate) use departures::GOODBYE_KEY;
+pub(crate) use departures::LEAVE_KEY;
 pub(crate) use dial_back::DialBackSync;
 pub(crate) use first_facts::FirstFacts;
-use gauges::SummarySchedule;
 use local_facts::LocalFacts;
 pub(crate) use map::{Fetched, MapChannels, MeshMap};
 pub(crate) use mesh_time::{MESH_TIME_AT_START, MeshTime};
+use metrics::SummarySchedule;
 use probe::ProbeUpdate;
 use probe::schedule::read_clocks;
 use publish::Publisher;
-pub(crate) use revoked_logins::RevokedLoginSync;
+pub(crate) use revoked_tokens::RevokedTokenSync;
 
 /// Maximum number of updates that wait for the hub. If the queue is full, the probes wait.
 const UPDATES_MAX: usize = 64;
@@ -92,9 +92,9 @@ pub(crate) struct HubNetwork {
 }
 
 /// The entries that equal peers exchange besides their facts. Peers that use a service need neither: the service relays all
-/// requests, and their hosts accept no login that lasts longer than one request.
+/// requests, and their hosts accept no token that lasts longer than one request.
 pub(crate) struct MemberEntries {
-    pub(crate) revoked_logins: RevokedLoginSync,
+    pub(crate) revoked_tokens: RevokedTokenSync,
     pub(crate) dial_back: DialBackSync,
 }
 
@@ -109,7 +109,7 @@ enum WakeReason {
     Updates(usize),
     Fetched(Fetched),
     Network,
-    RevokedLogins,
+    RevokedTokens,
     DialBackCalls,
     Timer,
 }
@@ -144,7 +144,7 @@ impl Hub {
         (hub, HubChannels { updates, map: map_channels })
     }
 
-    /// Runs until `stop` is cancelled. Cancels it if this peer needs a new key. Says goodbye if `stopped_by_user` is cancelled too.
+    /// Runs until `stop` is cancelled. Cancels it if this peer needs a new key. Announces its leave if `stopped_by_user` is cancelled too.
     pub(crate) async fn run(mut self, stop: CancellationToken, stopped_by_user: CancellationToken) {
         self.perform().await;
         self.report();
@@ -157,7 +157,7 @@ impl Hub {
                 WakeReason::Updates(_) => self.take_updates(updates.drain(..)),
                 WakeReason::Fetched(fetched) => self.map.store(self.now(), fetched),
                 WakeReason::Network => self.take_events(),
-                WakeReason::RevokedLogins => self.publish_revoked_logins(),
+                WakeReason::RevokedTokens => self.publish_revoked_tokens(),
                 WakeReason::DialBackCalls => self.publish_dial_back_calls(),
                 WakeReason::Timer => {
                     self.publish(self.now());
@@ -174,7 +174,7 @@ impl Hub {
             }
         }
         if stopped_by_user.is_cancelled() {
-            self.say_goodbye().await;
+            self.announce_leave().await;
         }
     }
 
@@ -192,7 +192,7 @@ impl Hub {
         let member = async {
             let Some(member) = &mut self.member else { return pending().await };
             tokio::select! {
-                () = member.revoked_logins.changed() => WakeReason::RevokedLogins,
+                () = member.revoked_tokens.changed() => WakeReason::RevokedTokens,
                 () = member.dial_back.changed() => WakeReason::DialBackCalls,
             }
         };
@@ -216,7 +216,7 @@ impl Hub {
             self.local_facts.take(update);
         }
         self.first_facts.end_if_complete(&self.local_facts);
-        self.store_local_gauges();
+        self.store_local_metrics();
         self.publish(self.now());
     }
 
@@ -227,7 +227,7 @@ impl Hub {
             self.mesh.handle(self.now(), input);
             if let Some((conflict, address)) = self.links.key_conflict.take() {
                 match self.member {
-                    // A new key makes the logins of a peer invalid. A host of a service has none, so it can take a new key at any age.
+                    // A new key makes the tokens of a peer invalid. A host of a service has none, so it can take a new key at any age.
                     None if !conflict.keeps_key() => self.copied_key.needs_new_key = true,
                     _ => self.copied_key.on_conflict(self.now(), conflict, Some(address)),
                 }
@@ -267,7 +267,7 @@ impl Hub {
     /// Takes the new entries of another peer.
     fn take_changes(&mut self, peer: PeerId, changes: &[EntryChange]) {
         if let Some(member) = &self.member {
-            member.revoked_logins.learn(changes);
+            member.revoked_tokens.learn(changes);
             member.dial_back.learn(peer, changes);
         }
         self.map.take_changes(self.now(), peer, changes);

@@ -36,7 +36,7 @@ pub use probe;
 pub use probes::ProbeConfig;
 pub use redaction::Redaction;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
-pub use ui::{Access, EmbedOrigin, RevokedLogins, has_page};
+pub use ui::{Access, EmbedOrigin, RevokedTokens, has_page};
 
 use std::io;
 use std::net::SocketAddr;
@@ -97,7 +97,7 @@ pub struct Config {
     pub probes: Option<ProbeConfig>,
     /// Name to show instead of the machine's host name.
     pub hostname: Option<String>,
-    /// Under which names the web server answers, and which proxies it trusts.
+    /// Under which names the web server responds, and which proxies it trusts.
     pub access: Access,
     /// The limits of what people can do on this host, and the ways to log in.
     pub control: ControlConfig,
@@ -123,7 +123,7 @@ pub enum RunError {
     /// The settings for the service cannot be used.
     #[error(transparent)]
     Service(#[from] UplinkStartError),
-    /// Logins or controls cannot be set up.
+    /// Tokens or controls cannot be set up.
     #[error(transparent)]
     Controls(#[from] ControlSetupError),
     /// A thread cannot be started.
@@ -137,8 +137,8 @@ pub enum RunError {
     Failed(tokio::task::JoinError),
 }
 
-/// Runs a peer until `stop` is cancelled. Its web server uses `listener`. Without one, it answers only on the local socket and
-/// on the streams of other peers. `ready` is called once, when the server listens, but before it answers the first request.
+/// Runs a peer until `stop` is cancelled. Its web server uses `listener`. Without one, it responds only on the local socket and
+/// on the streams of other peers. `ready` is called once, when the server listens, but before it responds to the first request.
 ///
 /// # Errors
 /// [`RunError`] if the peer cannot start, or if an essential task fails. A missing source of facts is no error. The map then
@@ -184,7 +184,7 @@ async fn run_with_key(
         has_new_key: identity.has_new_key(),
         agent: format!("{} (host {})", agent(config.version), hostname(config)),
         state_dir: config.state_dir.clone(),
-        revoked_logins: hub::RevokedLoginSync::new(setup.revoked.clone(), setup.verifier.clone()),
+        revoked_tokens: hub::RevokedTokenSync::new(setup.revoked.clone(), setup.verifier.clone()),
         stop: stop.clone(),
     };
     let network_thread = network::NetworkThread::spawn().map_err(RunError::Thread)?;
@@ -193,7 +193,7 @@ async fn run_with_key(
     let listen = hub_network.status.listen.clone();
     let mesh = mesh(&config.mesh, config.version, &identity.lock(), addresses);
     let (mut hub, HubChannels { updates, map }) = Hub::new(mesh, hub_network, metrics, identity.copied_key());
-    let MapChannels { gauges, clock_requests, cluster, peers } = map;
+    let MapChannels { metrics: blocks, clock_requests, cluster, peers } = map;
     hub.first_facts = config.probes.as_ref().map(|it| hub::FirstFacts::of(it.sources())).unwrap_or_default();
     let flows_to_mark = hub.flows_to_mark.clone();
     let mut tasks = JoinSet::new();
@@ -212,14 +212,15 @@ async fn run_with_key(
         }));
     }
     let (runtime_containers, known_containers) = watch::channel(probe::RuntimeContainers::default());
-    let (addresses, summed_addresses) = watch::channel(Arc::default());
-    let sums = connections::SumChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
+    let (addresses, aggregated_addresses) = watch::channel(Arc::default());
+    let aggregates =
+        connections::AggregateChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
     let (viewed_at, viewers) = watch::channel(None);
     let usage = connections::UsageQueue::default();
     let mut threads = if let Some(config) = &config.probes {
         let viewers = probe::Viewers::new(viewers);
         let channels =
-            ProbeChannels { updates, runtime_containers, flows_to_mark, sums, usage: usage.clone(), viewers };
+            ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage: usage.clone(), viewers };
         probes::start(config, listen, channels, &stop, &mut tasks).map_err(RunError::Thread)?
     } else {
         Vec::new()
@@ -240,11 +241,11 @@ async fn run_with_key(
     let history = HistoryThread { stores: stores.clone(), cluster: cluster.clone(), usage };
     threads.extend(history.spawn(stop.clone()).map_err(RunError::Thread)?);
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);
-    // The hosts of a demo have no peers that could send gauges or answer questions.
-    let app = if config.demo.is_some() { app.showing_demo() } else { app.fetching_gauges(gauges) };
+    // The hosts of a demo have no peers that could send metrics or respond to queries.
+    let app = if config.demo.is_some() { app.showing_demo() } else { app.fetching_metrics(blocks) };
     let app = app.reporting_viewers(viewed_at).measuring_clocks(clock_requests).with_history(stores);
     ready(&peer);
-    tasks.spawn(ui::serve(listeners, app.with_summed_addresses(summed_addresses), stop.clone()));
+    tasks.spawn(ui::serve(listeners, app.with_aggregated_addresses(aggregated_addresses), stop.clone()));
     let result = until_stopped(&mut tasks, &stop).await;
     stop.cancel();
     let needs_new_key = result.is_ok() && !stopped_by_user.is_cancelled();

@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::hub::{DialBackSync, HubNetwork, MemberEntries, RevokedLoginSync};
+use crate::hub::{DialBackSync, HubNetwork, MemberEntries, RevokedTokenSync};
 use crate::network::{DirectNetwork, Links, LocalMeshStatus, MeshConfig, NetworkChannels, Route, UplinkWatch};
 use crate::requests::{self, MeshStreams, ServiceStreams};
 use crate::{RunError, host_id};
@@ -81,8 +81,8 @@ pub(crate) struct Joiner {
     pub(crate) has_new_key: bool,
     pub(crate) agent: String,
     pub(crate) state_dir: StateDir,
-    pub(crate) revoked_logins: RevokedLoginSync,
-    /// Ends the search for peers. The links stay open until the hub has ended, so that it can say goodbye.
+    pub(crate) revoked_tokens: RevokedTokenSync,
+    /// Ends the search for peers. The links stay open until the hub has ended, so that it can announce its leave.
     pub(crate) stop: CancellationToken,
 }
 
@@ -144,7 +144,7 @@ impl Joiner {
                     listen: listens,
                     ..LocalMeshStatus::default()
                 },
-                member: Some(MemberEntries { revoked_logins: self.revoked_logins, dial_back }),
+                member: Some(MemberEntries { revoked_tokens: self.revoked_tokens, dial_back }),
             },
             opener: Opener::Direct { opener: requests, callers },
             incoming: Some(incoming),
@@ -197,7 +197,7 @@ impl Opener {
         match self {
             Self::Direct { opener, callers } => {
                 let streams = MeshStreams::new(opener, mesh);
-                (Arc::new(streams.clone()), streams.answer_calls(callers).boxed())
+                (Arc::new(streams.clone()), streams.response_calls(callers).boxed())
             }
             Self::Service(opener) => (Arc::new(ServiceStreams::new(opener, mesh)), async {}.boxed()),
             Self::Nothing => (Arc::new(ui::NoControls), async {}.boxed()),

@@ -54,7 +54,7 @@ impl PeerMetrics {
     /// Updates the metrics of the mesh.
     pub(crate) fn observe_mesh(&self, peers: &[PeerStatus], counters: &MeshCounters) {
         self.links.set(signed(peers.iter().filter(|peer| peer.link.is_some()).count() as u64));
-        self.lag.set(signed(peers.iter().fold(0, |sum, peer| sum.saturating_add(peer.lag))));
+        self.lag.set(signed(peers.iter().fold(0, |aggregate, peer| aggregate.saturating_add(peer.lag))));
         *self.mesh.0.lock() = counters.clone();
     }
 
@@ -76,7 +76,7 @@ impl PeerMetrics {
                 self.ok.remove(&of(*name));
                 self.lost.remove(&of(*name));
             }
-            ProbeUpdate::Facts(..) | ProbeUpdate::Gauges(..) => {}
+            ProbeUpdate::Facts(..) | ProbeUpdate::MetricBlock(..) => {}
         }
     }
 }
@@ -101,19 +101,31 @@ struct OffenceLabels {
 
 impl Collector for MeshCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let sums = self.0.lock().clone();
+        let aggregates = self.0.lock().clone();
         let plain = [
-            ("scope_mesh_frames_sent", "Frames sent to neighbours.", sums.frames_sent),
-            ("scope_mesh_frames_received", "Frames received from neighbours.", sums.frames_received),
-            ("scope_mesh_intervals_applied", "Intervals of other peers that contained new versions.", sums.applied),
-            ("scope_mesh_intervals_duplicate", "Intervals of other peers that were already known.", sums.duplicates),
-            ("scope_mesh_intervals_refused", "Intervals of other peers refused because of a limit.", sums.refused),
+            ("scope_mesh_frames_sent", "Frames sent to neighbours.", aggregates.frames_sent),
+            ("scope_mesh_frames_received", "Frames received from neighbours.", aggregates.frames_received),
+            (
+                "scope_mesh_intervals_applied",
+                "Intervals of other peers that contained new versions.",
+                aggregates.applied,
+            ),
+            (
+                "scope_mesh_intervals_duplicate",
+                "Intervals of other peers that were already known.",
+                aggregates.duplicates,
+            ),
+            (
+                "scope_mesh_intervals_refused",
+                "Intervals of other peers refused because of a limit.",
+                aggregates.refused,
+            ),
         ];
-        for (name, help, sum) in plain {
-            let counter = ConstCounter::new(sum);
+        for (name, help, aggregate) in plain {
+            let counter = ConstCounter::new(aggregate);
             counter.encode(encoder.encode_descriptor(name, help, None, counter.metric_type())?)?;
         }
-        let MessageByteCounts { payload, head, control, beat } = sums.sent;
+        let MessageByteCounts { payload, head, control, beat } = aggregates.sent;
         let sent = [("payload", payload), ("head", head), ("control", control), ("beat", beat)];
         let mut family = encoder.encode_descriptor(
             "scope_mesh_sent_bytes",
@@ -130,7 +142,7 @@ impl Collector for MeshCollector {
             None,
             MetricType::Counter,
         )?;
-        for (kind, count) in ProtocolViolation::ALL.iter().zip(sums.offences) {
+        for (kind, count) in ProtocolViolation::ALL.iter().zip(aggregates.offences) {
             ConstCounter::new(count).encode(family.encode_family(&OffenceLabels { kind: kind.as_str() })?)?;
         }
         Ok(())

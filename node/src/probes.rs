@@ -51,7 +51,7 @@ pub(crate) struct ProbeChannels {
     pub(crate) updates: probe::UpdateSender,
     pub(crate) runtime_containers: watch::Sender<probe::RuntimeContainers>,
     pub(crate) flows_to_mark: connections::FlowsToMark,
-    pub(crate) sums: connections::SumChannels,
+    pub(crate) aggregates: connections::AggregateChannels,
     pub(crate) usage: connections::UsageQueue,
     pub(crate) viewers: probe::Viewers,
 }
@@ -63,7 +63,7 @@ pub(crate) struct ProbeChannels {
 pub(crate) fn start(
     config: &ProbeConfig,
     mesh_addresses: Vec<SocketAddr>,
-    ProbeChannels { updates, runtime_containers, flows_to_mark, sums, usage, viewers }: ProbeChannels,
+    ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage, viewers }: ProbeChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> io::Result<Vec<thread::JoinHandle<()>>> {
@@ -82,7 +82,7 @@ pub(crate) fn start(
 
     let host =
         host::Config { proc_root: root.clone(), name: config.hostname.clone(), services: config.services.clone() };
-    let names = names::Config { received: sums.names.clone(), ..names::Config::new(root.clone()) };
+    let names = names::Config { received: aggregates.names.clone(), ..names::Config::new(root.clone()) };
     let channels = connections::ConnectionProbeChannels {
         updates: updates.clone(),
         processes: processes.clone(),
@@ -90,7 +90,7 @@ pub(crate) fn start(
         nudge_processes: process_trigger.clone(),
         remotes,
         flows_to_mark,
-        sums,
+        aggregates,
         usage,
         viewers: viewers.clone(),
     };

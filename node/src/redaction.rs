@@ -43,8 +43,8 @@ impl Redaction {
     fn redact_update(self, update: &mut ProbeUpdate) {
         match update {
             ProbeUpdate::Facts(_, facts) => facts.values_mut().for_each(|fact| self.redact_fact(fact)),
-            // Gauges have only ids and numbers. A status describes a source, and never a container or a process.
-            ProbeUpdate::Gauges(..)
+            // Metrics have only ids and numbers. A status describes a source, and never a container or a process.
+            ProbeUpdate::MetricBlock(..)
             | ProbeUpdate::Status(..)
             | ProbeUpdate::Cost(..)
             | ProbeUpdate::Lost(..)

@@ -1,4 +1,4 @@
-//! Streams between the web servers of two hosts. They carry the requests that only the other host can answer.
+//! Streams between the web servers of two hosts. They carry the requests that only the other host can respond.
 
 mod callers;
 mod service;
@@ -39,8 +39,8 @@ impl MeshStreams {
     }
 
     /// Dials each peer that has asked for it, so that this peer can be reached. Returns when the channel is closed.
-    pub(crate) async fn answer_calls(self, callers: mpsc::Receiver<PeerId>) {
-        callers::answer(callers, |peer| self.dial_back(peer)).await;
+    pub(crate) async fn response_calls(self, callers: mpsc::Receiver<PeerId>) {
+        callers::respond(callers, |peer| self.dial_back(peer)).await;
     }
 
     /// Returns whether the peer was reached.
@@ -207,7 +207,7 @@ mod tests {
             timeout(PATIENCE, streams.open(&host)).await.unwrap().err().unwrap().0
         };
         let text = error(&lost).await;
-        assert!(text.starts_with("cannot reach db2: another peer answered"), "{text}");
+        assert!(text.starts_with("cannot reach db2: another peer responded"), "{text}");
         assert!(text.contains(&b.listens[0].to_string()), "{text}");
         let unknown = PeerId::from_bytes([8; 32]).to_string();
         assert_eq!(error(&unknown).await, format!("no host with the peer ID {unknown} is known"));

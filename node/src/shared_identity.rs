@@ -53,7 +53,7 @@ impl SharedIdentity {
             %old,
             new = %identity.peer(),
             "another machine uses this peer's key, because a state directory was copied: this peer takes a new key; its \
-             earlier logins are invalid, and `scope login` creates a new one"
+             earlier tokens are invalid, and `scope login` creates a new one"
         );
         if let Err(error) = stored.and(remove_certificate(state_dir).map_err(IdentityError::from)) {
             warn!(%error, "cannot store the new key: this peer takes another one at each start");

@@ -71,9 +71,9 @@ pub struct TenantPeer {
 
 /// The map of a tenant.
 pub struct TenantMap {
-    /// Shows the cluster, fetches gauges and measures clocks.
+    /// Shows the cluster, fetches metrics and measures clocks.
     pub app: ui::App,
-    /// Opens streams to the hosts. The hosts grant them only the level `view`.
+    /// Opens streams to the hosts. The hosts grant them only the role `view`.
     pub streams: Arc<dyn PeerStreams>,
     /// Keeps the cluster of `app` up to date.
     pub guard: MapGuard,
@@ -115,7 +115,7 @@ impl TenantPeer {
         self.acceptor.clone()
     }
 
-    /// Whether no link is open and no silent host is remembered. A host that has said goodbye does not count. The peer is also empty
+    /// Whether no link is open and no silent host is remembered. A host that has announced a leave does not count. The peer is also empty
     /// if its hub has failed. The caller then drops the peer.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -128,18 +128,18 @@ impl TenantPeer {
     /// A tenant has one map at a time: an earlier map gets no further changes. `None` if the hub has ended, or if a later call has
     /// replaced the map before it was complete.
     pub async fn open_map(&self, about_hostname: String, access: ui::Access) -> Option<TenantMap> {
-        let (MapChannels { gauges, clock_requests, cluster, peers }, guard) = self.request_map().await?;
+        let (MapChannels { metrics, clock_requests, cluster, peers }, guard) = self.request_map().await?;
         let streams = Arc::new(ServiceStreams::new(self.opener.clone(), peers.clone()));
         let about = ui::PeerAbout { id: self.peer.to_string(), hostname: about_hostname, version: self.version };
         let app = ui::App::new(about, cluster, peers, ui::Registry::default(), access);
-        let app = app.fetching_gauges(gauges).measuring_clocks(clock_requests);
+        let app = app.fetching_metrics(metrics).measuring_clocks(clock_requests);
         Some(TenantMap { app, streams, guard })
     }
 
     async fn request_map(&self) -> Option<(MapChannels, MapGuard)> {
-        let ((answer, answered), (open, guard)) = (oneshot::channel(), oneshot::channel());
-        self.map_requests.send(MapRequest { answer, open }).await.ok()?;
-        Some((answered.await.ok()?, MapGuard { _open: guard }))
+        let ((response, responded), (open, guard)) = (oneshot::channel(), oneshot::channel());
+        self.map_requests.send(MapRequest { response, open }).await.ok()?;
+        Some((responded.await.ok()?, MapGuard { _open: guard }))
     }
 }
 

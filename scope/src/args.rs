@@ -4,12 +4,12 @@ mod container;
 pub(crate) mod hosted;
 mod key;
 mod launch;
-mod level;
 mod list;
 mod login;
 mod map;
 mod parse;
-mod questions;
+mod queries;
+mod role;
 mod running_peer;
 mod systemd;
 mod time;
@@ -28,10 +28,10 @@ pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{EdgesArgs, Listed, PsArgs};
 pub(crate) use login::{
-    LOGIN_DURATION, LOGIN_DURATION_MAX, LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs,
+    LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION, TOKEN_DURATION_MAX,
 };
 pub(crate) use map::MapArgs;
-pub(crate) use questions::{
+pub(crate) use queries::{
     AskArgs, ChangesArgs, EventsArgs, ExportArgs, PolicyArgs, PolicyFormat, PortsArgs, UnusedArgs,
 };
 pub(crate) use running_peer::{RunningPeerArgs, SYSTEM_STATE_DIR, is_read_only};
@@ -106,11 +106,11 @@ pub(crate) enum CliCommand {
     Doctor(Box<LaunchArgs>),
     /// Create a link with which people can log in to the web page
     ///
-    /// Without --key, the link works once, within 24 hours, and the login is valid on this host. With --key, the link
-    /// works on the page of every host until the login expires, so keep it secret. `scope login --key` needs no running
+    /// Without --key, the link works once, within 24 hours, and the token is valid on this host. With --key, the link
+    /// works on the page of every host until the token expires, so keep it secret. `scope login --key` needs no running
     /// peer.
     ///
-    /// Examples: `sudo scope login`; `scope login --key operator.key --level view --expires 90d` for a colleague who
+    /// Examples: `sudo scope login`; `scope login --key operator.key --role view --expires 90d` for a colleague who
     /// only looks.
     Login(LoginArgs),
     /// Open the map of other hosts in a browser on this machine, and control them
@@ -139,7 +139,7 @@ pub(crate) enum CliCommand {
     /// List what has changed on all hosts: containers, images, ports and connections
     ///
     /// Each host keeps its own history, and this command asks all of them. A connection is new if its two ends have not talked on this
-    /// port before. A replaced container keeps its connections. The exit code is 3 if a host has not answered or rows are missing.
+    /// port before. A replaced container keeps its connections. The exit code is 3 if a host has not responded or rows are missing.
     ///
     /// Examples: `scope changes --since 2h`; `scope changes --new-outside --since 1d` for new destinations in the Internet; `scope
     /// changes --missing` for connections that have stopped.
@@ -147,20 +147,20 @@ pub(crate) enum CliCommand {
     /// List the open ports of all hosts, from where they can be reached, and who uses them
     ///
     /// The ports that other machines can reach come first. scope does not know your firewalls. The exit code is 3 if a host has not
-    /// answered or rows are missing.
+    /// served or rows are missing.
     ///
     /// Examples: `scope ports`; `scope ports --host db1 --since 30d`.
     Ports(PortsArgs),
     /// List running containers to which nobody has connected for some days, and their memory
     ///
     /// A container is listed only if its host has watched it for the whole period. A worker never has incoming connections, so check
-    /// its outgoing ones before you remove it. The exit code is 3 if a host has not answered or rows are missing.
+    /// its outgoing ones before you remove it. The exit code is 3 if a host has not responded or rows are missing.
     ///
     /// Example: `scope unused --days 14`.
     Unused(UnusedArgs),
     /// Print the changes of all hosts, one in each line, and follow them
     ///
-    /// The oldest change comes first. Hosts that do not answer are named on standard error. Without --follow, the exit code is then 3.
+    /// The oldest change comes first. Hosts that do not respond are named on standard error. Without --follow, the exit code is then 3.
     ///
     /// Examples: `scope events -f`; `scope events -f --json | jq .subject.name`.
     Events(EventsArgs),
@@ -252,7 +252,7 @@ pub(crate) enum SecretCommand {
     /// `sudo scope launch --service-token-file FILE --operator operator.pub`.
     ///
     /// Without DIR, it prints a secret that has no operator key. You can then control a host only with commands on the
-    /// host itself, or with a login that `sudo scope login` has created there.
+    /// host itself, or with a token that `sudo scope login` has created there.
     ///
     /// Example: `scope secret new ~/scope-keys`.
     New(NewSecretArgs),
@@ -290,7 +290,7 @@ pub(crate) struct StatusArgs {
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
 
-    /// Print the answers of the API as one JSON document with the fields `about`, `peers` and `probes`
+    /// Print the responses of the API as one JSON document with the fields `about`, `peers` and `probes`
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -356,7 +356,7 @@ mod tests {
             (launch.http_addr.to_string(), peers.join(" ")),
             ("0.0.0.0:4040".into(), "one:4030 [2001:db8::1]:4031".into())
         );
-        assert_eq!(launch.control.controls, access::Level::Exec);
+        assert_eq!(launch.control.controls, access::Role::Exec);
     }
 
     #[test]
@@ -409,18 +409,18 @@ mod tests {
     }
 
     #[test]
-    fn a_login_is_created_or_revoked() {
+    fn a_token_is_created_or_revoked() {
         let parse = |arguments: &[&str]| Cli::try_parse_from([&["scope", "login"], arguments].concat());
         let of = |arguments: &[&str]| match parse(arguments).expect("valid arguments").command {
             CliCommand::Login(login) => login,
-            _ => panic!("not a login"),
+            _ => panic!("not a token"),
         };
         let new = of(&["--level", "view", "--expires", "90d"]).new;
-        assert_eq!((new.level, new.expires.as_secs()), (access::Level::View, 90 * 86_400));
+        assert_eq!((new.role, new.expires.as_secs()), (access::Role::View, 90 * 86_400));
         let Some(LoginCommand::Revoke(revoke)) = of(&["revoke", "00000000000000ff"]).command else {
             panic!("not a revocation")
         };
-        assert_eq!(revoke.id, access::LoginId(255));
+        assert_eq!(revoke.id, access::AccessTokenId(255));
         for wrong in
             [&["--expires", "400d"][..], &["--host", "db1"], &["revoke", "ff"], &["revoke"], &["--level", "all"]]
         {

@@ -1,7 +1,7 @@
 //! The client of the peer on this host. Commands reach the other hosts through this peer.
 
-pub(crate) mod host_answers;
 pub(crate) mod host_requests;
+pub(crate) mod host_responses;
 pub(crate) mod local_peer;
 pub(crate) mod map_address;
 pub(crate) mod nodes;

@@ -2,10 +2,10 @@
 //! [`Cluster`]. All copies of a cluster share the facts, so a copy is cheap. A change of one host rebuilds the entry of
 //! that host, and the edges of other hosts that depend on the changed part.
 
+pub mod aggregates;
 pub(crate) mod claims;
 mod host_resolution;
 pub mod resolve;
-pub mod sums;
 pub(crate) mod threads;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,20 +13,20 @@ use std::sync::{Arc, OnceLock};
 
 use foldhash::HashMap;
 
+use crate::cluster::aggregates::InternetAddresses;
 use crate::cluster::claims::{AddressClaims, ClaimDifferences};
 use crate::cluster::resolve::{
     AddressIndex, DependentHosts, Edge, EdgeList, HostEdges, OutdatedEdges, Relation, Resolution,
     ResolutionDependencies, ResolvedFacts,
 };
-use crate::cluster::sums::InternetAddresses;
 use crate::cluster::threads::Threads;
 use crate::model::clock_offset::ClockOffset;
 use crate::model::fact::Fact;
-use crate::model::gauges::{GaugeHistory, GaugeSummary, Gauges, HostGauges};
 use crate::model::graph::{FactChange, HostGraph};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::key::FactKey;
 use crate::model::liveness::HostLiveness;
+use crate::model::metrics::{HostMetrics, MetricBlock, MetricHistory, MetricSummary};
 use crate::model::services::{self, RejectedHostRules, RejectedRule, RuleCheckResults, ServiceCatalog, ServiceRule};
 use host_resolution::HostResolution;
 
@@ -39,16 +39,16 @@ pub struct HostEntry {
     /// Its facts.
     pub graph: Arc<HostGraph>,
     /// Its newest metric values. Those of another host are present only while somebody looks at them.
-    pub gauges: Arc<GaugeHistory>,
+    pub metrics: Arc<MetricHistory>,
     /// Its main metric values, which are up to half a minute old.
-    pub summary: Option<GaugeSummary>,
+    pub summary: Option<MetricSummary>,
     /// Edges that follow from the host's flows.
     pub edges: Arc<EdgeList>,
     /// Whether the host still reports.
     pub life: HostLiveness,
     /// Offset of its clock from the clock of this peer.
     pub clock: ClockOffset,
-    /// Grows with each change of facts, edges, liveness or clock that can change a view. Gauges and the probe's
+    /// Grows with each change of facts, edges, liveness or clock that can change a view. Metrics and the probe's
     /// status cannot change a view.
     pub version: u64,
     pub(crate) claims: Arc<AddressClaims>,
@@ -61,7 +61,7 @@ impl HostEntry {
     fn new(peer: &HostId, life: HostLiveness) -> Self {
         Self {
             graph: Arc::new(HostGraph::new(peer.clone())),
-            gauges: Arc::default(),
+            metrics: Arc::default(),
             summary: None,
             edges: Arc::default(),
             life,
@@ -72,26 +72,26 @@ impl HostEntry {
         }
     }
 
-    /// Whether this peer has the gauges of the host, and not only their summary or its top entries.
+    /// Whether this peer has the metrics of the host, and not only their summary or its top entries.
     #[must_use]
-    pub fn has_gauges(&self) -> bool {
-        self.gauges.host().next().is_some()
+    pub fn has_metrics(&self) -> bool {
+        self.metrics.host().next().is_some()
     }
 
-    /// CPU, memory and load of the host, oldest first. Without gauges, the summary is the only sample.
-    pub fn host_samples(&self) -> impl DoubleEndedIterator<Item = GaugeSummary> {
-        self.gauges.host().map(HostGauges::summary).chain(self.shown_summary())
+    /// CPU, memory and load of the host, oldest first. Without metrics, the summary is the only sample.
+    pub fn host_samples(&self) -> impl DoubleEndedIterator<Item = MetricSummary> {
+        self.metrics.host().map(HostMetrics::summary).chain(self.shown_summary())
     }
 
-    /// Age of the summary in seconds, if it is shown instead of gauges.
+    /// Age of the summary in seconds, if it is shown instead of metrics.
     #[must_use]
     pub fn summary_age(&self, now: Timestamp) -> Option<u64> {
         self.shown_summary().map(|summary| self.clock.ours(summary.at).seconds_until(now))
     }
 
-    /// The summary, if it is shown instead of gauges.
-    fn shown_summary(&self) -> Option<GaugeSummary> {
-        self.summary.filter(|_| !self.has_gauges())
+    /// The summary, if it is shown instead of metrics.
+    fn shown_summary(&self) -> Option<MetricSummary> {
+        self.summary.filter(|_| !self.has_metrics())
     }
 
     /// Applies changes. Returns whether they can change claims, edges or views.
@@ -102,7 +102,7 @@ impl HostEntry {
 }
 
 /// Applies a change if it is about the summary, and returns whether it is.
-fn take_summary(summary: &mut Option<GaugeSummary>, change: &FactChange) -> bool {
+fn take_summary(summary: &mut Option<MetricSummary>, change: &FactChange) -> bool {
     *summary = match change {
         FactChange::Put(fact) if let Fact::Summary(new) = **fact => Some(new),
         FactChange::Remove(FactKey::Summary) => None,
@@ -165,7 +165,7 @@ impl Cluster {
         &self.internet
     }
 
-    /// Grows with every change, gauges included.
+    /// Grows with every change, metrics included.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version
@@ -264,19 +264,19 @@ impl ClusterWriter {
         }
     }
 
-    /// Adds blocks to the gauges of a host.
-    pub fn add_gauges(&mut self, peer: &HostId, blocks: impl IntoIterator<Item = Gauges>) {
+    /// Adds blocks to the metrics of a host.
+    pub fn add_metrics(&mut self, peer: &HostId, blocks: impl IntoIterator<Item = MetricBlock>) {
         let is_new = !self.cluster.hosts.contains_key(peer);
-        let history = Arc::make_mut(&mut self.entry(peer).gauges);
+        let history = Arc::make_mut(&mut self.entry(peer).metrics);
         blocks.into_iter().for_each(|block| history.push(block));
         self.changed(peer, is_new);
     }
 
-    /// Replaces the gauges of a host. Does nothing if the host is unknown, so that late gauges do not bring back a host that
+    /// Replaces the metrics of a host. Does nothing if the host is unknown, so that late metrics do not bring back a host that
     /// was forgotten.
-    pub fn set_gauges(&mut self, peer: &HostId, gauges: Arc<GaugeHistory>) {
+    pub fn set_metrics(&mut self, peer: &HostId, metrics: Arc<MetricHistory>) {
         let Some(entry) = self.cluster.hosts.get_mut(peer) else { return };
-        Arc::make_mut(entry).gauges = gauges;
+        Arc::make_mut(entry).metrics = metrics;
         self.changed(peer, false);
     }
 
@@ -334,7 +334,7 @@ impl ClusterWriter {
     }
 
     /// Updates versions after a change of a host's entry. `differs` is false if no change can affect claims, edges or
-    /// views, for example if only gauges changed.
+    /// views, for example if only metrics changed.
     fn changed(&mut self, peer: &HostId, differs: bool) {
         self.cluster.version += 1;
         let Some(entry) = self.cluster.hosts.get_mut(peer).filter(|_| differs) else { return };

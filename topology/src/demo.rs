@@ -143,7 +143,7 @@ impl Demo {
                 self.writer.apply(&host.peer, changes);
                 *container = next;
             }
-            self.writer.add_gauges(&host.peer, host.gauges(setup, step, now));
+            self.writer.add_metrics(&host.peer, host.metrics(setup, step, now));
         }
     }
 

@@ -7,7 +7,7 @@
 //!                                                              ▼
 //!                                   flows ────────────────▶ resolve ─▶ Edge(client, server) ─┐
 //!                                                                                            ▼
-//!               Cluster = HostEntry per host: graph, gauges, edges ◀─────────────────────────┘
+//!               Cluster = HostEntry per host: graph, metrics, edges ◀─────────────────────────┘
 //!                  │
 //!                  ▼
 //!               View: part per host ─ join ─▶ Node ─▶ ViewDiff
@@ -19,8 +19,8 @@
 //! The facts of a host ([`model::fact`]) arrive as changes of keys. The [`cluster::ClusterWriter`] applies them to the
 //! [`model::graph`] of that host. A new version of a graph shares the unchanged facts with the previous one.
 //!
-//! The writer derives *claims* from each graph. A claim states which [`Party`], for example a process, is behind an
-//! address and port of the host. [`cluster::resolve`] finds the party at the far end of each flow. It searches the claims of the
+//! The writer derives *claims* from each graph. A claim states which [`Endpoint`], for example a process, is behind an
+//! address and port of the host. [`cluster::resolve`] finds the endpoint at the far end of each flow. It searches the claims of the
 //! flow's own host first, then those of other hosts. Lookups on other hosts are recorded. When the claims of a host
 //! change, the flows of another host are resolved again only if one of their lookups can have a different result now. Flows
 //! that a change does not concern keep their edges, also on the changed host.
@@ -31,14 +31,14 @@
 //! the same code with every host marked as changed. A property test over random histories checks that an updated view
 //! equals a view rendered from scratch (`tests/it/incremental.rs`).
 //!
-//! Metric values are in [`model::gauges`], outside the graph, so a new value changes no node. [`describe::summary`] and [`describe::detail`]
+//! Metric values are in [`model::metrics`], outside the graph, so a new value changes no node. [`describe::summary`] and [`describe::detail`]
 //! create the labels, rows and metrics of a node from its facts.
 //!
 //! A host that stopped reporting keeps its entry, and its [`HostLiveness`] shows that it is silent. A node is stale if
 //! all hosts that know it are silent. Times in facts come from the clock of their host. [`ClockOffset`] converts them
 //! to the clock of this peer when they are shown.
 //!
-//! If the far end of a flow can be one of two parties, no edge is drawn, because a false edge is worse than a missing one.
+//! If the far end of a flow can be one of two endpoints, no edge is drawn, because a false edge is worse than a missing one.
 #![forbid(unsafe_code)]
 
 pub mod cluster;
@@ -50,7 +50,7 @@ pub mod search;
 pub mod view;
 
 pub use cluster::Cluster;
-pub use cluster::claims::Party;
+pub use cluster::claims::Endpoint;
 pub use cluster::threads::Threads;
 pub use describe::metadata::{MetadataRow, MetadataTable, MetadataTableCells, MetadataTableRow};
 pub use describe::metric::{MetricRow, MetricSample, MetricValue};

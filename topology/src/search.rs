@@ -94,7 +94,7 @@ impl Search {
 
     /// Whether the result in a view depends on metrics that the summaries of the hosts do not contain.
     #[must_use]
-    pub fn needs_gauges(&self, kind: ViewKind) -> bool {
+    pub fn needs_metrics(&self, kind: ViewKind) -> bool {
         !missing_metrics::metric_terms(&self.0, kind).is_empty()
     }
 }

@@ -1,15 +1,15 @@
-//! Logins, and the actions that they allow on this host.
+//! Tokens, and the actions that they allow on this host.
 //!
 //! ```text
-//! request ─▶ Caller::of ─ source, token, proxy ─▶ Caller ─▶ require(level) ─▶ handler
+//! request ─▶ Caller::of ─ source, token, proxy ─▶ Caller ─▶ require(role) ─▶ handler
 //!                                                            └ limit of the host, origin, one-time use
 //! ```
 //!
 //! | source | without a token | with a token |
 //! | --- | --- | --- |
 //! | local socket | everything | everything |
-//! | web page | see the map, if this host allows it without a login | level of the token |
-//! | another peer | see the map, because members of the mesh have it anyway | level of the token |
+//! | web page | see the map, if this host allows it without a token | role of the token |
+//! | another peer | see the map, because members of the mesh have it anyway | role of the token |
 //!
 //! The limit of the host applies to all sources. A wrong or expired token is always refused, also where no token is necessary.
 
@@ -18,17 +18,17 @@ pub(crate) mod audit;
 pub(crate) mod credentials;
 pub(crate) mod failed_logins;
 mod handlers;
-pub(crate) mod login_end;
 pub(crate) mod nonces;
 pub(crate) mod one_time_codes;
 pub(crate) mod revoked;
 pub(crate) mod routes;
+pub(crate) mod token_end;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use access::{Level, Login, LoginId, LoginKey, LoginVerifier, TokenError, VerifiedLogin};
+use access::{AccessTokenId, Role, TokenClaims, TokenError, TokenKey, TokenVerifier, VerifiedToken};
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{HeaderName, HeaderValue, UPGRADE};
 use axum::http::request::Parts;
@@ -48,73 +48,73 @@ use crate::control::HostAccess;
 use crate::http::client::Client;
 use crate::http::error::{ApiError, quoted};
 use crate::http::source::Source;
-use crate::server::clock::login_time;
+use crate::server::clock::token_time;
 use crate::server::random::random_bytes;
 use crate::server::{Server, host_check};
 use failed_logins::FailedLogins;
 use nonces::Nonces;
 use one_time_codes::OneTimeCodes;
-use revoked::RevokedLogins;
+use revoked::RevokedTokens;
 
 /// Names the address of the client in a forwarded request. The target host uses it only for its audit log, because a peer can write any
 /// address.
 pub(crate) const CLIENT_HEADER: HeaderName = HeaderName::from_static("x-scope-client");
 
-/// Names the level of the caller's login in a forwarded request that contains no token. A peer can write any level, so the target host
+/// Names the role of the caller's token in a forwarded request that does not contain it. A peer can write any role, so the target host
 /// uses it only to say which buttons a page enables.
-pub(crate) const LEVEL_HEADER: HeaderName = HeaderName::from_static("x-scope-level");
+pub(crate) const ROLE_HEADER: HeaderName = HeaderName::from_static("x-scope-level");
 
-/// Names the public operator key, in hexadecimal, with which the forwarding peer would sign an action. Like [`LEVEL_HEADER`], it only
+/// Names the public operator key, in hexadecimal, with which the forwarding peer would sign an action. Like [`ROLE_HEADER`], it only
 /// decides which buttons a page enables.
 pub(crate) const OPERATOR_HEADER: HeaderName = HeaderName::from_static("x-scope-operator");
 
-/// Lets a reverse proxy log people in. Such a login is valid on this host only, because other hosts cannot verify it.
+/// Lets a reverse proxy log people in. Such a token is valid on this host only, because other hosts cannot verify it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProxyLogin {
     /// The header in which the proxy names the user. Only proxies in [`Access::trusted_proxies`](crate::Access) may send it.
     pub header: HeaderName,
-    /// The level of all users who log in at the proxy.
-    pub level: Level,
+    /// The role of all users who log in at the proxy.
+    pub role: Role,
 }
 
-/// Everything that is needed to check logins.
+/// Everything that is needed to check tokens.
 pub(crate) struct Auth {
     pub(crate) server: Arc<Server>,
-    pub(crate) verifier: Arc<LoginVerifier>,
-    pub(crate) key: LoginKey,
-    pub(crate) limit: Level,
+    pub(crate) verifier: Arc<TokenVerifier>,
+    pub(crate) key: TokenKey,
+    pub(crate) limit: Role,
     pub(crate) view_without_login: bool,
     pub(crate) proxy_login: Option<ProxyLogin>,
-    pub(crate) revoked: RevokedLogins,
+    pub(crate) revoked: RevokedTokens,
     pub(crate) codes: OneTimeCodes,
     pub(crate) nonces: Nonces,
     pub(crate) failed: FailedLogins,
     /// Signs the requests to other hosts, see [`Controls::operator`](crate::Controls::operator).
-    pub(crate) operator: Option<LoginKey>,
+    pub(crate) operator: Option<TokenKey>,
     pub(crate) audit: Option<AuditLog>,
 }
 
 impl Auth {
-    /// A login with a new number.
-    pub(crate) fn create(level: Level, expires: Timestamp) -> Login {
-        let id = LoginId(u64::from_be_bytes(random_bytes()));
-        Login { id, level, expires, hosts: Vec::new(), request: None }
+    /// A token with a new number.
+    pub(crate) fn create(role: Role, expires: Timestamp) -> TokenClaims {
+        let id = AccessTokenId(u64::from_be_bytes(random_bytes()));
+        TokenClaims { id, role, expires, hosts: Vec::new(), request: None }
     }
 
-    /// The login in a token.
+    /// The claims in a token.
     ///
     /// # Errors
     /// If this host does not accept the token. Forged tokens count as failures of the client.
-    pub(crate) fn verify(&self, token: &str, client: Client) -> Result<VerifiedLogin, AccessError> {
-        self.check(self.verifier.verify(token, login_time()), client)
+    pub(crate) fn verify(&self, token: &str, client: Client) -> Result<VerifiedToken, AccessError> {
+        self.check(self.verifier.verify(token, token_time()), client)
     }
 
     /// Like [`Auth::verify`], for a request to another host. `names` are the peer ID and the name of that host.
-    pub(crate) fn verify_for(&self, names: &[&str], token: &str, client: Client) -> Result<VerifiedLogin, AccessError> {
-        self.check(self.verifier.verify_for(names, token, login_time()), client)
+    pub(crate) fn verify_for(&self, names: &[&str], token: &str, client: Client) -> Result<VerifiedToken, AccessError> {
+        self.check(self.verifier.verify_for(names, token, token_time()), client)
     }
 
-    fn check(&self, verified: Result<VerifiedLogin, TokenError>, client: Client) -> Result<VerifiedLogin, AccessError> {
+    fn check(&self, verified: Result<VerifiedToken, TokenError>, client: Client) -> Result<VerifiedToken, AccessError> {
         let verified = verified.map_err(|error| {
             // Only this error can come from an attempt to guess a token.
             if error == TokenError::Invalid {
@@ -125,7 +125,7 @@ impl Auth {
             }
             AccessError::BadToken(error)
         })?;
-        if self.revoked.contains(verified.login.id) {
+        if self.revoked.contains(verified.claims.id) {
             return Err(AccessError::Revoked);
         }
         Ok(verified)
@@ -140,7 +140,7 @@ pub(crate) enum Identity {
     /// The caller has opened the local socket.
     Root,
     /// The caller has sent a valid token.
-    Login(VerifiedLogin),
+    Token(VerifiedToken),
     /// A trusted proxy has named the user.
     ProxyUser(String),
 }
@@ -151,12 +151,12 @@ pub(crate) struct Caller {
     pub(crate) source: Source,
     pub(crate) client: Client,
     pub(crate) identity: Identity,
-    /// The level of the caller, before the limit of this host. `None` if the caller may do nothing.
-    pub(crate) granted: Option<Level>,
+    /// The role of the caller, before the limit of this host. `None` if the caller may do nothing.
+    pub(crate) granted: Option<Role>,
     /// Address of the client according to the peer that has forwarded the request.
     forwarded_for: Option<IpAddr>,
-    /// Level of the login according to the peer that has forwarded the request, see [`LEVEL_HEADER`].
-    forwarded_level: Option<Level>,
+    /// Role of the token according to the peer that has forwarded the request, see [`ROLE_HEADER`].
+    forwarded_role: Option<Role>,
     /// See [`OPERATOR_HEADER`].
     forwarded_operator: Option<Vec<u8>>,
 }
@@ -173,11 +173,11 @@ impl Caller {
             (Source::LocalSocket, _) => Identity::Root,
             (_, Some(token)) => {
                 let verified = auth.verify(&token, source.client(&auth.server.proxies, headers))?;
-                if verified.login.level > Level::View {
+                if verified.claims.role > Role::View {
                     check_privacy(auth, request)?;
                 }
                 one_time_number(&verified, request)?;
-                Identity::Login(verified)
+                Identity::Token(verified)
             }
             (_, None) => match proxy_user(auth, source, headers) {
                 Some(user) => Identity::ProxyUser(user),
@@ -192,34 +192,34 @@ impl Caller {
         let source = Source::of(&request.extensions).clone();
         let client = source.client(&auth.server.proxies, &request.headers);
         let granted = match &identity {
-            Identity::Root => Some(Level::Host),
-            Identity::Login(verified) => Some(verified.login.level),
-            Identity::ProxyUser(_) => auth.proxy_login.as_ref().map(|proxy| proxy.level),
-            Identity::Nobody => anonymous_level(auth, &source),
+            Identity::Root => Some(Role::Host),
+            Identity::Token(verified) => Some(verified.claims.role),
+            Identity::ProxyUser(_) => auth.proxy_login.as_ref().map(|proxy| proxy.role),
+            Identity::Nobody => anonymous_role(auth, &source),
         };
         let is_forwarded = matches!(source, Source::Peer { .. });
         let by_peer = |name| request.headers.get(name).filter(|_| is_forwarded)?.to_str().ok();
         let forwarded_for = by_peer(CLIENT_HEADER).and_then(|address| address.parse().ok());
-        let forwarded_level = by_peer(LEVEL_HEADER).and_then(|level| level.parse().ok());
+        let forwarded_role = by_peer(ROLE_HEADER).and_then(|role| role.parse().ok());
         let forwarded_operator = by_peer(OPERATOR_HEADER).and_then(|key| HEXLOWER.decode(key.as_bytes()).ok());
-        Self { source, client, identity, granted, forwarded_for, forwarded_level, forwarded_operator }
+        Self { source, client, identity, granted, forwarded_for, forwarded_role, forwarded_operator }
     }
 
-    /// The level of the caller on this host.
-    pub(crate) fn level(&self, auth: &Auth) -> Option<Level> {
-        self.granted.map(|level| level.min(auth.limit))
+    /// The role of the caller on this host.
+    pub(crate) fn role(&self, auth: &Auth) -> Option<Role> {
+        self.granted.map(|role| role.min(auth.limit))
     }
 
-    /// Checks that the caller has the level `needed` on this host.
-    pub(crate) fn check_level(&self, auth: &Auth, needed: Level) -> Result<(), AccessError> {
-        let has_login = matches!(self.identity, Identity::Login(_) | Identity::ProxyUser(_));
-        check_level(auth, self.granted, has_login, needed)
+    /// Checks that the caller has the role `needed` on this host.
+    pub(crate) fn check_role(&self, auth: &Auth, needed: Role) -> Result<(), AccessError> {
+        let has_token = matches!(self.identity, Identity::Token(_) | Identity::ProxyUser(_));
+        check_role(auth, self.granted, has_token, needed)
     }
 
-    /// The level that a page shows for the caller on this host. It is not verified, see [`LEVEL_HEADER`].
-    pub(crate) fn shown_level(&self, auth: &Auth) -> Option<Level> {
-        let forwarded = self.forwarded_level.filter(|_| self.refusal_of_operator(auth).is_none());
-        forwarded.or(self.granted).map(|level| level.min(auth.limit))
+    /// The role that a page shows for the caller on this host. It is not verified, see [`ROLE_HEADER`].
+    pub(crate) fn shown_role(&self, auth: &Auth) -> Option<Role> {
+        let forwarded = self.forwarded_role.filter(|_| self.refusal_of_operator(auth).is_none());
+        forwarded.or(self.granted).map(|role| role.min(auth.limit))
     }
 
     /// Why this host will refuse the actions that the forwarding peer signs.
@@ -227,26 +227,26 @@ impl Caller {
         auth.verifier.refusal_of_operator(self.forwarded_operator.as_deref())
     }
 
-    /// Like [`Caller::check_level`], for a page that shows what is possible. Do not use it to decide whether the caller may act,
-    /// because the level is not verified.
-    pub(crate) fn check_shown_level(&self, auth: &Auth, needed: Level) -> Result<(), AccessError> {
-        match self.forwarded_level {
-            Some(level) => match self.refusal_of_operator(auth) {
+    /// Like [`Caller::check_role`], for a page that shows what is possible. Do not use it to decide whether the caller may act,
+    /// because the role is not verified.
+    pub(crate) fn check_shown_role(&self, auth: &Auth, needed: Role) -> Result<(), AccessError> {
+        match self.forwarded_role {
+            Some(role) => match self.refusal_of_operator(auth) {
                 Some(refusal) => Err(AccessError::BadToken(refusal)),
-                None => check_level(auth, Some(level), true, needed),
+                None => check_role(auth, Some(role), true, needed),
             },
-            None => self.check_level(auth, needed),
+            None => self.check_role(auth, needed),
         }
     }
 
     /// Whether the caller may control the whole host.
     pub(crate) fn host_access(&self, auth: &Auth) -> HostAccess {
-        self.check_level(auth, Level::Host).map_err(|error| error.to_string())
+        self.check_role(auth, Role::Host).map_err(|error| error.to_string())
     }
 
     /// If the token is valid for a single request, checks that this is the request, and makes the token invalid.
     pub(crate) fn spend_token(&self, auth: &Auth, request: &Parts) -> Result<(), AccessError> {
-        let Identity::Login(verified) = &self.identity else { return Ok(()) };
+        let Identity::Token(verified) = &self.identity else { return Ok(()) };
         match one_time_number(verified, request)? {
             Some(nonce) if !auth.nonces.spend(nonce) => Err(AccessError::Replayed),
             _ => Ok(()),
@@ -259,10 +259,10 @@ impl Caller {
             Identity::Nobody => "nobody".to_owned(),
             Identity::Root => "root".to_owned(),
             Identity::ProxyUser(user) => format!("proxy user {user}"),
-            Identity::Login(VerifiedLogin { login, by_operator: true }) => {
-                format!("login {} of the operator", login.id)
+            Identity::Token(VerifiedToken { claims, by_operator: true }) => {
+                format!("login {} of the operator", claims.id)
             }
-            Identity::Login(VerifiedLogin { login, by_operator: false }) => format!("login {}", login.id),
+            Identity::Token(VerifiedToken { claims, by_operator: false }) => format!("login {}", claims.id),
         }
     }
 
@@ -280,32 +280,32 @@ impl Caller {
     }
 }
 
-/// Checks that a caller with the level `granted` may do what needs the level `needed`.
-fn check_level(auth: &Auth, granted: Option<Level>, has_login: bool, needed: Level) -> Result<(), AccessError> {
+/// Checks that a caller with the role `granted` may do what needs the role `needed`.
+fn check_role(auth: &Auth, granted: Option<Role>, has_token: bool, needed: Role) -> Result<(), AccessError> {
     let host = || auth.server.hostname();
     let limit = auth.limit;
     if needed > limit {
         return Err(AccessError::SwitchedOff { host: host(), limit, needed });
     }
     match granted {
-        Some(level) if level >= needed => Ok(()),
-        Some(level) if has_login => Err(AccessError::LevelTooLow { needed, level }),
+        Some(role) if role >= needed => Ok(()),
+        Some(role) if has_token => Err(AccessError::RoleTooLow { needed, role }),
         _ => Err(match auth.verifier.refusal_of_operator(None) {
             Some(refusal) => AccessError::BadToken(refusal),
-            None => AccessError::NeedsLogin { host: host() },
+            None => AccessError::NeedsToken { host: host() },
         }),
     }
 }
 
 /// If the token is valid for a single request, checks that this is the request. Returns the nonce of the token.
-fn one_time_number<'a>(verified: &'a VerifiedLogin, request: &Parts) -> Result<Option<&'a str>, AccessError> {
+fn one_time_number<'a>(verified: &'a VerifiedToken, request: &Parts) -> Result<Option<&'a str>, AccessError> {
     let path = request.uri.path_and_query().map_or("/", |path| path.as_str());
     verified.nonce_for(request.method.as_str(), path).map_err(AccessError::BadToken)
 }
 
-fn anonymous_level(auth: &Auth, source: &Source) -> Option<Level> {
+fn anonymous_role(auth: &Auth, source: &Source) -> Option<Role> {
     let may_view = matches!(source, Source::Peer { .. }) || auth.view_without_login;
-    may_view.then_some(Level::View)
+    may_view.then_some(Role::View)
 }
 
 /// The user according to a reverse proxy. Proxies on this machine count only if they are configured, because other programs on this
@@ -344,7 +344,7 @@ pub(crate) fn check_origin(auth: &Auth, request: &Parts) -> Result<(), ApiError>
     host_check::check_origin(&request.uri, &request.headers, source.is_https(&auth.server.proxies, &request.headers))
 }
 
-/// Checks that a request does not come from another peer. Peers need no login, so they must not read the recording of this peer, or make
+/// Checks that a request does not come from another peer. Peers need no token, so they must not read the recording of this peer, or make
 /// it ask all hosts.
 pub(crate) fn check_not_peer(request: &Parts) -> Result<(), AccessError> {
     if matches!(Source::of(&request.extensions), Source::Peer { .. }) { Err(AccessError::NotForPeers) } else { Ok(()) }
@@ -357,24 +357,24 @@ pub(crate) async fn refuse_peers(request: Request, next: Next) -> Result<Respons
     Ok(next.run(Request::from_parts(parts, body)).await)
 }
 
-/// Lets only callers with this level use the routes. Their handlers can extract the [`Caller`].
-pub(crate) fn guarded(mut routes: OpenApiRouter, auth: &Arc<Auth>, level: Level) -> OpenApiRouter {
+/// Lets only callers with this role use the routes. Their handlers can extract the [`Caller`].
+pub(crate) fn guarded(mut routes: OpenApiRouter, auth: &Arc<Auth>, role: Role) -> OpenApiRouter {
     let items = routes.get_openapi_mut().paths.paths.values_mut();
     for operation in items.flat_map(|item| [&mut item.get, &mut item.post, &mut item.delete]).flatten() {
-        operation.security = Some(vec![SecurityRequirement::new("token", [level.name()])]);
+        operation.security = Some(vec![SecurityRequirement::new("token", [role.name()])]);
     }
-    routes.route_layer(from_fn_with_state((auth.clone(), level), require))
+    routes.route_layer(from_fn_with_state((auth.clone(), role), require))
 }
 
 async fn require(
-    State((auth, level)): State<(Arc<Auth>, Level)>,
+    State((auth, role)): State<(Arc<Auth>, Role)>,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
     let (mut parts, body) = request.into_parts();
     check_origin(&auth, &parts)?;
     let caller = Caller::of(&auth, &parts)?;
-    caller.check_level(&auth, level)?;
+    caller.check_role(&auth, role)?;
     caller.spend_token(&auth, &parts)?;
     parts.extensions.insert(caller);
     Ok(next.run(Request::from_parts(parts, body)).await)

@@ -31,7 +31,7 @@ pub enum ControlError {
     /// The action is not possible now, for example because the container does not run.
     #[error("{0}")]
     NotPossible(String),
-    /// The container runtime does not answer, or a limit is reached. The action may work later.
+    /// The container runtime does not respond, or a limit is reached. The action may work later.
     #[error("{0}")]
     Unavailable(String),
     /// The container runtime refused the action.

@@ -44,7 +44,7 @@ use terminal::TerminalPermits;
 
 /// Time until an unfinished change is answered with the status 202. Stopping a container takes ten seconds if it ignores the signal
 /// `TERM`, and longer if it has a longer stop timeout. Proxies and clients usually wait for half a minute.
-const ANSWER_AFTER: Duration = Duration::from_secs(15);
+const RESPONSE_AFTER: Duration = Duration::from_secs(15);
 
 /// Number of the signal that ends a process at once.
 const SIGKILL: Signal = Signal(9);
@@ -95,7 +95,7 @@ impl HostApi {
 /// The role of the caller on a host.
 #[utoipa::path(get, path = "/api/hosts/{host}/access", responses((status = 200, body = HostRole)))]
 pub(crate) async fn access(State(api): State<Arc<HostApi>>, caller: Caller) -> Json<HostRole> {
-    Json(HostRole { level: caller.shown_level(&api.auth), limit: api.auth.limit })
+    Json(HostRole { role: caller.shown_role(&api.auth), limit: api.auth.limit })
 }
 
 /// A number for one signed request.
@@ -169,8 +169,8 @@ pub(crate) async fn change(
     change_container(&api, &caller, id, name, change).await
 }
 
-/// Changes a container. Answers 204, or 202 if the runtime needs longer than [`ANSWER_AFTER`]. The change also continues if the client
-/// leaves. Answers 409 while the container has another change.
+/// Changes a container. Responds with 204, or 202 if the runtime needs longer than [`RESPONSE_AFTER`]. The change also continues if the client
+/// leaves. Responds with 409 while the container has another change.
 pub(crate) async fn change_container(
     api: &Arc<HostApi>,
     caller: &Caller,
@@ -190,7 +190,7 @@ pub(crate) async fn change_container(
         drop(running);
         action.record(result)
     });
-    match timeout(ANSWER_AFTER, changed).await {
+    match timeout(RESPONSE_AFTER, changed).await {
         Ok(Ok(result)) => Ok(result.map(|()| StatusCode::NO_CONTENT.into_response())?),
         Ok(Err(_)) => Err(ControlError::Failed(format!("the peer could not {name} the container")).into()),
         Err(_) => {

@@ -1,8 +1,8 @@
 //! The web server of the hosted service, which shows the maps of many tenants on one port.
 //!
 //! ```text
-//! port ─▶ Front ─▶ the caller's router ─▶ Front::admit ─┬─ no login ──────────────▶ the files of the page
-//!                  finds the tenant                     └─ login of this tenant ──▶ TenantSite: the routes of a peer
+//! port ─▶ Front ─▶ the caller's router ─▶ Front::admit ─┬─ no token ──────────────▶ the files of the page
+//!                  finds the tenant                     └─ token of this tenant ──▶ TenantSite: the routes of a peer
 //! ```
 //!
 //! Each [`TenantSite`] has the whole state of a server for itself: cluster, caches, live views and limits. The [`Front`] has no
@@ -18,7 +18,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{LoginId, LoginKey};
+use access::{AccessTokenId, TokenKey};
 use axum::Router;
 use axum::extract::Request;
 use axum::http::Extensions;
@@ -51,15 +51,15 @@ use crate::{Access, App, CertificateError, PeerAbout, Registry, Tls};
 /// Maximum number of open connections of all tenants, without WebSockets.
 const CONNECTIONS_MAX: usize = 8192;
 
-/// Time after which an idle connection is closed. Load balancers use idle connections for up to a minute, and answer 502 if the server
+/// Time after which an idle connection is closed. Load balancers use idle connections for up to a minute, and respond with 502 if the server
 /// closes one at the wrong moment.
 const IDLE_MAX: Duration = Duration::from_secs(75);
 
-/// Delay of the answer to a client that keeps sending refused logins. Together with the limit of requests in progress, it limits the
+/// Delay of the response to a client that keeps sending refused tokens. Together with the limit of requests in progress, it limits the
 /// signatures that are checked for this client.
 const GUESSING_PAUSE: Duration = Duration::from_secs(1);
 
-/// Accepts the connections of all tenants, and answers everything that needs no tenant.
+/// Accepts the connections of all tenants, and responds to everything that needs no tenant.
 pub struct Front {
     /// A server without hosts, in which nobody can log in.
     public: Features,
@@ -149,16 +149,16 @@ impl Front {
         }
     }
 
-    /// Returns the request if it has a valid invitation of the tenant whose key is `key`. Answers all other requests: with a file of
+    /// Returns the request if it has a valid invitation of the tenant whose key is `key`. Responds to all other requests: with a file of
     /// the page, or with an error. The path of the request must be relative to the tenant, such as `/api/topology`.
     pub async fn admit(
         &self,
         request: Request,
-        key: impl FnOnce() -> LoginKey,
-        is_revoked: impl FnOnce(LoginId) -> bool,
+        key: impl FnOnce() -> TokenKey,
+        is_revoked: impl FnOnce(AccessTokenId) -> bool,
     ) -> ControlFlow<Response, Request> {
         let error = match credentials::token(request.headers()) {
-            Ok(None) => return ControlFlow::Break(answer(&self.public_routes, request).await),
+            Ok(None) => return ControlFlow::Break(respond(&self.public_routes, request).await),
             Ok(Some(token)) => match invitation::verify(&token, &key(), is_revoked) {
                 Ok(()) => return ControlFlow::Continue(request),
                 Err(error) => ApiError::from(error),
@@ -174,8 +174,8 @@ impl Front {
     }
 }
 
-/// Lets `routes` answer a request that another router has received.
-async fn answer(routes: &Router, mut request: Request) -> Response {
+/// Lets `routes` response a request that another router has received.
+async fn respond(routes: &Router, mut request: Request) -> Response {
     // The other router has stored its route and its parameters in the extensions. They would be mixed with those of `routes`.
     let mut outer = std::mem::take(request.extensions_mut());
     let inner: &mut Extensions = request.extensions_mut();

@@ -10,7 +10,7 @@
 //! | `app` | connects the features, merges their routes, accepts connections |
 //! | `map`, `past`, `queries`, `host_api`, `peer_api`, `status`, `page` | the features |
 //! | `views` | cached views and live views |
-//! | `auth` | tokens, levels and the audit log |
+//! | `auth` | tokens, roles and the audit log |
 //! | `server` | what all features share: cluster, clock, limits, shutdown |
 //! | `http`, [`control`] | building blocks, and the types that the crate `node` provides |
 //!
@@ -26,7 +26,7 @@
 //!
 //! ```text
 //! HTTP, HTTPS ──┐                               ┌─ map
-//! local socket ─┼─▶ router ─▶ token and level ──┼─ controls of this host ─▶ HostControls
+//! local socket ─┼─▶ router ─▶ token and role ──┼─ controls of this host ─▶ HostControls
 //! other peers ──┘                               └─ other hosts ─▶ PeerStreams
 //! ```
 //!
@@ -56,7 +56,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use tokio::sync::{mpsc, watch};
 use topology::Cluster;
-use topology::cluster::sums::SummedAddresses;
+use topology::cluster::aggregates::AggregatedAddresses;
 
 use server::{MapHosts, ServerLimits};
 
@@ -65,7 +65,7 @@ pub use app::config::Controls;
 pub use app::serve::{Listeners, serve};
 pub use auth::ProxyLogin;
 pub use auth::audit::AuditLog;
-pub use auth::revoked::{RevokedLogin, RevokedLogins};
+pub use auth::revoked::{RevokedToken, RevokedTokens};
 pub use control::no_controls::NoControls;
 pub use http::certificate::{CertificateError, Tls, VALID_DAYS as CERTIFICATE_DAYS};
 pub use page::embedding::{EmbedOrigin, EmbedOriginError};
@@ -73,7 +73,7 @@ pub use page::has_page;
 pub use past::stores::History;
 pub use prometheus_client::registry::Registry;
 pub use rpc::clocks::ClockRequests;
-pub use rpc::gauges::FetchedGauges;
+pub use rpc::metrics::FetchedMetrics;
 
 /// The peer's description of itself at `/api`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,10 +86,10 @@ pub struct PeerAbout {
     pub version: &'static str,
 }
 
-/// The host names under which the server answers, the proxies that it trusts, and the sites that may embed its page.
+/// The host names under which the server responds, the proxies that it trusts, and the sites that may embed its page.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
-    /// Names of this host, without port. The server also answers under `localhost` and all IP addresses. It refuses other
+    /// Names of this host, without port. The server also responds under `localhost` and all IP addresses. It refuses other
     /// names, so that a page of another site cannot read the map by DNS rebinding.
     pub host_names: Vec<String>,
     /// Networks of reverse proxies that may name the client in `X-Forwarded-For` or `Forwarded`. Proxies on this machine are
@@ -108,8 +108,8 @@ pub struct App {
     registry: Registry,
     access: Access,
     controls: Controls,
-    summed_addresses: watch::Receiver<Arc<SummedAddresses>>,
-    fetched_gauges: Option<mpsc::Sender<FetchedGauges>>,
+    aggregated_addresses: watch::Receiver<Arc<AggregatedAddresses>>,
+    fetched_metrics: Option<mpsc::Sender<FetchedMetrics>>,
     viewed_at: watch::Sender<Option<std::time::Instant>>,
     clock_requests: Option<ClockRequests>,
     history: History,
@@ -129,7 +129,7 @@ impl App {
         access: Access,
     ) -> Self {
         let controls = Controls::none(&about);
-        let summed_addresses = watch::channel(Arc::default()).1;
+        let aggregated_addresses = watch::channel(Arc::default()).1;
         Self {
             about,
             cluster,
@@ -137,8 +137,8 @@ impl App {
             registry,
             access,
             controls,
-            summed_addresses,
-            fetched_gauges: None,
+            aggregated_addresses,
+            fetched_metrics: None,
             viewed_at: watch::Sender::default(),
             clock_requests: None,
             history: History::default(),
@@ -149,20 +149,20 @@ impl App {
 
     /// Lets details show the single addresses in the sums of this host.
     #[must_use]
-    pub fn with_summed_addresses(self, summed_addresses: watch::Receiver<Arc<SummedAddresses>>) -> Self {
-        Self { summed_addresses, ..self }
+    pub fn with_aggregated_addresses(self, aggregated_addresses: watch::Receiver<Arc<AggregatedAddresses>>) -> Self {
+        Self { aggregated_addresses, ..self }
     }
 
-    /// Sends the current time to `viewed_at` at least once a second while a client or a peer looks at the gauges of this host.
+    /// Sends the current time to `viewed_at` at least once a second while a client or a peer looks at the metrics of this host.
     #[must_use]
     pub fn reporting_viewers(self, viewed_at: watch::Sender<Option<std::time::Instant>>) -> Self {
         Self { viewed_at, ..self }
     }
 
-    /// Fetches the gauges of other hosts while somebody looks at the map. The receiver of `fetched` must put them into the cluster.
+    /// Fetches the metrics of other hosts while somebody looks at the map. The receiver of `fetched` must put them into the cluster.
     #[must_use]
-    pub fn fetching_gauges(self, fetched: mpsc::Sender<FetchedGauges>) -> Self {
-        Self { fetched_gauges: Some(fetched), ..self }
+    pub fn fetching_metrics(self, fetched: mpsc::Sender<FetchedMetrics>) -> Self {
+        Self { fetched_metrics: Some(fetched), ..self }
     }
 
     /// Measures the clocks of other hosts on request.
@@ -171,7 +171,7 @@ impl App {
         Self { clock_requests: Some(requests), ..self }
     }
 
-    /// Shows the past, and answers questions about it.
+    /// Shows the past, and responds to queries about it.
     #[must_use]
     pub fn with_history(self, history: History) -> Self {
         Self { history, ..self }

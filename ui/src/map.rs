@@ -12,8 +12,8 @@ mod unwatched;
 
 use std::sync::Arc;
 
-use rpc::gauges::{GaugeExchange, Viewers};
-use rpc::summed_addresses::SummedAddressLists;
+use rpc::aggregated_addresses::AggregatedAddressLists;
+use rpc::metrics::{MetricExchange, Viewers};
 use topology::ViewKind;
 
 use crate::auth::Auth;
@@ -29,8 +29,8 @@ pub(crate) struct MapApi {
     pub(crate) views: ViewCache,
     pub(crate) live: Arc<LiveViews>,
     pub(crate) past: Arc<PastApi>,
-    pub(crate) gauges: Arc<GaugeExchange>,
-    pub(crate) summed_addresses: Arc<SummedAddressLists>,
+    pub(crate) metrics: Arc<MetricExchange>,
+    pub(crate) aggregated_addresses: Arc<AggregatedAddressLists>,
 }
 
 impl Viewers for LiveViews {

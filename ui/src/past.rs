@@ -14,6 +14,7 @@
 
 mod error;
 mod export;
+mod fair_queue;
 mod map;
 mod overview;
 mod playback;
@@ -22,7 +23,6 @@ pub(crate) mod routes;
 mod stored_metrics;
 pub(crate) mod stores;
 pub(crate) mod time;
-mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,8 +43,8 @@ use crate::http::time_parameter::optional_time;
 use crate::server::Server;
 use crate::server::metrics::HttpMetrics;
 use export::Exports;
+use fair_queue::FairQueue;
 use replays::Replays;
-use turns::Turns;
 
 /// Maximum number of requests that work with the recording at the same time. This is half of the requests that may render, so requests
 /// for the present never wait for the past.
@@ -86,7 +86,7 @@ impl PastApi {
 /// The recording, and the limits on its use.
 pub(crate) struct Past {
     recording: Arc<Recording>,
-    turns: Turns,
+    queue: FairQueue,
     replays: Arc<Replays>,
     playbacks: FairLimit,
     /// `None` if there is no directory for temporary files.
@@ -98,7 +98,7 @@ impl Past {
     fn new(history: &History, metrics: Arc<HttpMetrics>) -> Option<Self> {
         let recording = history.recording.clone()?;
         Some(Self {
-            turns: Turns::new(WORKERS_MAX),
+            queue: FairQueue::new(WORKERS_MAX),
             replays: Replays::new(recording.clone(), metrics),
             playbacks: FairLimit::new(playback::PLAYBACKS_MAX),
             exports: history.export_dir.as_deref().map(Exports::new),
@@ -108,7 +108,7 @@ impl Past {
 
     /// Waits for the turn of the client, and moves a replay to `at`.
     pub(crate) async fn replay_at(&self, client: Client, at: Timestamp) -> Result<ReplayLease, PastError> {
-        let lease = self.replays.lease(self.turns.wait(client).await, at, None);
+        let lease = self.replays.lease(self.queue.wait(client).await, at, None);
         lease.run(move |replay| replay.go_to(at).map(drop)).await.map(|(lease, ())| lease)
     }
 
@@ -119,7 +119,7 @@ impl Past {
         query: impl FnOnce(&Recording) -> R + Send + 'static,
     ) -> Result<R, PastError> {
         let recording = self.recording.clone();
-        self.turns.run(client, move || query(&recording)).await
+        self.queue.run(client, move || query(&recording)).await
     }
 }
 

@@ -1,8 +1,8 @@
-//! Questions about the history of all hosts: what has changed, what is missing, who uses a port. See [`rpc::queries`].
+//! Queries about the history of all hosts: what has changed, what is missing, who uses a port. See [`rpc::queries`].
 //!
 //! ```text
-//! clients ─▶ shared answers ─▶ fan-out ══ streams of the mesh ══▶ each host reads its own table
-//!                                 └─▶ merged rows, and the hosts that did not answer
+//! clients ─▶ shared responses ─▶ fan-out ══ streams of the mesh ══▶ each host reads its own table
+//!                                 └─▶ merged rows, and the hosts that did not respond
 //! ```
 
 mod error;
@@ -10,7 +10,7 @@ mod events;
 mod own_table;
 mod policy;
 pub(crate) mod routes;
-mod shared_answers;
+mod shared_responses;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, Relations, UnusedContainer};
 use rpc::Rpc;
-use rpc::queries::{AskedHost, MergedAnswer, Query, Question, Row, Tables, ask_all};
+use rpc::queries::{AskedHost, HistoryQuery, MergedResponse, Query, Row, Tables, ask_all};
 use topology::{Cluster, HostId, Timestamp, ViewKind};
 
 use crate::auth::Auth;
@@ -33,12 +33,12 @@ use crate::http::time_parameter::parse_time;
 use crate::server::clock::now;
 use crate::server::{MapHosts, Server};
 use crate::views::params::kind;
-use error::QuestionError;
+use error::QueryError;
 use events::FeedSlot;
-use shared_answers::{AnswerKey, SharedAnswer, SharedAnswers};
+use shared_responses::{ResponseKey, SharedResponse, SharedResponses};
 
-/// Time for which equal requests share an answer.
-const ANSWER_LIFETIME: Duration = Duration::from_secs(2);
+/// Time for which equal requests share a response.
+const RESPONSE_LIFETIME: Duration = Duration::from_secs(2);
 
 /// Time for which the missing relations are shared. Each open page asks for them once a minute, and they change slowly.
 const MISSING_LIFETIME: Duration = Duration::from_secs(60);
@@ -48,14 +48,14 @@ const DAYS_MAX: u32 = 30;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// The limits, answers and events that all questions of a server share.
+/// The limits, responses and events that all queries of a server share.
 pub(crate) struct QueryApi {
     server: Arc<Server>,
     auth: Arc<Auth>,
     tables: Tables,
-    answers: SharedAnswers<AnswerKey, SharedAnswer>,
+    responses: SharedResponses<ResponseKey, SharedResponse>,
     /// The missing relations of a list of hosts, for all topologies.
-    missing: SharedAnswers<Vec<HostId>, Arc<MergedAnswer<MissingRelation>>>,
+    missing: SharedResponses<Vec<HostId>, Arc<MergedResponse<MissingRelation>>>,
     feed: FeedSlot,
 }
 
@@ -65,25 +65,25 @@ impl QueryApi {
             server: auth.server.clone(),
             auth: auth.clone(),
             tables: Tables::new(rpc.clone(), table),
-            answers: SharedAnswers::new(ANSWER_LIFETIME),
-            missing: SharedAnswers::new(MISSING_LIFETIME),
+            responses: SharedResponses::new(RESPONSE_LIFETIME),
+            missing: SharedResponses::new(MISSING_LIFETIME),
             feed: FeedSlot::default(),
         }
     }
 
     /// Checks that this server can ask hosts.
-    fn check_possible(&self) -> Result<(), QuestionError> {
+    fn check_possible(&self) -> Result<(), QueryError> {
         match self.server.hosts {
-            MapHosts::File => Err(QuestionError::File),
-            MapHosts::OfTenant => Err(QuestionError::Hosted),
-            MapHosts::Demo => Err(QuestionError::Demo),
+            MapHosts::File => Err(QueryError::File),
+            MapHosts::OfTenant => Err(QueryError::Hosted),
+            MapHosts::Demo => Err(QueryError::Demo),
             MapHosts::Peers => Ok(()),
         }
     }
 
-    /// Removes expired answers.
+    /// Removes expired responses.
     pub(crate) fn sweep(&self) {
-        self.answers.sweep();
+        self.responses.sweep();
         self.missing.sweep();
     }
 }
@@ -108,8 +108,8 @@ pub(crate) async fn changes(
         return Err(bad_parameter("until", text, "the period must not end before `since`, which is 10m by default"));
     }
     match query.get("only").map(String::as_str) {
-        None => answer::<Change>(&api, client, Question::Changes { since, until }, &query).await,
-        Some("new-outside") => answer::<Change>(&api, client, Question::NewOutside { since, until }, &query).await,
+        None => run::<Change>(&api, client, HistoryQuery::Changes { since, until }, &query).await,
+        Some("new-outside") => run::<Change>(&api, client, HistoryQuery::NewOutside { since, until }, &query).await,
         Some("missing") => respond(&api, client, &query, |hosts| missing(&api, client, hosts)).await,
         Some(other) => Err(bad_parameter("only", other, "it is new-outside or missing")),
     }
@@ -122,7 +122,7 @@ pub(crate) async fn ports(
     client: Client,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
-    answer::<OpenPort>(&api, client, Question::Ports { since: time(&query, "since", "7d")? }, &query).await
+    run::<OpenPort>(&api, client, HistoryQuery::Ports { since: time(&query, "since", "7d")? }, &query).await
 }
 
 /// The running containers to which nobody has connected.
@@ -137,16 +137,16 @@ pub(crate) async fn unused(
     let days = text.parse().ok().filter(|days| (1..=DAYS_MAX).contains(days));
     let days = days.ok_or_else(|| bad_parameter("days", text, "it is a whole number from 1 to 30"))?;
     let since = Timestamp(now().0.saturating_sub((DAY * days).as_secs() * 1000));
-    answer::<UnusedContainer>(&api, client, Question::Unused { since }, &query).await
+    run::<UnusedContainer>(&api, client, HistoryQuery::Unused { since }, &query).await
 }
 
-async fn answer<R: Row + ListedRow>(
+async fn run<R: Row + ListedRow>(
     api: &QueryApi,
     client: Client,
-    question: Question,
+    history_query: HistoryQuery,
     query: &Query,
 ) -> Result<Response, ApiError> {
-    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(&api.tables, question, hosts).await.merge())) };
+    let ask = |hosts| async move { Ok(Arc::new(ask_all::<R>(&api.tables, history_query, hosts).await.merge())) };
     respond(api, client, query, ask).await
 }
 
@@ -154,14 +154,14 @@ async fn missing(
     api: &QueryApi,
     client: Client,
     hosts: Vec<AskedHost>,
-) -> Result<Arc<MergedAnswer<MissingRelation>>, QuestionError> {
+) -> Result<Arc<MergedResponse<MissingRelation>>, QueryError> {
     let ids = hosts.iter().map(|host| host.id.clone()).collect();
-    let ask = async { Ok(Arc::new(ask_all(&api.tables, Question::Missing, hosts).await.merge())) };
+    let ask = async { Ok(Arc::new(ask_all(&api.tables, HistoryQuery::Missing, hosts).await.merge())) };
     api.missing.get(ids, client, ask).await
 }
 
-/// Answers with the rows that `ask` gets from the selected hosts, unless an equal request has just done so.
-async fn respond<R: Row + ListedRow, Asked: Future<Output = Result<Arc<MergedAnswer<R>>, QuestionError>>>(
+/// Responds with the rows that `ask` gets from the selected hosts, unless an equal request has just done so.
+async fn respond<R: Row + ListedRow, Asked: Future<Output = Result<Arc<MergedResponse<R>>, QueryError>>>(
     api: &QueryApi,
     client: Client,
     query: &Query,
@@ -172,12 +172,12 @@ async fn respond<R: Row + ListedRow, Asked: Future<Output = Result<Arc<MergedAns
     let hosts = selected_hosts(&api.server.cluster.borrow(), query.get("host").map(String::as_str))?;
     let create = async {
         let merged = ask(hosts).await?;
-        Ok(SharedAnswer::Json(api.server.renders.run(|| document(api, &merged, kind)).await))
+        Ok(SharedResponse::Json(api.server.renders.run(|| document(api, &merged, kind)).await))
     };
-    Ok(api.answers.get(AnswerKey::new(std::any::type_name::<R>(), query), client, create).await?.into_response())
+    Ok(api.responses.get(ResponseKey::new(std::any::type_name::<R>(), query), client, create).await?.into_response())
 }
 
-fn document<R: Row + ListedRow>(api: &QueryApi, merged: &MergedAnswer<R>, kind: Option<ViewKind>) -> SharedJson {
+fn document<R: Row + ListedRow>(api: &QueryApi, merged: &MergedResponse<R>, kind: Option<ViewKind>) -> SharedJson {
     let cluster = api.server.cluster.borrow().clone();
     let finder = kind.map(|kind| NodeFinder::new(&cluster, kind));
     let rows =
@@ -196,9 +196,9 @@ fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, A
 }
 
 /// The hosts with this name or id. All hosts if `wanted` is `None`.
-fn selected_hosts(cluster: &Cluster, wanted: Option<&str>) -> Result<Vec<AskedHost>, QuestionError> {
+fn selected_hosts(cluster: &Cluster, wanted: Option<&str>) -> Result<Vec<AskedHost>, QueryError> {
     let all = cluster.hosts().map(|(id, entry)| AskedHost::new(id, entry));
     let Some(wanted) = wanted else { return Ok(all.collect()) };
     let hosts: Vec<_> = all.filter(|host| host.name == wanted || host.id.as_str() == wanted).collect();
-    if hosts.is_empty() { Err(QuestionError::NoHost(quoted(wanted))) } else { Ok(hosts) }
+    if hosts.is_empty() { Err(QueryError::NoHost(quoted(wanted))) } else { Ok(hosts) }
 }

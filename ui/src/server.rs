@@ -1,12 +1,12 @@
 //! The shared state of all features: the cluster, the clock, the common limits and the shutdown.
 
-pub(crate) mod answer_limit;
 pub(crate) mod clock;
 pub(crate) mod connection;
 pub(crate) mod host_check;
 pub(crate) mod metrics;
 pub(crate) mod random;
 pub(crate) mod render_limiter;
+pub(crate) mod response_limit;
 
 use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
@@ -45,8 +45,8 @@ pub(crate) const SOCKETS_MAX: usize = 256;
 /// Maximum number of requests that render at the same time.
 const RENDERS_MAX: usize = 4;
 
-/// Maximum number of API requests that are being answered. Each needs up to 400 KB of memory, most of it for compression.
-pub(crate) const ANSWERS_MAX: usize = 64;
+/// Maximum number of API requests that are being served. Each needs up to 400 KB of memory, most of it for compression.
+pub(crate) const RESPONSES_MAX: usize = 64;
 
 /// The limits that differ between a peer and the parts of the [hosted service](crate::hosted).
 #[derive(Clone, Copy, Debug)]
@@ -86,9 +86,9 @@ pub(crate) struct Https {
 /// The kind of hosts that the map of a server shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MapHosts {
-    /// Peers, which answer questions.
+    /// Peers, which response queries.
     Peers,
-    /// The hosts of a tenant. They do not answer the hosted service.
+    /// The hosts of a tenant. They do not respond to the hosted service.
     OfTenant,
     /// Made-up hosts.
     Demo,
@@ -113,8 +113,8 @@ pub(crate) struct Server {
     pub(crate) connections: FairLimit,
     /// See [`ServerLimits::headers_deadline`].
     pub(crate) headers_deadline: Duration,
-    /// API requests that are being answered (`answer_limit`).
-    pub(crate) answers: FairLimit,
+    /// API requests that are being served (`response_limit`).
+    pub(crate) responses: FairLimit,
     /// `None` if the peer has no certificate.
     pub(crate) https: Option<Https>,
     pub(crate) proxies: TrustedProxies,
@@ -143,7 +143,7 @@ impl Server {
         self.sockets.take(client).ok_or_else(|| RequestError::TooManySockets(self.sockets.max()))
     }
 
-    /// Answers 304 if the client has the same document. The ETag is a hash of the document. This is for documents that have no version,
+    /// Responds with 304 if the client has the same document. The ETag is a hash of the document. This is for documents that have no version,
     /// or that change less often than the cluster.
     pub(crate) fn if_changed(&self, headers: &HeaderMap, document: impl Hash + IntoResponse) -> Response {
         let mut hasher = DefaultHasher::new();

@@ -10,7 +10,7 @@ const names = {
   assetFileNames: "assets/[name][extname]",
 };
 
-/** The peer that answers `/api` during development, for example `scope launch --demo 50`. */
+/** The peer that serves `/api` during development, for example `scope launch --demo 50`. */
 const peer = "http://127.0.0.1:4040";
 
 /** Code of a dependency, the code that takes its place, and how often the old code occurs. */

@@ -174,7 +174,7 @@ fn processes(host: &Host) -> usize {
 }
 
 /// Starts 65 containers on Docker's default bridge. Each client keeps connections to five servers. Every second it sends a
-/// byte on each connection, and the server answers.
+/// byte on each connection, and the server responds.
 pub fn talking(host: &Host, connections: usize) -> World {
     let docker = Dockerd::start(host);
     let servers = start_servers(&docker, "answer", SERVERS);

@@ -135,9 +135,9 @@ impl Build {
     fn measure(&mut self) -> Result<Measurement, String> {
         let mut line = String::new();
         let requests = self.process.stdin.as_mut().expect("the input is a pipe");
-        let answered = writeln!(requests).and_then(|()| self.results.read_line(&mut line));
+        let responded = writeln!(requests).and_then(|()| self.results.read_line(&mut line));
         let mut numbers = line.split_whitespace().map_while(|number| number.parse::<u64>().ok());
-        let (Ok(_), Some(bytes), Some(nanos)) = (answered, numbers.next(), numbers.next()) else {
+        let (Ok(_), Some(bytes), Some(nanos)) = (responded, numbers.next(), numbers.next()) else {
             return Err(format!("{} has printed no result. Is it a bench-merge with the same rows?", self.name));
         };
         let bytes_per_host = (bytes > 0).then_some(bytes as usize);

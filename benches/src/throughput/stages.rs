@@ -18,7 +18,7 @@ pub enum Stage {
     Verify,
     /// Hashes the new entries and the origin's state.
     Hash,
-    /// The rest of the mesh: reads frames, stores entries, writes answers.
+    /// The rest of the mesh: reads frames, stores entries, writes responses.
     Apply,
     /// Stores the facts, resolves flows into edges, and publishes the cluster.
     Cluster,

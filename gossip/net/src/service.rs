@@ -13,7 +13,7 @@
 //! | stream | opened by | content |
 //! | --- | --- | --- |
 //! | link | the service, once | the frames of the mesh |
-//! | request | the service, to a host | anything, for example a request for gauges |
+//! | request | the service, to a host | anything, for example a request for metrics |
 //! | circuit | a viewer, to a host | a second Noise session. The service only copies its bytes |
 //!
 //! The viewer checks the peer id of the host at the other end of a circuit. So the service can delay or end a circuit, but
@@ -54,6 +54,6 @@ pub use tenant::{TenantAcceptor, TenantNetwork, TenantNetworkConfig, start_tenan
 pub use token::{InvalidId, ServiceToken, ServiceTokenError, TenantId, TokenId, TokenSecret};
 pub use uplink::{Proxy, ProxyError, Uplink, UplinkConfig, UplinkStartError, UplinkStatus, check_uplink, start_uplink};
 
-/// The service sets this header if it refuses an HTTP request for a connection. The body is then plain text for people. An
-/// answer without this header comes from a proxy.
+/// The service sets this header if it refuses an HTTP request for a connection. The body is then plain text for people. A
+/// response without this header comes from a proxy.
 pub const REFUSAL_HEADER: &str = "x-scope-refusal";

@@ -92,12 +92,12 @@ pub struct Config {
     /// Describes this program and its host for people. libp2p's identify protocol sends it, so even an incompatible peer can show it.
     pub agent: String,
     /// Interval of pings to each neighbour. They measure the round trip time. Both sides ping. In each interval, the pings
-    /// and answers take about 230 bytes with headers in each direction.
+    /// and responses take about 230 bytes with headers in each direction.
     pub ping_interval: Duration,
     /// Written frames are reported by [`NetworkEvent::Sent`] only when they exceed this length together. So small frames do
     /// not wake the consumer.
     pub unreported_bytes_max: usize,
-    /// A neighbour that sends nothing for this time, not even answers to pings, is disconnected. A connection that is
+    /// A neighbour that sends nothing for this time, not even responds to pings, is disconnected. A connection that is
     /// not used for a link is closed after twice this time. The default is half as long again as
     /// [`LINK_IDLE_MAX`], so that one late keep-alive does not end a link.
     pub silence_max: Duration,
@@ -218,7 +218,7 @@ pub enum NetworkEvent {
     Rtt {
         /// The neighbour.
         peer: PeerId,
-        /// Time between ping and answer.
+        /// Time between ping and response.
         rtt: Duration,
     },
     /// A [`NetworkCommand::Dial`] failed.
@@ -237,7 +237,7 @@ pub enum NetworkEvent {
         /// Description of the failure.
         reason: String,
     },
-    /// Another run with the key of this peer has answered a dial, or has dialled this peer.
+    /// Another run with the key of this peer has responded to a dial, or has dialled this peer.
     SameKey {
         /// Address of the other run.
         address: SocketAddr,

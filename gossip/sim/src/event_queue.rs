@@ -22,7 +22,7 @@ pub(crate) enum SimulatedEvent {
     Left { from: LinkEndId, bytes: u32 },
     /// The host at one end of a link notices that the link is closed or broken.
     Down { at: LinkEndId },
-    /// The answer to a ping arrived.
+    /// The response to a ping arrived.
     Pong { at: LinkEndId },
     /// A dial succeeded or failed.
     Dialled { by: HostRun, peer: Option<PeerId>, addresses: Vec<SocketAddr>, outcome: SimulatedDialOutcome },
@@ -42,7 +42,7 @@ pub(crate) enum SimulatedEvent {
 pub(crate) enum SimulatedDialOutcome {
     /// A host listens at this address.
     Reached { host: u32, address: SocketAddr },
-    /// No answer, or the connection was refused.
+    /// No response, or the connection was refused.
     Failed,
 }
 

@@ -20,7 +20,7 @@ pub(crate) struct SimulatedHost {
     pub(crate) mesh: Option<Mesh>,
     /// Number of starts. Events for an earlier run are ignored.
     pub(crate) runs: u32,
-    /// `false` after a power loss. The host then does not answer at all, so dials to it time out instead of being refused.
+    /// `false` after a power loss. The host then does not respond at all, so dials to it time out instead of being refused.
     pub(crate) powered: bool,
     /// Reading of this host's clock at virtual time zero. It is random, so no two clocks agree.
     pub(crate) clock: Time,

@@ -44,7 +44,7 @@ pub const BUFFER_BYTES: usize = 256 * 1024;
 /// keep-alives stop.
 pub const DETECT_AFTER: Duration = Duration::from_secs(15);
 
-/// Timeout of a dial to an address that does not answer.
+/// Timeout of a dial to an address that does not respond.
 pub const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Maximum number of links of a host. The real driver also limits the number of links.

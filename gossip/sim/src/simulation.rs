@@ -18,7 +18,7 @@ use crate::signatures::SimulatedSignatures;
 use crate::workload::Workload;
 use gossip::mesh::{self, DisconnectReason, Input, Mesh, Output, PeerLiveness, Time};
 use gossip::wire::signing::ClusterId;
-use gossip::{OriginPosition, PeerId, ReplicaAnswer, ReplicaLimits, wire};
+use gossip::{OriginPosition, PeerId, ReplicaLimits, ReplicaResponse, wire};
 
 /// Interval at which a host looks up its configured DNS names again.
 const LOOKUP_EVERY: Duration = Duration::from_secs(60);
@@ -345,8 +345,8 @@ impl Simulation {
             return;
         }
         let from = OriginPosition::at(position.origin, before);
-        let (ReplicaAnswer::Interval(interval), Some(origin)) =
-            (mesh.replica().answer(&from, usize::MAX), mesh.replica().origin(written.peer))
+        let (ReplicaResponse::Interval(interval), Some(origin)) =
+            (mesh.replica().respond(&from, usize::MAX), mesh.replica().origin(written.peer))
         else {
             return self.ledger.broken(|| format!("host {host} has no interval for what it published"));
         };

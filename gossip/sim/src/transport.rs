@@ -21,7 +21,7 @@ use gossip::mesh::{self, Input, Time};
 const PING_EVERY: Duration = Duration::from_secs(60);
 
 /// Lengths of the pings that each side of a link sends in [`PING_EVERY`]: one of libp2p, and one of Yamux every 10 s. Each
-/// answer has the same length as its ping.
+/// response has the same length as its ping.
 const PING_BYTES: [usize; 7] = [62, 30, 30, 30, 30, 30, 30];
 
 /// When the sender's buffers have accepted a frame (`taken`), and when the frame is completely transmitted (`departed`).
@@ -259,7 +259,7 @@ impl Simulation {
         }
     }
 
-    /// Total time that a ping and its answer wait behind other frames.
+    /// Total time that a ping and its response wait behind other frames.
     fn queues_between(&self, a: u32, b: u32) -> Duration {
         let (a, b) = (&self.hosts[a as usize], &self.hosts[b as usize]);
         let ends = [a.uplink_busy_until, a.downlink_busy_until, b.uplink_busy_until, b.downlink_busy_until];

@@ -26,7 +26,7 @@ use crate::wire::signing::{SIGNATURE_BYTES, SignatureScheme};
 /// contains it. The state hash cannot verify a part, so the statement has its own signature.
 pub const RUN_STATEMENT_KEY: &[u8] = b"!run";
 
-/// Only a run of at most this age takes a new key. People may already use the logins and the id of an older run.
+/// Only a run of at most this age takes a new key. People may already use the tokens and the id of an older run.
 pub const NEW_KEY_AGE_MAX: Duration = Duration::from_secs(60);
 
 /// Maximum number of other runs in a statement. A further run replaces the oldest entry.
@@ -143,7 +143,7 @@ impl RunStatements {
             self.change_id(age);
             return None;
         }
-        // The runs that the writer knows are noted too. Otherwise three runs that publish in turn would never get an answer.
+        // The runs that the writer knows are noted too. Otherwise three runs that publish in turn would never get a response.
         let own = RunAge::new(self.id, age);
         for run in seen.iter().filter(|run| run.id != own.id) {
             self.note(run.id, run.lead_ms(own));

@@ -5,12 +5,12 @@
 //! (<https://www.rfc-editor.org/rfc/rfc5869>): the secret Noise prologue and the public cluster label. Each value is
 //! derived with a different text (the `info` of HKDF), so the label reveals nothing about the prologue.
 //!
-//! A secret can contain the public half of an [`OperatorKey`]. Then all hosts accept logins that this key has signed:
+//! A secret can contain the public half of an [`OperatorKey`]. Then all hosts accept tokens that this key has signed:
 //!
 //! ```text
-//!  operator.key   private key, shared secret        is on no host, creates logins
-//!  join.secret    public key,  shared secret        is on every host, verifies logins
-//!  operator.pub   public key                        is on every host of a hosted service, verifies logins
+//!  operator.key   private key, shared secret        is on no host, creates tokens
+//!  join.secret    public key,  shared secret        is on every host, verifies tokens
+//!  operator.pub   public key                        is on every host of a hosted service, verifies tokens
 //! ```
 
 mod operator_key;
@@ -105,7 +105,7 @@ impl ClusterSecret {
         format!("{prefix}{}", text_form::encode(&self.bytes()))
     }
 
-    /// The public half of the operator key. It verifies logins for all hosts of the mesh.
+    /// The public half of the operator key. It verifies tokens for all hosts of the mesh.
     #[must_use]
     pub fn operator_key(&self) -> Option<[u8; KEY_BYTES]> {
         self.operator
@@ -125,7 +125,7 @@ impl ClusterSecret {
     }
 
     /// The operator key is part of the derivation, so peers with different operator keys cannot connect. This ensures
-    /// that all peers of a mesh accept the same logins.
+    /// that all peers of a mesh accept the same tokens.
     fn derive<const N: usize>(&self, label: &[u8]) -> [u8; N] {
         let mut derived = [0; N];
         Hkdf::<Sha256>::new(None, &self.bytes())

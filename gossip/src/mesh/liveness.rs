@@ -6,9 +6,9 @@
 //! 1. **Keep-alives.** Each peer sends a frame every two seconds to one neighbour, its **watcher**. The watcher is the next
 //!    peer on the first ring. So each side of a partition contains a watcher that misses its keep-alives.
 //! 2. **Reports.** If a keep-alive is late or a link breaks, the neighbour reports the peer as **lost** to all peers. A
-//!    peer that is alive answers with a new [`Heartbeat`](crate::wire::signing::Heartbeat), which only this peer can create.
-//!    Without an answer, the peer is suspect after a second.
-//! 3. **Roll call.** A peer that does not answer may not be the only one: its own watcher may have failed too, or the network
+//!    peer that is alive responds with a new [`Heartbeat`](crate::wire::signing::Heartbeat), which only this peer can create.
+//!    Without a response, the peer is suspect after a second.
+//! 3. **Roll call.** A peer that does not respond may not be the only one: its own watcher may have failed too, or the network
 //!    may be split. So all peers send a heartbeat, and each peer reports those whose heartbeat it misses. It does so only if it
 //!    knows of a new loss itself. So a late or false roll call causes no reports.
 //!
@@ -52,9 +52,9 @@ const BEAT_EVERY: Duration = Duration::from_secs(45);
 /// Liveness of a peer, as the local peer sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PeerLiveness {
-    /// The peer was not reported lost, or it has answered the report.
+    /// The peer was not reported lost, or it has responded to the report.
     Live,
-    /// The peer was reported lost and has not answered. It may be dead or disconnected.
+    /// The peer was reported lost and has not responded. It may be dead or disconnected.
     Suspect,
     /// The peer has been suspect for a long time.
     Gone,
@@ -109,7 +109,7 @@ impl Liveness {
         if ix == LOCAL_PEER { PeerLiveness::Live } else { self.detector.life(ix) }
     }
 
-    /// Whether there is a report about the peer without an answer.
+    /// Whether there is a report about the peer without a response.
     pub(super) fn is_lost(&self, ix: PeerIndex) -> bool {
         self.detector.is_lost(ix)
     }

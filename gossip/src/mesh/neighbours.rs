@@ -173,7 +173,7 @@ impl Neighbours {
         }
     }
 
-    /// A known peer has not answered at these addresses. This is no failure of the addresses, because another peer may
+    /// A known peer has not responded at these addresses. This is no failure of the addresses, because another peer may
     /// listen there now.
     pub(super) fn on_peer_not_at(&mut self, now: Time, addresses: &[SocketAddr]) {
         addresses.iter().for_each(|address| self.hints.check_again(now, *address));

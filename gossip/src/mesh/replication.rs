@@ -20,7 +20,7 @@ use crate::wire::peer_record::PEER_RECORD_KEY;
 use crate::wire::signing::{ClusterId, SignatureScheme, SignedStateHash};
 use crate::{
     Digest, EntryKey, Epoch, Interval, LocalOrigin, OriginId, OriginPosition, PeerId, PublishError, Replica,
-    ReplicaAnswer, ReplicaLimits, Version, VersionRange, wire,
+    ReplicaLimits, ReplicaResponse, Version, VersionRange, wire,
 };
 
 pub(super) use receive::{Attempt, CompleteInterval, Push, Reception};
@@ -162,10 +162,10 @@ impl Replication {
     ) -> Option<(SignedStateHash, VersionRange, Bytes)> {
         let (peer, transfer) = (&peers[ix], &mut self.origins[ix]);
         let head = transfer.head?;
-        if let Some(made) = transfer.encoded_intervals.iter().find(|made| made.answers(from, peer.held_version)) {
+        if let Some(made) = transfer.encoded_intervals.iter().find(|made| made.responds(from, peer.held_version)) {
             return Some((head, made.span, made.payload.clone()));
         }
-        let ReplicaAnswer::Interval(interval) = self.replica.answer(&from.position(peer.id), INTERVAL_BYTES) else {
+        let ReplicaResponse::Interval(interval) = self.replica.respond(&from.position(peer.id), INTERVAL_BYTES) else {
             return None;
         };
         let (span, payload) = (interval.span(), wire::encode_payload(interval.changes()));

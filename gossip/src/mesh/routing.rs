@@ -108,8 +108,8 @@ impl Mesh {
             Message::Graft { from, .. } => self.with_trees(|trees, cx| trees.on_graft(cx, via, ix, from)),
             Message::Prune { .. } => trees::on_prune(cx, via, ix),
             Message::Push { head, span, payload, .. } => {
-                let (is_allowed, is_answer) = (self.trees.may_request(cx, via, ix), self.trees.is_asked(via, ix));
-                let delivery = self.on_push(&Push { via, ix, epoch, head, span, payload, is_allowed, is_answer })?;
+                let (is_allowed, is_response) = (self.trees.may_request(cx, via, ix), self.trees.is_asked(via, ix));
+                let delivery = self.on_push(&Push { via, ix, epoch, head, span, payload, is_allowed, is_response })?;
                 self.with_trees(|trees, cx| trees.on_delivery(cx, via, ix, delivery));
             }
             Message::Beat { .. } | Message::Lost { .. } if cx.role == Role::Viewer => {

@@ -184,7 +184,7 @@ impl Trees {
         link.holds(ix, at);
         let peer = &cx.peers[ix];
         if self.is_asked(via, ix) && at <= peer.held_version {
-            // This answers our request: the neighbour has nothing newer.
+            // This is the response to our request: the neighbour has nothing newer.
             self.finish_pull(cx, ix);
         }
         let peer = &cx.peers[ix];

@@ -28,7 +28,7 @@ pub enum Message {
     ///
     /// - It holds a new run of the peer.
     /// - It had forgotten the peer, and knows it again.
-    /// - It answers [`Message::AskBeat`] with a heartbeat. The heartbeat may be old, so the
+    /// - It responds [`Message::AskBeat`] with a heartbeat. The heartbeat may be old, so the
     ///   receiver needs the new `silent_ms`.
     Name {
         /// The assigned handle.
@@ -97,8 +97,8 @@ pub enum Message {
         /// Position in the chain, see [`Heartbeat::count`].
         count: u32,
     },
-    /// Reports a peer as lost. A receiver that knows a later heartbeat answers with it. Otherwise, it forwards the report to
-    /// all neighbours. If the report reaches the lost peer itself, that peer answers with a new heartbeat.
+    /// Reports a peer as lost. A receiver that knows a later heartbeat responds with it. Otherwise, it forwards the report to
+    /// all neighbours. If the report reaches the lost peer itself, that peer responds with a new heartbeat.
     Lost {
         /// Handle of the lost peer.
         handle: OriginHandle,
@@ -119,7 +119,7 @@ pub enum Message {
     /// [`Mesh::publish_lazily`](crate::mesh::Mesh::publish_lazily).
     Lazy,
     /// A hash of all versions that the sender holds, see [`Digest::hash`](crate::Digest::hash). A receiver that holds
-    /// other versions answers with [`Message::Have`] for each origin.
+    /// other versions responds with [`Message::Have`] for each origin.
     Digest([u8; 16]),
 }
 

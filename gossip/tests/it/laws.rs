@@ -1,6 +1,6 @@
 //! The join of replicas is associative, commutative and idempotent.
 
-use gossip::{Replica, ReplicaAnswer, ReplicaLimits, Version};
+use gossip::{Replica, ReplicaLimits, ReplicaResponse, Version};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
@@ -41,7 +41,7 @@ fn join(left: &Replica, right: &Replica) -> Replica {
     let mut joined = left.clone();
     for origin in right.origins() {
         let position = joined.position(origin.id().peer);
-        if let ReplicaAnswer::Interval(interval) = right.answer(&position, usize::MAX) {
+        if let ReplicaResponse::Interval(interval) = right.respond(&position, usize::MAX) {
             joined.apply(&interval).unwrap();
         }
     }

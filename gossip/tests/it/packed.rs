@@ -144,7 +144,7 @@ fn assert_same(packed: &Replica, plain: &Replica) {
     for behind in [0, 1, 2, 5, 13, 34, u64::MAX] {
         let position = OriginPosition::at(origin, Version(version.0.saturating_sub(behind)));
         for budget_bytes in [100, usize::MAX] {
-            assert_eq!(packed.answer(&position, budget_bytes), plain.answer(&position, budget_bytes), "{position:?}");
+            assert_eq!(packed.respond(&position, budget_bytes), plain.respond(&position, budget_bytes), "{position:?}");
         }
     }
     let state = |state: &OriginState| (state.state_hash(), state.gc_version(), state.tombstones(), state.footprint());

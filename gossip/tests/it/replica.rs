@@ -1,9 +1,9 @@
-//! Tests of what a replica accepts, refuses and answers.
+//! Tests of what a replica accepts, refuses and responds.
 
 use bytes::Bytes;
 use gossip::{
     ApplyError, ApplyOutcome, EntryChange, EntryKey, Epoch, Interval, LimitError, OriginId, OriginPosition, PeerId,
-    Replica, ReplicaAnswer, ReplicaLimits, Version, VersionRange,
+    Replica, ReplicaLimits, ReplicaResponse, Version, VersionRange,
 };
 
 const LOCAL: PeerId = PeerId::from_bytes([0; 32]);
@@ -47,7 +47,7 @@ fn apply_accepts_only_intervals_without_a_gap() {
 }
 
 #[test]
-fn an_answer_begins_at_the_position_of_the_asking_peer() {
+fn a_response_begins_at_the_position_of_the_asking_peer() {
     // The replica holds A at epoch 2, version 9. Versions 3 and 6 are removals. Tombstones up to version 4 are dropped.
     let mut replica = Replica::new(LOCAL, ReplicaLimits::default());
     let first = interval(A, 2, 0, 2);
@@ -58,7 +58,7 @@ fn an_answer_begins_at_the_position_of_the_asking_peer() {
     replica.apply(&Interval::new(first.origin(), whole(2, 9), changes).unwrap()).unwrap();
     replica.collect(A, Version(4));
 
-    // Columns: epoch, version and `removals_after` of the asking peer; the budget in bytes; the answer.
+    // Columns: epoch, version and `removals_after` of the asking peer; the budget in bytes; the response.
     let all = usize::MAX;
     let cases = [
         ((2, 9, 9), all, "up to date"),
@@ -69,7 +69,7 @@ fn an_answer_begins_at_the_position_of_the_asking_peer() {
         ((2, 3, 3), all, "(3, 9] of 9: 4 5 6 7 8 9"),
         ((2, 2, 2), all, "(0, 9] of 9: 4 5 7 8 9"), // a snapshot, because the tombstone of version 3 is dropped
         ((2, 2, 9), all, "(2, 9] of 9: 4 5 6 7 8 9"), // the asking peer has a part of a snapshot
-        ((2, 2, 2), 1, "(0, 4] of 9: 4"),           // an answer has at least one change
+        ((2, 2, 2), 1, "(0, 4] of 9: 4"),           // a response has at least one change
         ((2, 5, 5), 60, "(5, 7] of 9: 6 7"),
         ((1, 8, 8), all, "(0, 9] of 9: 4 5 7 8 9"), // an older run
         ((0, 0, 0), all, "(0, 9] of 9: 4 5 7 8 9"), // holds nothing
@@ -77,10 +77,10 @@ fn an_answer_begins_at_the_position_of_the_asking_peer() {
     for ((epoch, version, removals_after), budget_bytes, want) in cases {
         let mut position = OriginPosition::at(origin(A, epoch), Version(version));
         position.removals_after = Version(removals_after);
-        assert_eq!(text(&replica.answer(&position, budget_bytes)), want, "{position:?}");
+        assert_eq!(text(&replica.respond(&position, budget_bytes)), want, "{position:?}");
     }
-    assert_eq!(text(&replica.answer(&OriginPosition::nothing(B), all)), "up to date");
-    assert_eq!(text(&replica.answer(&OriginPosition::at(origin(B, 1), Version(1)), all)), "behind");
+    assert_eq!(text(&replica.respond(&OriginPosition::nothing(B), all)), "up to date");
+    assert_eq!(text(&replica.respond(&OriginPosition::at(origin(B, 1), Version(1)), all)), "behind");
 }
 
 #[test]
@@ -269,11 +269,11 @@ fn whole(since: u64, until: u64) -> VersionRange {
     VersionRange::whole(Version(since), Version(until))
 }
 
-fn text(answer: &ReplicaAnswer) -> String {
-    let interval = match answer {
-        ReplicaAnswer::UpToDate => return "up to date".to_owned(),
-        ReplicaAnswer::Behind => return "behind".to_owned(),
-        ReplicaAnswer::Interval(interval) => interval,
+fn text(response: &ReplicaResponse) -> String {
+    let interval = match response {
+        ReplicaResponse::UpToDate => return "up to date".to_owned(),
+        ReplicaResponse::Behind => return "behind".to_owned(),
+        ReplicaResponse::Interval(interval) => interval,
     };
     let VersionRange { since, until, complete_at } = interval.span();
     let text = format!("({since}, {until}] of {complete_at}:");

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use gossip::{
     ApplyError, ApplyOutcome, EntryKey, Epoch, Interval, LocalOrigin, OriginId, PartialInterval, PeerId, Replica,
-    ReplicaAnswer, ReplicaLimits, StateHash, Version,
+    ReplicaLimits, ReplicaResponse, StateHash, Version,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -141,14 +141,14 @@ impl ReplicaCluster {
         }
     }
 
-    /// One request and its answer. Returns whether there is more to ask for.
+    /// One request and its response. Returns whether there is more to ask for.
     fn ask(&mut self, to: usize, from: usize, peer: PeerId, budget_bytes: usize) -> bool {
         let started = self.unfinished.remove(&(to, peer));
         let position = match &started {
             Some(parts) => parts.position(),
             None => self.replicas[to].position(peer),
         };
-        let ReplicaAnswer::Interval(part) = self.replicas[from].answer(&position, budget_bytes) else {
+        let ReplicaResponse::Interval(part) = self.replicas[from].respond(&position, budget_bytes) else {
             return started.is_some(); // `from` holds an older state than the parts, so ask again without them
         };
         let mut parts = match started {

@@ -7,7 +7,7 @@ use gossip::wire::{
 };
 use gossip::{
     EntryChange, EntryKey, Epoch, Interval, KEY_BYTES_MAX, KeyTooLong, OriginId, OriginPosition, PeerId, Replica,
-    ReplicaAnswer, ReplicaLimits, VALUE_BYTES_MAX, Version, VersionRange,
+    ReplicaLimits, ReplicaResponse, VALUE_BYTES_MAX, Version, VersionRange,
 };
 use proptest::prelude::*;
 
@@ -108,7 +108,7 @@ fn payloads_that_decompress_to_too_many_bytes_are_refused() {
 
 /// The values in this test cannot be compressed, so the frames are as long as possible.
 #[test]
-fn an_answer_within_the_budget_fits_into_a_frame() {
+fn a_response_within_the_budget_fits_into_a_frame() {
     // Columns: number of entries; length of each key; length of each value.
     for (entries, key_bytes, value_bytes) in
         [(20_000, 4, 0), (3_000, 4, 80), (3_000, 256, 1), (3, 4, 100_000), (2, 4, VALUE_BYTES_MAX)]
@@ -124,9 +124,9 @@ fn an_answer_within_the_budget_fits_into_a_frame() {
         let mut replica = Replica::new(PeerId::from_bytes([0; 32]), ReplicaLimits::default());
         replica.apply(&Interval::new(origin, span, entries).unwrap()).unwrap();
 
-        let answer = replica.answer(&OriginPosition::nothing(origin.peer), INTERVAL_BUDGET_BYTES);
-        let ReplicaAnswer::Interval(interval) = answer else {
-            panic!("{answer:?}");
+        let response = replica.respond(&OriginPosition::nothing(origin.peer), INTERVAL_BUDGET_BYTES);
+        let ReplicaResponse::Interval(interval) = response else {
+            panic!("{response:?}");
         };
         let payload = encode_payload(interval.changes());
         assert!(frame_of(&[push(payload.clone())]).len() <= FRAME_BYTES_MAX, "{key_bytes}, {value_bytes}");

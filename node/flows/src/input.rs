@@ -138,7 +138,7 @@ pub struct UdpFlow {
     pub server: SocketAddr,
     /// The client's address as the server sees it.
     pub translated_client: SocketAddr,
-    /// Whether the server answered.
+    /// Whether the server responded.
     pub has_reply: bool,
 }
 

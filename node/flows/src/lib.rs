@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  socket tables of a namespace ──▶ open connections ──┐
-//!  eBPF, or destroyed sockets ────▶ ended connections ─┼─▶ owner ─▶ address translation ─▶ flow table ─▶ facts, gauges, usage
+//!  eBPF, or destroyed sockets ────▶ ended connections ─┼─▶ owner ─▶ address translation ─▶ flow table ─▶ facts, metrics, usage
 //!  conntrack ─────────────────────▶ UDP flows ─────────┘
 //! ```
 //!
@@ -28,8 +28,8 @@
 //! If no source reports the ends of connections, the tracker counts only what the scans list.
 //!
 //! # Many Internet addresses
-//! If a port has more than 32 remote addresses in the Internet, the further flows are published only as sums. See
-//! [`topology::cluster::sums`], and `tracker/flow_table/review.rs` for the choice of the 32 addresses.
+//! If a port has more than 32 remote addresses in the Internet, the further flows are published only as aggregates. See
+//! [`topology::cluster::aggregates`], and `tracker/flow_table/review.rs` for the choice of the 32 addresses.
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod input;

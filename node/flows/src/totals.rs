@@ -1,6 +1,6 @@
 //! The traffic of one connection, and sums over several connections.
 
-use topology::model::gauges::Counters;
+use topology::model::metrics::Counters;
 
 /// Traffic and round trip time of a TCP connection so far. Linux 4.1 and newer deliver them in `struct tcp_info`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

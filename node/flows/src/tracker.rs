@@ -16,9 +16,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use topology::cluster::sums::{SummedAddresses, is_sum};
+use topology::cluster::aggregates::{AggregatedAddresses, is_aggregate};
 use topology::model::fact::{Direction, Fact, FlowKey, FlowOwner, Namespace, Protocol};
-use topology::model::gauges::FlowGauges;
+use topology::model::metrics::FlowMetrics;
 use topology::model::usage::FlowUsage;
 use topology::{FactKey, Netns, Timestamp};
 
@@ -90,18 +90,18 @@ impl Tracker {
         self.waiting.retain(|waiting| waiting.ended.netns != netns);
     }
 
-    /// Sets the test for flows that can be summed. Call it again when the test has new results for known addresses.
+    /// Sets the test for flows that can be aggregated. Call it again when the test has new results for known addresses.
     pub fn set_internet_test(&mut self, test: InternetTest) {
         self.flows.set_internet_test(test);
     }
 
-    /// The most important addresses in each sum. Returns a new list every few seconds, and `None` in between.
-    pub fn summed_addresses_if_due(&mut self, now: ClockReading) -> Option<SummedAddresses> {
-        self.flows.summed_addresses_if_due(now)
+    /// The most important addresses in each aggregate. Returns a new list every few seconds, and `None` in between.
+    pub fn aggregated_addresses_if_due(&mut self, now: ClockReading) -> Option<AggregatedAddresses> {
+        self.flows.aggregated_addresses_if_due(now)
     }
 
     /// The usage of flows since the last call. It is about four seconds old. Call this after each round. `name_of` returns the
-    /// DNS name of a server in a sum.
+    /// DNS name of a server in an aggregate.
     pub fn take_usage(&mut self, name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> Vec<FlowUsage> {
         self.flows.take_usage().map(|usage| with_name(usage, &name_of)).collect()
     }
@@ -157,7 +157,7 @@ impl Tracker {
     /// of its flows.
     pub fn external_addresses(&mut self) -> BTreeMap<IpAddr, BTreeSet<Netns>> {
         let networks = self.namespaces.values().flat_map(|namespace| namespace.networks.iter());
-        let remotes = self.flows.keys().map(|key| key.remote).filter(|remote| !is_sum(*remote));
+        let remotes = self.flows.keys().map(|key| key.remote).filter(|remote| !is_aggregate(*remote));
         let external = self.external_addresses.select(remotes.collect(), networks);
         let mut namespaces: BTreeMap<IpAddr, BTreeSet<Netns>> = BTreeMap::new();
         for flow in self.flows.flows().filter(|flow| external.contains(&flow.key.remote)) {
@@ -184,8 +184,8 @@ impl Tracker {
     }
 
     /// Totals and rates of all flows, if they changed since the last call.
-    pub fn gauges_if_changed(&mut self, now: ClockReading) -> Option<FlowGauges> {
-        self.flows.gauges_if_changed(now)
+    pub fn metrics_if_changed(&mut self, now: ClockReading) -> Option<FlowMetrics> {
+        self.flows.metrics_if_changed(now)
     }
 
     /// Removes the namespaces that no longer exist. Stores the addresses and listeners of the namespaces that were
@@ -334,8 +334,8 @@ fn listeners_flow(
     flow_key(owner, direction, protocol, remote)
 }
 
-/// Adds the DNS name to the usage of a server in a sum.
-fn with_name((is_summed, usage): (bool, FlowUsage), name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> FlowUsage {
-    let needs_name = is_summed && usage.key.direction == Direction::Outgoing;
+/// Adds the DNS name to the usage of a server in an aggregate.
+fn with_name((is_aggregated, usage): (bool, FlowUsage), name_of: impl Fn(IpAddr) -> Option<Arc<str>>) -> FlowUsage {
+    let needs_name = is_aggregated && usage.key.direction == Direction::Outgoing;
     FlowUsage { name: needs_name.then_some(usage.key.remote).and_then(name_of), ..usage }
 }

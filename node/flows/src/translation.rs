@@ -40,7 +40,7 @@ pub trait TranslationLookup {
     /// The translation of connections from any port of `remote` to `local`.
     fn likely_incoming(&self, protocol: Protocol, local: SocketAddr, remote: IpAddr) -> LikelyTranslation;
 
-    /// A counter that grows when earlier answers may be outdated.
+    /// A counter that grows when earlier responses may be outdated.
     fn generation(&self) -> u64;
 }
 

@@ -4,11 +4,12 @@
 //!
 //! ```text
 //! sockets of each namespace ─▶ their processes and directions ─▶ snapshots ─┐
-//! eBPF, or notifications if eBPF is missing ─▶ ended connections ───────────┼─ Tracker ─▶ listeners, flows, gauges
+//! eBPF, or notifications if eBPF is missing ─▶ ended connections ───────────┼─ Tracker ─▶ listeners, flows, metrics
 //! conntrack ─▶ address translation, UDP flows ──────────────────────────────┘
 //! ```
 
 pub(crate) mod address_changes;
+mod aggregates;
 pub mod conntrack;
 mod conntrack_source;
 mod destroyed_source;
@@ -24,7 +25,6 @@ pub mod netns;
 mod snapshot;
 pub mod sock_diag;
 pub mod socket_owners;
-mod sums;
 mod unknown_netns;
 mod unlisted_processes;
 mod usage_queue;
@@ -40,13 +40,15 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{Fact, Namespace, SourceState, SourceStatus};
-use topology::model::gauges::Gauges;
+use topology::model::metrics::MetricBlock;
 use topology::{Netns, ProcessId};
 
 use super::host::host_path;
 use super::process::SHORT_PROCESS;
 use super::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use super::{ProbeUpdate, ProcessTable, SourceId, UpdateSender, Viewers};
+pub use aggregates::AggregateChannels;
+use aggregates::Aggregates;
 use conntrack_source::ConntrackSource;
 use destroyed_source::DestroyedSocketSource;
 use ebpf_source::EbpfSource;
@@ -57,8 +59,6 @@ use netns::{
 };
 use snapshot::{LISTENERS_MAX, NetnsClassifiers};
 use socket_owners::SocketOwners;
-pub use sums::SumChannels;
-use sums::Sums;
 use unknown_netns::UnknownNamespaces;
 pub use usage_queue::UsageQueue;
 
@@ -69,13 +69,13 @@ const SOCKET_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 const BUDGET: f64 = 0.015;
 
 /// Interval between two gauge blocks while no connection opens or ends.
-const GAUGES_INTERVAL: Duration = Duration::from_secs(5);
+const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The minimum time between two gauge blocks is this value times the number of flows. Each block contains all flows, so the
 /// minimum time limits the traffic. For example, 100 flows take about two kilobytes per second.
-const GAUGES_GAP_PER_FLOW: Duration = Duration::from_millis(10);
-/// If a new flow has no gauges yet, the minimum time between two gauge blocks is at most this value.
-const GAUGES_GAP_MAX: Duration = Duration::from_secs(2);
+const METRICS_GAP_PER_FLOW: Duration = Duration::from_millis(10);
+/// If a new flow has no metrics yet, the minimum time between two gauge blocks is at most this value.
+const METRICS_GAP_MAX: Duration = Duration::from_secs(2);
 
 /// The first scan waits at most this long for the first process table. Without that table, the process of a connection
 /// cannot be found.
@@ -119,10 +119,10 @@ pub struct ConnectionProbeChannels {
     /// Receives all remote addresses of flows, except those of this host. The names probe finds the names of these
     /// addresses.
     pub remotes: watch::Sender<Arc<RemoteAddresses>>,
-    /// The flows whose remote party has left.
+    /// The flows whose remote endpoint has left.
     pub flows_to_mark: FlowsToMark,
     /// The channels for sums of Internet addresses.
-    pub sums: SumChannels,
+    pub aggregates: AggregateChannels,
     /// Receives the new connections and bytes of all flows.
     pub usage: UsageQueue,
     /// Without viewers, a host with many connections reads their byte counts less often.
@@ -185,7 +185,7 @@ struct ConnectionProbe {
     destroyed: DestroyedSocketSource,
     conntrack: ConntrackSource,
     tracker: Tracker,
-    sums: Sums,
+    aggregates: Aggregates,
     table: Arc<ProcessTable>,
     table_version: u64,
     /// The processes of the table, by network namespace.
@@ -197,10 +197,10 @@ struct ConnectionProbe {
     /// processes have changed, and after a limit has left something out.
     needs_snapshots: bool,
     started_at: Option<Instant>,
-    gauges_at: Option<Instant>,
-    /// Whether flows were published since the last gauges. New flows have no gauges yet.
-    needs_gauges: bool,
-    /// Whether connections opened or ended since the last gauges.
+    metrics_at: Option<Instant>,
+    /// Whether flows were published since the last metrics. New flows have no metrics yet.
+    needs_metrics: bool,
+    /// Whether connections opened or ended since the last metrics.
     had_activity: bool,
     remotes: BTreeMap<IpAddr, BTreeSet<Netns>>,
 }
@@ -226,7 +226,7 @@ impl ConnectionProbe {
             destroyed: DestroyedSocketSource::new(proc_root),
             conntrack: ConntrackSource::new(proc_root, sources.conntrack, channels.nudge.clone(), stop),
             tracker: Tracker::default(),
-            sums: Sums::default(),
+            aggregates: Aggregates::default(),
             table: Arc::default(),
             table_version: 0,
             namespaces: NetnsProcesses::new(),
@@ -234,8 +234,8 @@ impl ConnectionProbe {
             has_searched: false,
             needs_snapshots: false,
             started_at: None,
-            gauges_at: None,
-            needs_gauges: false,
+            metrics_at: None,
+            needs_metrics: false,
             had_activity: false,
             remotes: BTreeMap::new(),
             channels,
@@ -292,13 +292,13 @@ impl ConnectionProbe {
             self.scanner.note_use(ended.netns, ended.local, now.clock);
         }
         self.conntrack.poll_source(now.clock, &mut updates);
-        self.sums.before_round(&self.channels.sums, &mut self.tracker);
+        self.aggregates.before_round(&self.channels.aggregates, &mut self.tracker);
         self.tracker.mark_remote_left(&self.channels.flows_to_mark.take(), now);
         let tasks = ended.iter().filter_map(|ended| ended.task.as_deref()).chain(self.tracker.awaited_tasks());
         let unlisted = unlisted_processes::find(&self.proc_root, &self.table, tasks);
         self.track(now, &scans, namespaces, ended, &unlisted);
-        self.channels.sums.send_addresses(&mut self.tracker, now);
-        let name_of = |address| usage_queue::only_name(&self.channels.sums.names, address, now.clock);
+        self.channels.aggregates.send_addresses(&mut self.tracker, now);
+        let name_of = |address| usage_queue::only_name(&self.channels.aggregates.names, address, now.clock);
         self.channels.usage.add(self.tracker.take_usage(name_of), self.tracker.held_usage_if_changed(name_of));
         if self.tracker.is_cut() {
             self.channels.usage.note_loss();
@@ -423,24 +423,25 @@ impl ConnectionProbe {
         (namespaces, is_cut)
     }
 
-    /// Returns the facts if they changed, and the gauges if they changed and are due.
+    /// Returns the facts if they changed, and the metrics if they changed and are due.
     fn publish(&mut self, now: ClockReading) -> Vec<ProbeUpdate> {
         let host = self.host_netns;
         let facts = self.tracker.facts_if_changed(host);
-        let age = self.gauges_at.map(|at| now.clock.saturating_duration_since(at));
-        self.needs_gauges |= facts.is_some();
+        let age = self.metrics_at.map(|at| now.clock.saturating_duration_since(at));
+        self.needs_metrics |= facts.is_some();
         self.had_activity |= self.tracker.take_activity();
-        let gap = GAUGES_GAP_PER_FLOW.saturating_mul(u32::try_from(self.tracker.len()).unwrap_or(u32::MAX));
-        let pause = match (self.needs_gauges, self.had_activity) {
-            (true, _) => gap.min(GAUGES_GAP_MAX),
-            (false, true) => gap.min(GAUGES_INTERVAL),
-            (false, false) => GAUGES_INTERVAL,
+        let gap = METRICS_GAP_PER_FLOW.saturating_mul(u32::try_from(self.tracker.len()).unwrap_or(u32::MAX));
+        let pause = match (self.needs_metrics, self.had_activity) {
+            (true, _) => gap.min(METRICS_GAP_MAX),
+            (false, true) => gap.min(METRICS_INTERVAL),
+            (false, false) => METRICS_INTERVAL,
         };
         let mut updates = Vec::new();
         if age.is_none_or(|age| age >= pause) {
-            (self.gauges_at, self.needs_gauges, self.had_activity) = (Some(now.clock), false, false);
-            let block = self.tracker.gauges_if_changed(now);
-            updates.extend(block.map(|block| ProbeUpdate::Gauges(SourceId::Connections, Gauges::Flows(block))));
+            (self.metrics_at, self.needs_metrics, self.had_activity) = (Some(now.clock), false, false);
+            let block = self.tracker.metrics_if_changed(now);
+            updates
+                .extend(block.map(|block| ProbeUpdate::MetricBlock(SourceId::Connections, MetricBlock::Flows(block))));
         }
         if let Some(mut facts) = facts {
             // The fact of the host has all other addresses of its namespace.

@@ -8,7 +8,7 @@
 //!   events ────┴─▶ list pods and containers ─▶ details of new and changed ones ─▶ facts
 //! ```
 //! - `client.rs`: gRPC. `messages.rs`, `runtime_info.rs`: what the runtimes send.
-//! - `runtime.rs`: reads a runtime. `events.rs`: triggers early rounds. `convert.rs`: answers, converted to facts.
+//! - `runtime.rs`: reads a runtime. `events.rs`: triggers early rounds. `convert.rs`: responses, converted to facts.
 
 mod client;
 mod convert;
@@ -51,13 +51,13 @@ pub const CONTAINERD_SOCKETS: [&str; 4] = [
 /// Socket of CRI-O.
 pub const CRI_O_SOCKET: &str = "/run/crio/crio.sock";
 
-/// Time limit of an answer.
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit of a response.
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval at which the containers and pods are listed. A list of a hundred containers costs the runtime less than a millisecond.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// If a runtime does not answer, the map continues to show its stopped containers for this time. So they do not disappear during an
+/// If a runtime does not respond, the map continues to show its stopped containers for this time. So they do not disappear during an
 /// upgrade of the runtime, which takes only seconds.
 const GRACE: Duration = Duration::from_secs(10);
 
@@ -117,7 +117,7 @@ pub fn spawn(
         let (executor, stop, trigger) = (Handle::current(), stop.clone(), trigger.clone());
         let runtime_containers = runtime_containers.clone();
         move |now| {
-            // A runtime that does not answer must not delay the end of the program.
+            // A runtime that does not respond must not delay the end of the program.
             executor.block_on(stop.run_until_cancelled(runtime.read(now, &trigger)));
             let is_changed = runtime.take_changed();
             if is_changed {
@@ -179,7 +179,7 @@ fn reason(socket: &str, error: &RuntimeError) -> String {
             ErrorKind::PermissionDenied => format!("no permission to use {socket}: run scope as root"),
             _ => format!("the container runtime at {socket} failed: {error}"),
         },
-        RuntimeError::Silent(_) => format!("the container runtime at {socket} does not answer: is it stuck?"),
+        RuntimeError::Silent(_) => format!("the container runtime at {socket} does not respond: is it stuck?"),
         RuntimeError::Refused { message, .. } => format!("the container runtime at {socket} failed: {message}"),
     }
 }

@@ -10,23 +10,22 @@
 //!            ▼                                │ connection lost: the facts stay
 //!   connect ───▶ subscribe ─▶ list ─▶ inspect all ─▶ events ─▶ inspect what they name ─▶ facts
 //! ```
-//! - `endpoint.rs`: the address of the daemon, and messages that explain why it does not answer. `client.rs`: requests, with bollard.
-//! - `answer_limits.rs`: limits on the memory and CPU time that the answers of a daemon can cost.
-//! - `exchange.rs`: a request and its answer. The controls of containers use this file too. `unix.rs`, `tcp.rs`: connections.
+//! - `endpoint.rs`: the address of the daemon, and messages that explain why it does not respond. `client.rs`: requests, with bollard.
+//! - `response_limits.rs`: limits on the memory and CPU time that the responses of a daemon can cost.
+//! - `exchange.rs`: a request and its response. The controls of containers use this file too. `unix.rs`, `tcp.rs`: connections.
 //! - `user_daemons.rs`: the daemons of users, and what they may add to the map.
 //! - `session.rs`: one connection. `event_feed.rs`: its events. `registry.rs`: the known containers and the next requests, without IO.
-//! - `event.rs`, `convert.rs`, `ports.rs` convert the answers of the daemon to facts.
+//! - `event.rs`, `convert.rs`, `ports.rs` convert the responses of the daemon to facts.
 //! - `stats.rs`: CPU and memory use, only of containers whose cgroups cannot be read.
 //! - `publisher.rs`: updates to the hub. `cpu_budget.rs`: CPU cost of the probe and its limit.
 //!
 //! A socket proxy in front of a daemon can refuse some requests. Without events, the probe lists the containers every few seconds. Only
-//! a daemon that does not answer at all counts as lost.
+//! a daemon that does not respond at all counts as lost.
 //!
 //! Containers can continue to run while their daemon does not (`live-restore`, a killed `dockerd`, podman without its API). So the facts
 //! stay after the connection is lost. During [`DockerTiming::grace`], the hub shows all containers, because an upgrade of a daemon takes
 //! only seconds. After that, it shows only the containers that still have processes.
 
-mod answer_limits;
 mod client;
 pub(crate) mod convert;
 mod cpu_budget;
@@ -39,6 +38,7 @@ mod fake_daemon;
 pub(crate) mod ports;
 mod publisher;
 mod registry;
+mod response_limits;
 #[cfg(test)]
 mod scenarios;
 mod session;
@@ -79,7 +79,7 @@ use limits::Backoff;
 /// The daemons that root runs. Each has a probe, even while the daemon does not exist.
 pub const DAEMONS: [SourceId; 2] = [SourceId::Docker, SourceId::Podman];
 
-/// Timeout of a list and of the first answer, as a multiple of the request timeout. A busy daemon can need more than half a minute.
+/// Timeout of a list and of the first response, as a multiple of the request timeout. A busy daemon can need more than half a minute.
 const LONG_TIMEOUTS: u32 = 60;
 
 /// Interval of the search for daemons of users.
@@ -144,7 +144,7 @@ impl Config {
 /// Intervals and timeouts of the probe.
 #[derive(Clone, Debug)]
 pub struct DockerTiming {
-    /// Timeout of a request to the daemon. The first answer and a list of containers may take sixty times as long.
+    /// Timeout of a request to the daemon. The first response and a list of containers may take sixty times as long.
     pub request_timeout: Duration,
     /// Wait before the first attempt to reconnect. The wait doubles with each failure. It is shortened by a random part, at
     /// most half.
@@ -165,8 +165,8 @@ pub struct DockerTiming {
     /// Wait before a container whose inspection failed is inspected again. The wait doubles with each failure, up to a
     /// minute.
     pub retry_min: Duration,
-    /// Interval of gauges that only the daemon can provide.
-    pub gauges_every: Duration,
+    /// Interval of metrics that only the daemon can provide.
+    pub metrics_every: Duration,
 }
 
 impl Default for DockerTiming {
@@ -181,7 +181,7 @@ impl Default for DockerTiming {
             list_every: Duration::from_secs(300),
             poll_every: Duration::from_secs(5),
             retry_min: Duration::from_secs(5),
-            gauges_every: Duration::from_secs(2),
+            metrics_every: Duration::from_secs(2),
         }
     }
 }
@@ -189,7 +189,7 @@ impl Default for DockerTiming {
 /// Channels between the probe and the rest of the program.
 #[derive(Clone)]
 pub struct DockerProbeChannels {
-    /// Facts, status, gauges and cost go here.
+    /// Facts, status, metrics and cost go here.
     pub updates: UpdateSender,
     /// The containers of all runtimes. The probe writes those of its daemon when they change.
     pub runtime_containers: watch::Sender<RuntimeContainers>,
@@ -221,10 +221,10 @@ pub fn spawn(
                 }
             });
         };
-        let pause = |due: std::time::Instant| {
+        let backoff = |due: std::time::Instant| {
             runtime.block_on(async { stop.run_until_cancelled(sleep_until(due.into())).await.is_some() })
         };
-        supervise(cpu_budget::schedule(daemon), &channels.updates, pause, work);
+        supervise(cpu_budget::schedule(daemon), &channels.updates, backoff, work);
     })
 }
 
@@ -307,11 +307,11 @@ struct DockerProbe {
     publisher: DockerPublisher,
     cpu_budget: DockerCpuBudget,
     unreadable: watch::Receiver<Arc<BTreeSet<ContainerId>>>,
-    /// Pauses between attempts to connect.
+    /// Backoffs between attempts to connect.
     backoff: Backoff,
-    /// Set while the daemon does not answer, if it has listed its containers before.
+    /// Set while the daemon does not respond, if it has listed its containers before.
     loss: Option<DaemonLoss>,
-    /// The last reported status of a daemon that does not answer.
+    /// The last reported status of a daemon that does not respond.
     unavailable: SourceStatus,
 }
 
@@ -334,14 +334,14 @@ impl DockerProbe {
                 let at = Timestamp(now_unix().as_secs() * 1000);
                 self.loss = Some(DaemonLoss { at, grace_end: Some(Instant::now() + self.config.timing.grace) });
             }
-            self.publisher.no_gauges().await?;
+            self.publisher.no_metrics().await?;
             self.report_unavailable(failure.reason(self.source, endpoint)).await?;
             self.wait().await?;
         }
         self.publisher.end().await
     }
 
-    /// Tries to connect until the daemon answers. `None` if a user's socket has disappeared.
+    /// Tries to connect until the daemon responds. `None` if a user's socket has disappeared.
     async fn reach(&mut self, endpoint: &DockerEndpoint) -> Result<Option<DockerDaemon>, HubClosed> {
         loop {
             if self.config.is_followed_as_docker(self.source, endpoint) {
@@ -371,15 +371,15 @@ impl DockerProbe {
         self.is_in_grace() || self.registry.first_processes().any(is_alive)
     }
 
-    /// Waits for the first answer of the daemon. Reports a daemon that needs longer than usual.
+    /// Waits for the first response of the daemon. Reports a daemon that needs longer than usual.
     async fn connect(&mut self, endpoint: &DockerEndpoint) -> Result<Result<DockerDaemon, DaemonFailure>, HubClosed> {
         let limit = self.config.timing.request_timeout;
-        let mut answer = pin!(connect(self.source, endpoint, limit / 2, limit * LONG_TIMEOUTS));
+        let mut response = pin!(connect(self.source, endpoint, limit / 2, limit * LONG_TIMEOUTS));
         let mut late_at = Some(Instant::now() + limit);
         loop {
             let grace_end = self.grace_end();
             tokio::select! {
-                answer = &mut answer => return Ok(answer),
+                response = &mut response => return Ok(response),
                 () = at(grace_end) => self.end_grace().await?,
                 () = at(late_at) => {
                     late_at = None;
@@ -390,8 +390,8 @@ impl DockerProbe {
     }
 
     async fn wait(&mut self) -> Result<(), HubClosed> {
-        let pause = self.backoff.failed(Instant::now().into_std());
-        self.or_end_grace(sleep(shortened(pause, random_byte()))).await
+        let backoff = self.backoff.failed(Instant::now().into_std());
+        self.or_end_grace(sleep(shortened(backoff, random_byte()))).await
     }
 
     /// Waits for `future`. If the grace time ends first, reports this and continues to wait.
@@ -424,7 +424,7 @@ impl DockerProbe {
         self.publisher.status(self.unavailable.clone()).await
     }
 
-    /// Reports that the daemon does not answer. The status is `Degraded` until the grace time ends, and `Off` afterwards.
+    /// Reports that the daemon does not respond. The status is `Degraded` until the grace time ends, and `Off` afterwards.
     async fn report_unavailable(&mut self, mut reason: String) -> Result<(), HubClosed> {
         if let Some(DaemonLoss { at, .. }) = self.loss {
             reason.push_str(&format!("; containers that still run are shown as they were at {at}"));
@@ -461,8 +461,8 @@ async fn at(time: Option<Instant>) {
 
 /// Shortens `pause` by up to half. `dice` is a random number. If many peers lose a daemon at the same time, they connect
 /// again at different times.
-fn shortened(pause: Duration, dice: u8) -> Duration {
-    pause / 2 + pause / 2 * u32::from(dice) / 255
+fn shortened(backoff: Duration, dice: u8) -> Duration {
+    backoff / 2 + backoff / 2 * u32::from(dice) / 255
 }
 
 /// A random byte. It comes from the random keys of the standard library's hasher, so no further crate is needed.
@@ -475,7 +475,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn at_most_half_of_a_pause_is_left_out() {
+    fn at_most_half_of_a_backoff_is_left_out() {
         for (dice, want_ms) in [(0, 50), (51, 60), (255, 100)] {
             assert_eq!(shortened(Duration::from_millis(100), dice), Duration::from_millis(want_ms), "{dice}");
         }

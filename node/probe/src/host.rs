@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::Netns;
 use topology::model::fact::{Fact, Host, SourceState, SourceStatus};
-use topology::model::gauges::{Gauges, HostGauges};
+use topology::model::metrics::{HostMetrics, MetricBlock};
 use topology::model::services::ServiceRule;
 
 pub(crate) use own_container::{host_path, lasting_path, path_on_host};
@@ -25,7 +25,7 @@ use crate::connections::netns;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
 
-/// Normal interval of the rounds. Each round reads the gauges.
+/// Normal interval of the rounds. Each round reads the metrics.
 const HOST_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// CPU budget of the probe, as a share of one CPU.
@@ -109,7 +109,7 @@ impl HostProbe {
         }
     }
 
-    /// Runs one round. Each round reads the gauges, and the networks if they changed. All values are read about once a minute.
+    /// Runs one round. Each round reads the metrics, and the networks if they changed. All values are read about once a minute.
     pub fn round(&mut self, now: ClockReading) -> RoundReport {
         if self.rounds.is_multiple_of(RELEASE_ROUNDS) {
             self.refresh_release();
@@ -137,8 +137,8 @@ impl HostProbe {
             let facts = [Fact::Host(self.host.clone())].into_iter().chain(services.cloned().map(Fact::Services));
             updates.push(ProbeUpdate::Facts(SourceId::Host, facts.map(|fact| (fact.key(), fact)).collect()));
         }
-        match self.gauges(now) {
-            Some(gauges) => updates.push(ProbeUpdate::Gauges(SourceId::Host, Gauges::Host(gauges))),
+        match self.metrics(now) {
+            Some(metrics) => updates.push(ProbeUpdate::MetricBlock(SourceId::Host, MetricBlock::Host(metrics))),
             None => reasons.push(format!("cannot read CPU, memory and load in {}", self.config.proc_root.display())),
         }
         let state = if reasons.is_empty() { SourceState::Ok } else { SourceState::Degraded };
@@ -188,13 +188,13 @@ impl HostProbe {
     }
 
     /// CPU, memory and load; `None` if one of these values cannot be read.
-    fn gauges(&mut self, now: ClockReading) -> Option<HostGauges> {
+    fn metrics(&mut self, now: ClockReading) -> Option<HostMetrics> {
         let read = |file: &str| kernel_file::read(&self.config.proc_root.join(file)).ok();
         let cpu = CpuTimes::parse(&read("stat")?)?;
         let memory = HostMemory::parse(&read("meminfo")?)?;
         let load1 = load1_hundredths(&read("loadavg")?)?;
         let before = self.cpu.replace(cpu);
-        Some(HostGauges {
+        Some(HostMetrics {
             at: now.at,
             cpu: before.map_or(0, |before| cpu.busy_since(before)),
             memory_kib: memory.total_kib.saturating_sub(memory.available_kib),

@@ -5,7 +5,7 @@ mod disks;
 use std::ops::Add;
 use std::time::Instant;
 
-use topology::model::gauges::{ByteRate, IoRates};
+use topology::model::metrics::{ByteRate, IoRates};
 
 pub(crate) use disks::{BlockDevice, DiskLayers, parse_blkio, parse_io_stat};
 

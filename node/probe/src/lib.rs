@@ -29,7 +29,7 @@ pub use flows::{ProcessRow, ProcessTable};
 use tokio::sync::mpsc;
 use topology::FactKey;
 use topology::model::fact::{Fact, ProbeStatus, SourceStatus};
-use topology::model::gauges::Gauges;
+use topology::model::metrics::MetricBlock;
 
 pub use runtime_containers::{ContainerInit, ContainerInits, RuntimeContainers};
 pub use viewers::Viewers;
@@ -107,7 +107,7 @@ pub enum ProbeUpdate {
     /// All current facts of the probe. The hub removes earlier facts of the probe that are not in this map.
     Facts(SourceId, BTreeMap<FactKey, Fact>),
     /// Current values of metrics. A probe reports only the containers that it can measure.
-    Gauges(SourceId, Gauges),
+    MetricBlock(SourceId, MetricBlock),
     /// The status of the probe. Sent when it changes.
     Status(SourceId, SourceStatus),
     /// CPU cost of the probe since its last `Cost` message, in hundredths of a percent of one CPU.

@@ -23,8 +23,8 @@ fn loopback_up() {
     let message: Vec<u8> = words.into_iter().flat_map(u32::to_ne_bytes).collect();
     let netlink = netlink_sys::Socket::new(netlink_sys::protocols::NETLINK_ROUTE).expect("a socket");
     netlink.send_to(&message, &netlink_sys::SocketAddr::new(0, 0), 0).expect("the kernel reads it");
-    let (answer, _) = netlink.recv_from_full().expect("an answer");
-    assert_eq!(answer[16..20], [0; 4], "the kernel's answer to lo up");
+    let (response, _) = netlink.recv_from_full().expect("a response");
+    assert_eq!(response[16..20], [0; 4], "the kernel's response to lo up");
 }
 
 /// Runs `there` on a thread in a new network namespace. Then calls `here` with the id of that thread and the result. The

@@ -29,7 +29,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{Container, Fact};
-use topology::model::gauges::Gauges;
+use topology::model::metrics::MetricBlock;
 use topology::{ContainerId, FactKey};
 
 pub use display_name::{COMMAND_LINE_BYTES_MAX, NAME_BYTES_MAX};
@@ -47,7 +47,7 @@ use crate::{
 /// gives their number.
 pub const PROCESSES_MAX: usize = 20_000;
 
-/// Interval of regular scans, and of the gauges.
+/// Interval of regular scans, and of the metrics.
 pub const PROCESS_SCAN_INTERVAL: Duration = Duration::from_secs(2);
 const _: () =
     assert!(PROCESS_SCAN_INTERVAL.as_secs() * (schedule::STRETCH_MAX as u64) < flows::PROCESS_WAIT_MAX.as_secs());
@@ -117,12 +117,12 @@ pub fn spawn(
 /// Converts the result of a scan to updates for the hub.
 fn round(scanned: ProcessScanResult) -> RoundReport {
     let facts = scanned.facts.map(|facts| ProbeUpdate::Facts(SourceId::Process, facts));
-    let gauges = scanned.gauges.into_iter().flat_map(|(processes, containers)| {
-        let blocks = [Gauges::Processes(processes), Gauges::Containers(containers)];
-        blocks.map(|block| ProbeUpdate::Gauges(SourceId::Process, block))
+    let metrics = scanned.metrics.into_iter().flat_map(|(processes, containers)| {
+        let blocks = [MetricBlock::Processes(processes), MetricBlock::Containers(containers)];
+        blocks.map(|block| ProbeUpdate::MetricBlock(SourceId::Process, block))
     });
     RoundReport {
-        updates: facts.into_iter().chain(gauges).collect(),
+        updates: facts.into_iter().chain(metrics).collect(),
         status: scanned.status,
         other_threads_cpu_time: Duration::ZERO,
     }

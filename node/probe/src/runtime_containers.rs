@@ -5,7 +5,7 @@
 //! - It has its own [`SourceId`], which is a container runtime: see [`SourceId::is_runtime`].
 //! - It sends a fact for each of its containers and images to the hub, and writes the first processes of its containers to
 //!   [`RuntimeContainers`].
-//! - While the runtime does not answer, the state of the source is `Off`, and the source keeps its last facts. The hub then publishes the
+//! - While the runtime does not respond, the state of the source is `Off`, and the source keeps its last facts. The hub then publishes the
 //!   descriptions of containers that still have processes. So all running containers stay on the map while a runtime is missing, slow or
 //!   restarting.
 //! - If this host has no such runtime, the state is `Off` and the mode is `absent`.

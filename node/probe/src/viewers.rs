@@ -1,4 +1,4 @@
-//! Tells the probes whether somebody looks at the gauges of this host. Without viewers, the probes read the expensive gauges
+//! Tells the probes whether somebody looks at the metrics of this host. Without viewers, the probes read the expensive metrics
 //! less often. They find processes and connections as fast as with a viewer.
 
 use std::time::{Duration, Instant};
@@ -8,18 +8,18 @@ use tokio::sync::watch;
 /// Time for which a viewer counts after its last request.
 const LINGER: Duration = Duration::from_secs(30);
 
-/// The clients and peers that look at the gauges of this host.
+/// The clients and peers that look at the metrics of this host.
 #[derive(Clone, Debug)]
 pub struct Viewers(watch::Receiver<Option<Instant>>);
 
 impl Viewers {
-    /// `viewed_at` is the last time at which somebody looked at the gauges.
+    /// `viewed_at` is the last time at which somebody looked at the metrics.
     #[must_use]
     pub fn new(viewed_at: watch::Receiver<Option<Instant>>) -> Self {
         Self(viewed_at)
     }
 
-    /// Whether somebody has looked at the gauges lately.
+    /// Whether somebody has looked at the metrics lately.
     #[must_use]
     pub fn are_present(&self, now: Instant) -> bool {
         self.0.borrow().is_some_and(|at| now.saturating_duration_since(at) < LINGER)

@@ -17,7 +17,7 @@ use probe::SourceId;
 use probe::cri::messages::{
     ContainerState as State, ContainerStatus, ContainerStatusRequest, PodSandboxStatusRequest, StopContainerRequest,
 };
-use probe::cri::{ANSWER_TIMEOUT, Config, RuntimeClient, RuntimeError, RuntimeInfo, RuntimeSpec, parse};
+use probe::cri::{Config, RESPONSE_TIMEOUT, RuntimeClient, RuntimeError, RuntimeInfo, RuntimeSpec, parse};
 use probe::secrets::masked;
 use serde_json::{Value, json};
 use topology::ContainerId;
@@ -62,11 +62,11 @@ impl Cri {
     }
 
     async fn find(&self, id: &ContainerId) -> Result<CriContainer, ControlError> {
-        let client = RuntimeClient::connect(self.config.socket(), ANSWER_TIMEOUT).await;
+        let client = RuntimeClient::connect(self.config.socket(), RESPONSE_TIMEOUT).await;
         let client = client.map_err(|error| self.failed(error))?;
         let request = ContainerStatusRequest { container_id: id.to_string(), verbose: true };
-        let answer = match client.call(&request).await {
-            Ok(answer) => answer,
+        let response = match client.call(&request).await {
+            Ok(response) => response,
             Err(error) => {
                 let request = PodSandboxStatusRequest { pod_sandbox_id: id.to_string(), verbose: false };
                 if error.is_not_found() && client.call(&request).await.is_ok() {
@@ -76,9 +76,9 @@ impl Cri {
                 return Err(self.failed(error));
             }
         };
-        let RuntimeInfo { pid, spec, .. } = RuntimeInfo::of(&answer.info);
-        let raw_spec = parse::<Value>(&answer.info).and_then(|mut info| info.get_mut("runtimeSpec").map(Value::take));
-        let status = answer.status.unwrap_or_default();
+        let RuntimeInfo { pid, spec, .. } = RuntimeInfo::of(&response.info);
+        let raw_spec = parse::<Value>(&response.info).and_then(|mut info| info.get_mut("runtimeSpec").map(Value::take));
+        let status = response.status.unwrap_or_default();
         Ok(CriContainer { client, status, pid, spec: spec.unwrap_or_default(), raw_spec: raw_spec.unwrap_or_default() })
     }
 
@@ -92,7 +92,7 @@ impl Cri {
             RuntimeError::Connection(error) => {
                 ControlError::Unavailable(format!("{runtime} at {socket} failed: {error}"))
             }
-            RuntimeError::Silent(_) => ControlError::Unavailable(format!("{runtime} at {socket} does not answer")),
+            RuntimeError::Silent(_) => ControlError::Unavailable(format!("{runtime} at {socket} does not respond")),
             error if error.is_not_found() || error.is_unimplemented() => {
                 ControlError::NotFound(format!("{runtime} has no such container"))
             }
@@ -141,7 +141,7 @@ impl ContainerRuntime for Cri {
             }
             let grace_period = status.annotations.get(GRACE_PERIOD).and_then(|seconds| seconds.parse().ok());
             let grace_period: u32 = grace_period.unwrap_or(GRACE_PERIOD_DEFAULT);
-            let client = client.with_limit(Duration::from_secs(grace_period.into()) + ANSWER_TIMEOUT * 2);
+            let client = client.with_limit(Duration::from_secs(grace_period.into()) + RESPONSE_TIMEOUT * 2);
             let request = StopContainerRequest { container_id: id.to_string(), timeout: grace_period.into() };
             client.call(&request).await.map(drop).map_err(|error| self.failed(error))
         })

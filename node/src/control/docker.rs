@@ -34,7 +34,7 @@ use super::masked_json::masked_inspection;
 use super::runtime::{ContainerRuntime, ExecRequest};
 use super::sessions::TerminalSessions;
 
-/// Time limit of a change. Docker answers only when the container has stopped, and each container has its own stop timeout.
+/// Time limit of a change. Docker responds only when the container has stopped, and each container has its own stop timeout.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The containers of one daemon.
@@ -67,15 +67,15 @@ impl ContainerRuntime for Docker {
     fn change(&self, id: ContainerId, change: ContainerChange) -> ControlFuture<'_, ()> {
         Box::pin(async move {
             let request = change_request(&id, change).limit(CHANGE_TIMEOUT);
-            let answer = self.client.send(request).await;
-            answer.map(drop).map_err(|error| no_such_container(&id, error))
+            let response = self.client.send(request).await;
+            response.map(drop).map_err(|error| no_such_container(&id, error))
         })
     }
 
     fn inspect(&self, id: ContainerId) -> ControlFuture<'_, Value> {
         Box::pin(async move {
-            let answer: Value = self.client.inspect(&id).await?;
-            Ok(masked_inspection(answer, self.variables))
+            let response: Value = self.client.inspect(&id).await?;
+            Ok(masked_inspection(response, self.variables))
         })
     }
 
@@ -98,8 +98,8 @@ impl DockerClient {
     }
 
     async fn inspect<T: serde::de::DeserializeOwned>(&self, id: &ContainerId) -> Result<T, ControlError> {
-        let answer = self.json(DockerRequest::get(format!("/containers/{id}/json"))).await;
-        answer.map_err(|error| no_such_container(id, error))
+        let response = self.json(DockerRequest::get(format!("/containers/{id}/json"))).await;
+        response.map_err(|error| no_such_container(id, error))
     }
 }
 

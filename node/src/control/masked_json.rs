@@ -14,11 +14,11 @@ const COMMAND_LINES: [[&str; 2]; 2] = [["Path", "Args"], ["Entrypoint", "Cmd"]];
 /// The field with the environment variables. Other runtimes than Docker write it with a small letter.
 const VARIABLES: &str = "Env";
 
-/// Masks the answer to an inspection of a container. `variables` says how much of the environment variables the operator
+/// Masks the response to an inspection of a container. `variables` says how much of the environment variables the operator
 /// allows people to see.
-pub(super) fn masked_inspection(mut answer: Value, variables: ShownVariables) -> Value {
-    mask("", &mut answer, variables);
-    answer
+pub(super) fn masked_inspection(mut response: Value, variables: ShownVariables) -> Value {
+    mask("", &mut response, variables);
+    response
 }
 
 /// Masks the value of the field `name`. Numbers are not masked. They come from the runtime, and secrets that people have
@@ -92,8 +92,8 @@ mod tests {
 
     use super::*;
 
-    fn masked_with_variables(answer: Value) -> Value {
-        masked_inspection(answer, ShownVariables::Masked)
+    fn masked_with_variables(response: Value) -> Value {
+        masked_inspection(response, ShownVariables::Masked)
     }
 
     #[test]
@@ -113,7 +113,7 @@ mod tests {
 
     #[test]
     fn secrets_in_command_lines_labels_and_options_are_masked() {
-        let answer = json!({
+        let response = json!({
             "Path": "mysql", "Args": ["-px7y", "shop"],
             "Config": {
                 "Entrypoint": ["redis-cli"], "Cmd": ["-a", "x7y", "--port", "1"],
@@ -122,7 +122,7 @@ mod tests {
             },
             "HostConfig": { "LogConfig": { "Config": { "splunk-token": "x7y" } }, "Binds": null },
         });
-        let text = masked_with_variables(answer).to_string();
+        let text = masked_with_variables(response).to_string();
         assert!(!text.contains("x7y"), "{text}");
         for harmless in ["mysql", "shop", "redis-cli", "--port", "amqp://u:***@queue", "team", "localhost"] {
             assert!(text.contains(harmless), "{harmless} in {text}");
@@ -131,20 +131,20 @@ mod tests {
 
     #[test]
     fn arguments_that_cannot_be_told_apart_are_masked() {
-        let answer = masked_with_variables(json!({ "Cmd": ["echo", "a\0b", "x7y"] }));
-        assert_eq!(answer, json!({ "Cmd": [MASK, MASK, MASK] }));
+        let response = masked_with_variables(json!({ "Cmd": ["echo", "a\0b", "x7y"] }));
+        assert_eq!(response, json!({ "Cmd": [MASK, MASK, MASK] }));
     }
 
     #[test]
     fn the_operator_chooses_what_is_shown_of_variables() {
-        let answer = json!({ "Config": { "Env": ["MODE=production", "TOKEN=x7y"] } });
+        let response = json!({ "Config": { "Env": ["MODE=production", "TOKEN=x7y"] } });
         let cases = [
             (ShownVariables::None, json!([])),
             (ShownVariables::Names, json!(["MODE=***", "TOKEN=***"])),
             (ShownVariables::Masked, json!(["MODE=production", "TOKEN=***"])),
         ];
         for (variables, want) in cases {
-            assert_eq!(masked_inspection(answer.clone(), variables)["Config"]["Env"], want, "{variables:?}");
+            assert_eq!(masked_inspection(response.clone(), variables)["Config"]["Env"], want, "{variables:?}");
         }
     }
 }

@@ -87,7 +87,7 @@ impl TerminalSessions {
         sessions
     }
 
-    /// Ends a session that no task watches any more, because the peer was killed or the runtime did not answer.
+    /// Ends a session that no task watches any more, because the peer was killed or the runtime did not respond.
     pub(super) async fn end_left(self, session: OpenSession) {
         let start = match session {
             OpenSession::Running(session) => return self.end(session, HANGUP_TIME).await,

@@ -14,12 +14,12 @@ use super::{Check, Verdict};
 
 const SUBJECT: &str = "mesh port";
 
-/// The mesh port of this host, and the peer that answers there.
+/// The mesh port of this host, and the peer that responds there.
 #[derive(Debug)]
 pub struct OwnPort {
     /// The port that other hosts dial.
     pub(super) port: u16,
-    /// The peer that answers there.
+    /// The peer that responds there.
     pub(super) peer: PeerId,
     /// The peer that would run with the state directory of this host.
     pub(super) stored_peer: Option<PeerId>,
@@ -78,7 +78,7 @@ impl OwnPort {
                  give the peer and `scope doctor` the same --secret-file"
             ),
             Err(DialError::Timeout | DialError::Refused) => format!(
-                "port {port} is in use, but does not answer even this host: open TCP port {port} in the firewall, or stop the \
+                "port {port} is in use, but does not respond even to this host: open TCP port {port} in the firewall, or stop the \
                  program that uses the port"
             ),
             Err(_) => format!("another program uses port {port}: stop it, or choose another port with --mesh-addr"),

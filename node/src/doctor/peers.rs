@@ -50,7 +50,7 @@ pub async fn check_names(config: &discovery::Config) -> (Vec<Check>, Vec<Vec<Soc
     (checks, found)
 }
 
-/// Checks the peers at the addresses of one name. An address that does not answer is only a warning if another one does.
+/// Checks the peers at the addresses of one name. An address that does not respond is only a warning if another one does.
 pub async fn check_addresses(
     addresses: &[SocketAddr],
     secret: Option<&ClusterSecret>,
@@ -108,7 +108,7 @@ fn listed(addresses: &[SocketAddr]) -> String {
     }
 }
 
-/// The checks of a peer that has answered.
+/// The checks of a peer that has responded.
 async fn check_peer(
     mut peer: PeerCheck,
     address: SocketAddr,
@@ -119,7 +119,7 @@ async fn check_peer(
     if has_our_key && peer.is_on_this_host() {
         return vec![Verdict::Unused.of("way there", format!("{address} is this host"))];
     }
-    let mut checks = vec![Verdict::Ok.of("way there", format!("{address} answers"))];
+    let mut checks = vec![Verdict::Ok.of("way there", format!("{address} responds"))];
     if has_our_key {
         let text = "has the key of this host. If it is another host, a state directory was copied: the peer that starts last \
                     takes a new key, so start or restart the peer on the copy";
@@ -139,9 +139,9 @@ async fn check_clock(peer: &mut PeerCheck, address: SocketAddr) -> Check {
     let timestamp = |since_1970: Duration| Timestamp(u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX));
     let mut readings = Vec::new();
     while readings.len() < CLOCK_READINGS
-        && let Ok(RemoteTime { asked_at, answer, round_trip }) = peer.time().await
+        && let Ok(RemoteTime { asked_at, response, round_trip }) = peer.time().await
     {
-        readings.push(ClockMeasurement::of_round_trip(timestamp(asked_at), timestamp(answer), round_trip));
+        readings.push(ClockMeasurement::of_round_trip(timestamp(asked_at), timestamp(response), round_trip));
     }
     let host = address.ip();
     match readings.into_iter().min_by_key(|reading| reading.error_ms) {
@@ -159,7 +159,7 @@ async fn check_way_back(peer: PeerCheck, address: SocketAddr, own: Option<&OwnPo
     const SUBJECT: &str = "way back";
     let (OwnPort { port, peer: us, advertised, .. }, host) = (own?, address.ip());
     Some(match peer.dial_back(*port).await {
-        // A peer dials only the address from which the question came.
+        // A peer dials only the address from which the query came.
         Ok((seen, _)) if !advertised.is_empty() && advertised.iter().all(|address| address.ip() != seen) => Verdict::Warning.of(
             SUBJECT,
             format!("{host} sees this host as {seen}, so it cannot test {}: check --advertise-addr", listed(advertised)),
@@ -188,5 +188,5 @@ async fn check_packets(address: SocketAddr) -> Check {
 }
 
 fn interrupted(subject: &str, address: SocketAddr) -> Check {
-    Verdict::Failed.of(subject, format!("{address} has stopped answering: the network may lose packets, so try again"))
+    Verdict::Failed.of(subject, format!("{address} has stopped responding: the network may lose packets, so try again"))
 }

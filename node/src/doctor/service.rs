@@ -15,7 +15,7 @@ pub async fn check_service(ServiceConfig { token, ca, proxy, role, operator: _ }
             [accepted].into_iter().chain(clock_ahead.map(check_clock)).collect()
         }
         UplinkStatus::Failed(cause) => vec![Verdict::Failed.of(SUBJECT, cause)],
-        UplinkStatus::Connecting => vec![Verdict::Failed.of(SUBJECT, format!("{url} does not answer"))],
+        UplinkStatus::Connecting => vec![Verdict::Failed.of(SUBJECT, format!("{url} does not respond"))],
     }
 }
 

@@ -34,7 +34,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         updates,
         runtime_containers: watch::Sender::default(),
         flows_to_mark: connections::FlowsToMark::default(),
-        sums: connections::SumChannels { cluster, names: names::ReceivedNames::default(), addresses },
+        aggregates: connections::AggregateChannels { cluster, names: names::ReceivedNames::default(), addresses },
         usage: connections::UsageQueue::default(),
         viewers: Viewers::new(watch::channel(None).1),
     };
@@ -56,7 +56,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
     crate::end(tasks, threads, crate::STOP_TIMEOUT).await;
     let check = |(id, status): (SourceId, Option<SourceStatus>)| match status {
         Some(status) => check_source(&id.to_string(), &status),
-        None => Verdict::Failed.of(id.to_string(), format!("no answer within {} s", PATIENCE.as_secs())),
+        None => Verdict::Failed.of(id.to_string(), format!("no response within {} s", PATIENCE.as_secs())),
     };
     Ok(statuses.into_iter().map(check).collect())
 }

@@ -10,7 +10,7 @@ use topology::model::fact::Fact;
 use topology::{ClockOffset, Timestamp};
 use tracing::info;
 
-use super::gauges::SummarySchedule;
+use super::metrics::SummarySchedule;
 use super::publish::uptime;
 use super::{Hub, wall_clock};
 

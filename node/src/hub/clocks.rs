@@ -195,8 +195,8 @@ mod tests {
             self.clocks.problems.iter().map(|(subject, _)| subject.clone()).collect()
         }
 
-        /// Answers all requests, and returns their number.
-        fn answer(&mut self, ahead_ms: impl Fn(&HostId) -> i64) -> usize {
+        /// Responds to all requests, and returns their number.
+        fn respond(&mut self, ahead_ms: impl Fn(&HostId) -> i64) -> usize {
             let (before, mut count) = (self.problems(), 0);
             while let Ok(host) = self.requests.hosts.try_recv() {
                 assert_eq!(self.problems(), before, "the messages wait for all results");
@@ -211,10 +211,10 @@ mod tests {
     #[test]
     fn right_clocks_cost_no_round_trip_and_a_wrong_one_costs_five() {
         let mut mesh = TestMesh::new(20);
-        assert_eq!(mesh.answer(|_| 0), 0);
+        assert_eq!(mesh.respond(|_| 0), 0);
         let wrong = mesh.hosts[7].clone();
         mesh.clocks.observe_summary(Time::ZERO, &wrong, Timestamp(NOW.0 + 3000), NOW);
-        assert_eq!(mesh.answer(|host| if *host == wrong { 3000 } else { 0 }), 1 + WITNESSES);
+        assert_eq!(mesh.respond(|host| if *host == wrong { 3000 } else { 0 }), 1 + WITNESSES);
         assert_eq!(mesh.problems(), [WrongClock::Of(wrong)]);
     }
 
@@ -222,8 +222,8 @@ mod tests {
     fn a_wrong_own_clock_is_found_without_blaming_another_host() {
         let mut mesh = TestMesh::new(20);
         mesh.clocks.observe_summary(Time::ZERO, &mesh.hosts[0], Timestamp(NOW.0 - 3000), NOW);
-        assert_eq!((mesh.answer(|_| -3000), mesh.problems()), (20, vec![WrongClock::Own]));
+        assert_eq!((mesh.respond(|_| -3000), mesh.problems()), (20, vec![WrongClock::Own]));
         mesh.clocks.observe_own_step(Time::ZERO);
-        assert_eq!((mesh.answer(|_| 0), mesh.problems()), (20, Vec::new()));
+        assert_eq!((mesh.respond(|_| 0), mesh.problems()), (20, Vec::new()));
     }
 }

@@ -42,15 +42,15 @@ pub(crate) struct CopiedKey {
     paused_until: Time,
     /// The problem, and the time until which it is shown.
     problem: Option<(String, Time)>,
-    /// The id of the earlier run that the last published statement has answered.
-    answered: Option<u64>,
+    /// The id of the earlier run that the last published statement has responded.
+    responded: Option<u64>,
     pub(super) needs_new_key: bool,
 }
 
 impl CopiedKey {
     pub(crate) fn new(statements: RunStatements, raise_epoch: EpochRaiser) -> Self {
         let (rested_at, paused_until) = (Time::ZERO, Time::ZERO);
-        Self { statements, raise_epoch, rested_at, paused_until, problem: None, answered: None, needs_new_key: false }
+        Self { statements, raise_epoch, rested_at, paused_until, problem: None, responded: None, needs_new_key: false }
     }
 
     pub(super) fn problem(&self, now: Time) -> Option<String> {
@@ -113,20 +113,20 @@ impl Hub {
         let conflict = statement.and_then(|statement| key.statements.read(age(now), statement));
         debug!(%epoch, ?conflict, "superseded");
         let earlier_run = conflict.filter(|conflict| !conflict.keeps_key()).map(|conflict| conflict.other.id);
-        // An old run answers once before it pauses. So the other run gets the proof too, and the ages become more exact.
-        let answers_first = earlier_run.is_some() && key.answered != earlier_run && age(now) > NEW_KEY_AGE_MAX;
-        if let Some(conflict) = conflict.filter(|_| !answers_first) {
+        // An old run responds once before it pauses. So the other run gets the proof too, and the ages become more exact.
+        let responses_first = earlier_run.is_some() && key.responded != earlier_run && age(now) > NEW_KEY_AGE_MAX;
+        if let Some(conflict) = conflict.filter(|_| !responses_first) {
             key.on_conflict(now, conflict, None);
         }
         if key.needs_new_key {
             return;
         }
-        if earlier_run.is_some() && !answers_first {
-            (key.paused_until, key.answered) = (now + PAUSE, None);
+        if earlier_run.is_some() && !responses_first {
+            (key.paused_until, key.responded) = (now + PAUSE, None);
             return key.statements.change_id(age(now));
         }
         let Some(raised) = key.raise(now, epoch) else { return };
-        key.answered = earlier_run;
+        key.responded = earlier_run;
         let entry =
             (EntryKey::new(RUN_STATEMENT_KEY).expect("the key is short"), Some(key.statements.statement(age(now))));
         if let Err(error) = self.mesh.publish(now, [entry]) {

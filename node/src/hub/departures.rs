@@ -1,7 +1,7 @@
-//! Removes hosts from the map that will not return: their peer has said goodbye, or a new peer runs on the same machine.
+//! Removes hosts from the map that will not return: their peer has announced a leave, or a new peer runs on the same machine.
 //!
 //! Each peer decides this for its own map, and only for silent peers. The mesh keeps their entries and still dials them. So a
-//! wrong decision or a lie ends as soon as the peer answers again.
+//! wrong decision or a lie ends as soon as the peer responds again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -17,13 +17,13 @@ use tracing::{debug, info};
 use super::Hub;
 
 /// Key of the entry that a peer publishes when it is stopped. The next run does not have it.
-pub(crate) const GOODBYE_KEY: &[u8] = b"goodbye";
+pub(crate) const LEAVE_KEY: &[u8] = b"goodbye";
 
-/// Time in which a peer can restart after its goodbye without leaving the map.
+/// Time in which a peer can restart after its leave message without leaving the map.
 const RETURN_WITHIN: Duration = Duration::from_secs(10);
 
-/// Time for which a stopped peer stays connected, so that its neighbours get the goodbye.
-const GOODBYE_FOR: Duration = Duration::from_millis(300);
+/// Time for which a stopped peer stays connected, so that its neighbours get the leave message.
+const LEAVE_FOR: Duration = Duration::from_millis(300);
 
 /// The last sign of life of a peer can arrive this much later than the first one of its successor.
 const OVERLAP_MAX: Duration = Duration::from_secs(3);
@@ -36,7 +36,7 @@ const COMPARED_MAX: usize = 16;
 pub(super) struct Departures {
     /// For each peer of the mesh, when this peer has first heard of it.
     known_since: BTreeMap<PeerId, Time>,
-    /// The peers whose entries contain a goodbye.
+    /// The peers whose entries contain a leave message.
     stopped: BTreeSet<PeerId>,
     departed: BTreeSet<PeerId>,
 }
@@ -50,9 +50,9 @@ impl Departures {
         self.departed.contains(&peer)
     }
 
-    /// Looks for a goodbye, or its removal, in the new entries of a peer.
+    /// Looks for a leave message, or its removal, in the new entries of a peer.
     pub(super) fn observe(&mut self, peer: PeerId, changes: &[EntryChange]) {
-        match changes.iter().find(|change| change.key.as_bytes() == GOODBYE_KEY).map(|change| &change.value) {
+        match changes.iter().find(|change| change.key.as_bytes() == LEAVE_KEY).map(|change| &change.value) {
             Some(Some(_)) => _ = self.stopped.insert(peer),
             Some(None) => _ = self.stopped.remove(&peer),
             None => {}
@@ -71,7 +71,7 @@ impl Departures {
         self.departed.remove(&peer);
     }
 
-    /// Returns the silent peers that have said goodbye or were replaced, each only once. `host_fact` reads the map.
+    /// Returns the silent peers that have announced a leave or were replaced, each only once. `host_fact` reads the map.
     pub(super) fn find_new<'a>(
         &mut self,
         now: Time,
@@ -108,19 +108,19 @@ impl Departures {
 
 impl Hub {
     /// Tells the other peers that this peer stops.
-    pub(super) async fn say_goodbye(&mut self) {
+    pub(super) async fn announce_leave(&mut self) {
         if self.mesh.live_peers() < 2 {
             return;
         }
-        let entry = (EntryKey::new(GOODBYE_KEY).expect("the key is short"), Some(Bytes::new()));
+        let entry = (EntryKey::new(LEAVE_KEY).expect("the key is short"), Some(Bytes::new()));
         if let Err(error) = self.mesh.publish(self.now(), [entry]) {
-            return debug!(%error, "cannot say goodbye");
+            return debug!(%error, "cannot announce its leave");
         }
         // A neighbour that is not a child first has to request the entry.
-        let _ = tokio::time::timeout(GOODBYE_FOR, async {
+        let _ = tokio::time::timeout(LEAVE_FOR, async {
             loop {
                 self.perform().await;
-                let _ = tokio::time::timeout(GOODBYE_FOR / 10, self.links.readable()).await;
+                let _ = tokio::time::timeout(LEAVE_FOR / 10, self.links.readable()).await;
                 self.take_events();
                 self.mesh.handle(self.now(), Input::Tick);
             }

@@ -18,7 +18,7 @@ const KEY_PREFIX: &str = "dial-back/";
 /// After a quiet time, this many calls may go before the facts of this host. This is enough for all hosts that a page shows.
 const BURST: u32 = 64;
 
-/// Repeated calls get only this part of the burst. So peers that never answer leave the rest to the others.
+/// Repeated calls get only this part of the burst. So peers that never respond leave the rest to the others.
 const BURST_OF_REPEATED: u32 = 16;
 
 /// After the burst, one call in this time goes before the facts. A call costs about 500 bytes, which is a third of the budget of a
@@ -34,7 +34,7 @@ pub(crate) struct DialBackSync {
     rested_at: Time,
     /// The key with which other peers call this one.
     own_key: EntryKey,
-    /// Takes the peers that have called. If it is full, a call gets no answer.
+    /// Takes the peers that have called. If it is full, a call gets no response.
     callers: mpsc::Sender<PeerId>,
 }
 
@@ -61,10 +61,10 @@ impl DialBackSync {
     fn take_changes(
         &mut self,
         now: Time,
-        can_answer: impl Fn(PeerId) -> bool,
+        can_response: impl Fn(PeerId) -> bool,
     ) -> Vec<(EntryKey, Option<Bytes>, Priority)> {
         let mut calls = self.calls.borrow_and_update().clone();
-        calls.retain(|peer, _| can_answer(*peer));
+        calls.retain(|peer, _| can_response(*peer));
         let ended = self.published.keys().filter(|peer| !calls.contains_key(peer));
         let mut changes: Vec<_> = ended.map(|peer| (entry_key(*peer), None, Priority::Lazy)).collect();
         for (peer, call) in calls.iter().filter(|(peer, call)| self.published.get(peer) != Some(call)) {

@@ -2,7 +2,7 @@
 //!
 //! Several sources describe containers: the process probe, which finds them by their cgroups, and each container runtime. The
 //! description by a runtime has priority. These rules keep each running container on the map, whatever happens to its runtime:
-//! - If a runtime does not answer, its last descriptions stay, but only those of containers that still have processes.
+//! - If a runtime does not respond, its last descriptions stay, but only those of containers that still have processes.
 //! - An absent runtime is reported as a problem only if its containers run here.
 //! - A container that only the process probe knows is published after [`ROUNDS_UNTIL_SHOWN`] measurements. Usually, its runtime
 //!   describes it much earlier, or has just removed it.
@@ -10,8 +10,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use topology::model::fact::{Fact, ProbeStatus, SourceState, SourceStatus};
-use topology::model::gauges::{ContainerGauges, GaugeSummary, Gauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{ContainerMetrics, MetricBlock, MetricSummary};
 use topology::{ContainerId, FactKey, Timestamp};
 
 use super::clock_steps::{ClockSteps, has_times};
@@ -35,9 +35,9 @@ pub(super) struct LocalFacts {
     status: ProbeStatus,
     costs: BTreeMap<SourceId, u32>,
     losses: BTreeMap<SourceId, u64>,
-    /// The gauges that each runtime has measured. They are used for containers that the process probe cannot measure.
-    runtime_gauges: BTreeMap<SourceId, ContainerGauges>,
-    /// Runtimes that do not answer.
+    /// The metrics that each runtime has measured. They are used for containers that the process probe cannot measure.
+    runtime_metrics: BTreeMap<SourceId, ContainerMetrics>,
+    /// Runtimes that do not respond.
     silent_runtimes: BTreeSet<SourceId>,
     /// Runtimes with a container or image whose fact lacks entries.
     cut_runtimes: BTreeSet<SourceId>,
@@ -47,8 +47,8 @@ pub(super) struct LocalFacts {
     undescribed: BTreeMap<ContainerId, u8>,
     /// Keys whose preferred fact may differ from the published one.
     changed_keys: BTreeSet<FactKey>,
-    gauges: Vec<Gauges>,
-    summary: Option<GaugeSummary>,
+    metrics: Vec<MetricBlock>,
+    summary: Option<MetricSummary>,
     clock_steps: ClockSteps,
 }
 
@@ -61,30 +61,30 @@ impl LocalFacts {
             ProbeUpdate::Cost(name, cost) => drop(self.costs.insert(name, cost)),
             ProbeUpdate::Lost(name, lost) => drop(self.losses.insert(name, lost)),
             ProbeUpdate::Ended(name) => self.forget(name),
-            ProbeUpdate::Gauges(name, Gauges::Containers(block)) if name.is_runtime() => {
-                self.runtime_gauges.insert(name, block);
+            ProbeUpdate::MetricBlock(name, MetricBlock::Containers(block)) if name.is_runtime() => {
+                self.runtime_metrics.insert(name, block);
             }
-            ProbeUpdate::Gauges(_, Gauges::Containers(block)) => {
+            ProbeUpdate::MetricBlock(_, MetricBlock::Containers(block)) => {
                 self.count_measurement();
-                let merged = self.runtime_gauges.values().fold(block, merge_gauges);
-                self.gauges.push(Gauges::Containers(merged));
+                let merged = self.runtime_metrics.values().fold(block, merge_metrics);
+                self.metrics.push(MetricBlock::Containers(merged));
             }
-            ProbeUpdate::Gauges(_, Gauges::Host(mut block)) => {
+            ProbeUpdate::MetricBlock(_, MetricBlock::Host(mut block)) => {
                 block.probe_cpu = self.costs.iter().map(|(name, cost)| (name.to_string(), *cost)).collect();
                 block.probe_lost = self.losses.iter().map(|(name, lost)| (name.to_string(), *lost)).collect();
-                self.gauges.push(Gauges::Host(block));
+                self.metrics.push(MetricBlock::Host(block));
             }
-            ProbeUpdate::Gauges(_, block) => self.gauges.push(block),
+            ProbeUpdate::MetricBlock(_, block) => self.metrics.push(block),
         }
     }
 
-    /// The blocks of gauges since the last call.
-    pub(super) fn take_gauges(&mut self) -> Vec<Gauges> {
-        std::mem::take(&mut self.gauges)
+    /// The blocks of metrics since the last call.
+    pub(super) fn take_metrics(&mut self) -> Vec<MetricBlock> {
+        std::mem::take(&mut self.metrics)
     }
 
-    /// Replaces the summary of the gauges.
-    pub(super) fn set_summary(&mut self, summary: GaugeSummary) {
+    /// Replaces the summary of the metrics.
+    pub(super) fn set_summary(&mut self, summary: MetricSummary) {
         self.summary = Some(summary);
         self.changed_keys.insert(FactKey::Summary);
     }
@@ -122,8 +122,8 @@ impl LocalFacts {
     fn take_status(&mut self, name: SourceId, source: SourceStatus) {
         if name.is_runtime() {
             if source.state != SourceState::Ok {
-                // These gauges may be outdated. A runtime that still answers sends new ones soon.
-                self.runtime_gauges.remove(&name);
+                // These metrics may be outdated. A runtime that still responds sends new ones soon.
+                self.runtime_metrics.remove(&name);
             }
             let is_off = source.state == SourceState::Off;
             let has_changed =
@@ -143,7 +143,7 @@ impl LocalFacts {
         self.take_facts(name, BTreeMap::new());
         self.facts_by_probe.remove(&name);
         self.silent_runtimes.remove(&name);
-        self.runtime_gauges.remove(&name);
+        self.runtime_metrics.remove(&name);
         self.costs.remove(&name);
         self.losses.remove(&name);
         self.status.sources.remove(&name.to_string());
@@ -293,18 +293,18 @@ fn containers(facts: Option<&BTreeMap<FactKey, Fact>>) -> impl Iterator<Item = C
 }
 
 /// Merges two blocks by container. If a container is in both blocks, its values in `first` are used.
-fn merge_gauges(first: ContainerGauges, second: &ContainerGauges) -> ContainerGauges {
+fn merge_metrics(first: ContainerMetrics, second: &ContainerMetrics) -> ContainerMetrics {
     if second.containers.is_empty() {
         return first;
     }
-    ContainerGauges::of_rows(first.at, first.rows().chain(second.rows()))
+    ContainerMetrics::of_rows(first.at, first.rows().chain(second.rows()))
 }
 
 #[cfg(test)]
 mod tests {
     use topology::ProcessId;
     use topology::model::fact::{Container, Process};
-    use topology::model::gauges::ContainerSample;
+    use topology::model::metrics::ContainerSample;
 
     use super::*;
 
@@ -330,7 +330,7 @@ mod tests {
     }
 
     fn measured() -> ProbeUpdate {
-        ProbeUpdate::Gauges(SourceId::Process, Gauges::Containers(ContainerGauges::default()))
+        ProbeUpdate::MetricBlock(SourceId::Process, MetricBlock::Containers(ContainerMetrics::default()))
     }
 
     fn docker(state: SourceState) -> ProbeUpdate {
@@ -369,7 +369,7 @@ mod tests {
             (measured(), vec![Some("")]), // no runtime knows it
             (by_docker(&["web"]), vec![Some("web")]),
             (docker(SourceState::Degraded), vec![]),
-            (docker(SourceState::Off), vec![Some("web")]), // Docker does not answer, but the container has a process
+            (docker(SourceState::Off), vec![Some("web")]), // Docker does not respond, but the container has a process
             (measured(), vec![]),
             (ProbeUpdate::Facts(SourceId::Process, BTreeMap::new()), vec![None]), // its process has ended
             (docker(SourceState::Ok), vec![Some("web")]),
@@ -446,22 +446,22 @@ mod tests {
     }
 
     #[test]
-    fn container_gauges_come_from_cgroups_or_else_from_the_daemon() {
+    fn container_metrics_come_from_cgroups_or_else_from_the_daemon() {
         let block = |containers: &[u64], cpu: u32| {
             let row = |id: &u64| (*id, ContainerSample { cpu, memory_kib: *id, ..ContainerSample::default() });
-            ContainerGauges::of_rows(Timestamp(0), containers.iter().map(row))
+            ContainerMetrics::of_rows(Timestamp(0), containers.iter().map(row))
         };
         let mut local_facts = LocalFacts::default();
-        local_facts.take(ProbeUpdate::Gauges(SourceId::Docker, Gauges::Containers(block(&[2, 3], 7))));
-        assert!(local_facts.take_gauges().is_empty(), "gauges from Docker wait for those of the process probe");
-        local_facts.take(ProbeUpdate::Gauges(SourceId::Process, Gauges::Containers(block(&[1, 2], 5))));
-        let want = ContainerGauges { cpu: vec![5, 5, 7], ..block(&[1, 2, 3], 0) };
-        assert_eq!(local_facts.take_gauges(), [Gauges::Containers(want)]);
+        local_facts.take(ProbeUpdate::MetricBlock(SourceId::Docker, MetricBlock::Containers(block(&[2, 3], 7))));
+        assert!(local_facts.take_metrics().is_empty(), "metrics from Docker wait for those of the process probe");
+        local_facts.take(ProbeUpdate::MetricBlock(SourceId::Process, MetricBlock::Containers(block(&[1, 2], 5))));
+        let want = ContainerMetrics { cpu: vec![5, 5, 7], ..block(&[1, 2, 3], 0) };
+        assert_eq!(local_facts.take_metrics(), [MetricBlock::Containers(want)]);
 
         local_facts.take(docker(SourceState::Degraded));
-        local_facts.take(ProbeUpdate::Gauges(SourceId::Process, Gauges::Containers(block(&[1], 5))));
-        let want = Gauges::Containers(block(&[1], 5));
-        assert_eq!(local_facts.take_gauges(), [want], "old gauges of a failed daemon are not used");
+        local_facts.take(ProbeUpdate::MetricBlock(SourceId::Process, MetricBlock::Containers(block(&[1], 5))));
+        let want = MetricBlock::Containers(block(&[1], 5));
+        assert_eq!(local_facts.take_metrics(), [want], "old metrics of a failed daemon are not used");
     }
 
     #[test]

@@ -12,17 +12,17 @@ use topology::cluster::ClusterWriter;
 use topology::model::clock_offset::ClockMeasurement;
 use topology::model::codec::{self, DecodeError};
 use topology::model::fact::Fact;
-use topology::model::gauges::Gauges;
 use topology::model::graph::FactChange;
+use topology::model::metrics::MetricBlock;
 use topology::{Cluster, HostId, HostLiveness, Timestamp};
 use tracing::debug;
-use ui::{FetchedGauges, MeshReport};
+use ui::{FetchedMetrics, MeshReport};
 
 use super::clocks::MeshClocks;
 use super::departures::Departures;
 use super::{LocalMeshStatus, wall_clock};
 
-/// Maximum number of fetched gauges that wait for the hub. If the queue is full, the fetching tasks wait.
+/// Maximum number of fetched metrics that wait for the hub. If the queue is full, the fetching tasks wait.
 const FETCHED_MAX: usize = 64;
 
 /// Minimum time between two reports about the mesh. A change of a peer's liveness is reported at once.
@@ -43,13 +43,13 @@ pub(crate) struct MeshMap {
     reported: Time,
     cluster: watch::Sender<Cluster>,
     peers: watch::Sender<Arc<MeshReport>>,
-    fetched_gauges: mpsc::Receiver<FetchedGauges>,
+    fetched_metrics: mpsc::Receiver<FetchedMetrics>,
 }
 
 /// The ends of the map's channels for the web server.
 pub(crate) struct MapChannels {
-    /// Takes the gauges of other hosts.
-    pub(crate) gauges: mpsc::Sender<FetchedGauges>,
+    /// Takes the metrics of other hosts.
+    pub(crate) metrics: mpsc::Sender<FetchedMetrics>,
     /// The hosts whose clocks the web server must measure.
     pub(crate) clock_requests: ui::ClockRequests,
     /// The current cluster.
@@ -60,8 +60,8 @@ pub(crate) struct MapChannels {
 
 /// A result that the web server has got from another host.
 pub(crate) enum Fetched {
-    Gauges(FetchedGauges),
-    /// `None` if the host has not answered.
+    MetricBlock(FetchedMetrics),
+    /// `None` if the host has not responded.
     Clock(HostId, Option<ClockMeasurement>),
 }
 
@@ -69,7 +69,7 @@ impl MeshMap {
     /// Creates an empty map. `known_since` has the peers that the mesh knows already, each with the time when it has first heard
     /// of them. [`MeshMap::read_next`] adds their hosts.
     pub(crate) fn new(known_since: BTreeMap<PeerId, Time>) -> (Self, MapChannels) {
-        let (gauges, fetched_gauges) = mpsc::channel(FETCHED_MAX);
+        let (metrics, fetched_metrics) = mpsc::channel(FETCHED_MAX);
         let (cluster, published) = watch::channel(Cluster::default());
         let (peers, reports) = watch::channel(Arc::default());
         let (clocks, clock_requests) = MeshClocks::new();
@@ -83,9 +83,9 @@ impl MeshMap {
             reported: Time::ZERO,
             cluster,
             peers,
-            fetched_gauges,
+            fetched_metrics,
         };
-        (map, MapChannels { gauges, clock_requests, cluster: published, peers: reports })
+        (map, MapChannels { metrics, clock_requests, cluster: published, peers: reports })
     }
 
     /// Adds one of the peers that the mesh had before this map. Returns `false` if none is left.
@@ -152,16 +152,16 @@ impl MeshMap {
         }
     }
 
-    /// Stores new gauges of this host.
-    pub(super) fn add_gauges(&mut self, host: &HostId, blocks: Vec<Gauges>) {
-        self.writer.add_gauges(host, blocks);
+    /// Stores new metrics of this host.
+    pub(super) fn add_metrics(&mut self, host: &HostId, blocks: Vec<MetricBlock>) {
+        self.writer.add_metrics(host, blocks);
         self.is_changed = true;
     }
 
     /// Waits for a result of the web server. `None` if no result will come. Cancel safe.
     pub(crate) async fn fetched(&mut self) -> Option<Fetched> {
         tokio::select! {
-            Some(gauges) = self.fetched_gauges.recv() => Some(Fetched::Gauges(gauges)),
+            Some(metrics) = self.fetched_metrics.recv() => Some(Fetched::MetricBlock(metrics)),
             Some((host, measured)) = self.clocks.results.recv() => Some(Fetched::Clock(host, measured)),
             else => None,
         }
@@ -170,7 +170,7 @@ impl MeshMap {
     /// Stores a result of the web server.
     pub(crate) fn store(&mut self, now: Time, fetched: Fetched) {
         match fetched {
-            Fetched::Gauges(FetchedGauges { host, history }) => self.writer.set_gauges(&host, history),
+            Fetched::MetricBlock(FetchedMetrics { host, history }) => self.writer.set_metrics(&host, history),
             Fetched::Clock(host, measured) => {
                 self.clocks.observe_round_trip(now, &host, measured);
                 self.writer.set_clock(&host, self.clocks.offset(&host));
@@ -193,7 +193,7 @@ impl MeshMap {
         now >= self.reported + REPORT_EVERY
     }
 
-    /// Removes the hosts of silent peers that have said goodbye or were replaced.
+    /// Removes the hosts of silent peers that have announced a leave or were replaced.
     pub(crate) fn remove_departed(&mut self, now: Time, mesh: &Mesh, peers: &[PeerStatus]) {
         let cluster = self.cluster();
         let host_fact = |peer| Some(&*cluster.host(self.host_ids.get(&peer)?)?.graph.host);

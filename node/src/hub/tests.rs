@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Issuer, LoginId, LoginKey, LoginVerifier};
+use access::{AccessTokenId, Issuer, TokenKey, TokenVerifier};
 use gossip::identity::key_conflict::RunStatements;
 use gossip::mesh::{PeerLiveness, PeerStatus};
 use gossip::wire::message::{Message, OriginHandle};
@@ -20,7 +20,7 @@ use topology::{Cluster, ContainerId, FactKey, HostId, ProcessId};
 
 use super::*;
 use probe::SourceId;
-use ui::RevokedLogins;
+use ui::RevokedTokens;
 
 fn hub(limits: ReplicaLimits) -> (Hub, watch::Receiver<Cluster>) {
     let (hub, map) = hub_with_key(limits, &Keypair::generate_ed25519(), 7);
@@ -45,18 +45,18 @@ pub(super) fn hub_with_key(limits: ReplicaLimits, key: &Keypair, run: u8) -> (Hu
     let mesh = Mesh::new(config, origin, signatures, [run; 32], MESH_TIME_AT_START);
     let status = LocalMeshStatus { open: true, ..LocalMeshStatus::default() };
     let links = NetworkChannels::unconnected();
-    let key = LoginKey::new(&[1; 32], Issuer::Host("a".to_owned()));
-    let verifier = LoginVerifier::new(&key, Some(([7; 16], operator_key().public())), Vec::new()).expect("a key");
-    let revoked_logins = RevokedLoginSync::new(RevokedLogins::default(), Arc::new(verifier));
+    let key = TokenKey::new(&[1; 32], Issuer::Host("a".to_owned()));
+    let verifier = TokenVerifier::new(&key, Some(([7; 16], operator_key().public())), Vec::new()).expect("a key");
+    let revoked_tokens = RevokedTokenSync::new(RevokedTokens::default(), Arc::new(verifier));
     let dial_back = DialBackSync::new(origin.peer, watch::channel(BTreeMap::new()).1, mpsc::channel(1).0);
-    let network = HubNetwork { links, status, member: Some(MemberEntries { revoked_logins, dial_back }) };
+    let network = HubNetwork { links, status, member: Some(MemberEntries { revoked_tokens, dial_back }) };
     let (hub, ends) = Hub::new(mesh, network, PeerMetrics::default(), copied_key);
     (hub, ends.map)
 }
 
-/// Signs logins for all hosts.
-fn operator_key() -> LoginKey {
-    LoginKey::new(&[2; 32], Issuer::Operator { mesh: [7; 16] })
+/// Signs tokens for all hosts.
+fn operator_key() -> TokenKey {
+    TokenKey::new(&[2; 32], Issuer::Operator { mesh: [7; 16] })
 }
 
 /// Takes the changes of the probes, and publishes all of them, however long the budget needs for this.
@@ -242,8 +242,8 @@ fn a_closed_peer_that_only_showed_the_map_is_no_silent_host() {
 }
 
 #[test]
-fn revoked_logins_reach_other_peers_and_are_passed_on() {
-    let statement = operator_key().sign(&RevokedLogins::statement(LoginId(5), LoginTime::MAX));
+fn revoked_tokens_reach_other_peers_and_are_passed_on() {
+    let statement = operator_key().sign(&RevokedTokens::statement(AccessTokenId(5), LoginTime::MAX));
     let change = gossip::EntryChange {
         version: Version(1),
         key: gossip::EntryKey::new(b"revoked-login/5").expect("a short key"),
@@ -251,8 +251,8 @@ fn revoked_logins_reach_other_peers_and_are_passed_on() {
     };
     let (mut hub, cluster) = hub(ReplicaLimits::default());
     hub.take_changes(Origin::from_bytes([8; 32]), std::slice::from_ref(&change));
-    hub.publish_revoked_logins();
+    hub.publish_revoked_tokens();
     let published = hub.mesh.replica().origin(hub.mesh.origin().peer).expect("this peer");
     assert_eq!(published.get(change.key.as_bytes()), Some(statement.as_bytes()));
-    assert_eq!(cluster.borrow().hosts().count(), 0, "a peer that only revokes logins is no host of the map");
+    assert_eq!(cluster.borrow().hosts().count(), 0, "a peer that only revokes tokens is no host of the map");
 }

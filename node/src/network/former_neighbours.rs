@@ -1,4 +1,4 @@
-//! Remembers the neighbours of this peer, so that a mesh forms again after all its peers have restarted and no PEER answers.
+//! Remembers the neighbours of this peer, so that a mesh forms again after all its peers have restarted and no PEER responds.
 //!
 //! They are dialled by id, so a peer of another mesh that now has one of their addresses is not joined. They are only valid
 //! for the same PEERs and DNS name, so a host that was moved to another mesh does not connect the two meshes.
@@ -20,16 +20,16 @@ const FILE_BYTES_MAX: u64 = 64 * 1024;
 const NEIGHBOURS_MAX: usize = 8;
 const ADDRESSES_MAX: usize = 4;
 
-/// Pauses before the rounds of dials. During the first one, discovery can find the mesh.
-const DIAL_PAUSE_MIN: Duration = Duration::from_secs(5);
-const DIAL_PAUSE_MAX: Duration = Duration::from_secs(30);
+/// Backoffs before the rounds of dials. During the first one, discovery can find the mesh.
+const DIAL_BACKOFF_MIN: Duration = Duration::from_secs(5);
+const DIAL_BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// Rounds of dials, about ten minutes. A neighbour that starts later dials this peer itself.
 const ROUNDS_MAX: u32 = 22;
 
-/// The pause between writes doubles, so that the file is complete soon, but a changing mesh rarely writes it.
-const WRITE_PAUSE_MIN: Duration = Duration::from_millis(500);
-const WRITE_PAUSE_MAX: Duration = Duration::from_secs(600);
+/// The backoff between writes doubles, so that the file is complete soon, but a changing mesh rarely writes it.
+const WRITE_BACKOFF_MIN: Duration = Duration::from_millis(500);
+const WRITE_BACKOFF_MAX: Duration = Duration::from_secs(600);
 
 /// A peer and its addresses.
 type Neighbour = (PeerId, Vec<SocketAddr>);
@@ -54,7 +54,7 @@ impl FormerNeighbours {
         let text = String::from_utf8_lossy(&bytes);
         let lines = text.strip_prefix(&format!("{first_line}\n")).unwrap_or_default().lines();
         let neighbours = lines.filter_map(parse).take(NEIGHBOURS_MAX).collect();
-        let next_round = now + DIAL_PAUSE_MIN;
+        let next_round = now + DIAL_BACKOFF_MIN;
         FormerNeighbours { dir, first_line, neighbours, rounds: 0, next_round, writes: 0, next_write: now }
     }
 
@@ -84,7 +84,7 @@ impl FormerNeighbours {
         current.truncate(NEIGHBOURS_MAX);
         self.neighbours = current;
         self.writes = self.writes.saturating_add(1);
-        self.next_write = now + backoff::delay(self.writes, WRITE_PAUSE_MIN, WRITE_PAUSE_MAX);
+        self.next_write = now + backoff::delay(self.writes, WRITE_BACKOFF_MIN, WRITE_BACKOFF_MAX);
         let lines: Vec<String> = self.neighbours.iter().map(line).collect();
         Some(format!("{}\n{}", self.first_line, lines.concat()))
     }
@@ -94,7 +94,7 @@ impl FormerNeighbours {
             return Vec::new();
         }
         self.rounds += 1;
-        self.next_round = now + backoff::delay(self.rounds, DIAL_PAUSE_MIN, DIAL_PAUSE_MAX);
+        self.next_round = now + backoff::delay(self.rounds, DIAL_BACKOFF_MIN, DIAL_BACKOFF_MAX);
         self.neighbours.clone()
     }
 }
@@ -144,12 +144,12 @@ mod tests {
 
         let mut second = start(now, &temporary, "seed");
         assert_eq!(second.due_dials(now), [], "discovery is first");
-        assert_eq!(second.due_dials(now + DIAL_PAUSE_MIN), [peer(1), peer(2)]);
-        assert_eq!(second.due_dials(now + DIAL_PAUSE_MIN), [], "a pause follows");
+        assert_eq!(second.due_dials(now + DIAL_BACKOFF_MIN), [peer(1), peer(2)]);
+        assert_eq!(second.due_dials(now + DIAL_BACKOFF_MIN), [], "a backoff follows");
         assert_eq!(second.remember(now, vec![peer(2)]), None, "the file has this neighbour");
-        assert_eq!(second.due_dials(now + DIAL_PAUSE_MAX), []);
+        assert_eq!(second.due_dials(now + DIAL_BACKOFF_MAX), []);
 
-        assert_eq!(start(now, &temporary, "other-seed").due_dials(now + DIAL_PAUSE_MIN), []);
+        assert_eq!(start(now, &temporary, "other-seed").due_dials(now + DIAL_BACKOFF_MIN), []);
     }
 
     #[test]

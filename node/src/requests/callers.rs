@@ -20,7 +20,7 @@ const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(10);
 
 /// Runs `dial_back` for the callers, which returns whether it has reached the peer. A peer has at most one place, and waits at most
 /// once. So its calls cannot displace those of other peers. Returns when the channel is closed.
-pub(super) async fn answer<F: Future<Output = bool>>(
+pub(super) async fn respond<F: Future<Output = bool>>(
     mut callers: mpsc::Receiver<PeerId>,
     dial_back: impl Fn(PeerId) -> F,
 ) {
@@ -74,7 +74,7 @@ mod tests {
             dials.borrow_mut().push((started.elapsed().as_secs(), peer));
             ready(peer == honest)
         };
-        tokio::join!(call, answer(callers, dial_back));
+        tokio::join!(call, respond(callers, dial_back));
         assert_eq!(*dials.borrow(), [(0, hostile), (0, honest), (1, honest), (10, hostile)]);
     }
 }

@@ -17,7 +17,7 @@ use tokio::task::yield_now;
 use topology::FactKey;
 use tracing::debug;
 
-use crate::hub::{Fetched, GOODBYE_KEY, MapChannels, MeshMap, MeshTime};
+use crate::hub::{Fetched, LEAVE_KEY, MapChannels, MeshMap, MeshTime};
 use crate::network::{Links, LocalMeshStatus};
 
 /// A turn takes no further event or host after this time.
@@ -26,7 +26,7 @@ const TURN: Duration = Duration::from_millis(2);
 /// A request to open the map.
 pub(super) struct MapRequest {
     /// Takes the channels of the complete map.
-    pub(super) answer: oneshot::Sender<MapChannels>,
+    pub(super) response: oneshot::Sender<MapChannels>,
     /// The map is needed until the receiver of this channel is dropped.
     pub(super) open: oneshot::Sender<()>,
 }
@@ -39,7 +39,7 @@ pub(super) struct TenantHub {
     acceptor: TenantAcceptor,
     /// For each peer of the mesh, when this peer has first heard of it. A later map needs this to find replaced hosts.
     known_since: BTreeMap<PeerId, Time>,
-    /// The live peers, and the silent hosts that have not said goodbye.
+    /// The live peers, and the silent hosts that have not announced a leave.
     present: BTreeSet<PeerId>,
     /// Tells the [`TenantPeer`](super::TenantPeer) whether `present` has a peer.
     has_peers: Arc<AtomicBool>,
@@ -84,9 +84,9 @@ impl TenantHub {
             match woken {
                 WakeReason::Network(event) => self.take_events(event, turn_end).await,
                 WakeReason::Timer => self.handle(Input::Tick).await,
-                WakeReason::OpenMap(MapRequest { answer, open }) => {
+                WakeReason::OpenMap(MapRequest { response, open }) => {
                     let (map, channels) = MeshMap::new(self.known_since.clone());
-                    self.map = Some(Box::new(OpenMap { map, unanswered: Some((channels, answer)), open }));
+                    self.map = Some(Box::new(OpenMap { map, unanswered: Some((channels, response)), open }));
                 }
                 WakeReason::MapIncomplete => {}
                 WakeReason::Fetched(fetched) => {
@@ -176,10 +176,10 @@ impl TenantHub {
         }
     }
 
-    /// Whether a silent peer is a host that has not said goodbye.
+    /// Whether a silent peer is a host that has not announced a leave.
     fn may_return(&self, peer: PeerId) -> bool {
         let has = |key: &[u8]| self.mesh.entry(peer, key).is_some();
-        has(FactKey::Host.to_string().as_bytes()) && !has(GOODBYE_KEY)
+        has(FactKey::Host.to_string().as_bytes()) && !has(LEAVE_KEY)
     }
 
     fn set_present(&mut self, peer: PeerId, is_present: bool) {
@@ -209,9 +209,9 @@ impl TenantHub {
         map.remove_departed(now, &self.mesh, &peers);
         map.send_cluster();
         map.send_report(now, &peers, &status(&self.mesh, &self.acceptor));
-        if let Some((channels, answer)) = unanswered.take() {
+        if let Some((channels, response)) = unanswered.take() {
             // If the caller has left, it has dropped the guard too.
-            _ = answer.send(channels);
+            _ = response.send(channels);
         }
     }
 }

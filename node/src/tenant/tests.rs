@@ -54,7 +54,7 @@ impl Service {
     }
 }
 
-/// Answers the request for a WebSocket, and gives the connection to the tenant.
+/// Responds to the request for a WebSocket, and gives the connection to the tenant.
 async fn upgrade(mut socket: TcpStream, address: SocketAddr, key: Keypair, acceptor: TenantAcceptor) -> Option<()> {
     socket.set_nodelay(true).unwrap();
     let mut head = String::new();
@@ -65,11 +65,11 @@ async fn upgrade(mut socket: TcpStream, address: SocketAddr, key: Keypair, accep
     let headers: HeaderMap =
         lines.map(|(name, value)| (name.parse::<HeaderName>().unwrap(), value.parse().unwrap())).collect();
     let accept = websocket_accept(&headers).unwrap();
-    let answer = format!(
+    let response = format!(
         "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\nsec-websocket-accept: {}\r\n\r\n",
         accept.to_str().unwrap()
     );
-    socket.write_all(answer.as_bytes()).await.ok()?;
+    socket.write_all(response.as_bytes()).await.ok()?;
     acceptor.serve(authenticate(socket, &key, &SECRET).await.ok()?, address).await;
     Some(())
 }

@@ -1,6 +1,6 @@
 //! Creates and revokes service tokens, which are for hosts, and invitations, which are for people.
 
-use access::{Level, Login, LoginId, LoginVerifier};
+use access::{AccessTokenId, Role, TokenClaims, TokenVerifier};
 use gossip_net::service::{ServiceToken, ServiceUrl, TenantId, TokenId, TokenSecret};
 use jiff::Timestamp;
 use sqlx::query;
@@ -29,7 +29,7 @@ pub enum Revoked {
     /// A service token.
     Token(TokenId),
     /// An invitation.
-    Invitation(LoginId),
+    Invitation(AccessTokenId),
 }
 
 impl TenantToken {
@@ -67,12 +67,12 @@ impl Accounts {
         Ok(token)
     }
 
-    /// Creates a login of the level `view`. Returns its ID and its token, which is not stored. `note` says who gets it, and can be
+    /// Creates a token of the role `view`. Returns its ID and its token, which is not stored. `note` says who gets it, and can be
     /// empty.
     ///
     /// # Errors
     /// Also [`AccountsError::InvalidNote`] and [`AccountsError::TooManyInvitations`].
-    pub async fn invite(&self, name: &str, expires: Timestamp, note: &str) -> Result<(LoginId, String)> {
+    pub async fn invite(&self, name: &str, expires: Timestamp, note: &str) -> Result<(AccessTokenId, String)> {
         if note.chars().count() > NOTE_CHARS_MAX || note.contains(char::is_control) {
             return Err(AccountsError::InvalidNote);
         }
@@ -81,9 +81,9 @@ impl Accounts {
         if session.value::<i64>(count).await? >= from_limit(INVITATIONS_MAX) {
             return Err(AccountsError::TooManyInvitations);
         }
-        let login = Login {
-            id: LoginId(u64::from_le_bytes(random_bytes())),
-            level: Level::View,
+        let login = TokenClaims {
+            id: AccessTokenId(u64::from_le_bytes(random_bytes())),
+            role: Role::View,
             // The database stores whole seconds.
             expires: to_time(expires.as_second())?,
             hosts: Vec::new(),
@@ -91,7 +91,7 @@ impl Accounts {
         };
         insert_invitation(&mut session, tenant.id, &login, note).await?;
         session.commit().await?;
-        Ok((login.id, tenant.login_key().sign(&login)))
+        Ok((login.id, tenant.token_key().sign(&login)))
     }
 
     /// Ends a service token or an invitation. `text` is its ID, its token, or the link of an invitation. Revoking twice is no error.
@@ -131,11 +131,11 @@ fn token_in(tenant: &Tenant, text: &str) -> Option<TokenId> {
     tenant.tokens.iter().any(|token| token.id == id).then_some(id)
 }
 
-/// The login in a token or a link, if this tenant has signed it. It may have expired.
-fn login_in(tenant: &Tenant, text: &str) -> Option<Login> {
+/// The claims in a token or a link, if this tenant has signed it. It may have expired.
+fn login_in(tenant: &Tenant, text: &str) -> Option<TokenClaims> {
     let token = text.rsplit_once("#token=").map_or(text, |(_, token)| token);
-    let verifier = LoginVerifier::new(&tenant.login_key(), None, Vec::new()).ok()?;
-    Some(verifier.verify(token, Timestamp::MIN).ok()?.login)
+    let verifier = TokenVerifier::new(&tenant.token_key(), None, Vec::new()).ok()?;
+    Some(verifier.verify(token, Timestamp::MIN).ok()?.claims)
 }
 
 async fn insert_token(session: &mut Session<'_>, tenant: TenantId) -> Result<TenantToken> {
@@ -161,7 +161,7 @@ async fn revoke_token(session: &mut Session<'_>, tenant: TenantId, id: TokenId) 
 }
 
 /// Does nothing if the invitation has a row already.
-async fn insert_invitation(session: &mut Session<'_>, tenant: TenantId, login: &Login, note: &str) -> Result<()> {
+async fn insert_invitation(session: &mut Session<'_>, tenant: TenantId, login: &TokenClaims, note: &str) -> Result<()> {
     let insert = query(
         "INSERT INTO invitations (tenant, id, note, created, expires) VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING",
     )
@@ -174,7 +174,7 @@ async fn insert_invitation(session: &mut Session<'_>, tenant: TenantId, login: &
 }
 
 /// Returns `None` if the tenant has no such invitation.
-async fn revoke_invitation(session: &mut Session<'_>, tenant: TenantId, id: LoginId) -> Result<Option<Revoked>> {
+async fn revoke_invitation(session: &mut Session<'_>, tenant: TenantId, id: AccessTokenId) -> Result<Option<Revoked>> {
     let revoke = query("UPDATE invitations SET revoked = COALESCE(revoked, $1) WHERE tenant = $2 AND id = $3");
     let found = session.execute(revoke.bind(now()).bind(tenant.to_string()).bind(id.to_string())).await?;
     Ok((found > 0).then_some(Revoked::Invitation(id)))

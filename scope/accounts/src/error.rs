@@ -8,7 +8,7 @@ use crate::quotas::{INVITATIONS_MAX, NOTE_CHARS_MAX, TOKENS_MAX};
 /// Why a call has failed. No text contains a secret.
 #[derive(Debug, thiserror::Error)]
 pub enum AccountsError {
-    /// The database does not answer now. The call has changed nothing, so the caller can repeat it.
+    /// The database does not respond now. The call has changed nothing, so the caller can repeat it.
     #[error("{database} is not available: {cause}")]
     Away {
         /// Description of the database.
@@ -16,7 +16,7 @@ pub enum AccountsError {
         /// The error of the driver or of the server.
         cause: String,
     },
-    /// The database stopped answering at the end of a change.
+    /// The database stopped responding at the end of a change.
     #[error("{0} has not confirmed the change, but may have stored it: check this with `scope tenant list`")]
     Unconfirmed(String),
     /// The database refuses the call, for example because the password is wrong.

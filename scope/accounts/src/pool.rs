@@ -99,7 +99,7 @@ impl Pool {
             Ok(Err(error)) => self.database.explain(&error),
             Err(_) => AccountsError::Away {
                 database: self.database.to_string(),
-                cause: format!("no answer within {} s", time_max.as_secs()),
+                cause: format!("no response within {} s", time_max.as_secs()),
             },
         };
         // The other connections probably have the same fault.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use access::{Issuer, LoginId, LoginKey};
+use access::{AccessTokenId, Issuer, TokenKey};
 use gossip_net::service::{TenantId, TokenId, TokenSecret};
 use jiff::Timestamp;
 use serde::Serialize;
@@ -28,10 +28,10 @@ pub struct Tenant {
     /// The valid service tokens and those revoked last, the oldest first.
     pub tokens: Vec<TokenRecord>,
     /// The revoked invitations, each with the time at which it expires.
-    pub revoked_logins: Vec<(LoginId, Timestamp)>,
+    pub revoked_tokens: Vec<(AccessTokenId, Timestamp)>,
     pub(crate) revision: i64,
     pub(crate) created: Timestamp,
-    login_seed: LoginSeed,
+    token_seed: TokenSeed,
 }
 
 /// A service token of a tenant.
@@ -57,13 +57,13 @@ pub struct TenantLimits {
 }
 
 #[derive(Clone, PartialEq, Eq)]
-struct LoginSeed([u8; 32]);
+struct TokenSeed([u8; 32]);
 
 impl Tenant {
     /// The key that signs the invitations of this tenant.
     #[must_use]
-    pub fn login_key(&self) -> LoginKey {
-        LoginKey::new(&self.login_seed.0, Issuer::Host(format!("tenant {}", self.id)))
+    pub fn token_key(&self) -> TokenKey {
+        TokenKey::new(&self.token_seed.0, Issuer::Host(format!("tenant {}", self.id)))
     }
 }
 
@@ -73,7 +73,7 @@ impl Default for TenantLimits {
     }
 }
 
-impl fmt::Debug for LoginSeed {
+impl fmt::Debug for TokenSeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("LoginSeed(hidden)")
     }
@@ -112,7 +112,7 @@ pub(crate) async fn load(session: &mut Session<'_>, only: Option<TenantId>) -> R
     let revoked = "SELECT tenant, id, expires FROM invitations WHERE {tenant} AND revoked IS NOT NULL ORDER BY id";
     for (tenant, id, expires) in session.rows::<(String, String, i64)>(select(revoked, "tenant", only)).await? {
         let Some(tenant) = tenants.get_mut(&tenant) else { continue };
-        tenant.revoked_logins.push((to_id(&id)?, to_time(expires)?));
+        tenant.revoked_tokens.push((to_id(&id)?, to_time(expires)?));
     }
     Ok(tenants.into_values().collect())
 }
@@ -134,10 +134,10 @@ async fn load_rows(session: &mut Session<'_>, only: Option<TenantId>) -> Result<
             name,
             limits,
             tokens: Vec::new(),
-            revoked_logins: Vec::new(),
+            revoked_tokens: Vec::new(),
             revision,
             created: to_time(created)?,
-            login_seed: LoginSeed(to_secret(&seed)?),
+            token_seed: TokenSeed(to_secret(&seed)?),
         };
         Ok((id, tenant))
     };

@@ -12,7 +12,7 @@ use libfuzzer_sys::fuzz_target;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::codec::{VALUE_BYTES_MAX, decode, encode};
 use topology::model::fact::Fact;
-use topology::model::gauges::GaugeSummary;
+use topology::model::metrics::MetricSummary;
 use topology::{FactKey, Timestamp};
 
 /// One fact of each kind that a synthetic host has.
@@ -20,7 +20,7 @@ static SAMPLES: LazyLock<Vec<(FactKey, Vec<u8>)>> = LazyLock::new(|| {
     let host = SyntheticHost::new(0, 2);
     let mut facts = host.facts();
     facts.dedup_by_key(|fact| std::mem::discriminant(fact));
-    facts.push(Fact::Summary(GaugeSummary { at: Timestamp(1_000_000_000_000), ..GaugeSummary::default() }));
+    facts.push(Fact::Summary(MetricSummary { at: Timestamp(1_000_000_000_000), ..MetricSummary::default() }));
     facts.iter().map(|fact| (fact.key(), encode(fact))).collect()
 });
 

@@ -14,8 +14,8 @@
 
 use gossip::wire::decode_payload;
 use gossip::{
-    ApplyError, ApplyOutcome, Epoch, Interval, OriginId, OriginPosition, OriginState, PeerId, Replica, ReplicaAnswer,
-    ReplicaLimits, StateHash, Version, VersionRange,
+    ApplyError, ApplyOutcome, Epoch, Interval, OriginId, OriginPosition, OriginState, PeerId, Replica, ReplicaLimits,
+    ReplicaResponse, StateHash, Version, VersionRange,
 };
 use libfuzzer_sys::fuzz_target;
 
@@ -51,7 +51,7 @@ fuzz_target!(|input: &[u8]| {
         check_signed(&mut replica, &interval);
         replica.collect(PEER, Version(besides.into()));
         check_sums(&replica);
-        check_answer(&replica);
+        check_response(&replica);
     }
 });
 
@@ -113,9 +113,9 @@ fn check_sums(replica: &Replica) {
 }
 
 /// An empty replica that asks for everything must get the same state.
-fn check_answer(replica: &Replica) {
+fn check_response(replica: &Replica) {
     let mut other = Replica::new(LOCAL, LIMITS);
-    if let ReplicaAnswer::Interval(interval) = replica.answer(&OriginPosition::nothing(PEER), usize::MAX) {
+    if let ReplicaResponse::Interval(interval) = replica.respond(&OriginPosition::nothing(PEER), usize::MAX) {
         let signed = replica.origin(PEER).map(OriginState::state_hash).expect("only known peers have an interval");
         assert_eq!(other.apply_signed(&interval, &signed), Ok(ApplyOutcome::Replaced));
     }

@@ -1,4 +1,4 @@
-//! Passes a request to the process that owns its tenant, and the answer back. After an upgrade, it copies the bytes in both directions.
+//! Passes a request to the process that owns its tenant, and the response back. After an upgrade, it copies the bytes in both directions.
 //!
 //! No route of the service reads a body or changes anything. So only the head of a request is sent, and it can be sent again if a
 //! process fails.
@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::split;
 use ui::hosted::Sender;
 
-use crate::processes::{NoAnswer, OtherProcess};
+use crate::processes::{NoResponse, OtherProcess};
 use crate::refusal::Refusal;
 
 /// Counts the processes that have passed a request on. It ends a circle, which is possible if two addresses lead to one process.
@@ -50,21 +50,21 @@ impl ForwardedRequest {
         Ok(Self { method: request.method().clone(), uri, headers })
     }
 
-    /// The answer of `owner`. If the answer is an upgrade, it takes over the connection of `original`.
+    /// The response of `owner`. If the response is an upgrade, it takes over the connection of `original`.
     pub(crate) async fn send_to(
         &self,
         owner: &Arc<OtherProcess>,
         original: &mut Request,
-    ) -> Result<Response, NoAnswer> {
-        let reachable = owner.while_reachable().ok_or(NoAnswer::Gone)?;
-        let mut answer = owner.send(|| self.request()).await?;
-        if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
+    ) -> Result<Response, NoResponse> {
+        let reachable = owner.while_reachable().ok_or(NoResponse::Gone)?;
+        let mut response = owner.send(|| self.request()).await?;
+        if response.status() == StatusCode::SWITCHING_PROTOCOLS {
             // The task ends when the owner closes the connection. So the limits of the owner apply to these tasks too.
-            tokio::spawn(reachable.run_until_cancelled_owned(copy(upgrade::on(original), upgrade::on(&mut answer))));
+            tokio::spawn(reachable.run_until_cancelled_owned(copy(upgrade::on(original), upgrade::on(&mut response))));
         } else {
-            answer.headers_mut().remove(CONNECTION);
+            response.headers_mut().remove(CONNECTION);
         }
-        Ok(answer)
+        Ok(response)
     }
 
     fn request(&self) -> Request {

@@ -79,7 +79,7 @@ pub enum StartError {
     Certificate(#[from] CertificateError),
 }
 
-/// Runs the service until `stop` is cancelled. Calls `ready` before it answers the first request.
+/// Runs the service until `stop` is cancelled. Calls `ready` before it responds to the first request.
 ///
 /// # Errors
 /// [`StartError`]. The database is needed only at the start. If it is away later, the service continues with its copy of the accounts.

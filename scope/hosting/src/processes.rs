@@ -1,10 +1,10 @@
 //! Decides which process of the service owns a tenant.
 //!
 //! Each tenant puts all processes into its own order, by a hash of the tenant and the address of the process. The first process that
-//! answers is the owner. This is rendezvous hashing (Thaler and Ravishankar, 1998): if a process comes or goes, only its own tenants
+//! responds is the owner. This is rendezvous hashing (Thaler and Ravishankar, 1998): if a process comes or goes, only its own tenants
 //! move.
 //!
-//! The database says which processes exist. Each process checks for itself which of them answer. So a process can take over tenants
+//! The database says which processes exist. Each process checks for itself which of them respond. So a process can take over tenants
 //! while the database is away. Two processes may disagree for a moment. A request still cannot travel in a circle, because it only
 //! moves forward in the order of its tenant.
 
@@ -21,7 +21,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub(crate) use other_process::{NoAnswer, OtherProcess};
+pub(crate) use other_process::{NoResponse, OtherProcess};
 
 /// The other processes. Dropping the guard ends the checks of its process.
 type Others = Mutex<BTreeMap<SocketAddr, (Arc<OtherProcess>, DropGuard)>>;
@@ -71,7 +71,7 @@ impl Processes {
         self.own
     }
 
-    /// Number of processes that answer, including this one.
+    /// Number of processes that response, including this one.
     pub(crate) fn reachable(&self) -> usize {
         1 + self.others.lock().values().filter(|(other, _)| other.is_reachable()).count()
     }

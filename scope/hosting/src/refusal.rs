@@ -27,8 +27,8 @@ pub(crate) enum Refusal {
         "this tenant sends more than {0} requests a second, which is its limit; send fewer, or ask for a higher limit"
     )]
     TooManyRequests(u32),
-    #[error("the process of the service that owns this tenant did not answer; try again")]
-    NoAnswer,
+    #[error("the process of the service that owns this tenant did not respond; try again")]
+    NoResponse,
     #[error("this tenant is moving to another process of the service; try again")]
     Moving,
     #[error("the processes of the service pass this request around; each must have its own --process-addr")]
@@ -42,18 +42,18 @@ impl Refusal {
             Self::RevokedToken | Self::NeedsHttps(_) => StatusCode::FORBIDDEN,
             Self::NeedsWebSocket => StatusCode::UPGRADE_REQUIRED,
             Self::TooManyRequests(_) => StatusCode::TOO_MANY_REQUESTS,
-            Self::NoAnswer | Self::Moving => StatusCode::SERVICE_UNAVAILABLE,
+            Self::NoResponse | Self::Moving => StatusCode::SERVICE_UNAVAILABLE,
             Self::Loop => StatusCode::LOOP_DETECTED,
         }
     }
 
-    /// The answer for a host. The header tells it that the text does not come from a proxy.
+    /// The response for a host. The header tells it that the text does not come from a proxy.
     pub(crate) fn for_host(self) -> Response {
         (self.status(), [(REFUSAL_HEADER, "1")], self.to_string()).into_response()
     }
 }
 
-/// The answer for a browser or a script, in the form of all errors of the API.
+/// The response for a browser or a script, in the form of all errors of the API.
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
         (self.status(), Json(serde_json::json!({ "error": self.to_string() }))).into_response()

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use ui::hosted::{Front, RequestPermit};
 
 use crate::forward::ForwardedRequest;
-use crate::processes::{NoAnswer, Processes};
+use crate::processes::{NoResponse, Processes};
 use crate::refusal::Refusal;
 use crate::running_tenant::NewPeer;
 use crate::tenants::Tenants;
@@ -25,7 +25,7 @@ use crate::tenants::Tenants;
 /// The route for load balancers. The processes of the service also use it to check each other.
 pub(crate) const HEALTH: &str = "/healthz";
 
-/// Names the process that owns the tenant, in answers to people who have logged in.
+/// Names the process that owns the tenant, in responses to people who have logged in.
 const PROCESS_HEADER: &str = "x-scope-process";
 
 const WELCOME: &str = "This is a hosted service of scope. Open the link of your invitation to see your map.\n";
@@ -75,9 +75,9 @@ impl Routes {
         };
         for owner in owners {
             match forwarded.send_to(&owner, request).await {
-                Ok(answer) => return Some(Ok(answer)),
-                Err(NoAnswer::Gone) => {}
-                Err(NoAnswer::Failed) => return Some(Err(Refusal::NoAnswer)),
+                Ok(response) => return Some(Ok(response)),
+                Err(NoResponse::Gone) => {}
+                Err(NoResponse::Failed) => return Some(Err(Refusal::NoResponse)),
             }
         }
         None
@@ -96,8 +96,8 @@ impl Routes {
         let secret = secret.ok_or(Refusal::RevokedToken)?;
         let accept = websocket_accept(request.headers()).ok_or(Refusal::NeedsWebSocket)?;
         let uri = request.uri().clone();
-        if let Some(answer) = self.forward(tenant.id, &mut request, uri).await {
-            return answer;
+        if let Some(response) = self.forward(tenant.id, &mut request, uri).await {
+            return response;
         }
         let address = self.front.sender(&request).address;
         let permit = request.extensions_mut().remove::<RequestPermit>().expect("the front adds it to each request");
@@ -124,20 +124,20 @@ async fn show_tenant(State(routes): State<Arc<Routes>>, mut request: Request) ->
     let (name, below) = split_tenant(&uri).ok_or(Refusal::NoRoute)?;
     let tenant = routes.find(|directory| directory.by_name(name)).await.ok_or(Refusal::UnknownName)?;
     *request.uri_mut() = below;
-    let is_revoked = |login| tenant.revoked_logins.iter().any(|(id, _)| *id == login);
-    let mut request = match routes.front.admit(request, || tenant.login_key(), is_revoked).await {
+    let is_revoked = |login| tenant.revoked_tokens.iter().any(|(id, _)| *id == login);
+    let mut request = match routes.front.admit(request, || tenant.token_key(), is_revoked).await {
         ControlFlow::Continue(request) => request,
-        ControlFlow::Break(answer) => return Ok(answer),
+        ControlFlow::Break(response) => return Ok(response),
     };
-    if let Some(answer) = routes.forward(tenant.id, &mut request, uri).await {
-        return answer;
+    if let Some(response) = routes.forward(tenant.id, &mut request, uri).await {
+        return response;
     }
-    let mut answer = routes.tenants.get(&tenant).answer(request).await?;
+    let mut response = routes.tenants.get(&tenant).respond(request).await?;
     if let Some(address) = routes.processes.own_address() {
         let address = HeaderValue::try_from(address.to_string()).expect("an address is ASCII");
-        answer.headers_mut().insert(PROCESS_HEADER, address);
+        response.headers_mut().insert(PROCESS_HEADER, address);
     }
-    Ok(answer)
+    Ok(response)
 }
 
 /// The name of the tenant, and the address without `/t/{name}`. Nothing is decoded, so both parts are as the client has sent them.

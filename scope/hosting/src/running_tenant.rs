@@ -29,7 +29,7 @@ const BURST_SECONDS: u32 = 2;
 /// New connections of hosts and operators per second. After a quiet time, all of them may connect at once.
 const CONNECTIONS_PER_SECOND: u32 = 50;
 
-/// Delay of the answer if a tenant has reached a limit. Without it, a client that tries again at once would take time from all tenants.
+/// Delay of the response if a tenant has reached a limit. Without it, a client that tries again at once would take time from all tenants.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 
 /// The settings of this process that each tenant needs.
@@ -135,13 +135,13 @@ impl RunningTenant {
         _ = account.wait_for(|account| find(account) != Some(true)).await;
     }
 
-    /// Answers a request that has a valid invitation.
-    pub(crate) async fn answer(&self, request: Request) -> Result<Response, Refusal> {
+    /// Responds to a request that has a valid invitation.
+    pub(crate) async fn respond(&self, request: Request) -> Result<Response, Refusal> {
         if !self.requests.allows().await {
             return Err(Refusal::TooManyRequests(self.limits().requests_per_second));
         }
-        let answer = self.stop.run_until_cancelled(async { Some(self.site().await?.answer(request).await) });
-        answer.await.flatten().ok_or(Refusal::Moving)
+        let response = self.stop.run_until_cancelled(async { Some(self.site().await?.respond(request).await) });
+        response.await.flatten().ok_or(Refusal::Moving)
     }
 
     /// The site. Opens it if necessary. `None` if the peer has ended.
@@ -152,7 +152,7 @@ impl RunningTenant {
             let TenantMap { app, streams, guard } =
                 self.peer.open_map(account.name.clone(), self.settings.access.clone()).await?;
             let config =
-                TenantSiteConfig { key: account.login_key(), hosts: streams, browsers_max: account.limits.browsers };
+                TenantSiteConfig { key: account.token_key(), hosts: streams, browsers_max: account.limits.browsers };
             let site = Arc::new(TenantSite::start(app, config, &self.stop));
             *open = Some(OpenSite { site, name: account.name.clone(), used_at: Instant::now(), _decoded_facts: guard });
         }
@@ -171,7 +171,7 @@ impl RunningTenant {
         if let Ok(mut open) = self.site.try_lock()
             && let Some(OpenSite { site, name, used_at, .. }) = &mut *open
         {
-            site.revoke(&account.revoked_logins);
+            site.revoke(&account.revoked_tokens);
             if site.has_viewers() || Arc::strong_count(site) > 1 {
                 *used_at = Instant::now();
             }

@@ -9,7 +9,7 @@ pub(super) mod web_page;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use access::Level;
+use access::Role;
 use anyhow::{Context, Result, ensure};
 use clap::builder::FalseyValueParser;
 use clap::{Args, ValueEnum};
@@ -128,7 +128,7 @@ pub(crate) struct LaunchArgs {
 
     /// Format of the log on standard error
     ///
-    /// $SCOPE_LOG sets the level: `info` is the default, `debug` logs more, `node=debug` logs more of one part of the
+    /// $SCOPE_LOG sets the role: `info` is the default, `debug` logs more, `node=debug` logs more of one part of the
     /// program.
     #[arg(long, value_name = "FORMAT", env = "SCOPE_LOG_FORMAT", default_value = "text")]
     pub(crate) log_format: LogFormat,
@@ -144,7 +144,7 @@ pub(crate) struct LaunchArgs {
     ///
     /// This needs only the socket of the runtime. scope creates the image from its own program, so no registry is
     /// needed. The container is called `weavescope`, and `scope stop` stops it. A newer scope replaces the container and
-    /// keeps its identity and its logins. `scope command` prints the options of the container.
+    /// keeps its identity and its tokens. `scope command` prints the options of the container.
     #[arg(long, conflicts_with = "proc_root")]
     pub(crate) container: bool,
 }
@@ -163,7 +163,7 @@ impl LaunchArgs {
     pub(crate) fn adapted_to_demo(mut self) -> Self {
         if self.demo.is_some() {
             self.no_probe = true;
-            self.control.controls = Level::View;
+            self.control.controls = Role::View;
             self.mesh.isolate();
         }
         self

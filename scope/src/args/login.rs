@@ -3,14 +3,14 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use access::{Level, LoginId};
+use access::{AccessTokenId, Role};
 use clap::{Args, Subcommand};
 use node::discovery::PeerAddress;
 
 use super::hosted::service::{self, ServiceArgs};
 use super::key::KeyArgs;
 use super::launch::host_name;
-use super::level::level;
+use super::role::role;
 use super::running_peer::RunningPeerArgs;
 use super::time::duration;
 
@@ -28,34 +28,34 @@ pub(crate) struct LoginArgs {
 /// Subcommands of `scope login`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LoginCommand {
-    /// Revoke a login before it expires
+    /// Revoke a token before it expires
     ///
-    /// The page shows the ID of the login. `scope login --key` prints the ID too. With --key, this revokes a login
-    /// that the operator key has signed. All hosts then refuse the login. This needs a running peer on this machine,
-    /// for example from `scope open`. Without --key, this revokes a login that this host has created.
+    /// The page shows the ID of the token. `scope login --key` prints the ID too. With --key, this revokes a token
+    /// that the operator key has signed. All hosts then refuse the token. This needs a running peer on this machine,
+    /// for example from `scope open`. Without --key, this revokes a token that this host has created.
     ///
     /// Example: `sudo scope login revoke 4f5e6a7b8c9d0e1f`.
     Revoke(RevokeArgs),
 }
 
-/// Flags of `scope login` that describe the new login.
+/// Flags of `scope login` that describe the new token.
 #[derive(Debug, Args)]
 pub(crate) struct NewLoginArgs {
-    /// What the login allows
+    /// What the token allows
     ///
     /// Each host has its own limit too: see `scope launch --controls`.
-    #[arg(long, value_name = "LEVEL", default_value_t = Level::Exec, value_parser = level())]
-    pub(crate) level: Level,
+    #[arg(long, alias = "level", value_name = "ROLE", default_value_t = Role::Exec, value_parser = role())]
+    pub(crate) role: Role,
 
-    /// Time until the login ends, for example `90d` or `12h`
-    #[arg(long, value_name = "DURATION", default_value = "30d", value_parser = login_duration)]
+    /// Time until the token ends, for example `90d` or `12h`
+    #[arg(long, value_name = "DURATION", default_value = "30d", value_parser = token_duration)]
     pub(crate) expires: Duration,
 
     /// Print only the token, for scripts, which send it in the header `Authorization: Bearer TOKEN`
     #[arg(long)]
     pub(crate) token: bool,
 
-    /// Host on which the login is valid, by its name on the map; can be given several times [default: all hosts]
+    /// Host on which the token is valid, by its name on the map; can be given several times [default: all hosts]
     #[arg(long, value_name = "HOST", requires = "key", value_parser = login_host)]
     pub(crate) host: Vec<String>,
 
@@ -69,9 +69,9 @@ pub(crate) struct NewLoginArgs {
 /// Flags of `scope login revoke`.
 #[derive(Debug, Args)]
 pub(crate) struct RevokeArgs {
-    /// ID of the login, 16 hexadecimal digits
+    /// ID of the token, 16 hexadecimal digits
     #[arg(value_name = "ID")]
-    pub(crate) id: LoginId,
+    pub(crate) id: AccessTokenId,
 
     #[command(flatten)]
     pub(crate) key: KeyArgs,
@@ -101,13 +101,13 @@ pub(crate) struct OpenArgs {
     pub(crate) service: ServiceArgs,
 }
 
-/// Default time until a login expires, as in `--expires`.
-pub(crate) const LOGIN_DURATION: Duration = Duration::from_secs(30 * 86_400);
+/// Default time until a token expires, as in `--expires`.
+pub(crate) const TOKEN_DURATION: Duration = Duration::from_secs(30 * 86_400);
 
-/// Longest time until a login expires. Hosts remember revoked logins for this time.
-pub(crate) const LOGIN_DURATION_MAX: Duration = Duration::from_secs(366 * 86_400);
+/// Longest time until a token expires. Hosts remember revoked tokens for this time.
+pub(crate) const TOKEN_DURATION_MAX: Duration = Duration::from_secs(366 * 86_400);
 
-/// Parses the name of a host. A host looks for its own name or peer ID in the login, not for its address.
+/// Parses the name of a host. A host looks for its own name or peer ID in the token, not for its address.
 fn login_host(text: &str) -> Result<String, String> {
     if text.parse::<IpAddr>().is_ok() {
         return Err("give the name that the map shows, not an address".to_owned());
@@ -115,10 +115,10 @@ fn login_host(text: &str) -> Result<String, String> {
     host_name(text)
 }
 
-pub(super) fn login_duration(text: &str) -> Result<Duration, String> {
+pub(super) fn token_duration(text: &str) -> Result<Duration, String> {
     let duration = duration(text)?;
-    if duration > LOGIN_DURATION_MAX {
-        return Err("a login can last at most 366 days".to_owned());
+    if duration > TOKEN_DURATION_MAX {
+        return Err("a token can last at most 366 days".to_owned());
     }
     Ok(duration)
 }

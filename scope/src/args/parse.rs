@@ -41,7 +41,7 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 3] = [
             "tls_cert",
             "tls_key",
             "proxy_user_header",
-            "proxy_level",
+            "proxy_role",
         ],
         "this host has no web page, because the service shows the map",
     ),
@@ -112,7 +112,7 @@ mod tests {
     fn a_token_excludes_every_flag_of_the_page_and_of_the_mesh() {
         let command = Cli::command();
         let launch = command.find_subcommand("launch").expect("a subcommand");
-        let headings = ["Mesh", "Access to the web page", "Controls and logins"].map(Some);
+        let headings = ["Mesh", "Access to the web page", "Controls and tokens"].map(Some);
         let flags = launch.get_arguments().filter(|flag| headings.contains(&flag.get_help_heading()));
         let is_excluded = |id: &&str| EXCLUDED_BY_TOKEN.iter().any(|(ids, _)| ids.contains(id));
         let allowed: Vec<_> = flags.map(|flag| flag.get_id().as_str()).filter(|id| !is_excluded(id)).collect();

@@ -12,7 +12,7 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     positive.ok_or_else(|| "give a duration, as in `90d`, `12h` or `30m`".to_owned())
 }
 
-/// A time in the past. The peer that answers subtracts a duration from its own time, because the clock of this machine can be wrong.
+/// A time in the past. The peer that responds subtracts a duration from its own time, because the clock of this machine can be wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PastTime {
     At(Timestamp),

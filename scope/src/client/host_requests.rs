@@ -2,7 +2,7 @@
 //! each request is signed with the operator key. Behind a hosted service, only the peer of `scope open` signs, because it refuses to
 //! pass tokens on to hosts that the service may have invented.
 
-use access::{Issuer, Level, Login, LoginId, LoginKey, SignedRequest};
+use access::{AccessTokenId, Issuer, Role, SignedRequest, TokenClaims, TokenKey};
 use anyhow::{Context, Error, Result, anyhow};
 use api::client::{ApiRequest, ClientError, LocalPeer};
 use api::control::Nonce;
@@ -28,9 +28,9 @@ pub(crate) struct HostRequests {
 /// Signs requests of one run of this program.
 #[derive(Debug)]
 struct RequestSigner {
-    key: LoginKey,
+    key: TokenKey,
     /// All requests have the same ID, so the audit logs of the hosts show that they belong together.
-    id: LoginId,
+    id: AccessTokenId,
 }
 
 impl HostRequests {
@@ -57,7 +57,7 @@ impl HostRequests {
         Ok(ApiRequest { token, ..ApiRequest::new(method, path) })
     }
 
-    /// Replaces the error if another host has refused a request without a login. Its text tells people to open a link in a browser,
+    /// Replaces the error if another host has refused a request without a token. Its text tells people to open a link in a browser,
     /// which does not help this command.
     pub(crate) fn explain(&self, host: &str, error: Error) -> Error {
         let needs_token =
@@ -79,16 +79,16 @@ impl HostRequests {
 
 impl RequestSigner {
     fn new(key: &OperatorKey) -> Result<Self> {
-        Ok(Self { key: login_key(key), id: new_login_id()? })
+        Ok(Self { key: token_key(key), id: new_token_id()? })
     }
 
     fn sign(&self, host: &str, request: SignedRequest) -> String {
-        // The host accepts each signed request only once and for a short time. So the login needs no time of expiry,
+        // The host accepts each signed request only once and for a short time. So the token needs no time of expiry,
         // and the clocks of both hosts may differ.
         let expires = Timestamp::MAX;
-        self.key.sign(&Login {
+        self.key.sign(&TokenClaims {
             id: self.id,
-            level: Level::Host,
+            role: Role::Host,
             expires,
             hosts: vec![host.to_owned()],
             request: Some(request),
@@ -96,12 +96,12 @@ impl RequestSigner {
     }
 }
 
-/// The key that signs logins for all hosts of a mesh.
-pub(crate) fn login_key(key: &OperatorKey) -> LoginKey {
-    LoginKey::new(key.seed(), Issuer::Operator { mesh: key.join_secret().cluster_label() })
+/// The key that signs tokens for all hosts of a mesh.
+pub(crate) fn token_key(key: &OperatorKey) -> TokenKey {
+    TokenKey::new(key.seed(), Issuer::Operator { mesh: key.join_secret().cluster_label() })
 }
 
 /// A new random ID.
-pub(crate) fn new_login_id() -> Result<LoginId> {
-    SysRng.try_next_u64().map(LoginId).context("the operating system provides no random bytes")
+pub(crate) fn new_token_id() -> Result<AccessTokenId> {
+    SysRng.try_next_u64().map(AccessTokenId).context("the operating system provides no random bytes")
 }

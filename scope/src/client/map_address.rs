@@ -18,7 +18,7 @@ pub(crate) fn urls(address: SocketAddr) -> Vec<String> {
     local.into_iter().chain(hosts.into_iter().map(url)).collect()
 }
 
-/// The URL for a browser on this machine. `None` if the page does not answer on `localhost`.
+/// The URL for a browser on this machine. `None` if the page does not respond on `localhost`.
 pub(crate) fn local_url(address: SocketAddr) -> Option<String> {
     let is_local = address.ip().is_unspecified() || address.ip().is_loopback();
     let host = if address.ip().is_loopback() { address.ip() } else { Ipv4Addr::LOCALHOST.into() };

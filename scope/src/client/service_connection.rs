@@ -38,7 +38,7 @@ impl ServiceConnection {
     /// Waits until a new peer is connected or has failed to connect, but at most for [`FIRST_ATTEMPT_TIMEOUT`].
     ///
     /// # Errors
-    /// If the peer does not answer, or uses no service.
+    /// If the peer does not respond, or uses no service.
     pub(crate) async fn after_first_attempt(peer: &LocalPeer) -> Result<Self> {
         let deadline = Instant::now() + FIRST_ATTEMPT_TIMEOUT;
         loop {

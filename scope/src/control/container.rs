@@ -65,16 +65,16 @@ async fn apply(change: &Change, args: &ContainerArgs, must_ask: bool) -> Result<
     Ok(())
 }
 
-/// Returns the status of the answer. [`StatusCode::ACCEPTED`]: the change takes long, for example because a container does
+/// Returns the status of the response. [`StatusCode::ACCEPTED`]: the change takes long, for example because a container does
 /// not end.
 async fn apply_to(requests: &HostRequests, change: &Change, container: &Container) -> Result<StatusCode> {
     let host = &container.host.id;
     let path = format!("containers/{}/{}", encoded(&container.id), change.route);
-    let answer = async {
+    let response = async {
         let request = requests.request(Method::POST, host, &path).await?;
         Ok(requests.peer.send(request).await?)
     };
-    answer.await.map(|answer| answer.status()).map_err(|error| requests.explain(host, error))
+    response.await.map(|response| response.status()).map_err(|error| requests.explain(host, error))
 }
 
 /// Asks whether to remove the containers.
@@ -91,13 +91,13 @@ fn confirm_removal(containers: &[&Container]) -> Result<bool> {
     write!(stderr, "Remove {}, with everything written outside of volumes? [y/N] ", names.join(", "))
         .and_then(|()| stderr.flush())
         .context("cannot ask")?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("cannot read the answer")?;
-    Ok(is_yes(&answer))
+    let mut response = String::new();
+    io::stdin().read_line(&mut response).context("cannot read the response")?;
+    Ok(is_yes(&response))
 }
 
-fn is_yes(answer: &str) -> bool {
-    ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str())
+fn is_yes(response: &str) -> bool {
+    ["y", "yes"].contains(&response.trim().to_ascii_lowercase().as_str())
 }
 
 #[cfg(test)]
@@ -106,10 +106,10 @@ mod tests {
 
     #[test]
     fn only_a_clear_yes_removes_containers() {
-        for (answer, want) in
+        for (response, want) in
             [("y\n", true), ("Yes\n", true), ("\n", false), ("", false), ("n\n", false), ("yy\n", false)]
         {
-            assert_eq!(is_yes(answer), want, "{answer:?}");
+            assert_eq!(is_yes(response), want, "{response:?}");
         }
     }
 }

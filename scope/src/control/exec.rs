@@ -34,7 +34,7 @@ const USUAL_SIZE: (u16, u16) = (80, 24);
 const INPUT_BYTES_MAX: usize = 16 << 10;
 
 /// Interval of messages that tell the host that this program still runs. After a minute without messages, the host ends
-/// the command. Answers to the host's pings are not enough: while the output is blocked, for example by a pager, this
+/// the command. Responses to the host's pings are not enough: while the output is blocked, for example by a pager, this
 /// program reads no pings.
 const PONG: Duration = Duration::from_secs(20);
 

@@ -26,13 +26,13 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<()> {
         let container = find_container(&containers, &args.node)?;
         let host = &container.host.id;
         let path = format!("containers/{}/logs{}", encoded(&container.id), query(args));
-        let answer = async {
+        let response = async {
             let request = requests.request(Method::GET, host, &path).await?;
             Ok(requests.peer.send(ApiRequest { accept: Some(MULTIPLEXED), ..request }).await?)
         };
-        let answer = answer.await.map_err(|error| requests.explain(host, error))?;
-        debug_assert_eq!(answer.status(), StatusCode::OK);
-        print(answer.into_body()).await
+        let response = response.await.map_err(|error| requests.explain(host, error))?;
+        debug_assert_eq!(response.status(), StatusCode::OK);
+        print(response.into_body()).await
     })
 }
 
@@ -45,7 +45,7 @@ fn query(args: &LogsArgs) -> String {
     if parts.is_empty() { String::new() } else { format!("?{}", parts.join("&")) }
 }
 
-/// Prints the frames of an answer. The writes block, which slows down the host if the reader of the output is slow.
+/// Prints the frames of a response. The writes block, which slows down the host if the reader of the output is slow.
 async fn print(mut body: Incoming) -> Result<()> {
     let mut decoder = OutputDecoder::new(false);
     let (mut stdout, mut stderr) = (LogOutput::new(io::stdout()), LogOutput::new(io::stderr()));

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use node::service::ServiceUrl;
 
 use crate::args::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
-use crate::auth::login::end_of_login;
+use crate::auth::login::end_of_token;
 use crate::client::local_peer::block_on;
 use crate::output::confirm::agrees;
 use crate::output::stdout::print_line;
@@ -95,7 +95,7 @@ async fn invite(accounts: &Accounts, args: &InviteArgs) -> Result<()> {
         true => String::new(),
         false => format!("{}#token=", map_url(&service_url(accounts, args.url.as_ref()).await?, name)),
     };
-    let expires = end_of_login(args.expires)?;
+    let expires = end_of_token(args.expires)?;
     let (id, token) =
         when_available(|| accounts.invite(name, expires, args.note.as_deref().unwrap_or_default())).await?;
     explain(format_args!("Invitation {id}. `scope tenant revoke {name} {id}` ends it."));
@@ -123,10 +123,10 @@ async fn rename(accounts: &Accounts, old: &str, new: &str) -> Result<()> {
 }
 
 async fn remove(accounts: &Accounts, name: &str, is_confirmed: bool) -> Result<()> {
-    // A wrong name is reported before the question.
+    // A wrong name is reported before the query.
     when_available(|| accounts.report(name)).await?;
-    let question = format!("Remove the tenant {name}? All its service tokens and invitations will end.");
-    ensure!(is_confirmed || agrees(&question)?, "nothing was removed");
+    let query = format!("Remove the tenant {name}? All its service tokens and invitations will end.");
+    ensure!(is_confirmed || agrees(&query)?, "nothing was removed");
     when_available(|| accounts.remove(name)).await?;
     print_line(format_args!("Removed the tenant {name}."))
 }
@@ -143,8 +143,8 @@ async fn back_up(accounts: &Accounts, file: &Path) -> Result<()> {
 
 async fn restore(accounts: &Accounts, file: &Path, is_confirmed: bool) -> Result<()> {
     let has_tenants = !when_available(|| accounts.list()).await?.is_empty();
-    let question = format!("Replace all tenants by those in {}?", file.display());
-    ensure!(is_confirmed || !has_tenants || agrees(&question)?, "nothing was restored");
+    let query = format!("Replace all tenants by those in {}?", file.display());
+    ensure!(is_confirmed || !has_tenants || agrees(&query)?, "nothing was restored");
     when_available(|| accounts.restore(file)).await?;
     print_line("Restored the backup. Tokens and invitations that were revoked after the backup are valid again.")
 }

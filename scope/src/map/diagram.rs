@@ -11,24 +11,24 @@ use api::map::DIAGRAM_NODES_HEADER;
 use hyper::Method;
 
 use crate::args::MapArgs;
-use crate::client::host_answers::{note, parameter};
+use crate::client::host_responses::{note, parameter};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::output::stdout::{print_bytes, print_line};
 
-/// Exit code if the file differs. Errors have 1, so a script can tell a changed map from a peer that does not answer.
+/// Exit code if the file differs. Errors have 1, so a script can tell a changed map from a peer that does not respond.
 const DIFFERS: u8 = 4;
 
 pub(crate) fn map(args: &MapArgs) -> Result<ExitCode> {
     let request = ApiRequest::new(Method::GET, path(args)?);
-    let answer = block_on(async { Ok(local_peer::find(&args.running)?.read(request).await?) })?;
+    let response = block_on(async { Ok(local_peer::find(&args.running)?.read(request).await?) })?;
     // The peer has replaced all characters that are not printable.
-    let diagram = answer.body();
+    let diagram = response.body();
     if let Some(file) = &args.check {
         return check(file, &String::from_utf8_lossy(diagram));
     }
     // A mistake in the search must not empty a file.
-    if answer.headers().get(DIAGRAM_NODES_HEADER).is_some_and(|count| count == "0") {
+    if response.headers().get(DIAGRAM_NODES_HEADER).is_some_and(|count| count == "0") {
         bail!("the diagram has no nodes: check the search and --at, or add --all");
     }
     match args.output.as_deref().filter(|file| *file != Path::new("-")) {

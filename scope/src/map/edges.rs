@@ -166,12 +166,12 @@ mod tests {
 
     #[test]
     fn the_edges_of_a_view_have_names_and_rates() {
-        let answer = json!({"edges": [
+        let response = json!({"edges": [
             {"source": "a;<container>", "target": "b;<container>", "open": 3, "sent": 1200, "received": 53000,
              "ports": [], "confirmed": true, "fading": false},
             {"source": "b;<container>", "target": "new\u{1b}", "ports": [], "confirmed": false, "fading": false},
         ]});
-        let edges = of_view(&parsed(&answer), &names());
+        let edges = of_view(&parsed(&response), &names());
         let want = [
             "CLIENT   SERVER     OPEN  SENT/S  RECEIVED/S",
             "db1/web  db2/db     3     1.2 KB  52 KB",
@@ -183,7 +183,7 @@ mod tests {
     #[test]
     fn the_edges_of_a_container_have_ports_and_count_bytes_from_the_client() {
         let cell = |id: &str, value: &str| json!({"id": id, "value": value});
-        let answer = json!([
+        let response = json!([
             {"id": "incoming-connections", "topologyId": "", "label": "", "columns": [], "connections": [
                 {"id": "", "labelMinor": "", "nodeId": "b;<container>", "label": "db",
                  "metadata": [cell("port", "80"), cell("count", "9"), cell("open", "2"), cell("sent", "10"), cell("received", "20")]},
@@ -193,7 +193,7 @@ mod tests {
                  "metadata": [cell("port", "53"), cell("protocol", "udp"), cell("remote", "192.0.2.1"), cell("sent", "10")]},
             ]},
         ]);
-        let edges = of_container("a;<container>", &parsed::<Vec<_>>(&answer), &names());
+        let edges = of_container("a;<container>", &parsed::<Vec<_>>(&response), &names());
         let want = [
             "CLIENT   SERVER                    PORT    OPEN  SENT/S  RECEIVED/S",
             "db2/db   db1/web                   80/tcp  2     20 B    10 B",

@@ -10,7 +10,7 @@ pub(crate) mod browser;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use access::Level;
+use access::Role;
 use anyhow::{Context, Result};
 use api::client::LocalPeer;
 use node::service::UplinkRole;
@@ -28,8 +28,8 @@ use crate::peer::launch::{block_on_peer, serve};
 use crate::process::log;
 use crate::run_file::RunFile;
 
-/// Time until the login of the browser ends. The peer usually ends earlier.
-const LOGIN_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
+/// Time until the token of the browser ends. The peer usually ends earlier.
+const TOKEN_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Runs the peer until Ctrl-C.
 pub(crate) fn open(args: OpenArgs) -> Result<()> {
@@ -52,7 +52,7 @@ async fn run(args: OpenArgs) -> Result<()> {
         access: node::Access::default(),
         control: ControlConfig {
             // This machine itself is not controlled.
-            limit: Level::View,
+            limit: Role::View,
             // Other users of this machine can reach the port too.
             view_without_login: false,
             certificate: None,
@@ -97,7 +97,7 @@ fn unused(mut running: RunningPeerArgs) -> Result<RunningPeerArgs> {
     Ok(running)
 }
 
-/// Prefers the usual port, so that bookmarks and the login in the browser stay valid.
+/// Prefers the usual port, so that bookmarks and the token in the browser stay valid.
 pub(crate) async fn listen() -> std::io::Result<TcpListener> {
     match TcpListener::bind((Ipv4Addr::LOCALHOST, HTTP_PORT)).await {
         Ok(listener) => Ok(listener),
@@ -108,7 +108,7 @@ pub(crate) async fn listen() -> std::io::Result<TcpListener> {
 /// `login` is the command that creates another link.
 async fn greet(peer: &LocalPeer, address: SocketAddr, opens_browser: bool, login: &str) -> Result<()> {
     let url = local_url(address).context("the page has no local address")?;
-    let code = create_link(peer, Level::Host, LOGIN_DURATION).await?;
+    let code = create_link(peer, Role::Host, TOKEN_DURATION).await?;
     if opens_browser && browser::open(link_at(&url, &code)).await {
         print_line(format_args!("The map opens in your browser, at {url}. Ctrl-C closes it."))?;
         return print_line(format_args!("If no browser appears, run `{login}` for a link."));

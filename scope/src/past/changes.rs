@@ -8,39 +8,41 @@ use api::printable::fitted;
 use history::relations::{Change, ChangeKind, MissingRelation, SeenRelation};
 
 use crate::args::{ChangesArgs, PastTime};
-use crate::client::host_answers::{HostAnswers, Question, TEXT_COLUMNS_MAX, end_name, name, parameter, port_name};
+use crate::client::host_responses::{
+    HistoryQuery, HostResponses, TEXT_COLUMNS_MAX, end_name, name, parameter, port_name,
+};
 use crate::output::table::aligned;
 
 /// The period in which a missing connection must have been regular.
 const MISSING_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 
-/// Prints the answer to the question that the flags choose.
+/// Prints the response to the query that the flags choose.
 pub(crate) fn changes(args: &ChangesArgs) -> Result<ExitCode> {
     if args.missing {
         let (path, since) = ("/api/changes?only=missing".to_owned(), PastTime::Ago(MISSING_PERIOD));
-        return Question { path, since, if_empty: "no connection is known to be missing" }
+        return HistoryQuery { path, since, if_empty: "no connection is known to be missing" }
             .print(&args.ask, missing_lines);
     }
-    let mut question = changes_since(args.since);
-    question.path += &parameter("until", args.until);
+    let mut query = changes_since(args.since);
+    query.path += &parameter("until", args.until);
     if args.new_outside {
-        question.path += "&only=new-outside";
+        query.path += "&only=new-outside";
         let if_empty = "no destination outside the cluster is new in this period; --since 1d looks further back";
-        return Question { if_empty, ..question }.print(&args.ask, outside_lines);
+        return HistoryQuery { if_empty, ..query }.print(&args.ask, outside_lines);
     }
-    question.print(&args.ask, lines)
+    query.print(&args.ask, lines)
 }
 
-/// The question for all changes since a time.
-pub(crate) fn changes_since(since: PastTime) -> Question {
+/// The query for all changes since a time.
+pub(crate) fn changes_since(since: PastTime) -> HistoryQuery {
     let if_empty = "nothing has changed in this period; --since 1d looks further back";
-    Question { path: format!("/api/changes?since={since}"), since, if_empty }
+    HistoryQuery { path: format!("/api/changes?since={since}"), since, if_empty }
 }
 
-fn lines(answers: &HostAnswers<Change>) -> Vec<String> {
-    answers.table(["AGO", "CHANGE", "WHAT", "DETAIL"], |change| {
+fn lines(responses: &HostResponses<Change>) -> Vec<String> {
+    responses.table(["AGO", "CHANGE", "WHAT", "DETAIL"], |change| {
         let [kind, what, detail] = described(change);
-        [answers.age(change.at), kind, what, detail]
+        [responses.age(change.at), kind, what, detail]
     })
 }
 
@@ -73,7 +75,7 @@ fn kind_name(kind: ChangeKind) -> &'static str {
 }
 
 /// The new destinations, grouped by their client. The note says if a row stands for further destinations.
-fn outside_lines(answers: &HostAnswers<Change>) -> Vec<String> {
+fn outside_lines(responses: &HostResponses<Change>) -> Vec<String> {
     let row = |change: &Change| {
         let seen = change.relation.as_ref()?;
         Some([
@@ -82,24 +84,24 @@ fn outside_lines(answers: &HostAnswers<Change>) -> Vec<String> {
             end_name(&seen.key.server),
             port_name(&seen.key),
             seen.addresses.first().map(ToString::to_string).unwrap_or_default(),
-            answers.age(seen.first_seen),
+            responses.age(seen.first_seen),
             seen.connections.to_string(),
             fitted(&change.detail, TEXT_COLUMNS_MAX),
         ])
     };
-    let mut rows: Vec<_> = answers.rows.iter().filter_map(row).collect();
+    let mut rows: Vec<_> = responses.rows.iter().filter_map(row).collect();
     rows.sort_by(|[one, ..], [other, ..]| one.cmp(other));
     let header = ["CLIENT", "PROGRAM", "DESTINATION", "PORT", "ADDRESS", "NEW FOR", "CONNECTIONS", ""];
     rows.insert(0, header.map(str::to_owned));
     aligned(&rows)
 }
 
-fn missing_lines(answers: &HostAnswers<MissingRelation>) -> Vec<String> {
-    answers.table(
+fn missing_lines(responses: &HostResponses<MissingRelation>) -> Vec<String> {
+    responses.table(
         ["CLIENT", "SERVER", "PORT", "MISSING FOR", "SEEN IN"],
         |MissingRelation { relation: seen, hours }| {
             let (key, regular) = (&seen.key, format!("{} of {hours} hours", seen.hours_seen));
-            [end_name(&key.client), end_name(&key.server), port_name(key), answers.age(seen.last_seen), regular]
+            [end_name(&key.client), end_name(&key.server), port_name(key), responses.age(seen.last_seen), regular]
         },
     )
 }
@@ -109,7 +111,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::client::host_answers::tests::{answers, at, service};
+    use crate::client::host_responses::tests::{at, responses, service};
 
     fn relation(client: &str, server: &Value) -> Value {
         json!({
@@ -132,7 +134,7 @@ mod tests {
             r"2 min  replaced        db1/shop/db   a\u000a\u001b",
             "5 min  new connection  db1/shop/web  to example.com 443/tcp, opened by curl",
         ];
-        assert_eq!(lines(&answers("changes", &json!([replaced, new_outside("web")]))), want);
+        assert_eq!(lines(&responses("changes", &json!([replaced, new_outside("web")]))), want);
     }
 
     #[test]
@@ -142,7 +144,7 @@ mod tests {
             "db1/shop/api  curl     example.com  443/tcp  192.0.2.1  5 min    3",
             "db1/shop/web  curl     example.com  443/tcp  192.0.2.1  5 min    3",
         ];
-        assert_eq!(outside_lines(&answers("changes", &json!([new_outside("web"), new_outside("api")]))), want);
+        assert_eq!(outside_lines(&responses("changes", &json!([new_outside("web"), new_outside("api")]))), want);
     }
 
     #[test]
@@ -153,6 +155,6 @@ mod tests {
             "CLIENT        SERVER        PORT     MISSING FOR  SEEN IN",
             "db1/shop/web  db1/shop/api  443/tcp  20 min       160 of 168 hours",
         ];
-        assert_eq!(missing_lines(&answers("missing", &json!([missing]))), want);
+        assert_eq!(missing_lines(&responses("missing", &json!([missing]))), want);
     }
 }

@@ -15,7 +15,7 @@ use serde_json::json;
 use topology::Timestamp;
 
 use crate::args::{EventsArgs, PastTime};
-use crate::client::host_answers::{HostAnswers, name, note};
+use crate::client::host_responses::{HostResponses, name, note};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line_if_read;
@@ -46,13 +46,13 @@ pub(crate) fn events(args: &EventsArgs) -> Result<ExitCode> {
 }
 
 async fn print_recent(peer: &LocalPeer, since: PastTime, json: bool) -> Result<(Vec<Change>, ExitCode)> {
-    let question = changes_since(since);
-    let answers = HostAnswers::<Change>::from(peer.get::<QueryResponse>(&question.path).await?);
-    for change in answers.rows.iter().rev() {
+    let query = changes_since(since);
+    let responses = HostResponses::<Change>::from(peer.get::<QueryResponse>(&query.path).await?);
+    for change in responses.rows.iter().rev() {
         print_line_if_read(line(change, json))?;
     }
-    let code = answers.explain(&question);
-    Ok((answers.rows, code))
+    let code = responses.explain(&query);
+    Ok((responses.rows, code))
 }
 
 /// Prints the stream, except the changes that were `printed` before. Returns when nobody reads the output any more.
@@ -134,9 +134,9 @@ impl Event {
             "change" => return serde_json::from_str(data).ok().map(Self::Change),
             "host" => match serde_json::from_str(data).ok()? {
                 HostEvent { name: host, reason: Some(reason), .. } => {
-                    format!("no answer from {}: {reason}", name(&host))
+                    format!("no response from {}: {reason}", name(&host))
                 }
-                HostEvent { name: host, .. } => format!("{} answers again", name(&host)),
+                HostEvent { name: host, .. } => format!("{} responds again", name(&host)),
             },
             "gap" => {
                 let gap: GapEvent = serde_json::from_str(data).ok()?;
@@ -153,7 +153,7 @@ impl Event {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::host_answers::tests::service;
+    use crate::client::host_responses::tests::service;
 
     fn change() -> Change {
         let change = json!({ "at": "2026-11-22T11:58:00.750Z", "kind": "container-stopped", "subject": service("db"), "detail": "ä\n" });
@@ -177,8 +177,8 @@ mod tests {
         ];
         let stream = events.map(|(name, data)| format!(":\n\nid: 1-1\nevent: {name}\ndata: {data}\n\n")).concat();
         let notes = [
-            "no answer from db2: why",
-            "db2 answers again",
+            "no response from db2: why",
+            "db2 responds again",
             "7 events of db2 were skipped; `scope changes` lists them",
         ];
         let want: Vec<_> =

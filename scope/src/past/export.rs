@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use topology::model::units::whole_size;
 
 use crate::args::ExportArgs;
-use crate::client::host_answers::{note, parameter};
+use crate::client::host_responses::{note, parameter};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line;
@@ -50,13 +50,13 @@ pub(crate) fn export(args: &ExportArgs) -> Result<ExitCode> {
     })
 }
 
-/// Writes the answer to `file`. Returns its size.
+/// Writes the response to `file`. Returns its size.
 async fn download(peer: &LocalPeer, path: String, file: &mut File) -> Result<u64> {
     let progress = ProgressLine { is_shown: io::stderr().is_terminal() };
     progress.show("The peer writes the file …");
     let mut body = peer.send(ApiRequest::new(Method::GET, path)).await?.into_body();
     let (total, mut received) = (body.size_hint().exact(), 0);
-    while let Some(frame) = timeout(SILENCE_MAX, body.frame()).await.context("the peer stopped answering")? {
+    while let Some(frame) = timeout(SILENCE_MAX, body.frame()).await.context("the peer stopped responding")? {
         let frame = frame.context("the peer has not sent the whole file; its log may say why")?;
         let Ok(bytes) = frame.into_data() else { continue };
         file.write_all(&bytes).context("cannot write the file")?;

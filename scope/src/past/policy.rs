@@ -8,7 +8,7 @@ use history::policy::WARNING;
 use hyper::Method;
 
 use crate::args::{PolicyArgs, PolicyFormat};
-use crate::client::host_answers::{INCOMPLETE, note, parameter};
+use crate::client::host_responses::{INCOMPLETE, note, parameter};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::output::stdout::print_bytes;

@@ -6,7 +6,7 @@ use anyhow::Result;
 use history::relations::{OpenPort, Reachable};
 
 use crate::args::PortsArgs;
-use crate::client::host_answers::{HostAnswers, Question, end_name, name};
+use crate::client::host_responses::{HistoryQuery, HostResponses, end_name, name};
 
 /// Maximum number of clients that a line names. The JSON document has more.
 const NAMED_USERS_MAX: usize = 3;
@@ -14,11 +14,11 @@ const NAMED_USERS_MAX: usize = 3;
 /// Prints the ports.
 pub(crate) fn ports(args: &PortsArgs) -> Result<ExitCode> {
     let path = format!("/api/ports?since={}", args.since);
-    Question { path, since: args.since, if_empty: "no port is open" }.print(&args.ask, lines)
+    HistoryQuery { path, since: args.since, if_empty: "no port is open" }.print(&args.ask, lines)
 }
 
-fn lines(answers: &HostAnswers<OpenPort>) -> Vec<String> {
-    answers.table(["OWNER", "PROGRAM", "PORT", "PUBLISHED", "REACHABLE FROM", "IDLE", "USED BY"], |port| {
+fn lines(responses: &HostResponses<OpenPort>) -> Vec<String> {
+    responses.table(["OWNER", "PROGRAM", "PORT", "PUBLISHED", "REACHABLE FROM", "IDLE", "USED BY"], |port| {
         let published: Vec<String> = port.published.iter().map(ToString::to_string).collect();
         let last_used = port.users.iter().map(|user| user.last_seen).max();
         [
@@ -27,7 +27,7 @@ fn lines(answers: &HostAnswers<OpenPort>) -> Vec<String> {
             format!("{}/{}", port.port, port.protocol.as_str()),
             name(&published.join(", ")),
             reachable(port).to_owned(),
-            last_used.map(|at| answers.age(at)).unwrap_or_default(),
+            last_used.map(|at| responses.age(at)).unwrap_or_default(),
             users(port),
         ]
     })
@@ -56,7 +56,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::client::host_answers::tests::{answers, at, service};
+    use crate::client::host_responses::tests::{at, responses, service};
 
     #[test]
     fn a_port_has_its_first_users_or_says_that_it_has_none() {
@@ -74,6 +74,6 @@ mod tests {
             "db1/shop/web  nginx    80/tcp  0.0.0.0:8080  other machines  1 min  a, b, c and 3 more",
             "db1/shop/db            53/udp                its networks           nobody",
         ];
-        assert_eq!(lines(&answers("ports", &rows)), want);
+        assert_eq!(lines(&responses("ports", &rows)), want);
     }
 }

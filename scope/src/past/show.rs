@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use access::{Issuer, Level, Login, LoginKey};
+use access::{Issuer, Role, TokenClaims, TokenKey};
 use anyhow::{Context, Result};
 use node::ExportedHistory;
 use tokio_util::sync::CancellationToken;
 use tracing::level_filters::LevelFilter;
 
 use crate::args::{LogFormat, ShowArgs};
-use crate::auth::login::end_of_login;
-use crate::client::host_requests::new_login_id;
+use crate::auth::login::end_of_token;
+use crate::client::host_requests::new_token_id;
 use crate::client::map_address::local_url;
 use crate::map::open::{browser, listen};
 use crate::output::stdout::print_line;
@@ -20,7 +20,7 @@ use crate::process::log;
 use crate::process::signals::stop_on_signal;
 
 /// Time until the link ends. It also ends with this program, because the key is stored nowhere.
-const LOGIN_DURATION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const TOKEN_DURATION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// Serves the page until Ctrl-C.
 pub(crate) fn show(args: &ShowArgs) -> Result<()> {
@@ -34,10 +34,10 @@ pub(crate) fn show(args: &ShowArgs) -> Result<()> {
 async fn serve(file: ExportedHistory, opens_browser: bool) -> Result<()> {
     let listener = listen().await.context("cannot listen on this machine")?;
     let url = listener.local_addr().ok().and_then(local_url).context("the page has no local address")?;
-    // Other users of this machine can reach the port too, so the page needs a login.
-    let key = LoginKey::new(&random_seed()?, Issuer::Host("file".to_owned()));
-    let expires = end_of_login(LOGIN_DURATION)?;
-    let login = Login { id: new_login_id()?, level: Level::View, expires, hosts: Vec::new(), request: None };
+    // Other users of this machine can reach the port too, so the page needs a token.
+    let key = TokenKey::new(&random_seed()?, Issuer::Host("file".to_owned()));
+    let expires = end_of_token(TOKEN_DURATION)?;
+    let login = TokenClaims { id: new_token_id()?, role: Role::View, expires, hosts: Vec::new(), request: None };
     let link = format!("{url}#token={}", key.sign(&login));
     let stop = CancellationToken::new();
     tokio::spawn(stop_on_signal(stop.clone())?);

@@ -8,22 +8,22 @@ use history::relations::UnusedContainer;
 use topology::model::units::whole_size;
 
 use crate::args::{PastTime, UnusedArgs};
-use crate::client::host_answers::{HostAnswers, Question, name};
+use crate::client::host_responses::{HistoryQuery, HostResponses, name};
 
 /// Prints the containers, and the memory that they use together.
 pub(crate) fn unused(args: &UnusedArgs) -> Result<ExitCode> {
-    let question = Question {
+    let query = HistoryQuery {
         path: format!("/api/unused?days={}", args.days),
         since: PastTime::Ago(Duration::from_secs(u64::from(args.days) * 86_400)),
         if_empty: "no container is known to be unused; it counts only if its host has watched it for the whole period",
     };
-    question.print(&args.ask, lines)
+    query.print(&args.ask, lines)
 }
 
-fn lines(answers: &HostAnswers<UnusedContainer>) -> Vec<String> {
-    let last = |at: Option<_>| at.map_or_else(|| "none seen".to_owned(), |at| format!("{} ago", answers.age(at)));
+fn lines(responses: &HostResponses<UnusedContainer>) -> Vec<String> {
+    let last = |at: Option<_>| at.map_or_else(|| "none seen".to_owned(), |at| format!("{} ago", responses.age(at)));
     let mut lines =
-        answers.table(["NAME", "IMAGE", "MEMORY", "LISTENS", "LAST INCOMING", "LAST OUTGOING"], |container| {
+        responses.table(["NAME", "IMAGE", "MEMORY", "LISTENS", "LAST INCOMING", "LAST OUTGOING"], |container| {
             [
                 name(&format!("{}/{}", container.subject.host, container.name)),
                 name(&container.image),
@@ -33,11 +33,11 @@ fn lines(answers: &HostAnswers<UnusedContainer>) -> Vec<String> {
                 last(container.last_outgoing),
             ]
         });
-    if answers.rows.len() > 1 {
-        let memory = answers.rows.iter().filter_map(|container| container.memory_bytes).fold(0, u64::saturating_add);
+    if responses.rows.len() > 1 {
+        let memory = responses.rows.iter().filter_map(|container| container.memory_bytes).fold(0, u64::saturating_add);
         lines.extend([
             String::new(),
-            format!("These {} containers use {} of memory.", answers.rows.len(), whole_size(memory)),
+            format!("These {} containers use {} of memory.", responses.rows.len(), whole_size(memory)),
         ]);
     }
     lines
@@ -48,10 +48,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::client::host_answers::tests::{answers, at, service};
+    use crate::client::host_responses::tests::{at, responses, service};
 
     #[test]
-    fn unused_containers_have_names_for_other_commands_and_a_sum() {
+    fn unused_containers_have_names_for_other_commands_and_an_aggregate() {
         let rows = json!([
             { "subject": service("db"), "id": "a1", "name": "shop-db-1", "image": "redis:7", "lastUsed": "2026-11-12T12:00:00Z",
               "listens": true, "lastOutgoing": null, "memoryBytes": 64 << 20 },
@@ -65,6 +65,6 @@ mod tests {
             "",
             "These 2 containers use 64 MB of memory.",
         ];
-        assert_eq!(lines(&answers("unused", &rows)), want);
+        assert_eq!(lines(&responses("unused", &rows)), want);
     }
 }

@@ -160,7 +160,7 @@ struct RunningPeer {
 }
 
 impl RunningPeer {
-    /// `None` if no peer answers.
+    /// `None` if no peer responds.
     async fn ask(state_dir: &Path) -> Option<RunningPeer> {
         let (run, peer) = (RunFile::find(state_dir).ok()??, local_peer::in_state_dir(state_dir));
         Some(RunningPeer {

@@ -83,7 +83,7 @@ async fn run(launch: LaunchArgs) -> Result<()> {
     if launch.running.is_volatile() {
         warn!(
             directory = %state_dir.path().display(),
-            "the file system of /var/lib/scope is read-only: after the next boot this is a new peer, and its logins are invalid; \
+            "the file system of /var/lib/scope is read-only: after the next boot this is a new peer, and its tokens are invalid; \
              --state-dir chooses a directory that stays"
         );
     }
@@ -118,7 +118,7 @@ async fn run(launch: LaunchArgs) -> Result<()> {
     .await
 }
 
-/// The names under which the web page answers, its proxies, and the sites that may embed it.
+/// The names under which the web page responds, its proxies, and the sites that may embed it.
 fn access(launch: &LaunchArgs, hostname: &str) -> node::Access {
     let resolv_conf = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
     let mut names = host_names::likely(hostname, &launch.peers, &launch.mesh.dns_name().to_string(), &resolv_conf);

@@ -74,7 +74,7 @@ pub(crate) fn launch(launch: &LaunchArgs) -> Result<()> {
         PeerEndpoint::Page(address)
     } else {
         StateDir::create(&state_dir)
-            .context("a host of a service answers only in its state directory: use `sudo scope`")?;
+            .context("a host of a service responds only in its state directory: use `sudo scope`")?;
         PeerEndpoint::Socket(peer.clone())
     };
     let options = ContainerOptions::new(launch, flags, &socket, image.name())?;
@@ -195,7 +195,7 @@ async fn check_not_running(launch: &LaunchArgs, image: &PeerImage, old: Option<&
     }
 }
 
-/// Waits until the peer answers.
+/// Waits until the peer responds.
 ///
 /// # Errors
 /// If the peer has ended or needs too long. The error contains the end of its log.
@@ -204,11 +204,11 @@ async fn wait_until_serving(daemon: &ContainerDaemon, endpoint: &PeerEndpoint) -
     loop {
         let container = daemon.find(NAME).await?.context("somebody has removed the container")?;
         let has_ended = !container.is_running || container.restarts > 0;
-        if !has_ended && endpoint.answers().await {
+        if !has_ended && endpoint.responds().await {
             return Ok(());
         }
         if has_ended || Instant::now() > deadline {
-            let problem = if has_ended { "ended at once" } else { "does not answer" };
+            let problem = if has_ended { "ended at once" } else { "does not respond" };
             let log = daemon.last_log_lines(NAME).await.unwrap_or_else(|error| format!("{error:#}"));
             bail!("the peer in the container {problem}:\n{}", escaped_lines(&log));
         }

@@ -20,7 +20,7 @@ use repeated_warnings::RepeatedWarnings;
 /// Starts the log. `$SCOPE_LOG` sets the level. Without it, the level is `usual`.
 pub(crate) fn start(format: LogFormat, usual: LevelFilter) {
     let wanted = std::env::var("SCOPE_LOG").unwrap_or_else(|_| usual.to_string());
-    // At level `debug`, bollard logs complete answers of the Docker daemon, which contain secrets of containers.
+    // At level `debug`, bollard logs complete responses of the Docker daemon, which contain secrets of containers.
     let bollard = if wanted.contains("bollard") { "" } else { ",bollard=info" };
     // libp2p warns about each connection that the other end closed first, which is about half of all connections.
     let libp2p = if wanted.contains("libp2p") { "" } else { ",libp2p_core=error,libp2p_swarm=error" };

@@ -91,7 +91,7 @@ fn check_clock(lab: &Lab, ahead: i64) {
     let other = Peer::launch(&hosts[2], &["--no-docker", &seed]);
     let mesh = Mesh { peers: vec![right, wrong, other], hosts: hosts.into() };
     mesh.wait_met(MEET_BOUND);
-    let clocks = mesh.apis().iter().map(|api| offset_of(api).expect("the peer answers")).collect::<Vec<_>>();
+    let clocks = mesh.apis().iter().map(|api| offset_of(api).expect("the peer responds")).collect::<Vec<_>>();
     assert!(clocks[0].abs() < 60 && clocks[2].abs() < 60, "clocks {clocks:?}");
     assert!((clocks[1] - ahead).abs() < 60, "clocks {clocks:?}");
 
@@ -105,7 +105,7 @@ fn check_clock(lab: &Lab, ahead: i64) {
         assert!(shown.values().all(Option::is_none), "no host is stale: {shown:?}");
         let processes = api.view("processes?unconnected=show").expect("the view");
         assert!(processes.nodes.values().all(|node| stale(node).is_none()), "no process is stale");
-        let members = api.members().expect("the peer answers");
+        let members = api.members().expect("the peer responds");
         assert!(members.iter().all(|member| member.life == "live" && member.last_heard < MEET_BOUND), "{members:?}");
     }
 }

@@ -17,14 +17,14 @@ use testkit::wait::{ensure, wait_for};
 /// Longest time from a signal to the end of the peer.
 const EXIT_BOUND: Duration = Duration::from_secs(2);
 
-/// Total size of the requested answers. The kernel cannot buffer all of them, because it stores at most 4 MiB on the peer's
+/// Total size of the requested responses. The kernel cannot buffer all of them, because it stores at most 4 MiB on the peer's
 /// side (`tcp_wmem`), and only a little on the side of a client that does not read.
-const ANSWER_BYTES: usize = 32 << 20;
+const RESPONSE_BYTES: usize = 32 << 20;
 
 /// Maximum time until the kernel's buffers are full, so that the peer cannot send more.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The connection counts as blocked when this many consecutive checks have found the same number of answers.
+/// The connection counts as blocked when this many consecutive checks have found the same number of responses.
 const STALLED_LOOKS: usize = 40;
 
 /// Uid and gid of `nobody` on Debian.
@@ -45,7 +45,7 @@ fn a_signal_stops_a_peer_cleanly_within_two_seconds() {
 }
 
 #[test]
-fn a_signal_stops_a_peer_in_time_while_a_client_does_not_read_its_answer() {
+fn a_signal_stops_a_peer_in_time_while_a_client_does_not_read_its_response() {
     let lab = lab!();
     let host = lab.host("alpha");
     let mut peer = Peer::launch(&host, &[]);
@@ -53,22 +53,22 @@ fn a_signal_stops_a_peer_in_time_while_a_client_does_not_read_its_answer() {
     let script = page.split('"').find(|part| part.ends_with(".js")).expect("the page has a script");
     let path = format!("/{}", script.trim_start_matches("./"));
     let script_bytes = peer.api().get(&path).expect("the script").1.len();
-    // Requests the script so many times at once that the kernel cannot buffer all answers.
-    let times = ANSWER_BYTES / script_bytes + 1;
+    // Requests the script so many times at once that the kernel cannot buffer all responses.
+    let times = RESPONSE_BYTES / script_bytes + 1;
     let request = format!("GET {path} HTTP/1.1\r\nHost: alpha\r\n\r\n");
     let mut client = TcpStream::connect((host.address(), 4040)).expect("the peer accepts connections");
     client.set_read_timeout(Some(CLIENT_TIMEOUT)).expect("a timeout above zero");
     client.write_all(request.repeat(times).as_bytes()).expect("the requests are short");
     let mut first = [0; 12];
-    client.read_exact(&mut first).expect("the first answer begins");
+    client.read_exact(&mut first).expect("the first response begins");
     assert_eq!(&first, b"HTTP/1.1 200");
     // Even on a blocked connection, the kernel takes a little more data every few hundred milliseconds. So a few equal
     // checks are not enough.
     let mut looks = VecDeque::from([0; STALLED_LOOKS]);
     wait_for("a blocked connection", CLIENT_TIMEOUT, || {
         looks.pop_front();
-        looks.push_back(answers(&peer)?);
-        ensure(looks.iter().all(|look| *look == looks[0]), || format!("{looks:?} answers"))
+        looks.push_back(responds(&peer)?);
+        ensure(looks.iter().all(|look| *look == looks[0]), || format!("{looks:?} responses"))
     });
 
     peer.process().signal(Signal::TERM);
@@ -101,17 +101,17 @@ fn scope_stop_stops_a_peer_cleanly_while_a_browser_is_connected() {
 }
 
 #[test]
-fn launch_with_detach_returns_when_the_peer_answers() {
+fn launch_with_detach_returns_when_the_peer_responds() {
     let lab = lab!();
     let host = lab.host("alpha");
     let launch = peer::run(&host, "launch", &["--detach"]);
     assert_eq!(launch.status.code(), Some(0), "{}", text(&launch));
     let api = testkit::peers::api::Api::at(host.address());
-    api.json("/api").expect("the peer answers when launch returns");
+    api.json("/api").expect("the peer responds when launch returns");
 
     let stop = peer::run(&host, "stop", &[]);
     assert_eq!(stop.status.code(), Some(0), "{}", text(&stop));
-    wait_for("the end of the peer", EXIT_BOUND, || ensure(api.json("/api").is_err(), || "still answering".to_owned()));
+    wait_for("the end of the peer", EXIT_BOUND, || ensure(api.json("/api").is_err(), || "still responding".to_owned()));
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn version_and_help_print_to_standard_output() {
 }
 
 /// Number of files of the web page that the peer has sent so far.
-fn answers(peer: &Peer) -> Result<u64, String> {
+fn responds(peer: &Peer) -> Result<u64, String> {
     let (_, metrics) = peer.api().get("/metrics")?;
     let name = r#"scope_request_duration_seconds_count{method="GET",route="/{*path}",status_code="200",ws="false"} "#;
     let count = metrics.lines().find_map(|line| line.strip_prefix(name)).ok_or("the metric is missing")?;

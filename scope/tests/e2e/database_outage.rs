@@ -1,4 +1,4 @@
-//! Tests a service on several machines whose database does not answer for a minute. Tests start in the order of their names. So this
+//! Tests a service on several machines whose database does not respond for a minute. Tests start in the order of their names. So this
 //! long test starts early, and runs beside the others.
 
 use std::time::{Duration, Instant};

@@ -37,7 +37,7 @@ fn a_peer_joins_through_the_only_live_address_of_its_names() {
     });
 }
 
-/// Returns three networks: the first drops the packets of `host`, the second refuses them, and the third does not answer ARP.
+/// Returns three networks: the first drops the packets of `host`, the second refuses them, and the third does not respond to ARP.
 #[track_caller]
 fn dead_networks(host: &Host) -> [[u8; 3]; 3] {
     host.run("ip", &["neighbour", "add", "10.77.255.1", "lladdr", "02:00:00:00:00:01", "dev", "eth0"]);

@@ -79,7 +79,7 @@ fn the_page_shows_a_killed_host_a_replaced_container_and_a_removed_edge_as_they_
 
     // The history survives the end of the peer that has recorded it. While this peer did not run, the hosts are unknown.
     mesh.peers[0].process().signal(Signal::KILL);
-    wait_for("the end of the peer", MEET_BOUND, || ensure(api.json("/healthz").is_err(), || "it answers".to_owned()));
+    wait_for("the end of the peer", MEET_BOUND, || ensure(api.json("/healthz").is_err(), || "it responds".to_owned()));
     let between = Timestamp::now();
     mesh.peers[0] = Peer::launch(&mesh.hosts[0], &[]);
     as_before(&at(&api, "containers", before).expect("the past")).expect("the map as it was");
@@ -123,14 +123,14 @@ fn a_peer_restarts_on_a_full_disk_with_its_key_and_its_past() {
     mount_small_disk(&host);
     let mut peer = Peer::launch(&host, &FEW_SOURCES);
     let api = peer.api();
-    let id = api.json("/api").expect("an answer")["id"].clone();
+    let id = api.json("/api").expect("a response")["id"].clone();
     let before = recorded_host(&api);
     for (epoch, signal) in [(2, Signal::TERM), (3, Signal::KILL)] {
         peer.process().signal(signal);
         peer.process().wait_exit(MEET_BOUND);
         fill_disk(&host);
         peer = Peer::launch(&host, &FEW_SOURCES);
-        assert_eq!(api.json("/api").expect("an answer")["id"], id, "{signal:?}");
+        assert_eq!(api.json("/api").expect("a response")["id"], id, "{signal:?}");
         assert_eq!(host.run("cat", &[&format!("{STATE_DIR}/epoch")]).trim(), epoch.to_string(), "{signal:?}");
         assert!(host.run(binary(), &["status", "--state-dir", STATE_DIR]).contains("alpha"), "{signal:?}");
         assert_eq!(lives(&at(&api, "hosts", before).expect("the past"))["alpha"], None, "{signal:?}");
@@ -242,7 +242,7 @@ fn fill_disk(host: &Host) {
 #[track_caller]
 fn recorded_host(api: &Api) -> Timestamp {
     wait_for("a recorded host", MAP_BOUND, || {
-        // A question about the past writes the changes up to that time.
+        // A query about the past writes the changes up to that time.
         let time = Timestamp::from_second(Timestamp::now().as_second() - 1).expect("a valid time");
         let hosts = lives(&at(api, "hosts", time)?);
         ensure(hosts.get("alpha") == Some(&None), || format!("{hosts:?}")).map(|()| time)

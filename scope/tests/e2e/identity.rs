@@ -41,7 +41,7 @@ fn copies_of_a_state_directory_take_new_keys() {
 }
 
 #[test]
-fn a_host_is_replaced_after_its_state_is_lost_and_disappears_after_its_goodbye() {
+fn a_host_is_replaced_after_its_state_is_lost_and_disappears_after_its_leave_message() {
     let lab = lab!();
     let mut mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker"]);
     mesh.wait_met(MEET_BOUND);

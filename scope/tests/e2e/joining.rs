@@ -1,4 +1,4 @@
-//! Tests of peers whose PEER does not answer, or is no longer the same peer.
+//! Tests of peers whose PEER does not respond, or is no longer the same peer.
 
 use testkit::lab;
 use testkit::peers::mesh::MEET_BOUND;
@@ -36,7 +36,7 @@ fn a_peer_says_why_it_cannot_join_until_it_has_a_link() {
     let [seed, joiner] = ["seed", "joiner"].map(|name| lab.host(name));
     let address = format!("{}:4030", seed.address());
     let peer = Peer::launch(&joiner, &[FLAGS[0], FLAGS[1], &address]);
-    let problems = || peer.api().json("/api/peers").map(|answer| answer["mesh"]["problems"].to_string());
+    let problems = || peer.api().json("/api/peers").map(|response| response["mesh"]["problems"].to_string());
     let message = format!("cannot reach any other peer: {address} (connection refused)");
     wait_for("the problem", MEET_BOUND * 2, || problems().and_then(|shown| ensure(shown.contains(&message), || shown)));
 

@@ -21,7 +21,7 @@ const NOTICE_BOUND: Duration = Duration::from_secs(90);
 /// The facts of this number of processes need large packets.
 const MANY: usize = 150;
 
-const MESSAGE: &str = "answers, but large packets are lost on the way: check the MTU";
+const MESSAGE: &str = "responds, but large packets are lost on the way: check the MTU";
 
 const PROCESSES: &str = "processes?unconnected=show";
 
@@ -68,7 +68,7 @@ fn a_link_over_ipv6_recovers_if_one_direction_begins_to_lose_large_packets() {
 }
 
 #[test]
-fn the_first_request_on_a_path_that_loses_large_packets_gets_a_long_answer() {
+fn the_first_request_on_a_path_that_loses_large_packets_gets_a_long_response() {
     let lab = lab!();
     let hosts = ["alpha", "beta"].map(|name| lab.host(name));
     let alpha = hosts[0].namespaces().clone();

@@ -8,7 +8,7 @@ use testkit::peers::peer::{self, Peer};
 use testkit::wait::{ensure, wait_for};
 
 #[test]
-fn peers_join_and_answer_requests_at_link_local_addresses() {
+fn peers_join_and_respond_to_requests_at_link_local_addresses() {
     let lab = lab!();
     let hosts = ["alpha", "beta", "gamma"].map(|name| lab.host(name));
     let [alpha, beta, gamma] = &hosts;
@@ -42,14 +42,14 @@ fn peers_join_and_answer_requests_at_link_local_addresses() {
         });
     }
     for (viewer, host) in [(0, "beta"), (1, "gamma"), (2, "alpha")] {
-        mesh.peers[viewer].api().wait_gauges(host);
+        mesh.peers[viewer].api().wait_metrics(host);
     }
 }
 
 /// The test still reaches the web server at the host's usual address.
 #[track_caller]
 fn allow_only_link_local_peers(host: &Host) {
-    // Otherwise `link0` would answer ARP for the address of `eth0`.
+    // Otherwise `link0` would respond to ARP for the address of `eth0`.
     host.run("sh", &["-c", "echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore"]);
     host.filter_input("iifname eth0 tcp dport 4030 reject with tcp reset");
 }

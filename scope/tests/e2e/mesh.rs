@@ -120,7 +120,7 @@ fn a_killed_host_is_stale_on_the_others_and_returns_as_the_same_host() {
         })
     });
     for api in survivors {
-        let peers = api.json("/api/peers").expect("the peer answers");
+        let peers = api.json("/api/peers").expect("the peer responds");
         assert_eq!(peers["mesh"]["problems"], serde_json::json!([]), "no problem is reported");
     }
 }
@@ -133,7 +133,7 @@ fn twenty_peers_that_join_at_once_through_one_peer_show_twenty_hosts() {
     let hosts: Vec<_> = names.iter().map(|name| lab.host(name)).collect();
     let start = Instant::now();
     let mut mesh = Mesh::on(hosts, &["--no-docker"]);
-    measured("twenty peers answer", start.elapsed());
+    measured("twenty peers respond", start.elapsed());
     let apis = mesh.apis();
     wait_for("twenty live peers at each peer", MEET_BOUND, || {
         apis.iter().try_for_each(|api| {

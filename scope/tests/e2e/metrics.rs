@@ -11,7 +11,7 @@ fn all_metrics_have_the_format_of_openmetrics() {
     let host = lab.host("alpha");
     let peer = Peer::launch(&host, &[]);
     peer.api().wait_source("host", &["ok"]);
-    let (_, text) = peer.api().get("/metrics").expect("an answer");
+    let (_, text) = peer.api().get("/metrics").expect("a response");
     let body =
         text.strip_suffix("# EOF\n").and_then(|text| text.strip_prefix("# HELP ")).expect("the first and last line");
     let mut names = BTreeSet::new();

@@ -31,9 +31,9 @@ fn peers_reach_each_other_although_all_hosts_have_the_same_service_addresses() {
     check_direct_connection(&Mesh::on(hosts.into(), &["--no-docker"]));
 }
 
-/// The second and the third peer know each other only through the first one. Gauges need a direct connection.
+/// The second and the third peer know each other only through the first one. Metrics need a direct connection.
 #[track_caller]
 fn check_direct_connection(mesh: &Mesh) {
     mesh.wait_met(MEET_BOUND);
-    mesh.peers[1].api().wait_gauges("gamma");
+    mesh.peers[1].api().wait_metrics("gamma");
 }

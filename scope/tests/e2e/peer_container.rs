@@ -85,7 +85,7 @@ fn peers_in_containers_show_the_same_map_as_peers_on_the_hosts() {
             let different: Vec<_> = shown.symmetric_difference(&on_host).collect();
             ensure(different.is_empty(), || format!("{different:#?}"))
         });
-        let system = api.view("containers?system=system").expect("the peer answers");
+        let system = api.view("containers?system=system").expect("the peer responds");
         assert_eq!(system.labels(), [CONTAINER].into(), "the peers are system containers");
     }
 }
@@ -165,7 +165,7 @@ fn a_newer_program_replaces_the_container_and_keeps_the_identity_of_the_peer() {
     let host = boot(&lab, "alpha");
     let docker = Dockerd::start(&host);
     let api = Api::at(host.address());
-    let id = || api.json("/api").expect("the peer answers")["id"].clone();
+    let id = || api.json("/api").expect("the peer responds")["id"].clone();
     launch(&host, PROGRAM, &[]);
     let (old_id, old) = (id(), docker.engine().inspect(CONTAINER));
 

@@ -43,7 +43,7 @@ struct Empty {}
 
 impl RuntimeRequest for GetProcessRequest {
     const METHOD: &'static str = "/containerd.services.tasks.v1.Tasks/Get";
-    type Answer = Empty;
+    type Response = Empty;
 }
 
 /// Returns a function that starts containerd, and a pod whose container `main` runs this command.

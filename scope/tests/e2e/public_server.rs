@@ -26,7 +26,7 @@ const PORT: u16 = 7000;
 const INIT: u64 = 1;
 
 #[test]
-fn hundreds_of_clients_are_published_as_a_sum_and_listed_on_demand() {
+fn hundreds_of_clients_are_published_as_an_aggregate_and_listed_on_demand() {
     let lab = lab!();
     let mesh = Mesh::launch(&lab, &["alpha", "beta"], &["--no-docker"]);
     mesh.wait_met(MEET_BOUND);
@@ -45,18 +45,18 @@ fn hundreds_of_clients_are_published_as_a_sum_and_listed_on_demand() {
     for api in &apis {
         wait_for("the addresses in the details", MAP_BOUND, || check_details(api, alpha_id));
     }
-    let published = wait_for("the named addresses and one sum", MAP_BOUND, || {
+    let published = wait_for("the named addresses and one aggregate", MAP_BOUND, || {
         let published = published_addresses(&apis[1]);
         ensure(published.len() as u64 == NAMED + 1, || format!("{published:?}")).map(|()| published)
     });
 
-    // A summed address becomes an address of the other host.
-    let summed = (0..CLIENTS).map(|number| client(number).to_string()).find(|address| !published.contains(address));
-    let summed = summed.expect("most addresses are summed");
-    beta.run("ip", &["address", "add", &format!("{summed}/32"), "dev", "eth0"]);
+    // An aggregated address becomes an address of the other host.
+    let aggregated = (0..CLIENTS).map(|number| client(number).to_string()).find(|address| !published.contains(address));
+    let aggregated = aggregated.expect("most addresses are aggregated");
+    beta.run("ip", &["address", "add", &format!("{aggregated}/32"), "dev", "eth0"]);
     wait_for("a flow of its own for the address of a host", MAP_BOUND, || {
         let edge = apis[1].edge("hosts", beta_id, alpha_id)?;
-        ensure(list(&edge["relations"]).any(|relation| relation["address"] == *summed), || edge.to_string())?;
+        ensure(list(&edge["relations"]).any(|relation| relation["address"] == *aggregated), || edge.to_string())?;
         let edge = apis[1].edge("hosts", INTERNET, alpha_id)?;
         ensure(edge["open"] == CLIENTS - 1, || format!("{} open connections", edge["open"]))
     });

@@ -184,8 +184,8 @@ fn a_machine_without_a_probe_controls_hosts_with_requests_that_work_only_once() 
     change("start", RECORDED_STATE_DIR);
     assert!(is_running());
     change("stop", STATE_DIR);
-    let answer = recorded.send_again(&recorded.request("POST "));
-    assert!(answer.starts_with("HTTP/1.1 401 ") && answer.contains("was sent before"), "{answer}");
+    let response = recorded.send_again(&recorded.request("POST "));
+    assert!(response.starts_with("HTTP/1.1 401 ") && response.contains("was sent before"), "{response}");
     assert!(!is_running(), "the request has no effect");
 }
 

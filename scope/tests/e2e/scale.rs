@@ -42,7 +42,7 @@ fn two_hundred_containers_appear_and_disappear_on_the_map() {
     let view = peer.api().view("containers").expect("the view");
     assert_eq!(view.labels().len(), CONTAINERS, "the API shows the same containers");
 
-    // Removes one container after another, because Docker 20.10 once stopped answering requests about four containers that
+    // Removes one container after another, because Docker 20.10 once stopped responding to requests about four containers that
     // were killed at the same time.
     watch.read_during(|| ids.iter().for_each(|id| docker.engine().remove(id)));
     watch.wait_until("an empty map", BOUND, |view| {

@@ -25,7 +25,7 @@ fn only_peers_with_the_secret_join_and_both_ends_log_why_others_cannot() {
     fs::write(alpha.namespaces().path(SECRET_FILE), format!("{secret}\n")).expect("a host's own /run is writable");
 
     let at_alpha = alpha.address().to_string();
-    // Without the second flag, the test would need a login to see the maps of the first three peers.
+    // Without the second flag, the test would need a token to see the maps of the first three peers.
     let flags = ["--no-docker", "--view-without-login"];
     let a = Peer::launch(&alpha, &[&flags[..], &["--secret-file", SECRET_FILE]].concat());
     let mut with_variable = peer::command(&beta, "launch");
@@ -52,10 +52,10 @@ fn only_peers_with_the_secret_join_and_both_ends_log_why_others_cannot() {
     assert_eq!(known[0], known[1]);
     for (peer, host) in [(&c, "gamma"), (&d, "delta")] {
         peer.api().wait_member(host);
-        let members = peer.api().members().expect("the peer answers");
+        let members = peer.api().members().expect("the peer responds");
         assert_eq!(members.iter().map(|member| &*member.host).collect::<Vec<_>>(), [host], "{members:?}");
         for path in ["/api/report", "/api/peers", "/api/probes", "/api/topology/processes?unconnected=show"] {
-            let (_, body) = peer.api().get(path).expect("the peer answers");
+            let (_, body) = peer.api().get(path).expect("the peer responds");
             for secret in [&known[0], "alpha", "beta"] {
                 assert!(!body.contains(secret), "{host} shows {secret} at {path}");
             }
@@ -65,9 +65,9 @@ fn only_peers_with_the_secret_join_and_both_ends_log_why_others_cannot() {
         assert_status(host, open);
     }
     for (peer, members) in [(&a, 2), (&b, 2), (&c, 1), (&d, 1)] {
-        let (_, about) = peer.api().get("/api").expect("the peer answers");
+        let (_, about) = peer.api().get("/api").expect("the peer responds");
         assert!(!about.contains(&secret) && !peer.output().contains(&secret), "the secret is not shown");
-        assert_eq!(peer.api().members().expect("the peer answers").len(), members);
+        assert_eq!(peer.api().members().expect("the peer responds").len(), members);
     }
 }
 

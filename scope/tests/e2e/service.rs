@@ -100,7 +100,7 @@ fn an_invited_person_sees_hosts_behind_nat_and_no_controls() {
     let lab = lab!();
     let world = World::start(&lab);
     for host in &world.hosts {
-        world.tenant.api.wait_gauges(host.namespaces().name());
+        world.tenant.api.wait_metrics(host.namespaces().name());
         let sockets = host.run("ss", &["--all", "--numeric", "--tcp", "--processes"]);
         let of_scope = sockets.lines().filter(|line| line.contains("((\"scope\""));
         let states: Vec<_> = of_scope.filter_map(|line| line.split(' ').next()).collect();
@@ -142,7 +142,7 @@ fn the_service_cannot_control_hosts_but_the_operator_can() {
     world.tenant.api.wait_view("containers?stopped=stopped", |view| view.has(&["web"]));
 }
 
-/// Sends each request that controls alpha to the service: with the invitation, and with the strongest login of the operator.
+/// Sends each request that controls alpha to the service: with the invitation, and with the strongest token of the operator.
 #[track_caller]
 fn check_that_the_service_refuses_controls(world: &World) {
     let host = world.tenant.api.wait_member("alpha").id;
@@ -164,13 +164,13 @@ fn check_that_the_service_refuses_controls(world: &World) {
 
     let login = world.laptop.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", "host", "--token"]);
     let operator = world.service.api("acme").with_token(Some(login));
-    for (who, api) in [("the invitation", &world.tenant.api), ("the operator's login", &operator)] {
+    for (who, api) in [("the invitation", &world.tenant.api), ("the operator's token", &operator)] {
         for (method, path) in &requests {
-            let answer = api.send(method, path).expect("the service answers");
-            assert!(matches!(answer.status().as_u16(), 401 | 403), "{method} {path} with {who}: {answer:?}");
+            let response = api.send(method, path).expect("the service responds");
+            assert!(matches!(response.status().as_u16(), 401 | 403), "{method} {path} with {who}: {response:?}");
         }
     }
-    let (status, reason) = operator.get("/api/topology").expect("the service answers");
+    let (status, reason) = operator.get("/api/topology").expect("the service responds");
     assert!(matches!(status, 401 | 403) && reason.contains("invitation"), "{status}: {reason}");
     assert_eq!(world.running(), [true, true]);
 }
@@ -190,16 +190,17 @@ fn a_host_that_redacts_sends_no_environment_arguments_or_labels() {
         ensure(shells == 2, || format!("{shells} shells"))
     });
 
-    let read = |path: String| api.json(&path).expect("the service answers").to_string();
+    let read = |path: String| api.json(&path).expect("the service responds").to_string();
     let details = [("containers", &containers), ("processes", &processes)].into_iter().flat_map(|(topology, view)| {
         let nodes =
             view.nodes.iter().filter(|(_, node)| ["job-a", "job-b", "sh"].iter().any(|name| node["label"] == *name));
         nodes.map(move |(id, _)| format!("/api/topology/{topology}/{}", encoded(id)))
     });
-    for (what, answer) in [("the report", read("/api/report".to_owned())), ("the details", details.map(read).collect())]
+    for (what, response) in
+        [("the report", read("/api/report".to_owned())), ("the details", details.map(read).collect())]
     {
         for kind in ["ENV_", "label-", "argument-"] {
-            let found = ["shown", "hidden"].map(|mark| answer.contains(&format!("{kind}{mark}")));
+            let found = ["shown", "hidden"].map(|mark| response.contains(&format!("{kind}{mark}")));
             assert_eq!(found, [true, false], "{kind} of alpha and of beta in {what}");
         }
     }

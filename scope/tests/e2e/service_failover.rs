@@ -95,7 +95,7 @@ fn a_frozen_process_loses_its_tenants_and_gets_them_back() {
     measured("all maps show a new process after SIGCONT", cluster.wait_live(resumed));
 }
 
-/// The longest time between two answers that show `host` as live. Asks until `is_done` is set.
+/// The longest time between two responses that show `host` as live. Asks until `is_done` is set.
 fn longest_outage(tenant: &Tenant, host: &str, is_done: &AtomicBool) -> Duration {
     let (mut longest, mut last_live) = (Duration::ZERO, Instant::now());
     while !is_done.load(Ordering::Relaxed) {

@@ -55,9 +55,9 @@ fn revoking_ends_open_connections() {
     let guest = service.invite("acme");
     let mut socket = TopologyWebSocket::open(&guest.api, "hosts", "");
     service.tenant(&["revoke", "acme", &guest.invitation]);
-    // The socket answers the pings of the service, so only the revocation can end it.
+    // The socket responds to the pings of the service, so only the revocation can end it.
     socket.wait_end(MAP_BOUND);
-    let (status, reason) = guest.api.get("/api/topology").expect("the service answers");
+    let (status, reason) = guest.api.get("/api/topology").expect("the service responds");
     assert!(status == 401 && reason.contains("invitation"), "{status}: {reason}");
     Marker::start(&host).wait_on(&tenant.api);
 
@@ -70,7 +70,7 @@ fn revoking_ends_open_connections() {
 }
 
 #[test]
-fn a_host_reports_a_proxy_that_does_not_answer_and_uses_it_when_it_does() {
+fn a_host_reports_a_proxy_that_does_not_respond_and_uses_it_when_it_does() {
     let lab = lab!();
     let (machine, host) = (lab.host("service"), lab.host("alpha"));
     let service = Service::on(&machine).with_tls();

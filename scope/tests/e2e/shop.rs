@@ -49,7 +49,7 @@ const FAILING_CHECK: [&str; 3] =
     ["--health-cmd=sleep 3 | nc -w 3 127.0.0.1 9000; exit 1", "--health-interval=1s", "--health-retries=1"];
 
 #[test]
-fn the_map_of_a_shop_is_readable_and_answers_questions() {
+fn the_map_of_a_shop_is_readable_and_responds_to_queries() {
     let lab = lab!();
     let host = lab.host("alpha");
     let docker = Dockerd::start(&host);
@@ -61,7 +61,7 @@ fn the_map_of_a_shop_is_readable_and_answers_questions() {
         ensure(shown == edges, || format!("{shown} of {edges} edges"))
     });
     if std::env::var_os("SCOPE_ACCEPT").is_some() {
-        record(&api.json("/api/topology/containers?pseudo=hide").expect("the peer answers"));
+        record(&api.json("/api/topology/containers?pseudo=hide").expect("the peer responds"));
     }
 
     let names =

@@ -112,7 +112,7 @@ fn check_mesh(mesh: &Mesh, dockers: &[Dockerd], round: usize) {
     for (host, api) in mesh.hosts.iter().zip(mesh.apis()) {
         api.wait_view("containers", |view| view.has(&new.each_ref().map(String::as_str)).and(is_complete(view)));
         for (other, container) in HOSTS.iter().zip(&new) {
-            api.wait_gauges(other);
+            api.wait_metrics(other);
             assert_eq!(
                 scope(host, "exec", &["--key", "/run/operator.key", container, "--", "cat", "/etc/hostname"]),
                 *container

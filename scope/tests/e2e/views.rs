@@ -47,7 +47,7 @@ fn each_view_of_the_page_shows_real_containers() {
     mesh.peers[0].api().wait_view("containers", |view| view.has(&["proxy", "cruncher"]));
     check_diagrams(&mesh.hosts);
 
-    let links = ["view", "logs"].map(|level| login_link(&mesh.hosts[0], level));
+    let links = ["view", "logs"].map(|role| login_link(&mesh.hosts[0], role));
     let tests = fs::read_dir(Path::new(browser::SCRIPTS).join("views")).expect("the tests exist");
     let names: BTreeSet<_> = tests.map(|entry| entry.expect("a file").file_name().display().to_string()).collect();
     let failures: Vec<_> = names.iter().filter_map(|name| run_in_browser(name, &links).err()).collect();
@@ -98,8 +98,8 @@ fn check_diagrams(hosts: &[Host]) {
     }
 }
 
-fn login_link(host: &Host, level: &str) -> String {
-    let printed = host.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", level]);
+fn login_link(host: &Host, role: &str) -> String {
+    let printed = host.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", role]);
     let link = printed.split_whitespace().find(|word| word.starts_with("https://HOST:")).expect("a link");
     link.replace("HOST", &host.address().to_string())
 }

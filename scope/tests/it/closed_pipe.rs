@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::command::{run, said, scope};
 
-/// Longest wait for a peer to answer, on a busy machine.
+/// Longest wait for a peer to respond, on a busy machine.
 const BOUND: Duration = Duration::from_secs(20);
 
 /// A running peer. Dropping this value kills the peer.

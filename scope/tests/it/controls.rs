@@ -1,13 +1,13 @@
 //! Tests the commands that read logs and change containers, against a fake peer.
 
-use access::{Issuer, LoginKey, LoginVerifier};
+use access::{Issuer, TokenKey, TokenVerifier};
 use jiff::Timestamp;
 use node::secret::OperatorKey;
 use serde_json::{Value, json};
 
 use crate::command::{run, said, scope};
 use crate::exec::Terminal;
-use crate::fake_peer::{FakeAnswer, FakePeer, FakeRequest, OTHER_HOST, OWN_HOST};
+use crate::fake_peer::{FakePeer, FakeRequest, FakeResponse, OTHER_HOST, OWN_HOST};
 
 /// Writes a new operator key to the state directory of the peer. Returns its path.
 fn operator_key(peer: &FakePeer) -> (OperatorKey, std::path::PathBuf) {
@@ -19,12 +19,12 @@ fn operator_key(peer: &FakePeer) -> (OperatorKey, std::path::PathBuf) {
     (key, path)
 }
 
-/// Checks logins in the same way as the other host.
-fn other_host(key: &OperatorKey) -> LoginVerifier {
-    let own = LoginKey::new(&[1; 32], Issuer::Host(OTHER_HOST.to_owned()));
+/// Checks tokens in the same way as the other host.
+fn other_host(key: &OperatorKey) -> TokenVerifier {
+    let own = TokenKey::new(&[1; 32], Issuer::Host(OTHER_HOST.to_owned()));
     let secret = key.join_secret();
     let operator = secret.operator_key().map(|public| (secret.cluster_label(), public));
-    LoginVerifier::new(&own, operator, vec![OTHER_HOST.to_owned()]).expect("a valid key")
+    TokenVerifier::new(&own, operator, vec![OTHER_HOST.to_owned()]).expect("a valid key")
 }
 
 fn targets(requests: &[FakeRequest]) -> Vec<&str> {
@@ -44,7 +44,7 @@ fn each_change_has_its_route_and_prints_what_was_done() {
         (&["kill", "-s", "hup", "web"], route("kill?signal=HUP"), "Sent the signal to alpha/web\n"),
         (&["rm", "--force", "web"], route("remove"), "Removed alpha/web\n"),
     ];
-    let peer = FakePeer::start(|_| FakeAnswer::Json(200, Value::Null));
+    let peer = FakePeer::start(|_| FakeResponse::Json(200, Value::Null));
     for (at, (arguments, target, printed)) in cases.iter().enumerate() {
         let output = run(&mut container(&peer, arguments));
         assert_eq!(String::from_utf8_lossy(&output.stdout), *printed, "{arguments:?}: {}", said(&output));
@@ -64,7 +64,7 @@ fn container(peer: &FakePeer, arguments: &[&str]) -> std::process::Command {
 
 #[test]
 fn nothing_is_removed_if_nobody_can_confirm_it() {
-    let peer = FakePeer::start(|_| FakeAnswer::Json(200, Value::Null));
+    let peer = FakePeer::start(|_| FakeResponse::Json(200, Value::Null));
     let output = run(&mut container(&peer, &["rm", "web"]));
     assert_eq!(output.status.code(), Some(1));
     assert!(said(&output).contains("--force"), "{}", said(&output));
@@ -74,8 +74,8 @@ fn nothing_is_removed_if_nobody_can_confirm_it() {
 #[test]
 fn requests_for_other_hosts_are_signed_for_one_use() {
     let peer = FakePeer::start(|request| match request.target.as_str() {
-        target if target.ends_with("/nonce") => FakeAnswer::Json(200, json!({ "nonce": "n1" })),
-        _ => FakeAnswer::Json(200, Value::Null),
+        target if target.ends_with("/nonce") => FakeResponse::Json(200, json!({ "nonce": "n1" })),
+        _ => FakeResponse::Json(200, Value::Null),
     });
     let (key, path) = operator_key(&peer);
     let output = run(container(&peer, &["stop", "db"]).arg("--key").arg(path));
@@ -92,7 +92,7 @@ fn requests_for_other_hosts_are_signed_for_one_use() {
 
 #[test]
 fn a_refused_request_for_another_host_has_one_solution() {
-    // Columns: whether the mesh is open; status of the answer; the solution that the command prints.
+    // Columns: whether the mesh is open; status of the response; the solution that the command prints.
     let cases = [
         (false, 401, "use --key FILE"),
         (true, 401, "run this command on the host itself"),
@@ -100,7 +100,7 @@ fn a_refused_request_for_another_host_has_one_solution() {
     ];
     for (is_open, status, solution) in cases {
         let error = json!({ "error": "open\u{1b}[2J the link" });
-        let peer = FakePeer::start_in_mesh(is_open, move |_| FakeAnswer::Json(status, error.clone()));
+        let peer = FakePeer::start_in_mesh(is_open, move |_| FakeResponse::Json(status, error.clone()));
         let output = run(&mut container(&peer, &["stop", "db"]));
         let error = said(&output);
         assert_eq!(output.status.code(), Some(1));
@@ -111,7 +111,7 @@ fn a_refused_request_for_another_host_has_one_solution() {
 #[test]
 fn logs_go_to_the_output_to_which_the_container_has_written_them() {
     let frames = b"\x01\0\0\0\0\0\0\x04one\n\x02\0\0\0\0\0\0\x06error\n\x01\0\0\0\0\0\0\x07\x1b[2Jtwo";
-    let peer = FakePeer::start(|_| FakeAnswer::Bytes(frames.to_vec()));
+    let peer = FakePeer::start(|_| FakeResponse::Bytes(frames.to_vec()));
     let output = run(scope("logs", peer.state_dir()).args(["--tail", "5", "web"]));
     assert_eq!(output.status.code(), Some(0), "{}", said(&output));
     assert_eq!(output.stdout, b"one\n\x1b[2Jtwo", "a program gets the logs as they are");
@@ -124,7 +124,7 @@ fn logs_go_to_the_output_to_which_the_container_has_written_them() {
 #[test]
 fn both_outputs_of_a_container_appear_in_their_order() {
     let frames = b"\x01\0\0\0\0\0\0\x06start \x02\0\0\0\0\0\0\x06error\n";
-    let peer = FakePeer::start(|_| FakeAnswer::Bytes(frames.to_vec()));
+    let peer = FakePeer::start(|_| FakeResponse::Bytes(frames.to_vec()));
     let mut terminal = Terminal::new();
     let mut command = scope("logs", peer.state_dir());
     command.arg("web");
@@ -137,7 +137,7 @@ fn both_outputs_of_a_container_appear_in_their_order() {
 #[test]
 fn lists_contain_the_names_that_other_commands_accept() {
     let edges = json!({"edges": [{"source": "aaaa1111;<container>", "target": "bbbb2222;<container>", "open": 2}]});
-    let peer = FakePeer::start(move |_| FakeAnswer::Json(200, edges.clone()));
+    let peer = FakePeer::start(move |_| FakeResponse::Json(200, edges.clone()));
     let printed = |subcommand, arguments: &[&str]| {
         let output = run(scope(subcommand, peer.state_dir()).args(arguments));
         assert_eq!(output.status.code(), Some(0), "{}", said(&output));
@@ -156,7 +156,7 @@ fn lists_contain_the_names_that_other_commands_accept() {
 #[test]
 fn the_words_of_ps_are_a_search_that_the_peer_evaluates() {
     let found = json!({"nodes": {"x;<host>": {"id": "x;<host>", "label": "beta"}}, "hidden": 1});
-    let peer = FakePeer::start(move |_| FakeAnswer::Json(200, found.clone()));
+    let peer = FakePeer::start(move |_| FakeResponse::Json(200, found.clone()));
     let output = run(scope("ps", peer.state_dir()).args(["hosts", "BETA", "cpu > 50%"]));
     assert_eq!(output.status.code(), Some(0), "{}", said(&output));
     assert_eq!(String::from_utf8_lossy(&output.stdout).lines().count(), 2, "a header and a host");

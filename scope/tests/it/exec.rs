@@ -16,7 +16,7 @@ use serde_json::json;
 use tungstenite::{Message, WebSocket};
 
 use crate::command::{run, said, scope};
-use crate::fake_peer::{FakeAnswer, FakePeer, FakeRequest, OTHER_HOST, OWN_HOST};
+use crate::fake_peer::{FakePeer, FakeRequest, FakeResponse, OTHER_HOST, OWN_HOST};
 
 /// The result of a command with exit code 3.
 const EXIT_3: &str =
@@ -40,9 +40,9 @@ fn receive(socket: &mut WebSocket<UnixStream>) -> Option<Vec<u8>> {
 fn peer(session: impl Fn(WebSocket<UnixStream>) + Clone + Send + Sync + 'static) -> FakePeer {
     FakePeer::start(move |request: &FakeRequest| {
         if !request.headers.contains_key("sec-websocket-key") {
-            return FakeAnswer::Json(500, json!({ "error": "no WebSocket" }));
+            return FakeResponse::Json(500, json!({ "error": "no WebSocket" }));
         }
-        FakeAnswer::Socket(Box::new(session.clone()))
+        FakeResponse::Socket(Box::new(session.clone()))
     })
 }
 
@@ -90,7 +90,7 @@ fn without_interactive_the_input_is_closed_at_once() {
 
 #[test]
 fn a_command_that_cannot_be_started_returns_125() {
-    let peer = FakePeer::start(|_| FakeAnswer::Json(409, json!({ "error": "the container does not run" })));
+    let peer = FakePeer::start(|_| FakeResponse::Json(409, json!({ "error": "the container does not run" })));
     let output = run(scope("exec", peer.state_dir()).args(["web", "true"]));
     assert_eq!((output.status.code(), &*said(&output)), (Some(125), "scope: the container does not run\n"));
 }

@@ -37,7 +37,7 @@ pub(crate) struct DockerRequest {
 struct DaemonState {
     /// The daemon's description of itself.
     info: Value,
-    /// As soon as a container was started, this daemon answers at this address like a peer.
+    /// As soon as a container was started, this daemon responds at this address like a peer.
     peer: SocketAddr,
     requests: Mutex<Vec<DockerRequest>>,
 }
@@ -70,7 +70,7 @@ impl FakeDocker {
 }
 
 impl DaemonState {
-    async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    async fn respond(self: Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let target = format!("{} {}", request.method(), request.uri());
         let body = request.into_body().collect().await.expect("a complete request").to_bytes();
         let container = {
@@ -104,13 +104,13 @@ impl DaemonState {
             _ => (StatusCode::NOT_FOUND, json!({ "message": "no such object" })),
         };
         let body = if status == StatusCode::NO_CONTENT { Bytes::new() } else { Bytes::from(body.to_string()) };
-        let mut answer = Response::new(Full::new(body));
-        *answer.status_mut() = status;
-        answer
+        let mut response = Response::new(Full::new(body));
+        *response.status_mut() = status;
+        response
     }
 }
 
-/// The future is boxed, because an answer can start a server that calls this function again.
+/// The future is boxed, because a response can start a server that calls this function again.
 fn serve(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     state: Arc<DaemonState>,
@@ -118,7 +118,7 @@ fn serve(
     Box::pin(async move {
         let service = service_fn(move |request| {
             let state = state.clone();
-            async move { Ok::<_, Infallible>(state.answer(request).await) }
+            async move { Ok::<_, Infallible>(state.respond(request).await) }
         });
         // The client may end at any time, so errors are normal.
         let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;

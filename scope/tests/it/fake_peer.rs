@@ -1,4 +1,4 @@
-//! A peer for tests of commands. It has a run file and the local socket, and answers requests as the test wants.
+//! A peer for tests of commands. It has a run file and the local socket, and responds to requests as the test wants.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -38,8 +38,8 @@ pub(crate) struct FakeRequest {
     pub(crate) body: String,
 }
 
-/// An answer of the peer.
-pub(crate) enum FakeAnswer {
+/// A response of the peer.
+pub(crate) enum FakeResponse {
     Json(u16, Value),
     Bytes(Vec<u8>),
     /// Opens a WebSocket and gives it to the function.
@@ -47,15 +47,15 @@ pub(crate) enum FakeAnswer {
 }
 
 impl FakePeer {
-    /// Starts a peer in a mesh with a secret. `answer` gets all requests, except those for [`map`].
-    pub(crate) fn start(answer: impl Fn(&FakeRequest) -> FakeAnswer + Send + Sync + 'static) -> Self {
-        Self::start_in_mesh(false, answer)
+    /// Starts a peer in a mesh with a secret. `response` gets all requests, except those for [`map`].
+    pub(crate) fn start(response: impl Fn(&FakeRequest) -> FakeResponse + Send + Sync + 'static) -> Self {
+        Self::start_in_mesh(false, response)
     }
 
     /// Like [`FakePeer::start`]. `is_open`: whether the mesh has no secret.
     pub(crate) fn start_in_mesh(
         is_open: bool,
-        answer: impl Fn(&FakeRequest) -> FakeAnswer + Send + Sync + 'static,
+        response: impl Fn(&FakeRequest) -> FakeResponse + Send + Sync + 'static,
     ) -> Self {
         let state_dir = tempfile::tempdir().expect("a directory");
         // The commands check that the process in the run file runs. So the file contains the process of this test.
@@ -63,13 +63,13 @@ impl FakePeer {
         fs::write(state_dir.path().join("run.json"), run.to_string()).expect("a new file");
         let listener = UnixListener::bind(state_dir.path().join(CONTROL_SOCKET)).expect("a new socket");
         let requests = Arc::new(Mutex::new(Vec::new()));
-        let (answer, log) = (Arc::new(answer), requests.clone());
+        let (response, log) = (Arc::new(response), requests.clone());
         thread::spawn(move || {
             for stream in listener.incoming() {
-                let (answer, log) = (answer.clone(), log.clone());
+                let (response, log) = (response.clone(), log.clone());
                 let stream = stream.expect("the socket accepts connections");
                 // The client may end at any time, so errors are normal.
-                thread::spawn(move || serve(stream, is_open, &*answer, &log));
+                thread::spawn(move || serve(stream, is_open, &*response, &log));
             }
         });
         Self { state_dir, requests }
@@ -85,7 +85,7 @@ impl FakePeer {
     }
 }
 
-/// The answers about the peer and its map: container `web` on the own host, and `db` on another one.
+/// The responses about the peer and its map: container `web` on the own host, and `db` on another one.
 fn map(target: &str, is_open: bool) -> Option<Value> {
     let container = |id: &str, name: &str, host_id: &str, host: &str| {
         json!({
@@ -116,21 +116,21 @@ fn map(target: &str, is_open: bool) -> Option<Value> {
 fn serve(
     mut stream: UnixStream,
     is_open: bool,
-    answer: &dyn Fn(&FakeRequest) -> FakeAnswer,
+    response: &dyn Fn(&FakeRequest) -> FakeResponse,
     log: &Mutex<Vec<FakeRequest>>,
 ) -> io::Result<()> {
     let request = read(&mut stream)?;
-    let answer = match map(&request.target, is_open) {
-        Some(json) => FakeAnswer::Json(200, json),
+    let response = match map(&request.target, is_open) {
+        Some(json) => FakeResponse::Json(200, json),
         None => {
             log.lock().push(request.clone());
-            answer(&request)
+            response(&request)
         }
     };
-    match answer {
-        FakeAnswer::Json(status, json) => send(&mut stream, status, json.to_string().as_bytes()),
-        FakeAnswer::Bytes(bytes) => send(&mut stream, 200, &bytes),
-        FakeAnswer::Socket(session) => {
+    match response {
+        FakeResponse::Json(status, json) => send(&mut stream, status, json.to_string().as_bytes()),
+        FakeResponse::Bytes(bytes) => send(&mut stream, 200, &bytes),
+        FakeResponse::Socket(session) => {
             let key = derive_accept_key(request.headers["sec-websocket-key"].as_bytes());
             write!(
                 stream,

@@ -18,8 +18,8 @@ fn connections_are_refused_before_they_use_up_the_files() {
 
     let idle: Vec<_> =
         (0..128).map(|_| TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("the peer listens")).collect();
-    let answer = BufReader::new(&idle[127]).lines().map_while(Result::ok).next();
+    let response = BufReader::new(&idle[127]).lines().map_while(Result::ok).next();
     let stop = run(&mut scope("stop", state_dir.path()));
-    assert_eq!(answer.as_deref(), Some("HTTP/1.1 503 Service Unavailable"));
+    assert_eq!(response.as_deref(), Some("HTTP/1.1 503 Service Unavailable"));
     assert_eq!(stop.status.code(), Some(0), "{}", said(&stop));
 }

@@ -1,20 +1,20 @@
 //! Tests `scope login` against a fake peer.
 
-use access::{Issuer, Level, LoginKey, LoginVerifier};
+use access::{Issuer, Role, TokenKey, TokenVerifier};
 use jiff::{SignedDuration, Timestamp};
 use node::secret::OperatorKey;
 use serde_json::{Value, json};
 
 use crate::command::{run, said, scope};
 use crate::exec::Terminal;
-use crate::fake_peer::{FakeAnswer, FakePeer};
+use crate::fake_peer::{FakePeer, FakeResponse};
 
 #[test]
-fn a_login_of_this_host_is_a_link_or_a_token() {
+fn a_token_of_this_host_is_a_link_or_a_token() {
     let peer = FakePeer::start(|request| match request.target.as_str() {
-        "POST /api/logins" => FakeAnswer::Json(200, json!({ "code": "abc", "id": "00000000000000ff" })),
-        "POST /api/login" => FakeAnswer::Json(200, json!({ "token": "v4.public.x" })),
-        _ => FakeAnswer::Json(404, json!({ "error": "no such route" })),
+        "POST /api/logins" => FakeResponse::Json(200, json!({ "code": "abc", "id": "00000000000000ff" })),
+        "POST /api/login" => FakeResponse::Json(200, json!({ "token": "v4.public.x" })),
+        _ => FakeResponse::Json(404, json!({ "error": "no such route" })),
     });
     let link = run(scope("login", peer.state_dir()).args(["--level", "logs", "--expires", "12h"]));
     let printed = String::from_utf8_lossy(&link.stdout).into_owned();
@@ -29,8 +29,8 @@ fn a_login_of_this_host_is_a_link_or_a_token() {
 }
 
 #[test]
-fn a_login_of_the_operator_needs_no_peer_and_can_be_revoked_everywhere() {
-    let peer = FakePeer::start(|_| FakeAnswer::Json(200, Value::Null));
+fn a_token_of_the_operator_needs_no_peer_and_can_be_revoked_everywhere() {
+    let peer = FakePeer::start(|_| FakeResponse::Json(200, Value::Null));
     let path = peer.state_dir().join("operator.key");
     let key = OperatorKey::generate().expect("random bytes");
     std::fs::write(&path, key.reveal()).expect("a new file");
@@ -41,12 +41,12 @@ fn a_login_of_the_operator_needs_no_peer_and_can_be_revoked_everywhere() {
     let arguments = ["--token", "--level", "view", "--expires", "90d", "--host", "db1", "--key"];
     let output = run(scope("login", &peer.state_dir().join("none")).args(arguments).arg(&path));
     let token = String::from_utf8(output.stdout.clone()).expect("a token");
-    let host = LoginKey::new(&[1; 32], Issuer::Host("x".to_owned()));
+    let host = TokenKey::new(&[1; 32], Issuer::Host("x".to_owned()));
     let secret = key.join_secret();
     let operator = secret.operator_key().map(|public| (secret.cluster_label(), public));
-    let verifier = |name: &str| LoginVerifier::new(&host, operator, vec![name.to_owned()]).expect("a valid key");
-    let login = verifier("db1").verify(token.trim(), Timestamp::now()).expect("a valid login").login;
-    assert_eq!(login.level, Level::View);
+    let verifier = |name: &str| TokenVerifier::new(&host, operator, vec![name.to_owned()]).expect("a valid key");
+    let login = verifier("db1").verify(token.trim(), Timestamp::now()).expect("a valid token").claims;
+    assert_eq!(login.role, Role::View);
     assert_eq!((login.expires - SignedDuration::from_hours(24 * 89)).duration_since(Timestamp::now()).as_hours(), 23);
     assert!(verifier("db2").verify(token.trim(), Timestamp::now()).is_err());
     assert!(said(&output).contains(&login.id.to_string()), "the ID is needed to revoke it: {}", said(&output));

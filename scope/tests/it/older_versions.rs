@@ -15,7 +15,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Issuer, Level, LoginKey, LoginVerifier};
+use access::{Issuer, Role, TokenKey, TokenVerifier};
 use gossip::mesh::{Config, Input, Mesh, Output, Time};
 use gossip::wire::signing::{ClusterId, Ed25519};
 use gossip::{EntryChange, EntryKey, Epoch, OriginId, PeerId, ReplicaLimits};
@@ -28,7 +28,7 @@ use topology::model::codec;
 use topology::model::fact::{
     ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, ProbeStatus, RemoteName, SourceState, SourceStatus,
 };
-use topology::model::gauges::GaugeSummary;
+use topology::model::metrics::MetricSummary;
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::{FactKey, Netns, Timestamp};
 
@@ -124,11 +124,11 @@ fn older_keys_and_tokens_stay_valid() {
         let key: OperatorKey = text("operator.key").trim().parse().expect("a key");
         assert_eq!(key.join_secret().reveal(), secret.reveal(), "{}", version.display());
 
-        let host = LoginKey::new(&[1; 32], Issuer::Host("db1".to_owned()));
+        let host = TokenKey::new(&[1; 32], Issuer::Host("db1".to_owned()));
         let operator = secret.operator_key().map(|public| (secret.cluster_label(), public));
-        let verifier = LoginVerifier::new(&host, operator, vec!["db1".to_owned()]).expect("a valid key");
-        let login = verifier.verify(text("token").trim(), jiff::Timestamp::UNIX_EPOCH).expect("a valid token").login;
-        assert_eq!((login.level, login.hosts), (Level::Logs, vec!["db1".to_owned()]), "{}", version.display());
+        let verifier = TokenVerifier::new(&host, operator, vec!["db1".to_owned()]).expect("a valid key");
+        let login = verifier.verify(text("token").trim(), jiff::Timestamp::UNIX_EPOCH).expect("a valid token").claims;
+        assert_eq!((login.role, login.hosts), (Role::Logs, vec!["db1".to_owned()]), "{}", version.display());
     }
 }
 
@@ -223,7 +223,7 @@ fn sample() -> Vec<Fact> {
             icon: Some("storage".to_owned()),
             group: Some("Examples".to_owned()),
         }]),
-        Fact::Summary(GaugeSummary { at: Timestamp(1_800_000_000_000), cpu: 1234, memory_kib: 2_000_000, load1: 56 }),
+        Fact::Summary(MetricSummary { at: Timestamp(1_800_000_000_000), cpu: 1234, memory_kib: 2_000_000, load1: 56 }),
         Fact::Status(ProbeStatus {
             sources: [(
                 "docker".to_owned(),

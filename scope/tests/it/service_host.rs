@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::command::{run, said, scope};
 use crate::fake_docker::FakeDocker;
-use crate::fake_peer::{FakeAnswer, FakePeer};
+use crate::fake_peer::{FakePeer, FakeResponse};
 
 /// The port of the discard protocol, which no current system serves.
 const URL: &str = "http://127.0.0.1:9";
@@ -275,7 +275,7 @@ fn the_container_gets_the_token_as_a_file_and_the_authorities_and_the_proxy() {
         },
         ..Default::default()
     };
-    let peer = FakePeer::start(move |_| FakeAnswer::Json(200, json!(report)));
+    let peer = FakePeer::start(move |_| FakeResponse::Json(200, json!(report)));
     let state_dir = peer.state_dir();
     // The peer in the container has not started yet.
     fs::remove_file(state_dir.join("run.json")).expect("the fake peer has written it");

@@ -111,9 +111,9 @@ fn standard_output_is_only_the_token_and_it_stays_the_same_until_it_is_revoked()
 #[test]
 fn an_invitation_can_only_view_and_is_found_by_its_note() {
     let service = Service::with_acme();
-    service.refuses("invite acme --level exec", "scope open");
+    service.refuses("invite acme --role exec", "scope open");
     service.refuses("invite acme", "--url");
-    let link = service.prints(&format!("invite acme --level view --expires 1d --for alice --url {URL}"));
+    let link = service.prints(&format!("invite acme --role view --expires 1d --for alice --url {URL}"));
     assert!(link.starts_with("https://scope.example.org/t/acme/#token=v4.public.") && !link.contains('\n'), "{link}");
     assert!(service.prints("invite acme --token --for script").starts_with("v4.public."));
 

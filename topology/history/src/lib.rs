@@ -1,7 +1,7 @@
 //! The history of a peer: two SQLite files in its state directory.
 //!
 //! ```text
-//!              ┌─ own host ──▶ relations ──▶ answers: what changed, what is missing, who uses a port
+//!              ┌─ own host ──▶ relations ──▶ responses: what changed, what is missing, who uses a port
 //! Cluster ─────┤
 //!              └─ all hosts ─▶ recording ──▶ the Cluster of a past moment
 //! ```

@@ -1,4 +1,4 @@
-//! The recording of the map: the facts of all hosts over time, and the gauges of the own host.
+//! The recording of the map: the facts of all hosts over time, and the metrics of the own host.
 //!
 //! ```text
 //! Cluster ─▶ recorder ─▶ pending rows ─▶ SQLite ─▶ sources of a moment ─▶ Replay ─▶ Cluster
@@ -28,9 +28,9 @@ mod batch;
 mod bytes;
 mod entries;
 mod export;
-mod gauge_table;
 mod host_source;
 mod map_changes;
+mod metric_table;
 mod metrics;
 mod pending;
 mod recorder;
@@ -94,7 +94,7 @@ impl Recording {
         Self { store: Mutex::new(Store::new(database, Some(bytes_max))), own }
     }
 
-    /// The host whose gauges are recorded.
+    /// The host whose metrics are recorded.
     #[must_use]
     pub fn own(&self) -> &HostId {
         &self.own

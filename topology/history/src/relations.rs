@@ -3,7 +3,7 @@
 //! ```text
 //! Cluster ─┬─ inventory ─▶ change log ──────────────────┬─▶ streams
 //!          │                   ▲ new relations          │
-//! usage ───┴─ observer ──▶ cache ─▶ journal ─▶ rows ────┴─▶ questions
+//! usage ───┴─ observer ──▶ cache ─▶ journal ─▶ rows ────┴─▶ queries
 //! ```
 //!
 //! The *inventory* has the known containers and ports, and finds their changes. The *observer* names the two ends of each used flow.
@@ -13,7 +13,6 @@
 //!
 //! Each row has a class. If the file is full, the rows of a flood are deleted first, and those of regular relations last.
 
-mod answers;
 mod cache;
 mod change_log;
 mod end;
@@ -23,7 +22,8 @@ mod node_finder;
 mod observer;
 mod open_ports;
 mod pending;
-mod questions;
+mod queries;
+mod responses;
 mod row;
 mod schema;
 mod state;
@@ -32,12 +32,12 @@ mod table;
 mod usage;
 mod watch;
 
-pub use answers::{
-    Change, ChangeKind, HostAnswer, MissingRelation, OpenPort, PortUser, Reachable, RelationKey, SeenRelation,
-    UnusedContainer,
-};
 pub use change_log::RecentChanges;
 pub use end::{End, EndKind};
 pub use merge::{merge_changes, merge_missing, merge_relations};
 pub use node_finder::{NodeFinder, Role};
+pub use responses::{
+    Change, ChangeKind, HostResponse, MissingRelation, OpenPort, PortUser, Reachable, RelationKey, SeenRelation,
+    UnusedContainer,
+};
 pub use table::{ROWS_MAX, Relations, RelationsStatus};

@@ -1,16 +1,16 @@
-//! Claims: the addresses and ports of a host, and the parties that they lead to. A party is a process, a container or the
-//! host itself. The claims of a host are derived from its own facts only. To find the party at the far end of a flow, the
+//! Claims: the addresses and ports of a host, and the endpoints that they lead to. An endpoint is a process, a container or the
+//! host itself. The claims of a host are derived from its own facts only. To find the endpoint at the far end of a flow, the
 //! claims of the flow's own host are searched first, then those of other hosts.
 //!
 //! An address leads to a network namespace, and a connection ends at a port of that namespace (a [`NamespacePort`]).
-//! The server is the party that accepted connections at this port. If no party or several parties accepted connections
-//! there, the server is the party that listens at this port. If no party listens there, the owner of the namespace counts
+//! The server is the endpoint that accepted connections at this port. If no endpoint or several endpoints accepted connections
+//! there, the server is the endpoint that listens at this port. If no endpoint listens there, the owner of the namespace counts
 //! as the server.
 
 mod differences;
+mod endpoint;
 mod from_facts;
 mod listening_processes;
-mod party;
 mod port_table;
 mod published_ports;
 
@@ -25,8 +25,8 @@ use crate::model::graph::HostGraph;
 use crate::model::id::{HostId, Netns, ProcessId};
 
 pub(crate) use differences::ClaimDifferences;
+pub use endpoint::Endpoint;
 use listening_processes::Holder;
-pub use party::Party;
 use port_table::PortTable;
 use published_ports::{PublishedPort, TranslatedPort};
 
@@ -42,7 +42,7 @@ const SERVERS_MAX: usize = 64;
 /// The server of a connection, and where the connection ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ResolvedServer {
-    pub(crate) party: Party,
+    pub(crate) endpoint: Endpoint,
     /// The namespace where the connection ends, if known.
     pub(crate) netns: Option<Netns>,
     /// The port where the connection ends. If the client connected to a published port, that port can have another
@@ -54,7 +54,7 @@ pub(crate) struct ResolvedServer {
 struct ListenerClaim {
     address: IpAddr,
     v6_only: bool,
-    party: Party,
+    endpoint: Endpoint,
 }
 
 impl ListenerClaim {
@@ -77,7 +77,7 @@ impl ListenerClaim {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct AddressTarget {
     /// The container, if it is the only one in the namespace.
-    party: Option<Party>,
+    endpoint: Option<Endpoint>,
     netns: Option<Netns>,
 }
 
@@ -87,8 +87,8 @@ struct AcceptedFlow {
     remote: IpAddr,
     /// Address that the client connected to, if address translation changed it.
     via: Option<SocketAddr>,
-    /// The party that accepted the connections.
-    party: Party,
+    /// The endpoint that accepted the connections.
+    endpoint: Endpoint,
     holder: Holder,
 }
 
@@ -151,28 +151,28 @@ pub(crate) struct AddressClaims {
     /// Ports to which a docker-proxy forwards connections.
     pub(crate) proxied: HashSet<NamespacePort>,
     /// Owner of each network namespace: the host, or the only container in it.
-    namespace_owners: HashMap<Netns, Party>,
+    namespace_owners: HashMap<Netns, Endpoint>,
 }
 
 impl AddressClaims {
-    /// The party at the local end of a flow.
-    pub(crate) fn owner(&self, graph: &HostGraph, flow: &Flow) -> Option<Party> {
+    /// The endpoint at the local end of a flow.
+    pub(crate) fn owner(&self, graph: &HostGraph, flow: &Flow) -> Option<Endpoint> {
         match flow.key.owner {
             FlowOwner::Process(id) => process(graph, id),
             FlowOwner::Netns(netns) => self.namespace_owners.get(&netns).cloned(),
         }
     }
 
-    /// Whether a party of this host is a docker-proxy. A connection to a docker-proxy counts as a connection to the
+    /// Whether an endpoint of this host is a docker-proxy. A connection to a docker-proxy counts as a connection to the
     /// container behind the proxy.
-    pub(crate) fn is_docker_proxy(&self, party: &Party) -> bool {
-        matches!(party, Party::Process { process, .. } if party::is_docker_proxy(process, self.netns))
+    pub(crate) fn is_docker_proxy(&self, endpoint: &Endpoint) -> bool {
+        matches!(endpoint, Endpoint::Process { process, .. } if endpoint::is_docker_proxy(process, self.netns))
     }
 
     /// The container that has `address` on this host. `None` if several containers share the namespace, because it is
     /// unknown which of these containers uses the address.
-    pub(crate) fn container(&self, address: IpAddr) -> Option<&Party> {
-        self.namespace_addresses.get(&address)?.party.as_ref()
+    pub(crate) fn container(&self, address: IpAddr) -> Option<&Endpoint> {
+        self.namespace_addresses.get(&address)?.endpoint.as_ref()
     }
 
     /// Addresses of this host, its containers and its namespaces, without duplicates. Addresses that are valid only on
@@ -213,24 +213,24 @@ impl AddressClaims {
     /// The server at a port of a network namespace. `to` is the address that the client connected to, and `from`
     /// selects the possible addresses of the client.
     ///
-    /// If one party accepted all connections from these addresses, this party is the server. Otherwise the result is
-    /// the listener, which stands for all parties that accept its connections.
+    /// If one endpoint accepted all connections from these addresses, this endpoint is the server. Otherwise the result is
+    /// the listener, which stands for all endpoints that accept its connections.
     pub(crate) fn server_at_port(
         &self,
         door: NamespacePort,
         to: IpAddr,
         from: &ClientAddressFilter<'_>,
-    ) -> Option<Party> {
+    ) -> Option<Endpoint> {
         let accepted = self.accepted.get(door);
-        let mut holders = accepted.filter(|it| from(it.remote)).map(|it| &it.party);
+        let mut holders = accepted.filter(|it| from(it.remote)).map(|it| &it.endpoint);
         if let Some(first) = holders.next()
             && holders.all(|holder| holder == first)
         {
             return Some(first.clone());
         }
         let offers = self.offers.get(door);
-        let best = offers.filter_map(|offer| Some((offer.fit(to)?, &offer.party))).min_by_key(|(fit, _)| *fit);
-        best.map(|(_, party)| party.clone())
+        let best = offers.filter_map(|offer| Some((offer.fit(to)?, &offer.endpoint))).min_by_key(|(fit, _)| *fit);
+        best.map(|(_, endpoint)| endpoint.clone())
     }
 
     /// Whether a port of a namespace accepted connections from one of these addresses. False if the namespace is unknown.
@@ -290,13 +290,14 @@ impl AddressClaims {
         if let Some(translation) = self.translation(protocol, to, port, from) {
             let TranslatedPort { netns, port, .. } = *translation;
             let serving = self.server_at_port((netns, protocol, port), to, from);
-            let party = serving.or_else(|| translation.tenant.clone())?;
-            return Some(ResolvedServer { party, netns: Some(netns), port });
+            let endpoint = serving.or_else(|| translation.tenant.clone())?;
+            return Some(ResolvedServer { endpoint, netns: Some(netns), port });
         }
         let netns = self.netns?;
-        let party =
-            self.server_at_port((netns, protocol, port), to, from).filter(|party| !self.is_docker_proxy(party))?;
-        Some(ResolvedServer { party, netns: Some(netns), port })
+        let endpoint = self
+            .server_at_port((netns, protocol, port), to, from)
+            .filter(|endpoint| !self.is_docker_proxy(endpoint))?;
+        Some(ResolvedServer { endpoint, netns: Some(netns), port })
     }
 
     fn behind_home(
@@ -306,10 +307,10 @@ impl AddressClaims {
         port: u16,
         from: &ClientAddressFilter<'_>,
     ) -> Option<ResolvedServer> {
-        let AddressTarget { party, netns } = self.namespace_addresses.get(&to)?;
+        let AddressTarget { endpoint, netns } = self.namespace_addresses.get(&to)?;
         let serving = netns.and_then(|netns| self.server_at_port((netns, protocol, port), to, from));
-        let party = serving.or_else(|| party.clone())?;
-        Some(ResolvedServer { party, netns: *netns, port })
+        let endpoint = serving.or_else(|| endpoint.clone())?;
+        Some(ResolvedServer { endpoint, netns: *netns, port })
     }
 
     fn publication(&self, protocol: Protocol, to: IpAddr, port: u16) -> Option<&PublishedPort> {
@@ -335,15 +336,15 @@ impl AddressClaims {
         some.all(|it| (it.netns, it.port) == (first.netns, first.port)).then_some(first)
     }
 
-    /// The parties that accepted connections from the client of a flow: processes of a container, or servers behind a
+    /// The endpoints that accepted connections from the client of a flow: processes of a container, or servers behind a
     /// load-balanced port. `place` is the server that was found for the flow. If `place` is a process, the result is
-    /// empty, because the server is already known. Returns at most [`SERVERS_MAX`] parties.
+    /// empty, because the server is already known. Returns at most [`SERVERS_MAX`] endpoints.
     pub(crate) fn servers(
         &self,
         place: Option<&ResolvedServer>,
         flow: &Flow,
         from: &ClientAddressFilter<'_>,
-    ) -> Box<[Party]> {
+    ) -> Box<[Endpoint]> {
         let (protocol, to, port) = (flow.key.protocol, flow.key.remote.to_canonical(), flow.key.port);
         let names = |named: u16| named == port || flow.via.is_some_and(|via| via.port() == named);
         let is_named = |it: &AcceptedFlow| it.via.is_none_or(|via| via.ip().to_canonical() == to);
@@ -355,12 +356,12 @@ impl AddressClaims {
         let at = |port| self.accepted_ports.get((protocol, port)).copied();
         match place {
             _ if to.is_loopback() => Box::default(),
-            Some(ResolvedServer { party: Party::Process { .. }, .. }) => Box::default(),
+            Some(ResolvedServer { endpoint: Endpoint::Process { .. }, .. }) => Box::default(),
             Some(ResolvedServer { netns: Some(netns), port: inside, .. }) => {
                 self.holders([(*netns, protocol, *inside)], from, |_, it| it.via.is_none_or(|via| names(via.port())))
             }
-            Some(ResolvedServer { party, port, .. }) => {
-                self.holders(at(*port), from, |_, it| it.party.container() == party.container())
+            Some(ResolvedServer { endpoint, port, .. }) => {
+                self.holders(at(*port), from, |_, it| it.endpoint.container() == endpoint.container())
             }
             None => self.holders(at(port), from, |door, it| named(door, it) && is_named(it)),
         }
@@ -371,16 +372,16 @@ impl AddressClaims {
         doors: impl IntoIterator<Item = NamespacePort>,
         from: &ClientAddressFilter<'_>,
         is_meant: impl Fn(&NamespacePort, &AcceptedFlow) -> bool,
-    ) -> Box<[Party]> {
-        let mut holders: Vec<Party> = Vec::new();
+    ) -> Box<[Endpoint]> {
+        let mut holders: Vec<Endpoint> = Vec::new();
         for door in doors {
             let accepted = self.accepted.get(door);
             for it in accepted.filter(|it| !it.remote.is_loopback() && from(it.remote) && is_meant(&door, it)) {
                 if holders.len() >= SERVERS_MAX {
                     return holders.into();
                 }
-                if !holders.contains(&it.party) && !self.is_docker_proxy(&it.party) {
-                    holders.push(it.party.clone());
+                if !holders.contains(&it.endpoint) && !self.is_docker_proxy(&it.endpoint) {
+                    holders.push(it.endpoint.clone());
                 }
             }
         }
@@ -391,7 +392,10 @@ impl AddressClaims {
     /// and for addresses whose namespace or container is unknown.
     pub(crate) fn is_by_port(&self, address: IpAddr) -> bool {
         self.addresses.contains(&address)
-            || self.namespace_addresses.get(&address).is_some_and(|home| home.netns.is_none() || home.party.is_none())
+            || self
+                .namespace_addresses
+                .get(&address)
+                .is_some_and(|home| home.netns.is_none() || home.endpoint.is_none())
     }
 
     /// Whether this is the host's own namespace.
@@ -407,7 +411,7 @@ impl AddressClaims {
     }
 
     /// Whether a server on this host can see the client of `flow` at the address `remote`.
-    pub(crate) fn is_from(&self, flow: &Flow, client: &Party, remote: IpAddr) -> bool {
+    pub(crate) fn is_from(&self, flow: &Flow, client: &Endpoint, remote: IpAddr) -> bool {
         if flow.masquerade.is_some_and(|seen| seen.to_canonical() == remote) {
             return true;
         }
@@ -416,29 +420,31 @@ impl AddressClaims {
         }
         let of_client = |home: &AddressTarget| match home.netns {
             Some(netns) => netns == flow.netns,
-            None => home.party.as_ref().and_then(Party::container).is_some_and(|it| client.container() == Some(it)),
+            None => {
+                home.endpoint.as_ref().and_then(Endpoint::container).is_some_and(|it| client.container() == Some(it))
+            }
         };
         self.namespace_addresses.get(&remote).is_some_and(of_client)
     }
 
     /// Whether a server on another host can see the client of `flow` at the address `remote`. If the flow's masquerade
     /// address is unknown, the server can see the client at any address of this host.
-    pub(crate) fn may_be_from(&self, flow: &Flow, client: &Party, remote: IpAddr) -> bool {
+    pub(crate) fn may_be_from(&self, flow: &Flow, client: &Endpoint, remote: IpAddr) -> bool {
         let is_ours = || self.addresses.contains(&remote) || self.masquerade_addresses.contains(&remote);
         self.is_from(flow, client, remote) || (flow.masquerade.is_none() && is_ours())
     }
 }
 
-/// The party for a process id. `None` if the graph has no such process.
-fn process(graph: &HostGraph, id: ProcessId) -> Option<Party> {
+/// The endpoint for a process id. `None` if the graph has no such process.
+fn process(graph: &HostGraph, id: ProcessId) -> Option<Endpoint> {
     graph.processes.get(&id).map(|process| of_process(graph, process))
 }
 
-fn of_process(graph: &HostGraph, process: &std::sync::Arc<Process>) -> Party {
+fn of_process(graph: &HostGraph, process: &std::sync::Arc<Process>) -> Endpoint {
     let container = graph.container_of(process).cloned();
-    Party::Process { peer: graph.peer.clone(), process: process.clone(), container }
+    Endpoint::Process { peer: graph.peer.clone(), process: process.clone(), container }
 }
 
-fn of_container(peer: &HostId, container: &std::sync::Arc<crate::model::fact::Container>) -> Party {
-    Party::Container { peer: peer.clone(), container: container.clone() }
+fn of_container(peer: &HostId, container: &std::sync::Arc<crate::model::fact::Container>) -> Endpoint {
+    Endpoint::Container { peer: peer.clone(), container: container.clone() }
 }

@@ -7,21 +7,21 @@
 //! - outside the cluster: a known service (by DNS name or network), an unknown machine in a known or private network,
 //!   or the Internet
 //!
-//! A [sum](crate::cluster::sums) of flows always leads to the Internet.
+//! A [aggregate](crate::cluster::aggregates) of flows always leads to the Internet.
 //!
 //! A server's flow has the address of the client. If the client's host reports the connections too, there are two edges
 //! for the same connections. A [`Relation`] joins them.
 //!
 //! Address translation is undone on the host where it happened. So a flow has the real address of the far end, if the
-//! flow's own host knows this address. If not, published ports and accepted connections show which party is at the far
+//! flow's own host knows this address. If not, published ports and accepted connections show which endpoint is at the far
 //! end.
 //!
-//! A missing edge is better than a false one. If two parties are possible, there is no edge. Examples are two hosts
+//! A missing edge is better than a false one. If two endpoints are possible, there is no edge. Examples are two hosts
 //! with the same address, or two containers in one namespace. There is one exception: if several hosts have an address
 //! but only one of them still reports, that host is used. This happens when a peer loses its key and returns as a new
 //! peer, because its old entry stays on the map for a while.
 //!
-//! A flow does not lead to a party that got the address after the connections were opened, see [`owner_changes`].
+//! A flow does not lead to an endpoint that got the address after the connections were opened, see [`owner_changes`].
 //!
 //! Limits:
 //! - An address leads to a host only if the host has it, or reports it as its masquerade address. If a router or a
@@ -47,7 +47,7 @@ mod address_index;
 mod confirmations;
 mod dependencies;
 mod edge_list;
-mod flow_parties;
+mod flow_endpoints;
 mod owner_changes;
 mod relation;
 mod reuse;
@@ -66,8 +66,8 @@ pub use relation::{FlowRef, Relation};
 pub(crate) use relation::{HostEdges, relations};
 pub(crate) use reuse::{OutdatedEdges, ResolvedFacts, ReusableEdges};
 
-use crate::cluster::claims::{AddressClaims, ClientAddressFilter, Party, ResolvedServer};
-use crate::cluster::sums;
+use crate::cluster::aggregates;
+use crate::cluster::claims::{AddressClaims, ClientAddressFilter, Endpoint, ResolvedServer};
 use crate::model::address;
 use crate::model::fact::{Direction, Flow, InterfaceAddress, Protocol};
 use crate::model::graph::HostGraph;
@@ -77,13 +77,13 @@ use address_index::AddressHolder;
 use edge_list::NextEdge;
 use owner_changes::may_be_older;
 
-/// An edge between two parties, as one flow reports it.
+/// An edge between two endpoints, as one flow reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edge {
-    /// The party that opens the connections.
-    pub client: Party,
-    /// The party that accepts the connections.
-    pub server: Party,
+    /// The endpoint that opens the connections.
+    pub client: Endpoint,
+    /// The endpoint that accepts the connections.
+    pub server: Endpoint,
     /// Protocol of the connections.
     pub protocol: Protocol,
     /// Port of the server, from the flow's key.
@@ -92,18 +92,18 @@ pub struct Edge {
     pub remote: IpAddr,
     /// Direction of the flow: outgoing if the client's host reported it.
     pub seen_from: Direction,
-    /// Serial number of the flow at its origin. It identifies the flow's gauges.
+    /// Serial number of the flow at its origin. It identifies the flow's metrics.
     pub serial: u32,
     /// Where connections end on the server's host: the network namespace, if known, and the port. For a published port,
     /// this is the port inside the container, if known.
     pub server_socket: (Option<Netns>, u16),
-    /// The parties inside `server` that accepted connections of this client, if `server` is a container or a host.
-    /// Empty if these parties are unknown.
-    pub servers: Box<[Party]>,
+    /// The endpoints inside `server` that accepted connections of this client, if `server` is a container or a host.
+    /// Empty if these endpoints are unknown.
+    pub servers: Box<[Endpoint]>,
 }
 
 impl Edge {
-    fn of(flow: &Flow, client: Party, server: Party, server_socket: (Option<Netns>, u16)) -> Self {
+    fn of(flow: &Flow, client: Endpoint, server: Endpoint, server_socket: (Option<Netns>, u16)) -> Self {
         let key = flow.key;
         Self {
             client,
@@ -118,18 +118,18 @@ impl Edge {
         }
     }
 
-    /// The party at the local end of the flow.
+    /// The endpoint at the local end of the flow.
     #[must_use]
-    pub fn local_party(&self) -> &Party {
+    pub fn local_endpoint(&self) -> &Endpoint {
         match self.seen_from {
             Direction::Outgoing => &self.client,
             Direction::Incoming => &self.server,
         }
     }
 
-    /// The party at the remote end of the flow.
+    /// The endpoint at the remote end of the flow.
     #[must_use]
-    pub fn remote_party(&self) -> &Party {
+    pub fn remote_endpoint(&self) -> &Endpoint {
         match self.seen_from {
             Direction::Outgoing => &self.server,
             Direction::Incoming => &self.client,
@@ -155,7 +155,7 @@ pub(crate) struct ClusterLookup<'a> {
 /// The result for the flows of one host. Both lists are in the order of the flows.
 pub(crate) struct Resolution {
     pub(crate) edges: EdgeList,
-    /// Edges of flows that may be older than their remote party. They are not drawn. Those of incoming flows can confirm a
+    /// Edges of flows that may be older than their remote endpoint. They are not drawn. Those of incoming flows can confirm a
     /// client's report.
     pub(crate) confirming_edges: Vec<Edge>,
     /// The lookups on other hosts that the edges depend on, without those of reused edges.
@@ -211,7 +211,7 @@ struct FlowResolver<'a> {
 struct FoundServer {
     place: ResolvedServer,
     /// The value for [`Edge::servers`].
-    servers: Box<[Party]>,
+    servers: Box<[Endpoint]>,
     /// Whether the flow may be older than this server, and the server reports no connections of the client.
     is_doubtful: bool,
     /// The addresses at which the server reports the client, see [`confirmations`].
@@ -219,8 +219,8 @@ struct FoundServer {
 }
 
 impl FoundServer {
-    fn outside(party: Party, port: u16) -> Self {
-        let place = ResolvedServer { party, netns: None, port };
+    fn outside(endpoint: Endpoint, port: u16) -> Self {
+        let place = ResolvedServer { endpoint, netns: None, port };
         Self { place, servers: Box::default(), is_doubtful: false, reported_at: Vec::new() }
     }
 }
@@ -236,10 +236,10 @@ fn target(flow: &Flow) -> FlowTarget {
 /// is unknown.
 type ClientIdentity = (Option<ContainerId>, Option<ProcessId>);
 
-fn runs_in(client: &Party) -> ClientIdentity {
+fn runs_in(client: &Endpoint) -> ClientIdentity {
     match (client.container(), client) {
         (Some(container), _) => (Some(container.id.clone()), None),
-        (None, Party::Process { process, .. }) => (None, Some(process.id)),
+        (None, Endpoint::Process { process, .. }) => (None, Some(process.id)),
         (None, _) => (None, None),
     }
 }
@@ -257,7 +257,7 @@ fn clients(graph: &HostGraph, own: &AddressClaims) -> HashMap<FlowTarget, Option
 }
 
 impl<'a> FlowResolver<'a> {
-    /// Returns whether the flow may be older than its remote party, and the edge.
+    /// Returns whether the flow may be older than its remote endpoint, and the edge.
     fn edge_of(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
         match flow.key.direction {
             Direction::Outgoing => self.outgoing(flow),
@@ -274,19 +274,19 @@ impl<'a> FlowResolver<'a> {
             return None; // The edge comes from the client's connection to the published port.
         }
         let FoundServer { place, servers, is_doubtful, .. } = self.server(flow, &client)?;
-        Some((is_doubtful, Edge { servers, ..Edge::of(flow, client, place.party, (place.netns, place.port)) }))
+        Some((is_doubtful, Edge { servers, ..Edge::of(flow, client, place.endpoint, (place.netns, place.port)) }))
     }
 
-    fn server(&mut self, flow: &Flow, client: &Party) -> Option<FoundServer> {
+    fn server(&mut self, flow: &Flow, client: &Endpoint) -> Option<FoundServer> {
         let (to, protocol, port) = (flow.key.remote.to_canonical(), flow.key.protocol, flow.key.port);
-        if sums::is_sum(to) {
-            return Some(FoundServer::outside(Party::Internet, port));
+        if aggregates::is_aggregate(to) {
+            return Some(FoundServer::outside(Endpoint::Internet, port));
         }
         let own = self.own;
         if !own.is_host_netns(flow.netns) && self.is_loopback_in(flow.netns, to) {
             let from = |remote: IpAddr| remote.is_loopback() || remote == to;
-            let party = own.server_at_port((flow.netns, protocol, port), to, &from)?;
-            let place = ResolvedServer { party, netns: Some(flow.netns), port };
+            let endpoint = own.server_at_port((flow.netns, protocol, port), to, &from)?;
+            let place = ResolvedServer { endpoint, netns: Some(flow.netns), port };
             return Some(self.inside(flow, own, (place, Box::default()), &from));
         }
         if to.is_loopback() || own.has(to) {
@@ -298,20 +298,20 @@ impl<'a> FlowResolver<'a> {
             let servers = self.servers_of(own, Some(&place), flow, client, &from);
             return Some(self.inside(flow, own, (place, servers), &from));
         }
-        let party = match self.holder_of_socket(to, protocol, port) {
+        let endpoint = match self.holder_of_socket(to, protocol, port) {
             AddressHolder::One(peer) => {
                 let claims = self.claims_that_agree(peer, flow.netns, to)?;
                 // Connections from an address of the server's own host do not come from this client.
                 let from = |remote| !claims.has(remote) && own.may_be_from(flow, client, remote);
                 let place = claims.server_at_address(protocol, to, port, &from);
                 let servers = self.servers_of(claims, place.as_ref(), flow, client, &from);
-                let on_host = || ResolvedServer { party: Party::Host(peer.clone()), netns: None, port };
+                let on_host = || ResolvedServer { endpoint: Endpoint::Host(peer.clone()), netns: None, port };
                 return Some(self.inside(flow, claims, (place.unwrap_or_else(on_host), servers), &from));
             }
             AddressHolder::Several => return None,
             AddressHolder::Nobody => self.outside(to, Some(flow.netns))?,
         };
-        Some(FoundServer::outside(party, port))
+        Some(FoundServer::outside(endpoint, port))
     }
 
     /// Whether connections to `address` stay in the namespace `netns`, even if other namespaces have the address too.
@@ -326,11 +326,11 @@ impl<'a> FlowResolver<'a> {
         &self,
         flow: &Flow,
         claims: &AddressClaims,
-        (place, servers): (ResolvedServer, Box<[Party]>),
+        (place, servers): (ResolvedServer, Box<[Endpoint]>),
         from: &ClientAddressFilter<'_>,
     ) -> FoundServer {
         let accepted = || claims.accepted_from((place.netns, place.port), flow.key.protocol).filter(|it| from(*it));
-        let may_be_older = may_be_older(flow, &self.graph.peer, &place.party);
+        let may_be_older = may_be_older(flow, &self.graph.peer, &place.endpoint);
         let is_doubtful = may_be_older && servers.is_empty() && accepted().next().is_none();
         let mut reported_at = Vec::new();
         if self.lists_reports && may_be_older == flow.remote_has_left {
@@ -350,9 +350,9 @@ impl<'a> FlowResolver<'a> {
         claims: &AddressClaims,
         place: Option<&ResolvedServer>,
         flow: &Flow,
-        client: &Party,
+        client: &Endpoint,
         from: &ClientAddressFilter<'_>,
-    ) -> Box<[Party]> {
+    ) -> Box<[Endpoint]> {
         let servers = claims.servers(place, flow, from);
         let is_one_place = place.is_some() || servers.windows(2).all(|two| runs_in(&two[0]) == runs_in(&two[1]));
         if is_one_place {
@@ -372,7 +372,7 @@ impl<'a> FlowResolver<'a> {
         let client = self.client_at_address(flow.netns, from)?;
         if !self.own.is_docker_proxy(&server) {
             let door = (flow.netns, flow.key.protocol, flow.key.port);
-            if client == Party::Host(self.graph.peer.clone()) && self.own.proxied.contains(&door) {
+            if client == Endpoint::Host(self.graph.peer.clone()) && self.own.proxied.contains(&door) {
                 // A docker-proxy forwarded these connections. The edge comes from the proxy's incoming flow or from the
                 // client's flow.
                 return None;
@@ -386,20 +386,20 @@ impl<'a> FlowResolver<'a> {
             self.own.addresses.iter().filter_map(|to| self.own.server_at_address(protocol, *to, port, &|_| false));
         let first = behind.next()?;
         let behind = behind.all(|other| other == first).then_some(first)?;
-        Some(Edge::of(flow, client, behind.party, (behind.netns, behind.port)))
+        Some(Edge::of(flow, client, behind.endpoint, (behind.netns, behind.port)))
     }
 
-    /// The party that connects to the namespace `netns` of this host from the address `from`.
-    fn client_at_address(&mut self, netns: Netns, from: IpAddr) -> Option<Party> {
-        if sums::is_sum(from) {
-            return Some(Party::Internet);
+    /// The endpoint that connects to the namespace `netns` of this host from the address `from`.
+    fn client_at_address(&mut self, netns: Netns, from: IpAddr) -> Option<Endpoint> {
+        if aggregates::is_aggregate(from) {
+            return Some(Endpoint::Internet);
         }
         if self.own.has(from) {
             if !self.own.knows_for(netns, from) {
                 return None;
             }
             let container = self.own.container(from).cloned();
-            return Some(container.unwrap_or_else(|| Party::Host(self.graph.peer.clone())));
+            return Some(container.unwrap_or_else(|| Endpoint::Host(self.graph.peer.clone())));
         }
         if address::is_link_scoped(from) {
             return self.outside(from, None);
@@ -408,7 +408,7 @@ impl<'a> FlowResolver<'a> {
         match self.around.index.origin(from) {
             AddressHolder::One(peer) => {
                 let claims = self.claims_that_agree(peer, netns, from)?;
-                Some(claims.container(from).cloned().unwrap_or_else(|| Party::Host(peer.clone())))
+                Some(claims.container(from).cloned().unwrap_or_else(|| Endpoint::Host(peer.clone())))
             }
             AddressHolder::Several => None,
             AddressHolder::Nobody => self.outside(from, None),
@@ -444,24 +444,24 @@ impl<'a> FlowResolver<'a> {
         Some(claims)
     }
 
-    /// The party at an address that no host has. If the party is a server, `client` is the network namespace of its
-    /// client. If the party is a client, `client` is `None`. DNS names are used only for servers, because a client
+    /// The endpoint at an address that no host has. If the endpoint is a server, `client` is the network namespace of its
+    /// client. If the endpoint is a client, `client` is `None`. DNS names are used only for servers, because a client
     /// looks up the server's name before it connects. A name that only another namespace received is not used, because
     /// a container can run a DNS server that returns false names.
-    fn outside(&self, address: IpAddr, client: Option<Netns>) -> Option<Party> {
+    fn outside(&self, address: IpAddr, client: Option<Netns>) -> Option<Endpoint> {
         let known = client.and_then(|netns| Some((netns, self.graph.names.get(&address)?)));
         let received = known.into_iter().flat_map(|(netns, known)| known.received_by(netns));
         let reverse = known.and_then(|(_, known)| known.reverse.as_deref());
         if let Some(service) = self.around.services.find_unambiguous(address, received, reverse) {
-            return Some(Party::Service(service));
+            return Some(Endpoint::Service(service));
         }
         let index = self.around.index;
         if client.is_some() && index.is_translation_address(address) {
             return None;
         }
         if let Some((network, prefix)) = index.unknown_network(&self.own.networks, address) {
-            return Some(Party::Unknown { network, prefix });
+            return Some(Endpoint::Unknown { network, prefix });
         }
-        (!index.is_local(address)).then_some(Party::Internet)
+        (!index.is_local(address)).then_some(Endpoint::Internet)
     }
 }

@@ -2,10 +2,10 @@
 
 use super::container::DemoContainer;
 use super::{DemoHost, HOST_PROGRAMS, Setup, scramble};
-use crate::model::gauges::{
-    ByteRate, ContainerGauges, ContainerSample, FlowGauges, Gauges, HostGauges, IoRates, ProcessGauges,
-};
 use crate::model::id::Timestamp;
+use crate::model::metrics::{
+    ByteRate, ContainerMetrics, ContainerSample, FlowMetrics, HostMetrics, IoRates, MetricBlock, ProcessMetrics,
+};
 
 /// Number of steps in which a value rises or falls.
 const WAVE: u64 = 16;
@@ -63,40 +63,40 @@ impl<'a> Load<'a> {
 
 impl DemoHost {
     /// All metric values of the host in this step.
-    pub(super) fn gauges(&self, setup: Setup, step: u64, at: Timestamp) -> [Gauges; 4] {
+    pub(super) fn metrics(&self, setup: Setup, step: u64, at: Timestamp) -> [MetricBlock; 4] {
         let running = self.containers.iter().filter(|container| !container.has_failed);
         let loads: Vec<Load<'_>> = running.map(|container| Load::new(setup, step, container)).collect();
         let cpu = loads.iter().map(|load| load.cpu).sum::<u32>().min(10_000);
-        let host = HostGauges {
+        let host = HostMetrics {
             at,
             cpu,
             memory_kib: HOST_MEMORY_KIB + loads.iter().map(|load| load.memory_kib).sum::<u64>(),
             // Eight CPUs, so that a busy host has a load of 8.
             load1: cpu * 8 / 100,
-            ..HostGauges::default()
+            ..HostMetrics::default()
         };
         [
-            Gauges::Host(host),
-            Gauges::Containers(containers(&loads, at)),
-            Gauges::Processes(processes(&loads, at)),
-            Gauges::Flows(flows(&loads, step, at)),
+            MetricBlock::Host(host),
+            MetricBlock::Containers(containers(&loads, at)),
+            MetricBlock::Processes(processes(&loads, at)),
+            MetricBlock::Flows(flows(&loads, step, at)),
         ]
     }
 }
 
-fn containers(loads: &[Load<'_>], at: Timestamp) -> ContainerGauges {
+fn containers(loads: &[Load<'_>], at: Timestamp) -> ContainerMetrics {
     let row = |&Load { container, cpu, memory_kib, network, disk }: &Load<'_>| {
         (container.id().prefix(), ContainerSample { cpu, memory_kib, memory_max_kib: 32 << 20, network, disk })
     };
-    ContainerGauges::of_rows(at, loads.iter().map(row))
+    ContainerMetrics::of_rows(at, loads.iter().map(row))
 }
 
-fn processes(loads: &[Load<'_>], at: Timestamp) -> ProcessGauges {
+fn processes(loads: &[Load<'_>], at: Timestamp) -> ProcessMetrics {
     let programs = (1..).zip(HOST_PROGRAMS).map(|(pid, _)| (pid, 0, 40 * 1024));
     let mut rows: Vec<(u32, u32, u64)> = programs.collect();
     rows.extend(loads.iter().map(|load| (load.container.process().pid, load.cpu, load.memory_kib)));
     rows.sort_unstable();
-    ProcessGauges {
+    ProcessMetrics {
         at,
         pids: rows.iter().map(|(pid, ..)| *pid).collect(),
         cpu: rows.iter().map(|(_, cpu, _)| *cpu).collect(),
@@ -106,23 +106,23 @@ fn processes(loads: &[Load<'_>], at: Timestamp) -> ProcessGauges {
 }
 
 /// The traffic of the flows. It follows the CPU usage of their container.
-fn flows(loads: &[Load<'_>], step: u64, at: Timestamp) -> FlowGauges {
-    let mut gauges = FlowGauges { at, ..FlowGauges::default() };
+fn flows(loads: &[Load<'_>], step: u64, at: Timestamp) -> FlowMetrics {
+    let mut metrics = FlowMetrics { at, ..FlowMetrics::default() };
     for load in loads {
         for flow in load.container.flows() {
             let subject = scramble(&[flow.serial.into()]);
             let traffic = |part| rounded(vary(u64::from(load.cpu) * 100, scramble(&[subject, part]), step));
             let open = 1 + flow.serial % 8;
             let seconds = u32::try_from(flow.first_seen.seconds_until(at)).unwrap_or(u32::MAX);
-            gauges.serials.push(flow.serial);
-            gauges.open.push(open);
-            gauges.opened.push(open + seconds / 10);
-            gauges.sent.push(traffic(0));
-            gauges.received.push(traffic(1));
-            gauges.rtt.push(200 + flow.serial % 90 * 10);
-            gauges.counters_mut().values().for_each(|column| column.push(0));
-            gauges.idle.push(0);
+            metrics.serials.push(flow.serial);
+            metrics.open.push(open);
+            metrics.opened.push(open + seconds / 10);
+            metrics.sent.push(traffic(0));
+            metrics.received.push(traffic(1));
+            metrics.rtt.push(200 + flow.serial % 90 * 10);
+            metrics.counters_mut().values().for_each(|column| column.push(0));
+            metrics.idle.push(0);
         }
     }
-    gauges
+    metrics
 }

@@ -7,11 +7,11 @@ use crate::model::fact::{
     Container, Direction, Fact, Flow, FlowKey, FlowOwner, Host, Image, InterfaceAddress, Listener, ListenerKey, Port,
     Process, Protocol,
 };
-use crate::model::gauges::{ByteRate, ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
 use crate::model::graph::FactChange;
 use crate::model::id::{ContainerId, HostId, ImageId, Netns, ProcessId, Timestamp};
+use crate::model::metrics::{ByteRate, ContainerMetrics, FlowMetrics, HostMetrics, MetricBlock, ProcessMetrics};
 
-/// Number of facts of one host, without gauges and status.
+/// Number of facts of one host, without metrics and status.
 pub const FACTS_PER_HOST: usize = 511;
 
 const PROCESSES: u32 = 110;
@@ -124,7 +124,7 @@ impl SyntheticHost {
 
     /// Current metric values of the host, its containers, processes and flows.
     #[must_use]
-    pub fn gauges(self, at: Timestamp) -> Vec<Gauges> {
+    pub fn metrics(self, at: Timestamp) -> Vec<MetricBlock> {
         let seconds = u32::try_from(at.0 / 1000 % 100).expect("less than 100");
         let processes = 0..PROCESSES;
         let containers = 0..self.containers();
@@ -134,14 +134,14 @@ impl SyntheticHost {
             containers.clone().map(|number| ByteRate::new(rate(number).into())).collect()
         };
         vec![
-            Gauges::Host(HostGauges {
+            MetricBlock::Host(HostMetrics {
                 at,
                 cpu: 100 * seconds,
                 memory_kib: 4 << 20,
                 load1: 150,
-                ..HostGauges::default()
+                ..HostMetrics::default()
             }),
-            Gauges::Containers(ContainerGauges {
+            MetricBlock::Containers(ContainerMetrics {
                 at,
                 containers: containers.clone().map(|number| self.container_id(number).prefix()).collect(),
                 cpu: containers.clone().map(|number| number * seconds).collect(),
@@ -152,18 +152,18 @@ impl SyntheticHost {
                 disk_read: rates(8, 4096),
                 disk_written: rates(4, 4096),
             }),
-            Gauges::Processes(ProcessGauges {
+            MetricBlock::Processes(ProcessMetrics {
                 at,
                 pids: processes.clone().map(|number| Self::process_id(number).pid).collect(),
                 cpu: processes.clone().map(|number| number * seconds).collect(),
                 memory_kib: processes.clone().map(|number| 512 * u64::from(number + seconds)).collect(),
                 open_files: processes.collect(),
             }),
-            Gauges::Flows(FlowGauges {
+            MetricBlock::Flows(FlowMetrics {
                 at,
                 serials: (0..300).collect(),
                 open: (0..300).collect(),
-                ..FlowGauges::default()
+                ..FlowMetrics::default()
             }),
         ]
     }

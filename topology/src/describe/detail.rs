@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::cluster::Cluster;
-use crate::cluster::sums::FetchedAddresses;
+use crate::cluster::aggregates::FetchedAddresses;
 use crate::describe::metadata;
 use crate::describe::metric::SampleSelection;
 use crate::describe::summary::Summary;
@@ -37,7 +37,7 @@ pub struct Detail {
     /// The node as in its view, with samples.
     #[serde(flatten)]
     pub summary: Summary,
-    /// The actions that are possible in the current state of the node. The list does not depend on the caller's login.
+    /// The actions that are possible in the current state of the node. The list does not depend on the caller's token.
     pub controls: Vec<NodeControl>,
     /// The nodes that this node contains, by view.
     pub children: Vec<ChildTable>,
@@ -45,9 +45,9 @@ pub struct Detail {
     pub connections: Vec<ConnectionTable>,
     /// Its open ports.
     pub ports: Vec<OpenPort>,
-    /// The live hosts that report [sums](crate::cluster::sums) among its connections. They know the single addresses.
+    /// The live hosts that report [aggregates](crate::cluster::aggregates) among its connections. They know the single addresses.
     #[serde(skip)]
-    pub summing_hosts: BTreeSet<HostId>,
+    pub aggregating_hosts: BTreeSet<HostId>,
 }
 
 /// A table of nodes that are inside another node. All of them belong to the same view.
@@ -96,7 +96,7 @@ pub struct ConnectionTable {
     /// One row for each port and node at the other end, at most 1,000.
     pub connections: Vec<ConnectionRow>,
     /// Number of rows that were left out. These are the rows with the fewest connections, and the addresses in
-    /// the rest of a sum.
+    /// the rest of an aggregate.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub more: usize,
 }
@@ -165,18 +165,18 @@ impl Detail {
             summary.tables.extend(cluster.host(peer).and_then(metadata::sources_table));
         }
         if let Some(entry) = node.subject.peer().and_then(|peer| cluster.host(peer)).filter(|it| it.life.is_live()) {
-            summary.metadata.splice(..0, metadata::missing_gauges(&node.subject, entry, now));
+            summary.metadata.splice(..0, metadata::missing_metrics(&node.subject, entry, now));
         }
         let (ports, omitted) = ports::of(cluster, kind, id);
         summary.metadata.extend(metadata::omitted_ports(ports.len(), omitted));
-        let (connections, summing_hosts) = connections::of(cluster, kind, id, drawn, fetched);
+        let (connections, aggregating_hosts) = connections::of(cluster, kind, id, drawn, fetched);
         Some(Self {
             summary,
             controls: controls::of(&node),
             children: children::of(cluster, kind, &node.id, now),
             connections,
             ports,
-            summing_hosts,
+            aggregating_hosts,
         })
     }
 }

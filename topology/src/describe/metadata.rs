@@ -334,11 +334,11 @@ fn mount_text(mount: &Mount) -> String {
     if mount.read_only { format!("{source}, read-only") } else { source }
 }
 
-/// Rows for the details of a node whose host has sent no gauges: the reason, and for a host the age of its summary.
-pub(crate) fn missing_gauges(subject: &NodeSubject, entry: &HostEntry, now: Timestamp) -> Vec<MetadataRow> {
+/// Rows for the details of a node whose host has sent no metrics: the reason, and for a host the age of its summary.
+pub(crate) fn missing_metrics(subject: &NodeSubject, entry: &HostEntry, now: Timestamp) -> Vec<MetadataRow> {
     let age = entry.summary_age(now).filter(|_| matches!(subject, NodeSubject::Host { .. }));
     let age = age.map(|age| row("metrics_age", "Age of metrics", age.to_string(), 0.1, DURATION));
-    let problem = entry.gauges.problem().map(|problem| row("metrics_problem", "No live metrics", problem, 0.2, TEXT));
+    let problem = entry.metrics.problem().map(|problem| row("metrics_problem", "No live metrics", problem, 0.2, TEXT));
     age.into_iter().chain(problem).collect()
 }
 
@@ -360,7 +360,7 @@ fn word(state: SourceState) -> &'static str {
 /// State, mode, CPU cost, losses and reason: `degraded, sock_diag, 0.75 % of a CPU, 12 lost: no conntrack`. CPU cost
 /// and losses are left out if the host is silent.
 fn source_text(name: &str, source: &SourceStatus, entry: &HostEntry) -> String {
-    let spending = entry.gauges.host().next_back().filter(|_| entry.life.is_live());
+    let spending = entry.metrics.host().next_back().filter(|_| entry.life.is_live());
     let cost = spending.and_then(|block| block.cost(name)).map(|percent| format!("{percent} % of a CPU"));
     let lost = spending.and_then(|block| block.lost(name)).filter(|lost| *lost > 0).map(|lost| format!("{lost} lost"));
     let words = [Some(word(source.state).to_owned()), Some(source.mode.clone()), cost, lost];

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::cluster::{Cluster, HostEntry};
-use crate::model::gauges::{ByteRate, GaugeHistory, GaugeSummary, TimedValue};
 use crate::model::id::{ContainerId, Timestamp};
+use crate::model::metrics::{ByteRate, MetricHistory, MetricSummary, TimedValue};
 use crate::model::rfc3339;
 use crate::view::node::NodeSubject;
 use crate::view::{ViewKind, ViewMembers};
@@ -73,7 +73,7 @@ pub(crate) enum SampleSelection {
 /// The period in which Weave Scope keeps samples.
 const RECENT_MS: u64 = 15_000;
 
-/// The things whose metrics are only in the gauges of their host, and not in its summary.
+/// The things whose metrics are only in the metric blocks of their host, and not in its summary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Measured {
     Containers,
@@ -102,15 +102,15 @@ impl Measured {
     }
 
     /// The highest value of a metric that the top entries of a host can have left out. `None` if they left out nothing.
-    pub(crate) fn omitted_max(self, label: &str, gauges: &GaugeHistory) -> Option<f64> {
+    pub(crate) fn omitted_max(self, label: &str, metrics: &MetricHistory) -> Option<f64> {
         let metric = self.metric(label)?;
         let highest = match metric.column {
-            Column::Container(Values::Small(column)) => gauges.omitted_container_max(column),
-            Column::Container(Values::Large(column)) => gauges.omitted_container_max(column),
-            Column::Container(Values::Rates(column)) => gauges.omitted_container_max(column),
-            Column::Process(Values::Small(column)) => gauges.omitted_process_max(column),
-            Column::Process(Values::Large(column)) => gauges.omitted_process_max(column),
-            Column::Process(Values::Rates(column)) => gauges.omitted_process_max(column),
+            Column::Container(Values::Small(column)) => metrics.omitted_container_max(column),
+            Column::Container(Values::Large(column)) => metrics.omitted_container_max(column),
+            Column::Container(Values::Rates(column)) => metrics.omitted_container_max(column),
+            Column::Process(Values::Small(column)) => metrics.omitted_process_max(column),
+            Column::Process(Values::Large(column)) => metrics.omitted_process_max(column),
+            Column::Process(Values::Rates(column)) => metrics.omitted_process_max(column),
             Column::Host(_) => None,
         };
         highest.map(|highest| metric.unit.shown(highest))
@@ -197,9 +197,9 @@ pub(crate) fn rows(subject: &NodeSubject, cluster: &Cluster, keep: SampleSelecti
     let series = |metric: &Metric| match subject {
         NodeSubject::Host { .. } => metric.of_host(entry.host_samples(), keep),
         NodeSubject::Container { container, .. } if container.state.is_running() => {
-            metric.of_container(&container.id, &entry.gauges, keep)
+            metric.of_container(&container.id, &entry.metrics, keep)
         }
-        NodeSubject::Process { process, .. } => metric.of_process(process.id.pid, &entry.gauges, keep),
+        NodeSubject::Process { process, .. } => metric.of_process(process.id.pid, &entry.metrics, keep),
         _ => None,
     };
     let row = |metric| Some(series(metric)?.row(metric, max(metric.max, subject, entry, keep)).adjusted_to_host(entry));
@@ -214,7 +214,7 @@ fn max(max: Max, subject: &NodeSubject, entry: &HostEntry, keep: SampleSelection
         (Max::PercentPerCpu, _) if !is_live_view => Some(100.0 * f64::from(host.cpus.max(1))),
         (Max::Percent | Max::PercentPerCpu, _) => Some(100.0),
         (Max::ContainerMemory, NodeSubject::Container { container, .. }) => {
-            let limit = entry.gauges.container(&container.id, |block| &block.memory_max_kib).next_back();
+            let limit = entry.metrics.container(&container.id, |block| &block.memory_max_kib).next_back();
             Some(limit.map_or(host_memory, |(_, limit)| Unit::Kib.shown(limit)))
         }
         (Max::HostMemory | Max::ContainerMemory, _) => Some(host_memory),
@@ -228,25 +228,29 @@ fn max(max: Max, subject: &NodeSubject, entry: &HostEntry, keep: SampleSelection
 
 /// Each function returns `None` if the metric is for another kind of node.
 impl Metric {
-    fn of_host(&self, samples: impl DoubleEndedIterator<Item = GaugeSummary>, keep: SampleSelection) -> Option<Series> {
+    fn of_host(
+        &self,
+        samples: impl DoubleEndedIterator<Item = MetricSummary>,
+        keep: SampleSelection,
+    ) -> Option<Series> {
         let Column::Host(value) = self.column else { return None };
         Some(self.series(samples.map(|sample| (sample.at, value(&sample))), keep))
     }
 
-    fn of_container(&self, id: &ContainerId, gauges: &GaugeHistory, keep: SampleSelection) -> Option<Series> {
+    fn of_container(&self, id: &ContainerId, metrics: &MetricHistory, keep: SampleSelection) -> Option<Series> {
         Some(match self.column {
-            Column::Container(Values::Small(column)) => self.series(gauges.container(id, column), keep),
-            Column::Container(Values::Large(column)) => self.series(gauges.container(id, column), keep),
-            Column::Container(Values::Rates(column)) => self.series(known_rates(gauges.container(id, column)), keep),
+            Column::Container(Values::Small(column)) => self.series(metrics.container(id, column), keep),
+            Column::Container(Values::Large(column)) => self.series(metrics.container(id, column), keep),
+            Column::Container(Values::Rates(column)) => self.series(known_rates(metrics.container(id, column)), keep),
             _ => return None,
         })
     }
 
-    fn of_process(&self, pid: u32, gauges: &GaugeHistory, keep: SampleSelection) -> Option<Series> {
+    fn of_process(&self, pid: u32, metrics: &MetricHistory, keep: SampleSelection) -> Option<Series> {
         Some(match self.column {
-            Column::Process(Values::Small(column)) => self.series(gauges.process(pid, column), keep),
-            Column::Process(Values::Large(column)) => self.series(gauges.process(pid, column), keep),
-            Column::Process(Values::Rates(column)) => self.series(known_rates(gauges.process(pid, column)), keep),
+            Column::Process(Values::Small(column)) => self.series(metrics.process(pid, column), keep),
+            Column::Process(Values::Large(column)) => self.series(metrics.process(pid, column), keep),
+            Column::Process(Values::Rates(column)) => self.series(known_rates(metrics.process(pid, column)), keep),
             _ => return None,
         })
     }
@@ -283,20 +287,20 @@ pub struct MetricValue {
 impl MetricValue {
     /// The values of a host.
     #[must_use]
-    pub fn of_host(summary: GaugeSummary) -> Vec<Self> {
+    pub fn of_host(summary: MetricSummary) -> Vec<Self> {
         Self::newest(|metric| metric.of_host([summary].into_iter(), SampleSelection::Newest))
     }
 
     /// The newest values of a container.
     #[must_use]
-    pub fn of_container(id: &ContainerId, gauges: &GaugeHistory) -> Vec<Self> {
-        Self::newest(|metric| metric.of_container(id, gauges, SampleSelection::Newest))
+    pub fn of_container(id: &ContainerId, metrics: &MetricHistory) -> Vec<Self> {
+        Self::newest(|metric| metric.of_container(id, metrics, SampleSelection::Newest))
     }
 
     /// The newest values of a process.
     #[must_use]
-    pub fn of_process(pid: u32, gauges: &GaugeHistory) -> Vec<Self> {
-        Self::newest(|metric| metric.of_process(pid, gauges, SampleSelection::Newest))
+    pub fn of_process(pid: u32, metrics: &MetricHistory) -> Vec<Self> {
+        Self::newest(|metric| metric.of_process(pid, metrics, SampleSelection::Newest))
     }
 
     fn newest(series: impl Fn(&Metric) -> Option<Series>) -> Vec<Self> {

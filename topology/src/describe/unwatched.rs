@@ -1,6 +1,6 @@
 //! Machines that have connections with the cluster, but run no peer.
 //!
-//! They are the addresses behind the edges to [unknown hosts](Party::Unknown). So the resolution has already excluded the Internet,
+//! They are the addresses behind the edges to [unknown hosts](Endpoint::Unknown). So the resolution has already excluded the Internet,
 //! known services, the addresses of all hosts and containers, the networks of containers, and addresses that no machine can have.
 //!
 //! A missing machine is better than a false one. So these connections do not count either:
@@ -18,7 +18,7 @@ use foldhash::{HashMap, HashSet};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::cluster::claims::Party;
+use crate::cluster::claims::Endpoint;
 use crate::cluster::resolve::Edge;
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::address::{self, IpNetwork};
@@ -137,20 +137,20 @@ fn insert_limited<T: Ord>(list: &mut BTreeSet<T>, entry: T) {
 /// A flow between a host and an unknown host.
 struct Contact<'a> {
     flow: &'a Flow,
-    local: &'a Party,
+    local: &'a Endpoint,
     address: IpAddr,
     network: IpNetwork,
 }
 
 fn contacts(entry: &HostEntry) -> impl Iterator<Item = Contact<'_>> {
-    let unknown = entry.edges.iter().filter_map(|edge| match *edge.remote_party() {
-        Party::Unknown { network, prefix } => Some((edge.serial, (edge, (network, prefix)))),
+    let unknown = entry.edges.iter().filter_map(|edge| match *edge.remote_endpoint() {
+        Endpoint::Unknown { network, prefix } => Some((edge.serial, (edge, (network, prefix)))),
         _ => None,
     });
     let by_serial: HashMap<u32, (&Edge, IpNetwork)> = unknown.collect();
     entry.graph.flows.values().filter_map(move |flow| {
         let &(edge, network) = by_serial.get(&flow.serial).filter(|(edge, _)| edge.is_of(flow))?;
-        Some(Contact { flow, local: edge.local_party(), address: edge.remote.to_canonical(), network })
+        Some(Contact { flow, local: edge.local_endpoint(), address: edge.remote.to_canonical(), network })
     })
 }
 
@@ -158,7 +158,7 @@ impl Contact<'_> {
     /// See the list at the top of this file.
     fn shows_machine(&self, host_networks: &HashSet<IpNetwork>) -> bool {
         let flow = self.flow;
-        let is_of_peer = matches!(self.local, Party::Process { process, .. } if process.name == OWN_PROGRAM);
+        let is_of_peer = matches!(self.local, Endpoint::Process { process, .. } if process.name == OWN_PROGRAM);
         let may_be_left_over = flow.remote_has_left || !(flow.open || host_networks.contains(&self.network));
         let may_be_stranger =
             flow.key.direction == Direction::Incoming && (self.may_be_router() || !address::is_private(self.address));

@@ -187,8 +187,8 @@ fn edges(kind: ViewKind, cluster: &Cluster, indexes: &HashMap<&NodeId, usize>) -
     let mut ports: BTreeMap<(usize, usize), Ports> = BTreeMap::new();
     for edge in cluster.hosts().flat_map(|(_, host)| host.edges.iter()) {
         let Some(client) = index(client_id(kind, &edge.client)) else { continue };
-        for party in std::iter::once(&edge.server).chain(&edge.servers) {
-            if let Some(server) = index(server_id(kind, party)).filter(|server| *server != client) {
+        for endpoint in std::iter::once(&edge.server).chain(&edge.servers) {
+            if let Some(server) = index(server_id(kind, endpoint)).filter(|server| *server != client) {
                 ports.entry((client, server)).or_default().add(edge);
             }
         }

@@ -1,4 +1,4 @@
-//! The offset between the clock of another host and the clock of this peer ("our clock"). Times in facts and gauges
+//! The offset between the clock of another host and the clock of this peer ("our clock"). Times in facts and metrics
 //! come from the other host's clock, and either clock can be wrong. So these times are converted to our clock before
 //! people see them.
 //!
@@ -63,7 +63,7 @@ pub struct ClockMeasurement {
 }
 
 impl ClockMeasurement {
-    /// The result of a request that was `sent` by our clock, and whose answer had the time `theirs`. The host has read its
+    /// The result of a request that was `sent` by our clock, and whose response had the time `theirs`. The host has read its
     /// clock at some moment of the round trip. So the error is at most half of the round trip.
     #[must_use]
     pub fn of_round_trip(sent: Timestamp, theirs: Timestamp, round_trip: Duration) -> Self {
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn a_round_trip_finds_a_wrong_clock_and_a_slow_link_does_not_look_like_one() {
         let cases = [
-            // real offset, delay of the request, delay of the answer, text, is wrong, offset for conversions
+            // real offset, delay of the request, delay of the response, text, is wrong, offset for conversions
             (DAY, 1, 1, "24 h ahead", true, DAY),
             (-DAY, 40, 40, "24 h behind", true, -DAY),
             (-3000, 300, 100, "2.9 s behind", true, -2900),

@@ -1,4 +1,4 @@
-//! Encodes facts and gauges as CBOR (RFC 8949) and decodes them. Structs are maps with text keys. Unknown fields of newer peers are
+//! Encodes facts and metrics as CBOR (RFC 8949) and decodes them. Structs are maps with text keys. Unknown fields of newer peers are
 //! skipped, and missing fields get defaults. A fact of an unknown kind is an error. The caller logs the error and skips the
 //! fact.
 //!
@@ -13,9 +13,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::model::fact::Fact;
-use crate::model::gauges::{Gauges, TopGauges};
 use crate::model::graph::FactChange;
 use crate::model::key::FactKey;
+use crate::model::metrics::{MetricBlock, TopMetrics};
 
 /// Maximum length of an encoded fact, in bytes. Even a container with all labels and environment variables that the
 /// probe keeps is much smaller.
@@ -71,23 +71,23 @@ pub fn decode_change(key: &[u8], value: Option<&[u8]>) -> Result<FactChange, Dec
     }
 }
 
-/// Encodes a block of gauges as CBOR.
+/// Encodes a block of metrics as CBOR.
 #[must_use]
-pub fn encode_gauges(block: &Gauges) -> Vec<u8> {
+pub fn encode_metrics(block: &MetricBlock) -> Vec<u8> {
     to_cbor(block)
 }
 
-/// Decodes a block of gauges.
+/// Decodes a block of metrics.
 ///
 /// # Errors
 /// [`DecodeError`] if the bytes are too long, or are not a block of a known kind.
-pub fn decode_gauges(bytes: &[u8]) -> Result<Gauges, DecodeError> {
+pub fn decode_metrics(bytes: &[u8]) -> Result<MetricBlock, DecodeError> {
     from_cbor(bytes)
 }
 
 /// Encodes the top entries of a host as CBOR.
 #[must_use]
-pub fn encode_top_gauges(top: &TopGauges) -> Vec<u8> {
+pub fn encode_top_metrics(top: &TopMetrics) -> Vec<u8> {
     to_cbor(top)
 }
 
@@ -95,7 +95,7 @@ pub fn encode_top_gauges(top: &TopGauges) -> Vec<u8> {
 ///
 /// # Errors
 /// [`DecodeError`] if the bytes are too long or malformed.
-pub fn decode_top_gauges(bytes: &[u8]) -> Result<TopGauges, DecodeError> {
+pub fn decode_top_metrics(bytes: &[u8]) -> Result<TopMetrics, DecodeError> {
     from_cbor(bytes)
 }
 
@@ -119,8 +119,8 @@ mod tests {
     use super::*;
     use crate::demo::synthetic::SyntheticHost;
     use crate::model::fact::{Container, ContainerState, Port, ProbeStatus, Protocol, SourceState, SourceStatus};
-    use crate::model::gauges::GaugeSummary;
     use crate::model::id::{ContainerId, Timestamp};
+    use crate::model::metrics::MetricSummary;
 
     fn container() -> Fact {
         let mut container = Container::new(ContainerId::new("4f5e").expect("an id"));
@@ -163,16 +163,16 @@ mod tests {
     }
 
     #[test]
-    fn gauges_are_the_same_after_encoding_and_decoding() {
-        for block in SyntheticHost::new(1, 2).gauges(Timestamp(7)) {
-            assert_eq!(decode_gauges(&encode_gauges(&block)), Ok(block));
+    fn metrics_are_the_same_after_encoding_and_decoding() {
+        for block in SyntheticHost::new(1, 2).metrics(Timestamp(7)) {
+            assert_eq!(decode_metrics(&encode_metrics(&block)), Ok(block));
         }
     }
 
     #[test]
     fn the_summary_of_a_large_host_has_at_most_32_bytes() {
         let at = Timestamp(1_800_000_000_000);
-        let fact = Fact::Summary(GaugeSummary { at, cpu: 10_000, memory_kib: u32::MAX.into(), load1: 500_000 });
+        let fact = Fact::Summary(MetricSummary { at, cpu: 10_000, memory_kib: u32::MAX.into(), load1: 500_000 });
         let bytes = encode(&fact);
         assert!(bytes.len() <= 32, "{} bytes", bytes.len());
         assert_eq!(decode(&FactKey::Summary, &bytes), Ok(fact));

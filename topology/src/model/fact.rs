@@ -3,7 +3,7 @@
 //! are computed where they are shown.
 //!
 //! Metric values change all the time. So they are not in the fact of the host, container, process or flow, but in
-//! separate blocks: see [`crate::model::gauges`]. Only a small summary of them is a fact.
+//! separate blocks: see [`crate::model::metrics`]. Only a small summary of them is a fact.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::model::address;
-use crate::model::gauges::GaugeSummary;
 use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
+use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 
 /// One fact about a host.
@@ -40,7 +40,7 @@ pub enum Fact {
     /// Rules by which the host's operator names services outside the cluster.
     Services(Vec<ServiceRule>),
     /// CPU, memory and load of the machine.
-    Summary(GaugeSummary),
+    Summary(MetricSummary),
     /// State of the probe's sources.
     Status(ProbeStatus),
 }
@@ -529,7 +529,7 @@ pub struct FlowKey {
 pub struct Flow {
     /// Identifies the flow on its host.
     pub key: FlowKey,
-    /// Number that the origin gave to the flow. Gauges identify the flow by this number.
+    /// Number that the origin gave to the flow. Metrics identify the flow by this number.
     pub serial: u32,
     /// Network namespace of the owner. Loopback addresses in this flow belong to this namespace, and so does the
     /// listener of an incoming flow.
@@ -537,7 +537,7 @@ pub struct Flow {
     /// When the probe first saw it. The first connection after `remote_has_left` starts the flow again.
     #[serde(default)]
     pub first_seen: Timestamp,
-    /// Whether the party at the remote end has ended or lost its address since the newest connection. See
+    /// Whether the endpoint at the remote end has ended or lost its address since the newest connection. See
     /// `resolve/owner_changes.rs`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub remote_has_left: bool,

@@ -1,4 +1,4 @@
-//! The facts of one host, without gauges. A new version of the graph shares its unchanged maps and facts with the previous
+//! The facts of one host, without metrics. A new version of the graph shares its unchanged maps and facts with the previous
 //! one.
 
 mod differences;

@@ -169,7 +169,7 @@ impl ContainerId {
         self.0.get(..12).unwrap_or(&self.0)
     }
 
-    /// The first eight bytes of the id as a number. Gauges identify containers by this number. Two containers
+    /// The first eight bytes of the id as a number. Metrics identify containers by this number. Two containers
     /// practically never have the same number (probability 2⁻⁶⁴). If the id is not hexadecimal, the number is a hash of
     /// the id.
     #[must_use]

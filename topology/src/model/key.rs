@@ -29,7 +29,7 @@ pub enum FactKey {
     RemoteName(IpAddr),
     /// Rules that name services outside the cluster.
     Services,
-    /// The summary of the gauges.
+    /// The summary of the metrics.
     Summary,
     /// The probe's status.
     Status,

@@ -103,7 +103,7 @@ impl ServiceCatalog {
     /// `reverse` is the name from a reverse lookup.
     ///
     /// A connection can belong to any of the received names. So they count only if all of them lead to the same service.
-    /// The time of a lookup cannot decide, because programs keep answers and connect much later.
+    /// The time of a lookup cannot decide, because programs keep responses and connect much later.
     pub(crate) fn find_unambiguous<'a>(
         &self,
         address: IpAddr,

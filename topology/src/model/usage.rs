@@ -1,7 +1,7 @@
 //! The usage of flows: their connections and bytes since the last report. The history of a host adds these numbers up.
 //!
-//! Usage is not a fact, and never leaves its host. Unlike gauges, it is exact, and it covers the single addresses in a
-//! [sum](crate::cluster::sums).
+//! Usage is not a fact, and never leaves its host. Unlike metrics, it is exact, and it covers the single addresses in a
+//! [aggregate](crate::cluster::aggregates).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::model::id::Netns;
 /// The traffic of a flow since its last report. A report without connections and bytes says that a connection was open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FlowUsage {
-    /// The flow. Its owner can have ended since. Its remote address is never that of a sum.
+    /// The flow. Its owner can have ended since. Its remote address is never that of an aggregate.
     pub key: FlowKey,
     /// Network namespace of the owner.
     pub netns: Netns,
@@ -28,7 +28,7 @@ pub struct FlowUsage {
     pub received: u64,
     /// The program, if its process was too short to own the flow. The kernel cuts this name to 15 bytes.
     pub program: Option<Arc<str>>,
-    /// A DNS name of the server, if the flow is in a sum. The facts have the names of all other servers.
+    /// A DNS name of the server, if the flow is in an aggregate. The facts have the names of all other servers.
     pub name: Option<Arc<str>>,
 }
 

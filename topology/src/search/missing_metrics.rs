@@ -34,12 +34,12 @@ impl MissingMetrics {
         let measured = Measured::in_view(kind).filter(|_| !terms.is_empty())?;
         let mut missing = Self::default();
         let hosts = cluster.hosts().map(|(_, entry)| entry);
-        for entry in hosts.filter(|entry| entry.life.is_live() && !entry.has_gauges() && measured.runs_on(entry)) {
+        for entry in hosts.filter(|entry| entry.life.is_live() && !entry.has_metrics() && measured.runs_on(entry)) {
             let could_match = |MetricTerm { label, comparison, limit }: &MetricTerm| {
-                let highest = measured.omitted_max(label, &entry.gauges);
+                let highest = measured.omitted_max(label, &entry.metrics);
                 highest.is_some_and(|highest| comparison(&highest, limit) || comparison(&0.0, limit))
             };
-            missing.unanswered_hosts += usize::from(!entry.gauges.is_top());
+            missing.unanswered_hosts += usize::from(!entry.metrics.is_top());
             missing.cut_hosts += usize::from(terms.iter().any(could_match));
         }
         (missing != Self::default()).then_some(missing)

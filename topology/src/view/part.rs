@@ -8,7 +8,7 @@ use super::ViewKind;
 use super::join::{NodeShare, VertexIndex, ViewJoin};
 use super::options::ViewOptions;
 use crate::cluster::HostEntry;
-use crate::cluster::claims::Party;
+use crate::cluster::claims::Endpoint;
 use crate::cluster::resolve::EdgeList;
 use crate::model::fact::{Container, Process};
 use crate::model::graph::HostGraph;
@@ -89,13 +89,13 @@ impl HostPart {
 struct PartBuilder {
     kind: ViewKind,
     part: HostPart,
-    /// The nodes of parties in the cluster. Many edges have the same party, and its node id is built only once.
+    /// The nodes of endpoints in the cluster. Many edges have the same endpoint, and its node id is built only once.
     inside: HashMap<NodeSource, Option<IdIndex>>,
-    /// The nodes of parties outside the cluster.
+    /// The nodes of endpoints outside the cluster.
     outside: HashMap<NodeId, IdIndex>,
 }
 
-/// The fact from which the node id of a party follows, by its address in memory. Addresses are faster to compare than ids.
+/// The fact from which the node id of an endpoint follows, by its address in memory. Addresses are faster to compare than ids.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum NodeSource {
     Process(*const Process),
@@ -106,20 +106,20 @@ enum NodeSource {
 }
 
 impl NodeSource {
-    /// `None` for a party outside the cluster.
-    fn of(kind: ViewKind, party: &Party) -> Option<Self> {
-        let host = party.peer()?.as_str().as_ptr();
-        Some(match (kind, party) {
+    /// `None` for an endpoint outside the cluster.
+    fn of(kind: ViewKind, endpoint: &Endpoint) -> Option<Self> {
+        let host = endpoint.peer()?.as_str().as_ptr();
+        Some(match (kind, endpoint) {
             (ViewKind::Hosts, _) => Self::Host(host),
-            (ViewKind::Processes | ViewKind::ProcessesByName, Party::Process { process, .. }) => {
+            (ViewKind::Processes | ViewKind::ProcessesByName, Endpoint::Process { process, .. }) => {
                 Self::Process(Arc::as_ptr(process))
             }
-            (ViewKind::Containers, Party::Process { container: Some(container), .. }) => {
+            (ViewKind::Containers, Endpoint::Process { container: Some(container), .. }) => {
                 Self::Container(Arc::as_ptr(container))
             }
-            (_, Party::Process { container: Some(container), .. }) => Self::ProcessIn(Arc::as_ptr(container)),
-            (_, Party::Process { container: None, .. }) => Self::ProcessOn(host),
-            (_, Party::Container { container, .. }) => Self::Container(Arc::as_ptr(container)),
+            (_, Endpoint::Process { container: Some(container), .. }) => Self::ProcessIn(Arc::as_ptr(container)),
+            (_, Endpoint::Process { container: None, .. }) => Self::ProcessOn(host),
+            (_, Endpoint::Container { container, .. }) => Self::Container(Arc::as_ptr(container)),
             (_, _) => Self::Host(host),
         })
     }
@@ -181,32 +181,32 @@ impl PartBuilder {
 
     /// Adds the host's edges, and the nodes outside the cluster at which an edge starts or ends.
     fn take_edges(&mut self, edges: &EdgeList) {
-        let mut outside: HashMap<IdIndex, &Party> = HashMap::default();
+        let mut outside: HashMap<IdIndex, &Endpoint> = HashMap::default();
         for edge in edges.iter() {
             let Some(client) = self.index_of(&edge.client, client_id) else { continue };
-            for party in std::iter::once(&edge.server).chain(&edge.servers) {
-                let Some(server) = self.index_of(party, server_id) else { continue };
+            for endpoint in std::iter::once(&edge.server).chain(&edge.servers) {
+                let Some(server) = self.index_of(endpoint, server_id) else { continue };
                 if self.part.edges.last() != Some(&(client, server)) {
                     self.part.edges.push((client, server));
                 }
-                for (index, party) in [(server, party), (client, &edge.client)] {
-                    if party.peer().is_none() {
-                        outside.insert(index, party);
+                for (index, endpoint) in [(server, endpoint), (client, &edge.client)] {
+                    if endpoint.peer().is_none() {
+                        outside.insert(index, endpoint);
                     }
                 }
             }
         }
-        self.part.subjects.extend(outside.into_iter().map(|(index, party)| match party {
-            Party::Service(service) => (index, NodeSubject::Service { service: service.clone() }),
+        self.part.subjects.extend(outside.into_iter().map(|(index, endpoint)| match endpoint {
+            Endpoint::Service(service) => (index, NodeSubject::Service { service: service.clone() }),
             _ => (index, NodeSubject::Pseudo { host: None }),
         }));
     }
 
-    fn index_of(&mut self, party: &Party, id: fn(ViewKind, &Party) -> Option<NodeId>) -> Option<IdIndex> {
+    fn index_of(&mut self, endpoint: &Endpoint, id: fn(ViewKind, &Endpoint) -> Option<NodeId>) -> Option<IdIndex> {
         let Self { kind, part, inside, outside } = self;
-        match NodeSource::of(*kind, party) {
-            Some(source) => *inside.entry(source).or_insert_with(|| id(*kind, party).map(|id| part.add_id(id))),
-            None => Some(*outside.entry(id(*kind, party)?).or_insert_with_key(|id| part.add_id(id.clone()))),
+        match NodeSource::of(*kind, endpoint) {
+            Some(source) => *inside.entry(source).or_insert_with(|| id(*kind, endpoint).map(|id| part.add_id(id))),
+            None => Some(*outside.entry(id(*kind, endpoint)?).or_insert_with_key(|id| part.add_id(id.clone()))),
         }
     }
 }
@@ -222,25 +222,25 @@ fn combine(first: NodeSubject, second: NodeSubject) -> NodeSubject {
 
 /// The node that stands for a client in a view.
 #[must_use]
-pub fn client_id(kind: ViewKind, party: &Party) -> Option<NodeId> {
-    if *party == Party::Internet { Some(NodeId::InternetIn) } else { party_id(kind, party) }
+pub fn client_id(kind: ViewKind, endpoint: &Endpoint) -> Option<NodeId> {
+    if *endpoint == Endpoint::Internet { Some(NodeId::InternetIn) } else { endpoint_id(kind, endpoint) }
 }
 
 /// The node that stands for a server in a view.
 #[must_use]
-pub fn server_id(kind: ViewKind, party: &Party) -> Option<NodeId> {
-    if *party == Party::Internet { Some(NodeId::InternetOut) } else { party_id(kind, party) }
+pub fn server_id(kind: ViewKind, endpoint: &Endpoint) -> Option<NodeId> {
+    if *endpoint == Endpoint::Internet { Some(NodeId::InternetOut) } else { endpoint_id(kind, endpoint) }
 }
 
-fn party_id(kind: ViewKind, party: &Party) -> Option<NodeId> {
-    match party {
-        Party::Process { peer, process, container } => of_process(kind, peer, process, container.as_deref()),
-        Party::Container { peer, container } => of_container(kind, peer, container),
-        // The real party can be a container behind the host's masquerade, so only the hosts view can show this edge.
-        Party::Host(peer) => (kind == ViewKind::Hosts).then(|| NodeId::Host(peer.clone())),
-        Party::Service(service) => Some(NodeId::Service(service.name.clone())),
-        Party::Unknown { network, prefix } => Some(NodeId::Unknown(*network, *prefix)),
-        Party::Internet => None,
+fn endpoint_id(kind: ViewKind, endpoint: &Endpoint) -> Option<NodeId> {
+    match endpoint {
+        Endpoint::Process { peer, process, container } => of_process(kind, peer, process, container.as_deref()),
+        Endpoint::Container { peer, container } => of_container(kind, peer, container),
+        // The real endpoint can be a container behind the host's masquerade, so only the hosts view can show this edge.
+        Endpoint::Host(peer) => (kind == ViewKind::Hosts).then(|| NodeId::Host(peer.clone())),
+        Endpoint::Service(service) => Some(NodeId::Service(service.name.clone())),
+        Endpoint::Unknown { network, prefix } => Some(NodeId::Unknown(*network, *prefix)),
+        Endpoint::Internet => None,
     }
 }
 

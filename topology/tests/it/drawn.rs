@@ -7,7 +7,7 @@ use topology::cluster::ClusterWriter;
 use topology::model::fact::Container;
 use topology::model::image_name::image_name;
 use topology::view::options::{ContainerStateFilter, ViewOptions};
-use topology::{Cluster, NodeId, Party, View, ViewKind};
+use topology::{Cluster, Endpoint, NodeId, View, ViewKind};
 
 use crate::fixture::{cluster, relations, write};
 use crate::incremental::{event, happen};
@@ -15,22 +15,22 @@ use crate::incremental::{event, happen};
 /// An edge of a view.
 type Drawn = (NodeId, NodeId);
 
-/// The node that stands for a party in a view. `internet` is the node that stands for the Internet at this end of an
+/// The node that stands for an endpoint in a view. `internet` is the node that stands for the Internet at this end of an
 /// edge.
-fn node_of(kind: ViewKind, party: &Party, internet: NodeId) -> Option<NodeId> {
-    match (kind, party) {
-        (_, Party::Internet) => Some(internet),
-        (_, Party::Service(service)) => Some(NodeId::Service(service.name.clone())),
-        (_, Party::Unknown { network, prefix }) => Some(NodeId::Unknown(*network, *prefix)),
+fn node_of(kind: ViewKind, endpoint: &Endpoint, internet: NodeId) -> Option<NodeId> {
+    match (kind, endpoint) {
+        (_, Endpoint::Internet) => Some(internet),
+        (_, Endpoint::Service(service)) => Some(NodeId::Service(service.name.clone())),
+        (_, Endpoint::Unknown { network, prefix }) => Some(NodeId::Unknown(*network, *prefix)),
         (ViewKind::Hosts, inside) => inside.peer().cloned().map(NodeId::Host),
-        (ViewKind::Processes, Party::Process { peer, process, .. }) => {
+        (ViewKind::Processes, Endpoint::Process { peer, process, .. }) => {
             Some(NodeId::Process(peer.clone(), process.id.pid))
         }
-        (ViewKind::ProcessesByName, Party::Process { process, .. }) => {
+        (ViewKind::ProcessesByName, Endpoint::Process { process, .. }) => {
             Some(NodeId::ProcessName(process.name.as_str().into()))
         }
-        (ViewKind::Processes | ViewKind::ProcessesByName, _) | (_, Party::Host(_)) => None,
-        (_, Party::Process { peer, container: None, .. }) => Some(NodeId::Uncontained(peer.clone())),
+        (ViewKind::Processes | ViewKind::ProcessesByName, _) | (_, Endpoint::Host(_)) => None,
+        (_, Endpoint::Process { peer, container: None, .. }) => Some(NodeId::Uncontained(peer.clone())),
         (_, inside) => inside.container().map(|container| node_of_container(kind, container)),
     }
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use insta::{assert_json_snapshot, assert_snapshot};
 use topology::cluster::ClusterWriter;
-use topology::cluster::sums::FetchedAddresses;
+use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::{Detail, EdgeDetail, ViewEdges};
 use topology::model::fact::{Evidence, Fact, Flow, ProbeStatus, Protocol, RemoteName, SourceState, SourceStatus};
-use topology::model::gauges::{FlowGauges, Gauges, HostGauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{FlowMetrics, HostMetrics, MetricBlock};
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::{Cluster, HostLiveness, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
@@ -34,7 +34,7 @@ pub(crate) const SHOP: &str = "
 pub(crate) fn told(text: &str, figures: &str) -> ClusterWriter {
     let mut writer = ClusterWriter::default();
     write(&mut writer, text);
-    let mut blocks: BTreeMap<&str, FlowGauges> = BTreeMap::new();
+    let mut blocks: BTreeMap<&str, FlowMetrics> = BTreeMap::new();
     for line in figures.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let mut words = line.split_whitespace();
         let (host, serial) = (words.next().expect("a host"), words.next().expect("a serial"));
@@ -53,7 +53,7 @@ pub(crate) fn told(text: &str, figures: &str) -> ClusterWriter {
         block.idle.push(value("idle"));
     }
     for (host, block) in blocks {
-        writer.add_gauges(&peer(host), [Gauges::Flows(block)]);
+        writer.add_metrics(&peer(host), [MetricBlock::Flows(block)]);
     }
     writer
 }
@@ -218,7 +218,7 @@ fn an_edge_has_details_of_all_its_connections() {
 #[test]
 fn the_larger_value_of_both_ends_is_taken() {
     let cases = [
-        // case, gauges of the client's flow, gauges of the server's flow, expected metrics
+        // case, metrics of the client's flow, metrics of the server's flow, expected metrics
         ("both agree", "a 1 open=2 opened=2 sent=5 received=7", "a 2 open=2 opened=2 sent=7 received=5", "2/2 5/7 - -"),
         ("the server saw more", "a 1 open=1 opened=4 sent=5", "a 2 open=2 opened=9 received=8", "2/9 8/- - -"),
         ("the client knows its round trip", "a 1 open=1 rtt=90", "a 2 open=1 rtt=200", "1/- -/- 90 -"),
@@ -250,8 +250,9 @@ fn the_clients_number_is_taken_if_its_host_counts_every_connection() {
         for (serial, age) in [(1, age), (2, 60)] {
             amend(&mut writer, "a", serial, |flow| flow.first_seen = Timestamp(NOW.0 - 1000 * age));
         }
-        let block = HostGauges { at: NOW, probe_lost: vec![(ProbeStatus::EBPF.into(), lost)], ..HostGauges::default() };
-        writer.add_gauges(&peer("a"), [Gauges::Host(block)]);
+        let block =
+            HostMetrics { at: NOW, probe_lost: vec![(ProbeStatus::EBPF.into(), lost)], ..HostMetrics::default() };
+        writer.add_metrics(&peer("a"), [MetricBlock::Host(block)]);
         let source =
             |state| (ProbeStatus::EBPF.into(), SourceStatus { state, mode: String::new(), reason: String::new() });
         let status = ProbeStatus { sources: state.map(source).into_iter().collect() };

@@ -32,10 +32,10 @@ use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
     ListenerKey, Namespace, Port, Process, Protocol, RemoteName,
 };
-use topology::model::gauges::{FlowGauges, Gauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{FlowMetrics, MetricBlock};
 use topology::model::services::{RulePattern, ServiceRule};
-use topology::{Cluster, ContainerId, HostId, Netns, Party, ProcessId, Timestamp, View, ViewKind, ViewOptions};
+use topology::{Cluster, ContainerId, Endpoint, HostId, Netns, ProcessId, Timestamp, View, ViewKind, ViewOptions};
 
 /// The time at which everything is rendered.
 pub(crate) const NOW: Timestamp = Timestamp(1_800_000_000_000);
@@ -86,10 +86,10 @@ fn flush(writer: &mut ClusterWriter, scribe: Option<Scribe>) {
     if let Some(scribe) = scribe {
         let serials: Vec<u32> = (1..=scribe.serial).collect();
         let open = serials.iter().map(|serial| 10 * serial).collect();
-        let gauges = Gauges::Flows(FlowGauges { at: NOW, serials, open, ..FlowGauges::default() });
+        let metrics = MetricBlock::Flows(FlowMetrics { at: NOW, serials, open, ..FlowMetrics::default() });
         let rules = Fact::Services(scribe.rules);
         writer.apply(&scribe.peer, scribe.changes.into_iter().chain([FactChange::put(rules)]));
-        writer.add_gauges(&scribe.peer, [gauges]);
+        writer.add_metrics(&scribe.peer, [metrics]);
     }
 }
 
@@ -326,7 +326,7 @@ pub(crate) fn relations(cluster: &Cluster) -> String {
 
 fn relation(relation: &Relation) -> String {
     let Relation { client, server, protocol, port, remote, .. } = relation;
-    let [client, server] = [client, server].map(party);
+    let [client, server] = [client, server].map(endpoint);
     let together = [&*relation.shared_client_flows, &*relation.shared_server_flows].concat();
     let told = [&relation.client_flows, &relation.server_flows, &together].map(|told| {
         let names =
@@ -337,17 +337,17 @@ fn relation(relation: &Relation) -> String {
     format!("{client} -> {server} {} {port} at {remote} [{}]{confirmed}", protocol.as_str(), told.join("|"))
 }
 
-fn party(party: &Party) -> String {
+fn endpoint(endpoint: &Endpoint) -> String {
     let host = |peer: &HostId| peer.as_str().trim_start_matches("peer-").to_owned();
-    match party {
-        Party::Process { peer, process, container } => {
+    match endpoint {
+        Endpoint::Process { peer, process, container } => {
             let container = container.iter().map(|it| format!("{}/", it.name)).collect::<String>();
             format!("{container}{}@{}", process.name, host(peer))
         }
-        Party::Container { peer, container } => format!("{}@{}", container.name, host(peer)),
-        Party::Host(peer) => format!("@{}", host(peer)),
-        Party::Service(service) => format!("service {}", service.name),
-        Party::Unknown { network, prefix } => format!("unknown {network}/{prefix}"),
-        Party::Internet => "Internet".into(),
+        Endpoint::Container { peer, container } => format!("{}@{}", container.name, host(peer)),
+        Endpoint::Host(peer) => format!("@{}", host(peer)),
+        Endpoint::Service(service) => format!("service {}", service.name),
+        Endpoint::Unknown { network, prefix } => format!("unknown {network}/{prefix}"),
+        Endpoint::Internet => "Internet".into(),
     }
 }

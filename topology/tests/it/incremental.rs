@@ -12,8 +12,8 @@ use topology::describe::summary::CompactWriter;
 use topology::model::fact::{
     Direction, Fact, Flow, FlowKey, FlowOwner, InterfaceAddress, Listener, ListenerKey, Namespace, Protocol, RemoteName,
 };
-use topology::model::gauges::{FlowGauges, Gauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{FlowMetrics, MetricBlock};
 use topology::model::services::{RulePattern, ServiceRule};
 use topology::view::options::{ContainerRoleFilter, ContainerStateFilter, UnconnectedNodes, ViewOptions};
 use topology::{Cluster, HostId, HostLiveness, Netns, Node, NodeId, ProcessId, Threads, Timestamp, View, ViewKind};
@@ -315,7 +315,7 @@ fn several_threads_give_the_same_edges_and_text_as_one() {
 }
 
 #[test]
-fn new_gauges_do_not_rebuild_the_relations() {
+fn new_metrics_do_not_rebuild_the_relations() {
     let hosts = [SyntheticHost::new(0, 2), SyntheticHost::new(1, 2)];
     let mut writer = ClusterWriter::default();
     for host in &hosts {
@@ -326,8 +326,8 @@ fn new_gauges_do_not_rebuild_the_relations() {
     assert!(shared(&first, &first.clone()));
     let fact = hosts[0].facts().into_iter().find(|fact| matches!(fact, Fact::Flow(_))).expect("it has flows");
     let key = fact.key();
-    writer.add_gauges(&hosts[0].peer(), [Gauges::Flows(FlowGauges::default())]);
-    assert!(shared(&first, &writer.cluster()), "only gauges changed");
+    writer.add_metrics(&hosts[0].peer(), [MetricBlock::Flows(FlowMetrics::default())]);
+    assert!(shared(&first, &writer.cluster()), "only metrics changed");
     writer.apply(&hosts[0].peer(), [FactChange::Remove(key)]);
     let second = writer.cluster();
     assert!(!shared(&first, &second), "a fact was removed");

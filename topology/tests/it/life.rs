@@ -6,8 +6,8 @@ use topology::describe::detail::Detail;
 use topology::describe::summary::Summary;
 use topology::export::report::report;
 use topology::model::fact::{Container, ContainerState, Fact, Host};
-use topology::model::gauges::{ContainerGauges, Gauges, HostGauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{ContainerMetrics, HostMetrics, MetricBlock};
 use topology::{ClockOffset, Cluster, FactKey, HostLiveness, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::{NOW, container_id, peer, write};
@@ -151,7 +151,7 @@ fn liveness_can_be_set_before_the_first_facts() {
 }
 
 /// A host whose clock is `ahead_ms` milliseconds ahead of this peer's clock. It booted and started a container an hour
-/// ago, and has sent gauges three times.
+/// ago, and has sent metrics three times.
 fn off(ahead_ms: i64) -> ClusterWriter {
     let theirs = |ours: u64| Timestamp(ours.saturating_add_signed(ahead_ms));
     let started = theirs(NOW.0 - HOUR_MS);
@@ -165,14 +165,14 @@ fn off(ahead_ms: i64) -> ClusterWriter {
     let mut writer = ClusterWriter::default();
     writer.apply(&peer("a"), [FactChange::put(Fact::Host(host)), FactChange::put(Fact::Container(container.clone()))]);
     for ours in [NOW.0 - 4000, NOW.0 - 2000, NOW.0] {
-        let gauges = Gauges::Host(HostGauges { at: theirs(ours), cpu: 100, ..HostGauges::default() });
-        let row = ContainerGauges {
+        let metrics = MetricBlock::Host(HostMetrics { at: theirs(ours), cpu: 100, ..HostMetrics::default() });
+        let row = ContainerMetrics {
             at: theirs(ours),
             containers: vec![container.id.prefix()],
             cpu: vec![100],
-            ..ContainerGauges::default()
+            ..ContainerMetrics::default()
         };
-        writer.add_gauges(&peer("a"), [gauges, Gauges::Containers(row)]);
+        writer.add_metrics(&peer("a"), [metrics, MetricBlock::Containers(row)]);
     }
     writer.set_clock(&peer("a"), ClockOffset { ahead_ms });
     writer

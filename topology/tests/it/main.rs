@@ -1,15 +1,16 @@
 //! Tests of views, details and resolution on small clusters that are written as text. A property test checks that an
 //! updated view equals a view rendered from scratch.
 
+mod aggregates;
 mod demo;
 mod details;
 mod diagram;
 mod drawn;
 mod edges;
 mod fixture;
-mod gauge_summary;
 mod incremental;
 mod life;
+mod metric_summary;
 mod outside;
 mod owner_changes;
 mod proxy_urls;
@@ -19,7 +20,6 @@ mod resolution;
 mod reuse;
 mod search;
 mod sharing;
-mod sums;
 mod unwatched;
 mod views;
 mod virtual_addresses;

@@ -124,7 +124,7 @@ fn the_edge_of_an_idle_connection_returns_after_the_peer_of_its_server_has_resta
 }
 
 #[test]
-fn a_container_that_returns_after_a_restart_is_a_new_party() {
+fn a_container_that_returns_after_a_restart_is_a_new_endpoint() {
     let on_b = |facts: &str| client_of("10.1.0.2:80", &format!("host b 10.0.0.2/24 \n {facts}"));
     let (first, second) = (on_b("container db 10.1.0.2"), on_b("container db 10.1.0.2 started=later"));
     assert_eq!(after_changes(&[&first, &on_b(""), &first]).0, 0);

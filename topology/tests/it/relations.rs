@@ -1,4 +1,4 @@
-//! Relations: the joined reports of both ends. The tests cover each way in which two parties can be connected, with and
+//! Relations: the joined reports of both ends. The tests cover each way in which two endpoints can be connected, with and
 //! without connection tracking.
 
 use topology::cluster::ClusterWriter;
@@ -709,7 +709,7 @@ fn an_edge_moves_when_the_owner_of_its_address_becomes_known() {
         flow 20 -> 172.17.0.3:80";
     let unknown = "curl@a -> unknown 10.0.0.0/24 tcp 80 at 10.0.0.2 [a1||]\n";
     let steps = [
-        // new facts, party at 10.0.0.2, party at 172.17.0.3
+        // new facts, endpoint at 10.0.0.2, endpoint at 172.17.0.3
         ("host c 10.0.0.3/24", "unknown 10.0.0.0/24", "unknown 172.17.0.0/16"),
         ("host c 10.0.0.3/24\n namespace red 172.17.0.9/16", "unknown 10.0.0.0/24", ""),
         ("host b 10.0.0.2/24", "@b", ""),
@@ -746,7 +746,7 @@ fn facts_of_one_host_change_the_edges_of_another() {
         namespace web 172.17.0.3/16
         process 30 nginx in web listen 80";
     let cases = [
-        // new facts of host b, party at 10.0.0.2:8080, party at 203.0.113.9:443
+        // new facts of host b, endpoint at 10.0.0.2:8080, endpoint at 203.0.113.9:443
         ("flow 30:80 <- 198.51.100.7", "@b", "Internet"),
         ("flow 30:80 <- 198.51.100.7 via 10.0.0.2:8080", "web/nginx@b", "Internet"),
         ("flow 30:80 <- 198.51.100.7 via 10.0.0.2:8081", "@b", "Internet"),

@@ -4,8 +4,8 @@ use insta::{assert_json_snapshot, assert_snapshot};
 use topology::cluster::ClusterWriter;
 use topology::describe::detail::Detail;
 use topology::model::fact::{Evidence, Fact, InterfaceAddress, Namespace, ProbeStatus, SourceState, SourceStatus};
-use topology::model::gauges::{Gauges, HostGauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{HostMetrics, MetricBlock};
 use topology::{HostLiveness, Netns, NodeId, ViewKind};
 
 use crate::edges::{SHOP, amend, know_bucket, told};
@@ -21,14 +21,14 @@ fn a_host_shows_the_state_of_its_sources() {
         ("connections", source(SourceState::Degraded, "sock_diag", "no conntrack")),
     ];
     let sources = sources.into_iter().map(|(name, source)| (name.to_owned(), source)).collect();
-    let gauges = HostGauges {
+    let metrics = HostMetrics {
         at: NOW,
         probe_cpu: vec![("connections".into(), 75), ("docker".into(), 0)],
         probe_lost: vec![("connections".into(), 12), ("docker".into(), 0)],
-        ..HostGauges::default()
+        ..HostMetrics::default()
     };
     writer.apply(&peer("a"), [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
-    writer.add_gauges(&peer("a"), [Gauges::Host(gauges)]);
+    writer.add_metrics(&peer("a"), [MetricBlock::Host(metrics)]);
     let table = |writer: &mut ClusterWriter| {
         let detail = Detail::of(&writer.cluster(), ViewKind::Hosts, &NodeId::Host(peer("a")), NOW).expect("a host");
         let table = detail.summary.tables.iter().find(|table| table.label == "Sources").expect("a table").clone();

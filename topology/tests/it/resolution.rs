@@ -1,4 +1,4 @@
-//! Resolution: the parties at the ends of an edge.
+//! Resolution: the endpoints at the ends of an edge.
 
 use insta::assert_snapshot;
 use topology::ViewKind;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use topology::cluster::ClusterWriter;
 use topology::describe::summary::Summary;
 use topology::model::fact::{Container, ContainerHealth, ContainerState, Fact, Mount};
-use topology::model::gauges::{ByteRate, ContainerGauges, ContainerSample, Gauges, IoRates};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{ByteRate, ContainerMetrics, ContainerSample, IoRates, MetricBlock};
 use topology::search::{Search, SearchResult, completions};
 use topology::{Cluster, HostLiveness, Timestamp, View, ViewKind, ViewOptions};
 
@@ -70,9 +70,9 @@ fn shop() -> Cluster {
     };
     let of_api =
         ContainerSample { cpu: 1_250, memory_kib: 524_288, disk: rates(0, 30_000), ..ContainerSample::default() };
-    let gauges = ContainerGauges::of_rows(NOW, [(web.id.prefix(), of_web), (api.id.prefix(), of_api)]);
+    let metrics = ContainerMetrics::of_rows(NOW, [(web.id.prefix(), of_web), (api.id.prefix(), of_api)]);
     writer.apply(&alpha, [web, api, cache].map(Fact::Container).map(FactChange::put));
-    writer.add_gauges(&alpha, [Gauges::Containers(gauges)]);
+    writer.add_metrics(&alpha, [MetricBlock::Containers(metrics)]);
     writer.set_life(&peer("beta.example.com"), HostLiveness::Gone { since: Timestamp(NOW.0 - MINUTE_MS) });
     writer.cluster()
 }

@@ -1,12 +1,12 @@
-//! The answers have the form that clients of Weave Scope expect.
+//! The responses have the form that clients of Weave Scope expect.
 
 use serde_json::{Value, json};
 use topology::cluster::ClusterWriter;
 use topology::describe::detail::Detail;
 use topology::describe::summary::Summary;
 use topology::model::fact::{Container, Fact, Host, Image};
-use topology::model::gauges::{Gauges, ProcessGauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{MetricBlock, ProcessMetrics};
 use topology::{Cluster, ImageId, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::edges::told;
@@ -46,9 +46,9 @@ fn writer() -> ClusterWriter {
     writer.apply(&peer("a"), [Fact::Container(web), Fact::Host(host)].map(FactChange::put));
     let block = |(age_ms, cpu): (u64, u32)| {
         let at = Timestamp(NOW.0 - age_ms);
-        Gauges::Processes(ProcessGauges { at, pids: vec![30], cpu: vec![cpu], ..ProcessGauges::default() })
+        MetricBlock::Processes(ProcessMetrics { at, pids: vec![30], cpu: vec![cpu], ..ProcessMetrics::default() })
     };
-    writer.add_gauges(&peer("a"), [(60_000, 100), (10_000, 200), (0, 300)].map(block));
+    writer.add_metrics(&peer("a"), [(60_000, 100), (10_000, 200), (0, 300)].map(block));
     writer
 }
 

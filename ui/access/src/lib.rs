@@ -1,6 +1,6 @@
-//! Logins: who may do what, on which hosts.
+//! Tokens: who may do what, on which hosts.
 //!
-//! A [`Login`] has a [`Level`]. Its text form is a token, a PASETO of version 4
+//! A [`TokenClaims`] has a [`Role`]. Its text form is a token, a PASETO of version 4
 //! (<https://github.com/paseto-standard/paseto-spec/blob/master/docs/01-Protocol-Versions/Version4.md>). A token is signed with one
 //! of two keys:
 //!
@@ -9,7 +9,7 @@
 //! - the **key of a host**. Only this host accepts the token.
 //!
 //! ```text
-//!  LoginKey ── sign ──▶ token ── browser, script or other peer ──▶ LoginVerifier ── verify ──▶ Login
+//!  LoginKey ── sign ──▶ token ── browser, script or other peer ──▶ LoginVerifier ── verify ──▶ Token
 //! ```
 //!
 //! Anyone who has a token can use it until it expires. A token for a **single request** can be used only once. It contains a hash
@@ -17,10 +17,10 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
-mod level;
-mod login;
+mod claims;
+mod role;
 mod token;
 
-pub use level::{Level, UnknownLevel};
-pub use login::{Login, LoginId, SignedRequest, is_host_called};
-pub use token::{Issuer, LoginKey, LoginVerifier, MAX_TOKEN_BYTES, TokenError, VerifiedLogin};
+pub use claims::{AccessTokenId, SignedRequest, TokenClaims, is_host_called};
+pub use role::{Role, UnknownRole};
+pub use token::{Issuer, MAX_TOKEN_BYTES, TokenError, TokenKey, TokenVerifier, VerifiedToken};

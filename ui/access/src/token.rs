@@ -1,16 +1,16 @@
-//! Signs logins and verifies tokens.
+//! Signs and verifies tokens.
 
 use jiff::Timestamp;
 use pasetors::keys::{AsymmetricPublicKey, AsymmetricSecretKey};
 use pasetors::token::{Public, UntrustedToken};
 use pasetors::version4::{PublicToken, V4};
 
-use crate::{Login, SignedRequest, is_host_called};
+use crate::{SignedRequest, TokenClaims, is_host_called};
 
 /// Maximum length of a token in bytes. Longer ones are refused without decoding them.
 pub const MAX_TOKEN_BYTES: usize = 4096;
 
-/// Which key has signed a login.
+/// Which key has signed a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Issuer {
     /// The operator key of the mesh with this label.
@@ -32,20 +32,20 @@ impl Issuer {
     }
 }
 
-/// A private key that signs logins.
+/// A private key that signs tokens.
 #[derive(Debug)]
-pub struct LoginKey {
+pub struct TokenKey {
     secret: AsymmetricSecretKey<V4>,
     public: [u8; 32],
     issuer: Issuer,
 }
 
-/// A login whose signature is valid, and its issuer.
+/// A token whose signature is valid, and its issuer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VerifiedLogin {
+pub struct VerifiedToken {
     /// The content of the token.
-    pub login: Login,
-    /// Whether the operator key has signed the login. Otherwise, the key of this host has signed it.
+    pub claims: TokenClaims,
+    /// Whether the operator key has signed the token. Otherwise, the key of this host has signed it.
     pub by_operator: bool,
 }
 
@@ -53,28 +53,28 @@ pub struct VerifiedLogin {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     /// The text is not a token, or its signature is wrong.
-    #[error("the login is invalid: it was changed or copied incompletely; run `scope login` for a new one")]
+    #[error("the token is invalid: it was changed or copied incompletely; run `scope login` for a new one")]
     Invalid,
-    /// The signature is right, but the token has a field or a level that this version does not know.
+    /// The signature is right, but the token has a field or a role that this version does not know.
     #[error(
-        "this login has a restriction that this version of scope does not know; upgrade this host, or create a login without it"
+        "this token has a restriction that this version of scope does not know; upgrade this host, or create a token without it"
     )]
     UnknownRestriction,
     /// The token comes from a host that is not this one. The value is the peer ID of that host, as the token names it. It is not
     /// verified.
-    #[error("this login is valid only on the host that created it; run `sudo scope login` on this host for a new one")]
+    #[error("this token is valid only on the host that created it; run `sudo scope login` on this host for a new one")]
     OtherHost(String),
     /// The token comes from another mesh, or this host has no operator key.
-    #[error("this login was signed with the operator key of another mesh; use the key of this mesh")]
+    #[error("this token was signed with the operator key of another mesh; use the key of this mesh")]
     OtherMesh,
     /// The token names other hosts.
-    #[error("this login is not valid for this host, only for {0}; run `scope login` for a new one")]
+    #[error("this token is not valid for this host, only for {0}; run `scope login` for a new one")]
     NotThisHost(String),
-    /// The time of the login has ended.
-    #[error("the login expired at {0}; run `scope login` for a new one")]
+    /// The time of the token has ended.
+    #[error("the token expired at {0}; run `scope login` for a new one")]
     Expired(Timestamp),
     /// The token is bound to another request.
-    #[error("this login is valid for another request only; sign each request")]
+    #[error("this token is valid for another request only; sign each request")]
     OtherRequest,
     /// This host uses a service, and has no operator key.
     #[error(
@@ -94,7 +94,7 @@ pub enum TokenError {
     NotSigned,
 }
 
-impl LoginKey {
+impl TokenKey {
     /// The key pair that belongs to the 32 random bytes in `seed` (RFC 8032, section 5.1.5).
     #[must_use]
     pub fn new(seed: &[u8; 32], issuer: Issuer) -> Self {
@@ -109,9 +109,9 @@ impl LoginKey {
         self.public
     }
 
-    /// The token for a login.
+    /// The token with these claims.
     #[must_use]
-    pub fn sign(&self, login: &Login) -> String {
+    pub fn sign(&self, login: &TokenClaims) -> String {
         let message = serde_json::to_vec(login).expect("plain data");
         let footer = self.issuer.footer();
         PublicToken::sign(&self.secret, &message, Some(footer.as_bytes()), None).expect("the message is not empty")
@@ -131,7 +131,7 @@ fn named_key(issuer: &Issuer, public: &[u8; 32]) -> Result<(String, AsymmetricPu
 
 /// Verifies tokens on one host.
 #[derive(Debug)]
-pub struct LoginVerifier {
+pub struct TokenVerifier {
     /// The footer of the operator's tokens, and the public operator key. `None` if this host does not know the operator key.
     operator: Option<(String, AsymmetricPublicKey<V4>)>,
     /// The footer of the tokens that this host has signed, and the public key of this host. `None` behind a service.
@@ -140,14 +140,14 @@ pub struct LoginVerifier {
     own_names: Vec<String>,
 }
 
-impl LoginVerifier {
+impl TokenVerifier {
     /// Accepts tokens of the host's own key, and of the operator key if there is one. `own_names` are the peer ID and the names of
     /// this host.
     ///
     /// # Errors
     /// [`TokenError::Invalid`] if `operator` is not a public key.
     pub fn new(
-        host: &LoginKey,
+        host: &TokenKey,
         operator: Option<([u8; 16], [u8; 32])>,
         own_names: Vec<String>,
     ) -> Result<Self, TokenError> {
@@ -167,7 +167,7 @@ impl LoginVerifier {
     }
 
     /// Why this host will refuse the actions of a caller that says it has this public operator key. Only a host
-    /// [behind a service](LoginVerifier::behind_service) can tell this in advance.
+    /// [behind a service](TokenVerifier::behind_service) can tell this in advance.
     #[must_use]
     pub fn refusal_of_operator(&self, public: Option<&[u8]>) -> Option<TokenError> {
         match (&self.host, &self.operator, public) {
@@ -178,15 +178,15 @@ impl LoginVerifier {
         }
     }
 
-    /// The login in a token.
+    /// The claims in a token.
     ///
     /// # Errors
     /// [`TokenError`] if this host does not accept the token at the time `now`.
-    pub fn verify(&self, token: &str, now: Timestamp) -> Result<VerifiedLogin, TokenError> {
+    pub fn verify(&self, token: &str, now: Timestamp) -> Result<VerifiedToken, TokenError> {
         self.verify_for(&self.own_names, token, now)
     }
 
-    /// Like [`LoginVerifier::verify`], for a token in a request to another host. `names` are the peer ID and the names of that host.
+    /// Like [`TokenVerifier::verify`], for a token in a request to another host. `names` are the peer ID and the names of that host.
     ///
     /// # Errors
     /// [`TokenError`] if this host cannot verify the token, or if the token names other hosts.
@@ -195,7 +195,7 @@ impl LoginVerifier {
         names: &[impl AsRef<str>],
         token: &str,
         now: Timestamp,
-    ) -> Result<VerifiedLogin, TokenError> {
+    ) -> Result<VerifiedToken, TokenError> {
         if token.len() > MAX_TOKEN_BYTES {
             return Err(TokenError::Invalid);
         }
@@ -217,7 +217,7 @@ impl LoginVerifier {
         let is_behind_service = self.host.is_none();
         let wrong_signature = if is_behind_service { TokenError::OtherOperator } else { TokenError::Invalid };
         let trusted = PublicToken::verify(key, &token, None, None).map_err(|_| wrong_signature)?;
-        let login: Login = serde_json::from_str(trusted.payload()).map_err(|_| TokenError::UnknownRestriction)?;
+        let login: TokenClaims = serde_json::from_str(trusted.payload()).map_err(|_| TokenError::UnknownRestriction)?;
         if is_behind_service && (login.request.is_none() || login.hosts.is_empty()) {
             return Err(TokenError::NotSigned);
         }
@@ -228,18 +228,18 @@ impl LoginVerifier {
         if !login.hosts.is_empty() && !login.hosts.iter().any(is_named) {
             return Err(TokenError::NotThisHost(login.hosts.join(", ")));
         }
-        Ok(VerifiedLogin { login, by_operator: by_operator.is_some() })
+        Ok(VerifiedToken { claims: login, by_operator: by_operator.is_some() })
     }
 }
 
-impl VerifiedLogin {
-    /// Checks that the login can be used for this request. The caller must also check that the nonce in the result, if there is one,
+impl VerifiedToken {
+    /// Checks that the token can be used for this request. The caller must also check that the nonce in the result, if there is one,
     /// is used for the first time.
     ///
     /// # Errors
-    /// [`TokenError::OtherRequest`] if the login is bound to another request.
+    /// [`TokenError::OtherRequest`] if the token is bound to another request.
     pub fn nonce_for(&self, method: &str, path_and_query: &str) -> Result<Option<&str>, TokenError> {
-        let Some(signed) = &self.login.request else { return Ok(None) };
+        let Some(signed) = &self.claims.request else { return Ok(None) };
         if *signed != SignedRequest::new(&signed.nonce, method, path_and_query) {
             return Err(TokenError::OtherRequest);
         }
@@ -250,59 +250,68 @@ impl VerifiedLogin {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Level, LoginId};
+    use crate::{AccessTokenId, Role};
 
     const MESH: [u8; 16] = [7; 16];
 
-    fn login(level: Level) -> Login {
-        Login { id: LoginId(1), level, expires: at(1000), hosts: Vec::new(), request: None }
+    fn login(role: Role) -> TokenClaims {
+        TokenClaims { id: AccessTokenId(1), role, expires: at(1000), hosts: Vec::new(), request: None }
     }
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_second(second).unwrap()
     }
 
-    fn host(name: &str) -> LoginKey {
-        LoginKey::new(&[name.len() as u8; 32], Issuer::Host(name.to_owned()))
+    fn host(name: &str) -> TokenKey {
+        TokenKey::new(&[name.len() as u8; 32], Issuer::Host(name.to_owned()))
     }
 
-    fn operator(mesh: [u8; 16]) -> LoginKey {
-        LoginKey::new(&[99; 32], Issuer::Operator { mesh })
+    fn operator(mesh: [u8; 16]) -> TokenKey {
+        TokenKey::new(&[99; 32], Issuer::Operator { mesh })
     }
 
-    fn verifier(name: &str) -> LoginVerifier {
-        LoginVerifier::new(&host(name), Some((MESH, operator(MESH).public())), vec![name.to_owned()]).unwrap()
+    fn verifier(name: &str) -> TokenVerifier {
+        TokenVerifier::new(&host(name), Some((MESH, operator(MESH).public())), vec![name.to_owned()]).unwrap()
     }
 
     #[test]
-    fn a_host_accepts_its_own_logins_and_those_of_the_operator() {
+    fn a_host_accepts_its_own_tokens_and_those_of_the_operator() {
         let here = verifier("db1");
-        let of =
-            |key: &LoginKey, login: &Login| here.verify(&key.sign(login), at(0)).map(|verified| verified.by_operator);
-        assert_eq!(of(&host("db1"), &login(Level::Exec)), Ok(false));
-        assert_eq!(of(&operator(MESH), &login(Level::Exec)), Ok(true));
-        assert_eq!(of(&host("web12"), &login(Level::Exec)), Err(TokenError::OtherHost("web12".to_owned())));
-        assert_eq!(of(&operator([8; 16]), &login(Level::Exec)), Err(TokenError::OtherMesh));
-        let for_web = Login { hosts: vec!["web12".to_owned()], ..login(Level::Exec) };
+        let of = |key: &TokenKey, login: &TokenClaims| {
+            here.verify(&key.sign(login), at(0)).map(|verified| verified.by_operator)
+        };
+        assert_eq!(of(&host("db1"), &login(Role::Exec)), Ok(false));
+        assert_eq!(of(&operator(MESH), &login(Role::Exec)), Ok(true));
+        assert_eq!(of(&host("web12"), &login(Role::Exec)), Err(TokenError::OtherHost("web12".to_owned())));
+        assert_eq!(of(&operator([8; 16]), &login(Role::Exec)), Err(TokenError::OtherMesh));
+        let for_web = TokenClaims { hosts: vec!["web12".to_owned()], ..login(Role::Exec) };
         assert_eq!(of(&operator(MESH), &for_web), Err(TokenError::NotThisHost("web12".to_owned())));
         assert!(here.verify_for(&["web12"], &operator(MESH).sign(&for_web), at(0)).is_ok());
         // Another key that pretends to be the operator.
-        let forged = LoginKey::new(&[98; 32], Issuer::Operator { mesh: MESH });
-        assert_eq!(of(&forged, &login(Level::Exec)), Err(TokenError::Invalid));
+        let forged = TokenKey::new(&[98; 32], Issuer::Operator { mesh: MESH });
+        assert_eq!(of(&forged, &login(Role::Exec)), Err(TokenError::Invalid));
     }
 
     #[test]
     fn behind_a_service_only_a_single_request_of_the_operator_for_this_host_is_accepted() {
-        let behind = |operator| LoginVerifier::behind_service(MESH, operator, "db1".to_owned()).unwrap();
+        let behind = |operator| TokenVerifier::behind_service(MESH, operator, "db1".to_owned()).unwrap();
         let (with_key, without_key) = (behind(Some(operator(MESH).public())), behind(None));
         let request = Some(SignedRequest::new("n1", "POST", "/api/hosts/db1/x"));
-        let single = Login { hosts: vec!["db1".to_owned()], request, ..login(Level::Exec) };
-        let other_key = LoginKey::new(&[98; 32], Issuer::Operator { mesh: MESH });
-        let for_web = Login { hosts: vec!["web12".to_owned()], ..single.clone() };
+        let single = TokenClaims { hosts: vec!["db1".to_owned()], request, ..login(Role::Exec) };
+        let other_key = TokenKey::new(&[98; 32], Issuer::Operator { mesh: MESH });
+        let for_web = TokenClaims { hosts: vec!["web12".to_owned()], ..single.clone() };
         let cases = [
             (&with_key, operator(MESH).sign(&single), None),
-            (&with_key, operator(MESH).sign(&Login { request: None, ..single.clone() }), Some(TokenError::NotSigned)),
-            (&with_key, operator(MESH).sign(&Login { hosts: vec![], ..single.clone() }), Some(TokenError::NotSigned)),
+            (
+                &with_key,
+                operator(MESH).sign(&TokenClaims { request: None, ..single.clone() }),
+                Some(TokenError::NotSigned),
+            ),
+            (
+                &with_key,
+                operator(MESH).sign(&TokenClaims { hosts: vec![], ..single.clone() }),
+                Some(TokenError::NotSigned),
+            ),
             (&with_key, operator(MESH).sign(&for_web), Some(TokenError::NotThisHost("web12".to_owned()))),
             (&with_key, operator([8; 16]).sign(&single), Some(TokenError::NotSigned)),
             (&with_key, host("db1").sign(&single), Some(TokenError::NotSigned)),
@@ -315,20 +324,20 @@ mod tests {
     }
 
     #[test]
-    fn a_login_names_hosts_as_people_call_them() {
+    fn a_token_names_hosts_as_people_call_them() {
         let here = verifier("db1.example.org");
         let cases = [("db1", true), ("DB1", true), ("db1.Example.org", true), ("db1.example", false), ("db", false)];
         for (name, want) in cases {
-            let token = operator(MESH).sign(&Login { hosts: vec![name.to_owned()], ..login(Level::View) });
+            let token = operator(MESH).sign(&TokenClaims { hosts: vec![name.to_owned()], ..login(Role::View) });
             assert_eq!(here.verify(&token, at(0)).is_ok(), want, "{name}");
         }
     }
 
     #[test]
     fn a_changed_or_expired_token_is_refused() {
-        let token = operator(MESH).sign(&login(Level::View));
+        let token = operator(MESH).sign(&login(Role::View));
         let here = verifier("db1");
-        assert_eq!(here.verify(&token, at(999)).map(|verified| verified.login), Ok(login(Level::View)));
+        assert_eq!(here.verify(&token, at(999)).map(|verified| verified.claims), Ok(login(Role::View)));
         assert_eq!(here.verify(&token, at(1000)), Err(TokenError::Expired(at(1000))));
         for at_byte in 0..token.len() {
             let mut changed = token.clone().into_bytes();
@@ -343,7 +352,7 @@ mod tests {
     fn a_signed_request_is_valid_only_for_this_request() {
         let request = SignedRequest::new("n1", "POST", "/api/hosts/a/x?y");
         let verified =
-            VerifiedLogin { login: Login { request: Some(request), ..login(Level::Exec) }, by_operator: true };
+            VerifiedToken { claims: TokenClaims { request: Some(request), ..login(Role::Exec) }, by_operator: true };
         assert_eq!(verified.nonce_for("POST", "/api/hosts/a/x?y"), Ok(Some("n1")));
         for (method, path) in [("GET", "/api/hosts/a/x?y"), ("POST", "/api/hosts/a/x?z"), ("POST", "/api/hosts/b/x?y")]
         {
@@ -361,7 +370,7 @@ mod tests {
         ];
         let key = operator(MESH);
         for (field, value, want) in cases {
-            let mut claims = serde_json::to_value(login(Level::Exec)).unwrap();
+            let mut claims = serde_json::to_value(login(Role::Exec)).unwrap();
             claims[field] = value.parse().unwrap();
             let (message, footer) = (claims.to_string(), key.issuer.footer());
             let token = PublicToken::sign(&key.secret, message.as_bytes(), Some(footer.as_bytes()), None).unwrap();

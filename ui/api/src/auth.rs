@@ -1,7 +1,7 @@
 //! Tokens and login links.
 
-use access::Level;
-use access::LoginId;
+use access::AccessTokenId;
+use access::Role;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -11,9 +11,10 @@ use utoipa::ToSchema;
 #[serde(rename_all = "camelCase")]
 pub struct LoginStatus {
     /// The role. `null` if the caller may not even see the map. Each host can have a lower limit.
-    pub level: Option<Level>,
+    #[serde(rename = "level")]
+    pub role: Option<Role>,
     /// The ID of the token.
-    pub id: Option<LoginId>,
+    pub id: Option<AccessTokenId>,
     /// The end of the token.
     pub expires: Option<Timestamp>,
     /// Whether this connection accepts roles above `view`.
@@ -43,7 +44,8 @@ pub struct NewToken {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NewLogin {
     /// The role.
-    pub level: Level,
+    #[serde(rename = "level")]
+    pub role: Role,
     /// The end of the token. The default is in 30 days.
     pub expires: Option<Timestamp>,
 }
@@ -55,9 +57,10 @@ pub struct LoginLink {
     /// Can be exchanged once for a token.
     pub code: String,
     /// The ID of the token.
-    pub id: LoginId,
+    pub id: AccessTokenId,
     /// Its role.
-    pub level: Level,
+    #[serde(rename = "level")]
+    pub role: Role,
     /// Its end.
     pub expires: Timestamp,
     /// The port for HTTPS.
@@ -70,7 +73,7 @@ pub struct LoginLink {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Revocation {
     /// The ID of the token.
-    pub id: LoginId,
+    pub id: AccessTokenId,
     /// Its end, if the caller knows it.
     pub expires: Option<Timestamp>,
 }

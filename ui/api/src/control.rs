@@ -1,6 +1,6 @@
 //! Actions on containers, processes and hosts.
 
-use access::Level;
+use access::Role;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -8,9 +8,10 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct HostRole {
     /// The role of the caller there.
-    pub level: Option<Level>,
+    #[serde(rename = "level")]
+    pub role: Option<Role>,
     /// The highest role that the host allows (`--controls`).
-    pub limit: Level,
+    pub limit: Role,
 }
 
 /// The number for one signed request.

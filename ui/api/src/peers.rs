@@ -1,4 +1,4 @@
-//! The state of the mesh as plain data for people. `/api/peers` returns it as JSON, and `scope status` reads that answer.
+//! The state of the mesh as plain data for people. `/api/peers` returns it as JSON, and `scope status` reads that response.
 //! The task that owns the mesh sends the state through a watch channel, and receives nothing from the HTTP server.
 
 use std::cmp::Reverse;
@@ -186,7 +186,7 @@ impl MeshReport {
         Some(Timestamp(self.at.0.saturating_sub(to_ms(peer.last_heard))))
     }
 
-    /// The answer of `/api/peers`. The local peer is first. The other peers are sorted by liveness, then by host name.
+    /// The response of `/api/peers`. The local peer is first. The other peers are sorted by liveness, then by host name.
     #[must_use]
     pub fn sorted(&self) -> Self {
         let mut sorted = self.clone();

@@ -25,15 +25,15 @@ const ROUND_TRIPS: usize = 3;
 /// Time limit for a round trip.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(10);
 
-/// Maximum size of an answer: the digits of the largest number.
-const ANSWER_BYTES_MAX: usize = 20;
+/// Maximum size of a response: the digits of the largest number.
+const RESPONSE_BYTES_MAX: usize = 20;
 
 /// The requests to measure clocks, and their results.
 #[derive(Debug)]
 pub struct ClockRequests {
     /// The hosts to measure.
     pub hosts: mpsc::Receiver<HostId>,
-    /// Takes one result for each of them. `None` if the host has not answered.
+    /// Takes one result for each of them. `None` if the host has not responded.
     pub results: mpsc::Sender<(HostId, Option<ClockMeasurement>)>,
 }
 
@@ -48,14 +48,14 @@ pub fn now() -> Timestamp {
 pub async fn measure_requested(rpc: &Rpc, requests: Option<ClockRequests>) {
     let Some(ClockRequests { mut hosts, results }) = requests else { return pending().await };
     let results = &results;
-    let turn = |host: HostId| async move {
+    let permit = |host: HostId| async move {
         let end = Instant::now() + TURN_MIN;
         let measured = measure(rpc, &host).await;
         // Fails only if this peer is shutting down.
         let _ = results.send((host, measured)).await;
         sleep_until(end).await;
     };
-    stream::poll_fn(|context| hosts.poll_recv(context)).for_each_concurrent(TURNS_MAX, turn).await;
+    stream::poll_fn(|context| hosts.poll_recv(context)).for_each_concurrent(TURNS_MAX, permit).await;
     pending::<()>().await;
 }
 
@@ -72,8 +72,8 @@ async fn measure(rpc: &Rpc, host: &HostId) -> Option<ClockMeasurement> {
 
 async fn round_trip(connection: &mut PeerConnection<'_>) -> Option<ClockMeasurement> {
     let (started, sent) = (Instant::now(), now());
-    let answer = connection.get("/api/clock").await.ok().filter(|answer| answer.status().is_success())?;
-    let body = to_bytes(answer.into_body(), ANSWER_BYTES_MAX).await.ok()?;
+    let response = connection.get("/api/clock").await.ok().filter(|response| response.status().is_success())?;
+    let body = to_bytes(response.into_body(), RESPONSE_BYTES_MAX).await.ok()?;
     let theirs = Timestamp(std::str::from_utf8(&body).ok()?.parse().ok()?);
     Some(ClockMeasurement::of_round_trip(sent, theirs, started.elapsed()))
 }

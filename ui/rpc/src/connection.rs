@@ -17,7 +17,7 @@ use crate::{Rpc, quoted};
 /// Time limit for opening a stream to another peer.
 const OPEN_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Maximum size of an answer with a nonce.
+/// Maximum size of a response with a nonce.
 const NONCE_BYTES_MAX: usize = 1024;
 
 /// In a cluster of at most this many hosts, the connections to all of them stay open. In a larger one, each request would need a new
@@ -31,7 +31,7 @@ pub enum RpcError {
     #[error(transparent)]
     Unreachable(#[from] PeerUnreachable),
     /// The stream ended, or its bytes were no response.
-    #[error("{host} closed the connection without an answer: {reason}")]
+    #[error("{host} closed the connection without a response: {reason}")]
     NoResponse {
         /// The peer ID of the host.
         host: String,
@@ -64,34 +64,34 @@ impl<'a> PeerConnection<'a> {
         let stream = timeout(OPEN_DEADLINE, stream).await.unwrap_or_else(|_| {
             Err(PeerUnreachable(format!("{host} cannot be reached within {} s", OPEN_DEADLINE.as_secs())))
         })?;
-        let sender = http1::connect(stream, rpc.stop.clone()).await.map_err(|error| no_answer(host, &error))?;
+        let sender = http1::connect(stream, rpc.stop.clone()).await.map_err(|error| no_response(host, &error))?;
         Ok(Self { host, sender })
     }
 
     /// Sends a request, and returns the beginning of its response.
     pub async fn send(&mut self, request: Request) -> Result<Response, RpcError> {
         let host = self.host;
-        self.sender.ready().await.map_err(|error| no_answer(host, &error))?;
-        let answer = self.sender.send_request(request).await.map_err(|error| no_answer(host, &error))?;
-        Ok(answer.map(Body::new))
+        self.sender.ready().await.map_err(|error| no_response(host, &error))?;
+        let response = self.sender.send_request(request).await.map_err(|error| no_response(host, &error))?;
+        Ok(response.map(Body::new))
     }
 
-    /// Sends a `GET` request of this peer itself. The other peer lets members of the mesh see the map without a login.
+    /// Sends a `GET` request of this peer itself. The other peer lets members of the mesh see the map without a token.
     pub async fn get(&mut self, path: &str) -> Result<Response, RpcError> {
         let request = Request::get(path).header(HOST, "localhost").body(Body::empty());
-        self.send(request.map_err(|error| no_answer(self.host, &error))?).await
+        self.send(request.map_err(|error| no_response(self.host, &error))?).await
     }
 
     /// Gets a number from the other peer, for a signed request.
     pub async fn nonce(&mut self) -> Result<String, RpcError> {
-        let answer = self.get(&format!("/api/hosts/{}/nonce", self.host)).await?;
-        let body = to_bytes(answer.into_body(), NONCE_BYTES_MAX).await;
-        let body = body.map_err(|error| no_answer(self.host, &error))?;
-        let Nonce { nonce } = serde_json::from_slice(&body).map_err(|error| no_answer(self.host, &error))?;
+        let response = self.get(&format!("/api/hosts/{}/nonce", self.host)).await?;
+        let body = to_bytes(response.into_body(), NONCE_BYTES_MAX).await;
+        let body = body.map_err(|error| no_response(self.host, &error))?;
+        let Nonce { nonce } = serde_json::from_slice(&body).map_err(|error| no_response(self.host, &error))?;
         Ok(nonce)
     }
 }
 
-fn no_answer(host: &HostId, reason: &dyn std::error::Error) -> RpcError {
+fn no_response(host: &HostId, reason: &dyn std::error::Error) -> RpcError {
     RpcError::NoResponse { host: host.to_string(), reason: quoted(&reason.to_string()) }
 }

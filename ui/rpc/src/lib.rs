@@ -1,17 +1,17 @@
-//! The requests that a peer sends to other peers: for metrics ([`gauges`]), for the time ([`clocks`]), for their history
-//! ([`queries`]), and for the addresses behind aggregated flows ([`summed_addresses`]).
+//! The requests that a peer sends to other peers: for metrics ([`metrics`]), for the time ([`clocks`]), for their history
+//! ([`queries`]), and for the addresses behind aggregated flows ([`aggregated_addresses`]).
 //!
 //! A request is HTTP/1.1 ([`connection`]) on a stream of the mesh ([`streams`]). The other host may be hostile, so each response has a size
 //! limit and a time limit. This crate knows no routes and no clients: the web server calls it.
 #![forbid(unsafe_code)]
 
+pub mod aggregated_addresses;
 pub mod clocks;
 pub mod connection;
 pub mod deflate;
-pub mod gauges;
+pub mod metrics;
 pub mod queries;
 pub mod streams;
-pub mod summed_addresses;
 
 use std::sync::Arc;
 

@@ -4,11 +4,11 @@
 //! No response of a host is trusted. It has a size limit, and its rows are always about this host ([`Row`]).
 
 mod ask;
+mod fair_queue;
 mod fan_out;
-mod question;
+mod query;
 mod rows;
 mod table;
-mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,14 +16,14 @@ use std::sync::Arc;
 use history::relations::Relations;
 use tokio::sync::Semaphore;
 
-pub use ask::{AskedHost, NoAnswer};
-pub use fan_out::{HostAnswers, MergedAnswer, ask_all};
-pub use question::Question;
+pub use ask::{AskedHost, NoResponse};
+pub use fan_out::{HostResponses, MergedResponse, ask_all};
+pub use query::HistoryQuery;
 pub use rows::Row;
 pub use table::{BATCH_CHANGES_MAX, TableRoute};
 
 use crate::Rpc;
-use turns::COMMON_TURNS;
+use fair_queue::COMMON_PERMITS;
 
 /// Maximum number of requests that read the table of this host at the same time. Further ones wait.
 const READERS_MAX: usize = 2;
@@ -35,14 +35,14 @@ pub type Query = BTreeMap<String, String>;
 pub struct Tables {
     rpc: Arc<Rpc>,
     own: Option<Arc<Relations>>,
-    turns: Semaphore,
+    queue: Semaphore,
     readers: Arc<Semaphore>,
 }
 
 impl Tables {
     /// `own` is the table of this host, if it keeps one.
     pub fn new(rpc: Arc<Rpc>, own: Option<Arc<Relations>>) -> Self {
-        Self { rpc, own, turns: Semaphore::new(COMMON_TURNS), readers: Arc::new(Semaphore::new(READERS_MAX)) }
+        Self { rpc, own, queue: Semaphore::new(COMMON_PERMITS), readers: Arc::new(Semaphore::new(READERS_MAX)) }
     }
 }
 

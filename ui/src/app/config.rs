@@ -3,13 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use access::{Issuer, Level, LoginKey, LoginVerifier};
+use access::{Issuer, Role, TokenKey, TokenVerifier};
 use rpc::streams::PeerStreams;
 
 use crate::PeerAbout;
 use crate::auth::ProxyLogin;
 use crate::auth::audit::AuditLog;
-use crate::auth::revoked::RevokedLogins;
+use crate::auth::revoked::RevokedTokens;
 use crate::control::HostControls;
 use crate::control::no_controls::NoControls;
 use crate::server::random::random_bytes;
@@ -18,23 +18,23 @@ use crate::server::random::random_bytes;
 pub struct Controls {
     /// Acts on the containers and processes of this host.
     pub host: Arc<dyn HostControls>,
-    /// Opens streams to other peers, for requests that another host has to answer.
+    /// Opens streams to other peers, for requests that another host has to respond.
     pub peers: Arc<dyn PeerStreams>,
     /// Verifies the tokens of requests.
-    pub verifier: Arc<LoginVerifier>,
-    /// Signs the logins that this host creates. Only this host accepts them.
-    pub key: LoginKey,
-    /// The highest level on this host, whatever a login allows. It also applies to the local socket.
-    pub limit: Level,
+    pub verifier: Arc<TokenVerifier>,
+    /// Signs the tokens that this host creates. Only this host accepts them.
+    pub key: TokenKey,
+    /// The highest role on this host, whatever a token allows. It also applies to the local socket.
+    pub limit: Role,
     /// Whether everybody who can reach the web page can see the map. Set this in a mesh without a secret.
     pub view_without_login: bool,
     /// How people log in at a reverse proxy. `None`: they cannot.
     pub proxy_login: Option<ProxyLogin>,
     /// The operator key, if this peer belongs to one person. The peer then signs each request of this person to another host. The
     /// peer of `scope open` does this. Peers that several people use must not have the key.
-    pub operator: Option<LoginKey>,
-    /// Logins that were revoked before their end.
-    pub revoked: RevokedLogins,
+    pub operator: Option<TokenKey>,
+    /// Tokens that were revoked before their end.
+    pub revoked: RevokedTokens,
     /// Where to record the actions. `None`: nowhere.
     pub audit: Option<AuditLog>,
 }
@@ -42,20 +42,20 @@ pub struct Controls {
 impl Controls {
     /// Everybody may see the map, and nobody can do more.
     pub(crate) fn none(about: &PeerAbout) -> Self {
-        let key = LoginKey::new(&random_bytes(), Issuer::Host(about.id.clone()));
+        let key = TokenKey::new(&random_bytes(), Issuer::Host(about.id.clone()));
         let verifier =
-            LoginVerifier::new(&key, None, Vec::new()).expect("there is no operator key that could be invalid");
+            TokenVerifier::new(&key, None, Vec::new()).expect("there is no operator key that could be invalid");
         let nothing = Arc::new(NoControls);
         Self {
             host: nothing.clone(),
             peers: nothing,
             verifier: Arc::new(verifier),
             key,
-            limit: Level::View,
+            limit: Role::View,
             view_without_login: true,
             proxy_login: None,
             operator: None,
-            revoked: RevokedLogins::default(),
+            revoked: RevokedTokens::default(),
             audit: None,
         }
     }

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rpc::Rpc;
+use rpc::aggregated_addresses::AggregatedAddressLists;
 use rpc::clocks::{self, ClockRequests};
-use rpc::gauges::{self, GaugeExchange};
-use rpc::summed_addresses::SummedAddressLists;
+use rpc::metrics::{self, MetricExchange};
 use tokio::time::interval;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -19,13 +19,13 @@ use crate::http::client::TrustedProxies;
 use crate::http::fair_limit::FairLimit;
 use crate::map::MapApi;
 use crate::past::PastApi;
-use crate::peer_api::{GAUGE_READERS_MAX, PeerApi};
+use crate::peer_api::{METRIC_READERS_MAX, PeerApi};
 use crate::queries::QueryApi;
 use crate::server::clock::{ViewClock, now};
 use crate::server::host_check::HostNames;
 use crate::server::metrics::HttpMetrics;
 use crate::server::render_limiter::RenderLimiter;
-use crate::server::{ANSWERS_MAX, Https, MapHosts, Server, within_file_limit};
+use crate::server::{Https, MapHosts, RESPONSES_MAX, Server, within_file_limit};
 use crate::status::StatusApi;
 use crate::status::store_metrics::StoreMetrics;
 use crate::views::cache::{VIEWS_MAX, ViewCache};
@@ -76,7 +76,7 @@ impl Features {
             sockets: FairLimit::new(limits.sockets),
             connections: FairLimit::new(within_file_limit(limits.connections)),
             headers_deadline: limits.headers_deadline,
-            answers: FairLimit::new(ANSWERS_MAX),
+            responses: FairLimit::new(RESPONSES_MAX),
             https,
             proxies: TrustedProxies(access.trusted_proxies),
             host_names: HostNames::new(&access.host_names),
@@ -85,8 +85,8 @@ impl Features {
         });
         let host = controls.host.clone();
         let auth = Arc::new(auth(server.clone(), controls));
-        let gauges = Arc::new(GaugeExchange::new(rpc.clone(), live.clone(), app.fetched_gauges, app.viewed_at));
-        let summed_addresses = Arc::new(SummedAddressLists::new(rpc.clone(), app.summed_addresses));
+        let exchange = Arc::new(MetricExchange::new(rpc.clone(), live.clone(), app.fetched_metrics, app.viewed_at));
+        let aggregated_addresses = Arc::new(AggregatedAddressLists::new(rpc.clone(), app.aggregated_addresses));
         let past = Arc::new(PastApi::new(&server, &rpc, history.clone()));
         let embed_origins = access.embed_origins.into();
         Self {
@@ -94,9 +94,9 @@ impl Features {
             host_api: Arc::new(HostApi::new(&auth, &rpc, host)),
             peer_api: Arc::new(PeerApi {
                 server: server.clone(),
-                gauges: gauges.clone(),
-                gauge_readers: FairLimit::new(GAUGE_READERS_MAX),
-                summed_addresses: summed_addresses.clone(),
+                metrics: exchange.clone(),
+                metric_readers: FairLimit::new(METRIC_READERS_MAX),
+                aggregated_addresses: aggregated_addresses.clone(),
             }),
             status: Arc::new(StatusApi {
                 server: server.clone(),
@@ -112,8 +112,8 @@ impl Features {
                 views,
                 live,
                 past,
-                gauges,
-                summed_addresses,
+                metrics: exchange,
+                aggregated_addresses,
             }),
             server,
             auth,
@@ -121,11 +121,11 @@ impl Features {
         }
     }
 
-    /// Does the work that no request starts: empties caches, fetches gauges and measures clocks. Runs until it is dropped.
+    /// Does the work that no request starts: empties caches, fetches metrics and measures clocks. Runs until it is dropped.
     pub(crate) async fn maintain(&self, clock_requests: Option<ClockRequests>) {
         tokio::select! {
             () = self.sweep() => {}
-            () = gauges::follow_demand(&self.map.gauges) => {}
+            () = metrics::follow_demand(&self.map.metrics) => {}
             () = clocks::measure_requested(&self.rpc, clock_requests) => {}
         }
     }
@@ -135,7 +135,7 @@ impl Features {
         loop {
             beat.tick().await;
             self.map.views.sweep();
-            self.map.summed_addresses.sweep();
+            self.map.aggregated_addresses.sweep();
             self.map.past.sweep();
             self.queries.sweep();
         }

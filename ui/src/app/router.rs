@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Level;
+use access::Role;
 use axum::extract::{DefaultBodyLimit, MatchedPath, Request, State};
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
@@ -23,10 +23,10 @@ use crate::server::host_check::check_host;
 use crate::server::{Server, metrics};
 use crate::{host_api, map, past, peer_api, queries, status};
 
-/// Time limit until an answer begins, including the wait for a render permit. A WebSocket counts as answered when it opens.
+/// Time limit until a response begins, including the wait for a render permit. A WebSocket counts as served when it opens.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 
-/// Default headers of every answer. A handler can set other values.
+/// Default headers of every response. A handler can set other values.
 const HEADERS: [(HeaderName, &str); 4] = [
     (CONTENT_SECURITY_POLICY, CSP),
     (X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -34,7 +34,7 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (CACHE_CONTROL, "no-store"),
 ];
 
-/// Maximum size of a request's body that this peer reads itself. Logins need a few hundred bytes.
+/// Maximum size of a request's body that this peer reads itself. Tokens need a few hundred bytes.
 const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// The router of a peer.
@@ -62,7 +62,7 @@ pub(crate) fn reading_routes(features: &Features) -> OpenApiRouter {
         .merge(past::routes::routes(&features.map.past))
         .merge(queries::routes::routes(&features.queries))
         .merge(status::routes::routes(&features.status));
-    guarded(routes, &features.auth, Level::View)
+    guarded(routes, &features.auth, Role::View)
         .merge(status::routes::open_routes(&features.status))
         .merge(page::routes::routes(&features.status.embed_origins).into())
 }
@@ -87,8 +87,8 @@ async fn wrong_method(method: Method) -> ApiError {
 }
 
 async fn limit(request: Request, next: Next) -> Result<Response, ApiError> {
-    let answer = timeout(REQUEST_DEADLINE, next.run(request)).await;
-    answer.map_err(|_| RequestError::TimedOut(REQUEST_DEADLINE.as_secs()).into())
+    let response = timeout(REQUEST_DEADLINE, next.run(request)).await;
+    response.map_err(|_| RequestError::TimedOut(REQUEST_DEADLINE.as_secs()).into())
 }
 
 pub(crate) async fn add_security_headers(mut response: Response) -> Response {
@@ -106,7 +106,7 @@ async fn measure(State(server): State<Arc<Server>>, request: Request, next: Next
     let status = response.status();
     let ws = if status == StatusCode::SWITCHING_PROTOCOLS { "true" } else { "false" };
     let request = metrics::RequestLabels { method, route, status_code: status.as_u16().into(), ws };
-    server.metrics.answered(&request, started.elapsed());
+    server.metrics.responded(&request, started.elapsed());
     response
 }
 

@@ -23,14 +23,14 @@ use crate::http::source::Source;
 use crate::server::connection::Connections;
 use crate::server::{Https, Server};
 
-/// Time for unfinished answers and close frames at shutdown. Sending an answer from memory takes far less. The whole peer
+/// Time for unfinished responses and close frames at shutdown. Sending a response from memory takes far less. The whole peer
 /// must end within two seconds, and its probes need part of that time.
 const GRACE: Duration = Duration::from_millis(500);
 
 /// Pause after `accept` failed. The usual reason is a lack of file descriptors, which is temporary.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
-/// The answer if there are too many connections.
+/// The response if there are too many connections.
 const BUSY: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\nretry-after: 5\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
 
@@ -131,10 +131,10 @@ async fn accept_local(listener: Option<&UnixListener>, connections: &Connections
     }
 }
 
-/// Tells a client that there are too many connections. An empty send buffer has room for the answer, so this does not block.
+/// Tells a client that there are too many connections. An empty send buffer has room for the response, so this does not block.
 fn refuse(stream: io::Result<impl Write>) {
     if let Err(error) = stream.and_then(|mut stream| stream.write(BUSY)) {
-        debug!(%error, "refused a connection without an answer");
+        debug!(%error, "refused a connection without a response");
     }
 }
 
@@ -146,7 +146,7 @@ async fn failed_to_accept(error: &io::Error) {
 async fn accept_peers(streams: Option<mpsc::Receiver<IncomingStream>>, connections: &Connections) {
     let Some(mut streams) = streams else { return pending().await };
     while let Some(IncomingStream { peer, address, stream }) = streams.recv().await {
-        // Without a permit the stream is closed. The other peer then tells its client that this host did not answer.
+        // Without a permit the stream is closed. The other peer then tells its client that this host did not respond.
         if let Some(permit) = connections.permit(Client::at(address.ip())) {
             connections.serve(stream, Source::Peer { id: peer, address: address.ip() }, permit);
         }

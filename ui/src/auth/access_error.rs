@@ -1,6 +1,6 @@
 //! Why somebody may not do something.
 
-use access::{Level, TokenError};
+use access::{Role, TokenError};
 use api::ErrorCode;
 
 use crate::http::error::ApiError;
@@ -9,10 +9,10 @@ use crate::http::error::ApiError;
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AccessError {
     #[error("this needs a login: run `sudo scope login` on {host} and open the link")]
-    NeedsLogin { host: String },
+    NeedsToken { host: String },
     #[error(transparent)]
     BadToken(TokenError),
-    #[error("this login was revoked; run `scope login` for a new one")]
+    #[error("this token was revoked; run `scope login` for a new one")]
     Revoked,
     #[error(
         "this signed request was sent before, or its number is older than a minute; send it again with a new number"
@@ -21,15 +21,15 @@ pub(crate) enum AccessError {
     #[error("this login link was used before, or is older than a day; run `sudo scope login` for a new one")]
     UnknownCode,
     #[error(
-        "this needs a login with the level {needed}, and yours has the level {level}; run `scope login --level {needed}`"
+        "this needs a token with the role {needed}, and yours has the role {role}; run `scope login --role {needed}`"
     )]
-    LevelTooLow { needed: Level, level: Level },
+    RoleTooLow { needed: Role, role: Role },
     #[error(
-        "{host} allows nobody more than the level {limit}; to change this, start its peer with `--controls {needed}`"
+        "{host} allows nobody more than the role {limit}; to change this, start its peer with `--controls {needed}`"
     )]
-    SwitchedOff { host: String, limit: Level, needed: Level },
+    SwitchedOff { host: String, limit: Role, needed: Role },
     #[error(
-        "others could read this login on the way, because the connection is not encrypted; use it {}",
+        "others could read this token on the way, because the connection is not encrypted; use it {}",
         .https.as_ref().map_or("through a proxy with HTTPS".to_owned(), |address| format!("at {address}"))
     )]
     NotEncrypted {
@@ -45,7 +45,7 @@ pub(crate) enum AccessError {
     OnlyLocal,
     #[error("peers may ask only for the history of one host, below /api/hosts/{{host}}/history/")]
     NotForPeers,
-    #[error("too many failed logins from your address; try again in a minute")]
+    #[error("too many invalid tokens from your address; try again in a minute")]
     TooManyFailures,
 }
 
@@ -56,11 +56,11 @@ impl From<AccessError> for ApiError {
             AccessError::BadToken(TokenError::NoOperator | TokenError::OtherOperator | TokenError::NotSigned) => {
                 ErrorCode::OperatorRefused
             }
-            AccessError::NeedsLogin { .. } => ErrorCode::TokenRequired,
+            AccessError::NeedsToken { .. } => ErrorCode::TokenRequired,
             AccessError::BadToken(TokenError::Expired(_)) => ErrorCode::TokenExpired,
             AccessError::BadToken(_) | AccessError::Replayed | AccessError::UnknownCode => ErrorCode::TokenInvalid,
             AccessError::Revoked => ErrorCode::TokenRevoked,
-            AccessError::LevelTooLow { .. } => ErrorCode::RoleTooLow,
+            AccessError::RoleTooLow { .. } => ErrorCode::RoleTooLow,
             AccessError::SwitchedOff { .. } => ErrorCode::ControlsDisabled,
             AccessError::NotEncrypted { .. } | AccessError::CodeExposed => ErrorCode::NotEncrypted,
             AccessError::NotForPeers | AccessError::OnlyLocal => ErrorCode::NotAvailableHere,
@@ -73,7 +73,7 @@ impl From<AccessError> for ApiError {
 /// A solution for scripts, because they cannot open a link.
 fn for_scripts(error: &AccessError) -> &'static str {
     match error {
-        AccessError::NeedsLogin { .. } => {
+        AccessError::NeedsToken { .. } => {
             "; scripts send the header `Authorization: Bearer TOKEN`, with a token from `sudo scope login --token`"
         }
         _ => "",

@@ -73,7 +73,7 @@ impl AuditLog {
         Self(Arc::new(Mutex::new(AuditFiles { changes, reads, repetitions: Repetitions::default() })))
     }
 
-    /// Writes at once and not in a task of its own, so that the line exists before the client gets its answer. This takes little time,
+    /// Writes at once and not in a task of its own, so that the line exists before the client gets its response. This takes little time,
     /// because the system only copies the line to its cache.
     fn write(&self, line: AuditLine, is_refused: bool) {
         let mut files = self.0.lock();
@@ -134,9 +134,9 @@ struct AuditLine {
     time: String,
     /// The action, for example `stop` or `exec`.
     action: &'static str,
-    /// The container, process or login.
+    /// The container, process or token.
     target: String,
-    /// The person: a login, a user of a proxy, or root.
+    /// The person: a token, a user of a proxy, or root.
     who: String,
     /// Address of the client. If another peer has forwarded the request, the address comes from this peer.
     address: IpAddr,
@@ -282,13 +282,13 @@ mod tests {
     fn nobody_can_push_old_lines_out_by_repeating_requests() {
         let directory = tempfile::tempdir().expect("a directory");
         let log = log(directory.path(), 20_000);
-        log.write(line("login a", "remove", "db"), false);
+        log.write(line("token a", "remove", "db"), false);
         for number in 0..5000 {
-            log.write(line("login a", "logs", &(number % 50).to_string()), false);
-            log.write(line("login a", "stop", &number.to_string()), true);
-            log.write(line("login a", "kill", "web"), false);
+            log.write(line("token a", "logs", &(number % 50).to_string()), false);
+            log.write(line("token a", "stop", &number.to_string()), true);
+            log.write(line("token a", "kill", "web"), false);
         }
-        log.write(line("login a", "stop", "web"), false);
+        log.write(line("token a", "stop", "web"), false);
         drop(log);
         let lines = read(&directory.path().join("audit.log"));
         assert_eq!((&lines[0]["action"], &lines[0]["target"]), (&"remove".into(), &"db".into()));

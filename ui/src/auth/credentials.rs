@@ -16,7 +16,7 @@ pub(crate) const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.scope.";
 /// The header in which the page sends the token.
 const TOKEN_HEADER: HeaderName = HeaderName::from_static("x-scope-token");
 
-/// Start of all tokens of logins (PASETO, version 4).
+/// Start of all access tokens (PASETO, version 4).
 const TOKEN_START: &str = "v4.public.";
 
 /// The token of a request. `None` if it has none. A malformed token from a page becomes an empty text, which is never valid.

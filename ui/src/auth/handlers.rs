@@ -1,9 +1,9 @@
-//! Routes to log in, to create login links, and to revoke logins.
+//! Routes to log in, to create login links, and to revoke tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Level;
+use access::Role;
 use api::ErrorCode;
 use api::auth::{LoginLink, LoginStatus, NewLogin, NewToken, OneTimeCode, Revocation};
 use axum::Json;
@@ -14,14 +14,14 @@ use axum::http::request::Parts;
 use jiff::Timestamp;
 
 use crate::auth::audit::AuditedAction;
-use crate::auth::revoked::{RevokedLogin, RevokedLogins, read_statement};
+use crate::auth::revoked::{RevokedToken, RevokedTokens, read_statement};
 use crate::auth::{self, AccessError, Auth, Caller, Identity, credentials};
 use crate::http::error::{ApiError, RequestError};
 use crate::http::source::Source;
-use crate::server::clock::login_time;
+use crate::server::clock::token_time;
 
-/// Validity of a login if its creator gives no time.
-const LOGIN_VALID: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// Validity of a token if its creator gives no time.
+const TOKEN_VALID: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// A JSON document in the body of a request.
 type Body<T> = Result<Json<T>, JsonRejection>;
@@ -35,15 +35,15 @@ fn read<T>(body: Body<T>) -> Result<T, RequestError> {
 pub(crate) async fn status(State(auth): State<Arc<Auth>>, request: Parts) -> Result<Json<LoginStatus>, ApiError> {
     let caller = Caller::of(&auth, &request)?;
     caller.spend_token(&auth, &request)?;
-    let (login, by_operator) = match &caller.identity {
-        Identity::Login(verified) => (Some(&verified.login), verified.by_operator),
+    let (claims, by_operator) = match &caller.identity {
+        Identity::Token(verified) => (Some(&verified.claims), verified.by_operator),
         _ => (None, false),
     };
     let is_valid_elsewhere = by_operator || auth.operator.is_some();
     Ok(Json(LoginStatus {
-        level: if is_valid_elsewhere { caller.granted } else { caller.level(&auth) },
-        id: login.map(|login| login.id),
-        expires: login.map(|login| login.expires),
+        role: if is_valid_elsewhere { caller.granted } else { caller.role(&auth) },
+        id: claims.map(|claims| claims.id),
+        expires: claims.map(|claims| claims.expires),
         is_encrypted: caller.source.is_private(&auth.server.proxies, &request.headers),
         https_port: auth.server.https.as_ref().map(|https| https.port),
         hosted: false,
@@ -68,15 +68,15 @@ pub(crate) async fn exchange(
     if auth.failed.must_wait(client) {
         return Err(AccessError::TooManyFailures.into());
     }
-    let Some(login) = auth.codes.redeem(&code) else {
+    let Some(claims) = auth.codes.redeem(&code) else {
         auth.failed.count(client);
         return Err(AccessError::UnknownCode.into());
     };
     // Others may have read the code on the way. It is invalid now, so they cannot use it.
-    if login.level > Level::View && auth::check_privacy(&auth, &request).is_err() {
+    if claims.role > Role::View && auth::check_privacy(&auth, &request).is_err() {
         return Err(AccessError::CodeExposed.into());
     }
-    Ok(Json(NewToken { token: auth.key.sign(&login) }))
+    Ok(Json(NewToken { token: auth.key.sign(&claims) }))
 }
 
 /// Creates a login link for this host. Only over the socket in the state directory.
@@ -90,16 +90,16 @@ pub(crate) async fn create(
     if caller.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }
-    let NewLogin { level, expires } = read(body)?;
-    let expires = expires.unwrap_or_else(|| login_time().saturating_add(LOGIN_VALID).unwrap_or(Timestamp::MAX));
-    let login = Auth::create(level, expires);
-    AuditedAction::new(auth.audit.as_ref(), &caller, "create login", &format!("{} with the level {level}", login.id))
+    let NewLogin { role, expires } = read(body)?;
+    let expires = expires.unwrap_or_else(|| token_time().saturating_add(TOKEN_VALID).unwrap_or(Timestamp::MAX));
+    let claims = Auth::create(role, expires);
+    AuditedAction::new(auth.audit.as_ref(), &caller, "create login", &format!("{} with the level {role}", claims.id))
         .end(Ok(()));
     Ok(Json(LoginLink {
-        id: login.id,
-        level,
+        id: claims.id,
+        role,
         expires,
-        code: auth.codes.create(login),
+        code: auth.codes.create(claims),
         https_port: auth.server.https.as_ref().map(|https| https.port),
         fingerprint: auth.server.https.as_ref().map(|https| https.fingerprint.clone()),
     }))
@@ -123,7 +123,7 @@ pub(crate) async fn revoke(
         None => {
             let caller = Caller::of(&auth, &request)?;
             if caller.identity != Identity::Root {
-                caller.check_level(&auth, Level::Host)?;
+                caller.check_role(&auth, Role::Host)?;
                 caller.spend_token(&auth, &request)?;
             } else if let Some(token) = token {
                 // Root needs no token for this host. So the token is a statement for all hosts, and root must learn why it is not valid.
@@ -136,7 +136,7 @@ pub(crate) async fn revoke(
         Some(_) => format!("{} on all hosts, signed by the operator", revoked.id),
         None => revoked.id.to_string(),
     };
-    let result = auth.revoked.add(revoked, login_time()).map_err(|error| error.to_string());
+    let result = auth.revoked.add(revoked, token_time()).map_err(|error| error.to_string());
     // Anyone can send a statement again. This changes nothing, so it is not recorded.
     if result != Ok(false) {
         // The name of the action is part of the format of the audit log.
@@ -146,10 +146,10 @@ pub(crate) async fn revoke(
     result.map_err(|error| ApiError::new(ErrorCode::Failed, &error)).map(|_| StatusCode::NO_CONTENT)
 }
 
-/// The revocation of a login. It is valid on all hosts if this peer has the operator key.
-fn revocation_here(auth: &Auth, login: &Revocation) -> RevokedLogin {
-    let Revocation { id, expires } = *login;
+/// The revocation of a token. It is valid on all hosts if this peer has the operator key.
+fn revocation_here(auth: &Auth, claims: &Revocation) -> RevokedToken {
+    let Revocation { id, expires } = *claims;
     let expires = expires.unwrap_or(Timestamp::MAX);
-    let statement = auth.operator.as_ref().map(|key| key.sign(&RevokedLogins::statement(id, expires)));
-    RevokedLogin { id, expires, statement }
+    let statement = auth.operator.as_ref().map(|key| key.sign(&RevokedTokens::statement(id, expires)));
+    RevokedToken { id, expires, statement }
 }

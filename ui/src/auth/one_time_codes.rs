@@ -1,10 +1,10 @@
-//! Codes that can be exchanged once for a login. Login links contain them, so that a link in a terminal or a browser's history is
+//! Codes that can be exchanged once for a token. Login links contain them, so that a link in a terminal or a browser's history is
 //! worthless after its first use. The codes are only in memory. A restart of the peer makes them invalid.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-use access::Login;
+use access::TokenClaims;
 use data_encoding::BASE64URL_NOPAD;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
@@ -18,13 +18,13 @@ pub(crate) const CODE_VALID: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum number of unused codes. Only root of this host can create codes. If there are more, the oldest one becomes invalid.
 const CODES_MAX: usize = 256;
 
-/// The unused codes, with their logins. The keys are hashes, so that the time of a lookup says nothing about the codes.
+/// The unused codes, with their tokens. The keys are hashes, so that the time of a lookup says nothing about the codes.
 #[derive(Debug, Default)]
-pub(crate) struct OneTimeCodes(Mutex<HashMap<[u8; 32], (Login, Instant)>>);
+pub(crate) struct OneTimeCodes(Mutex<HashMap<[u8; 32], (TokenClaims, Instant)>>);
 
 impl OneTimeCodes {
-    /// A new code for a login.
-    pub(crate) fn create(&self, login: Login) -> String {
+    /// A new code for a token.
+    pub(crate) fn create(&self, login: TokenClaims) -> String {
         let code = BASE64URL_NOPAD.encode(&random_bytes::<18>());
         let mut codes = self.0.lock();
         codes.retain(|_, (_, created)| created.elapsed() < CODE_VALID);
@@ -36,8 +36,8 @@ impl OneTimeCodes {
         code
     }
 
-    /// Makes a code invalid and returns its login. `None` if the code is unknown, was used, or is too old.
-    pub(crate) fn redeem(&self, code: &str) -> Option<Login> {
+    /// Makes a code invalid and returns its token. `None` if the code is unknown, was used, or is too old.
+    pub(crate) fn redeem(&self, code: &str) -> Option<TokenClaims> {
         let (login, created) = self.0.lock().remove(&hash(code))?;
         (created.elapsed() < CODE_VALID).then_some(login)
     }
@@ -49,14 +49,20 @@ fn hash(code: &str) -> [u8; 32] {
 
 #[cfg(test)]
 mod tests {
-    use access::{Level, LoginId};
+    use access::{AccessTokenId, Role};
     use jiff::Timestamp;
     use tokio::time::advance;
 
     use super::*;
 
-    fn login() -> Login {
-        Login { id: LoginId(1), level: Level::Exec, expires: Timestamp::MAX, hosts: Vec::new(), request: None }
+    fn login() -> TokenClaims {
+        TokenClaims {
+            id: AccessTokenId(1),
+            role: Role::Exec,
+            expires: Timestamp::MAX,
+            hosts: Vec::new(),
+            request: None,
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,7 +1,7 @@
-//! Logins that were revoked before their end. The list is in memory and, if the caller names a file, also in this file.
+//! Tokens that were revoked before their end. The list is in memory and, if the caller names a file, also in this file.
 //!
-//! A login of the operator key is valid on all hosts. So its revocation must reach all hosts. For this, the operator key signs a
-//! **statement**. This is a token that allows only the revocation of this login. Without the operator key, no host can revoke logins on
+//! A token of the operator key is valid on all hosts. So its revocation must reach all hosts. For this, the operator key signs a
+//! **statement**. This is a second token, which allows only the revocation of the first one. Without the operator key, no host can revoke tokens on
 //! other hosts. Anyone may pass a statement on, so it also reaches hosts that were switched off.
 //!
 //! ```text
@@ -14,7 +14,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use access::{Level, Login, LoginId, LoginVerifier, SignedRequest, TokenError, VerifiedLogin};
+use access::{AccessTokenId, Role, SignedRequest, TokenClaims, TokenError, TokenVerifier, VerifiedToken};
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use rustix::fs::OFlags;
@@ -22,9 +22,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tracing::warn;
 
-use crate::server::clock::login_time;
+use crate::server::clock::token_time;
 
-/// Maximum number of revoked logins that have not expired. A revocation needs a login with the level `host`, the operator key or root. So
+/// Maximum number of revoked tokens that have not expired. A revocation needs a token with the role `host`, the operator key or root. So
 /// only a faulty script reaches this limit.
 pub(crate) const REVOKED_MAX: usize = 4096;
 
@@ -34,54 +34,54 @@ pub(crate) const REVOKE_ROUTE: &str = "/api/logins/revoked";
 /// A statement has this text instead of the nonce of a signed request, because it can be used any number of times.
 const STATEMENT: &str = "revoke";
 
-/// A revoked login.
+/// A revoked token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RevokedLogin {
-    /// Number of the login.
-    pub id: LoginId,
-    /// End of the login. After it, the revocation is forgotten.
+pub struct RevokedToken {
+    /// Number of the token.
+    pub id: AccessTokenId,
+    /// End of the token. After it, the revocation is forgotten.
     pub expires: Timestamp,
-    /// The statement that revokes the login on other hosts. `None` if the login is valid on this host only.
+    /// The statement that revokes the token on other hosts. `None` if the token is valid on this host only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
 }
 
-/// Why a login cannot be revoked.
+/// Why a token cannot be revoked.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RevokeError {
     #[error(
-        "{REVOKED_MAX} logins are revoked, which is the limit; create a new secret with `scope secret new` instead"
+        "{REVOKED_MAX} tokens are revoked, which is the limit; create a new secret with `scope secret new` instead"
     )]
     Full,
-    #[error("the login is revoked until the peer restarts, but it cannot be stored: {0}")]
+    #[error("the token is revoked until the peer restarts, but it cannot be stored: {0}")]
     NotStored(io::Error),
 }
 
-type Entries = BTreeMap<LoginId, RevokedLogin>;
+type Entries = BTreeMap<AccessTokenId, RevokedToken>;
 
-/// The revoked logins. All clones share them.
+/// The revoked tokens. All clones share them.
 #[derive(Clone, Debug)]
-pub struct RevokedLogins {
+pub struct RevokedTokens {
     entries: Arc<watch::Sender<Entries>>,
     /// A writer of the file holds the lock.
     file: Option<Arc<Mutex<PathBuf>>>,
 }
 
-impl Default for RevokedLogins {
+impl Default for RevokedTokens {
     /// An empty list that is only in memory.
     fn default() -> Self {
         Self { entries: Arc::new(watch::Sender::new(Entries::new())), file: None }
     }
 }
 
-impl RevokedLogins {
+impl RevokedTokens {
     /// The list in a file. Without the file, the list is empty.
     ///
     /// # Errors
-    /// If the file exists but cannot be read. A peer must not start without the list, because revoked logins would be valid again.
+    /// If the file exists but cannot be read. A peer must not start without the list, because revoked tokens would be valid again.
     pub fn open(file: PathBuf) -> io::Result<Self> {
         let entries = match std::fs::read(&file) {
-            Ok(bytes) => serde_json::from_slice::<Vec<RevokedLogin>>(&bytes)?,
+            Ok(bytes) => serde_json::from_slice::<Vec<RevokedToken>>(&bytes)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(error),
         };
@@ -89,21 +89,21 @@ impl RevokedLogins {
         Ok(Self { entries: Arc::new(watch::Sender::new(entries)), file: Some(Arc::new(Mutex::new(file))) })
     }
 
-    /// The token that revokes a login on all hosts, if the operator key signs it. `expires` is the end of the login, or a later time.
+    /// The statement that revokes a token on all hosts, if the operator key signs it. `expires` is the end of the token, or a later time.
     #[must_use]
-    pub fn statement(id: LoginId, expires: Timestamp) -> Login {
+    pub fn statement(id: AccessTokenId, expires: Timestamp) -> TokenClaims {
         let request = SignedRequest::new(STATEMENT, "POST", REVOKE_ROUTE);
-        Login { id, level: Level::View, expires, hosts: Vec::new(), request: Some(request) }
+        TokenClaims { id, role: Role::View, expires, hosts: Vec::new(), request: Some(request) }
     }
 
     /// Adds statements that another host has sent, up to the first one that the operator key has not signed. `verifier` is that of this
     /// host.
-    pub fn learn<'a>(&self, statements: impl IntoIterator<Item = &'a str>, verifier: &LoginVerifier) {
+    pub fn learn<'a>(&self, statements: impl IntoIterator<Item = &'a str>, verifier: &TokenVerifier) {
         let mut revoked = Vec::new();
         for statement in self.unknown(statements) {
             match read_statement(statement, verifier) {
-                Ok(login) => revoked.push(login),
-                // This is normal: by the clock of the other host, the login has not expired yet, or a newer version has signed it.
+                Ok(claims) => revoked.push(claims),
+                // This is normal: by the clock of the other host, the token has not expired yet, or a newer version has signed it.
                 Err(TokenError::Expired(_) | TokenError::UnknownRestriction) => {}
                 // Honest hosts send only valid statements. A hostile host could send thousands of invalid ones, and checking them would
                 // take seconds.
@@ -111,9 +111,9 @@ impl RevokedLogins {
             }
         }
         if !revoked.is_empty()
-            && let Err(error) = self.add_all(revoked, login_time())
+            && let Err(error) = self.add_all(revoked, token_time())
         {
-            warn!(%error, "cannot revoke some logins");
+            warn!(%error, "cannot revoke some tokens");
         }
     }
 
@@ -130,28 +130,28 @@ impl RevokedLogins {
 
     /// Reports each change of the list, to send the statements to other hosts.
     #[must_use]
-    pub fn changes(&self) -> watch::Receiver<BTreeMap<LoginId, RevokedLogin>> {
+    pub fn changes(&self) -> watch::Receiver<BTreeMap<AccessTokenId, RevokedToken>> {
         self.entries.subscribe()
     }
 
-    pub(crate) fn contains(&self, id: LoginId) -> bool {
+    pub(crate) fn contains(&self, id: AccessTokenId) -> bool {
         self.entries.borrow().contains_key(&id)
     }
 
-    /// Revokes a login. Returns whether this has changed the list.
-    pub(crate) fn add(&self, revoked: RevokedLogin, now: Timestamp) -> Result<bool, RevokeError> {
+    /// Revokes a token. Returns whether this has changed the list.
+    pub(crate) fn add(&self, revoked: RevokedToken, now: Timestamp) -> Result<bool, RevokeError> {
         self.add_all(vec![revoked], now).map(|added| added > 0)
     }
 
-    /// Revokes logins. Returns the number of new and changed entries. The file is written once, after the list in memory has changed. So
-    /// a check of a login, which reads this list, does not wait for the disk.
-    fn add_all(&self, revoked: Vec<RevokedLogin>, now: Timestamp) -> Result<usize, RevokeError> {
+    /// Revokes tokens. Returns the number of new and changed entries. The file is written once, after the list in memory has changed. So
+    /// a check of a token, which reads this list, does not wait for the disk.
+    fn add_all(&self, revoked: Vec<RevokedToken>, now: Timestamp) -> Result<usize, RevokeError> {
         let (mut added, mut is_full) = (0, false);
         self.entries.send_if_modified(|entries| {
             entries.retain(|_, entry| entry.expires > now);
             for revoked in revoked {
                 // An entry with a statement replaces one without, so that other hosts learn of the revocation.
-                let is_better = |known: &RevokedLogin| {
+                let is_better = |known: &RevokedToken| {
                     known.expires < revoked.expires || (known.statement.is_none() && revoked.statement.is_some())
                 };
                 match entries.get(&revoked.id) {
@@ -185,24 +185,24 @@ impl RevokedLogins {
     }
 }
 
-/// The login that a [statement](RevokedLogins::statement) revokes.
+/// The token that a [statement](RevokedTokens::statement) revokes.
 ///
 /// # Errors
 /// If the text is no statement that is valid here.
-pub(crate) fn read_statement(statement: &str, verifier: &LoginVerifier) -> Result<RevokedLogin, TokenError> {
-    let VerifiedLogin { login, by_operator } = verifier.verify(statement, login_time())?;
-    let Login { id, expires, request, .. } = login;
+pub(crate) fn read_statement(statement: &str, verifier: &TokenVerifier) -> Result<RevokedToken, TokenError> {
+    let VerifiedToken { claims, by_operator } = verifier.verify(statement, token_time())?;
+    let TokenClaims { id, expires, request, .. } = claims;
     if !by_operator || request != Some(SignedRequest::new(STATEMENT, "POST", REVOKE_ROUTE)) {
         return Err(TokenError::Invalid);
     }
-    Ok(RevokedLogin { id, expires, statement: Some(statement.to_owned()) })
+    Ok(RevokedToken { id, expires, statement: Some(statement.to_owned()) })
 }
 
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::FileTypeExt as _;
 
-    use access::{Issuer, LoginKey};
+    use access::{Issuer, TokenKey};
 
     use super::*;
 
@@ -210,70 +210,70 @@ mod tests {
         Timestamp::from_second(second).expect("a time")
     }
 
-    fn revoked(id: u64, expires: i64) -> RevokedLogin {
-        RevokedLogin { id: LoginId(id), expires: at(expires), statement: None }
+    fn revoked(id: u64, expires: i64) -> RevokedToken {
+        RevokedToken { id: AccessTokenId(id), expires: at(expires), statement: None }
     }
 
     #[test]
-    fn revoked_logins_survive_a_restart_until_they_expire() {
+    fn revoked_tokens_survive_a_restart_until_they_expire() {
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("revoked.json");
-        let logins = RevokedLogins::open(file.clone()).expect("an empty list");
+        let logins = RevokedTokens::open(file.clone()).expect("an empty list");
         assert!(logins.add(revoked(1, 100), at(0)).expect("stored"));
         assert!(!logins.add(revoked(1, 100), at(0)).expect("known"));
-        let again = RevokedLogins::open(file.clone()).expect("the stored list");
-        assert!(again.contains(LoginId(1)));
+        let again = RevokedTokens::open(file.clone()).expect("the stored list");
+        assert!(again.contains(AccessTokenId(1)));
         assert!(again.add(revoked(2, 300), at(200)).expect("stored"));
-        assert!(!again.contains(LoginId(1)), "expired");
+        assert!(!again.contains(AccessTokenId(1)), "expired");
         std::fs::write(&file, "broken").expect("written");
-        assert!(RevokedLogins::open(file).is_err());
+        assert!(RevokedTokens::open(file).is_err());
     }
 
     #[test]
-    fn only_the_operator_key_revokes_logins_on_other_hosts() {
-        let operator = |seed| LoginKey::new(&[seed; 32], Issuer::Operator { mesh: [7; 16] });
-        let host = LoginKey::new(&[1; 32], Issuer::Host("a".to_owned()));
-        let verifier = LoginVerifier::new(&host, Some(([7; 16], operator(2).public())), Vec::new()).expect("a key");
-        let statement = RevokedLogins::statement(LoginId(5), Timestamp::MAX);
-        let logins = RevokedLogins::default();
-        let login = operator(2).sign(&Login { request: None, ..statement.clone() });
+    fn only_the_operator_key_revokes_tokens_on_other_hosts() {
+        let operator = |seed| TokenKey::new(&[seed; 32], Issuer::Operator { mesh: [7; 16] });
+        let host = TokenKey::new(&[1; 32], Issuer::Host("a".to_owned()));
+        let verifier = TokenVerifier::new(&host, Some(([7; 16], operator(2).public())), Vec::new()).expect("a key");
+        let statement = RevokedTokens::statement(AccessTokenId(5), Timestamp::MAX);
+        let logins = RevokedTokens::default();
+        let claims = operator(2).sign(&TokenClaims { request: None, ..statement.clone() });
         let signed = operator(2).sign(&statement);
-        for other in [host.sign(&statement), operator(3).sign(&statement), "x".to_owned(), login] {
+        for other in [host.sign(&statement), operator(3).sign(&statement), "x".to_owned(), claims] {
             logins.learn([&*other, &*signed], &verifier);
-            assert!(!logins.contains(LoginId(5)), "the rest of a hostile host's statements is not checked");
+            assert!(!logins.contains(AccessTokenId(5)), "the rest of a hostile host's statements is not checked");
         }
         logins.learn([&*signed], &verifier);
-        assert!(logins.contains(LoginId(5)));
+        assert!(logins.contains(AccessTokenId(5)));
         assert!(logins.unknown([&*signed]).is_empty());
         let sent: Vec<_> = logins.changes().borrow().values().map(|entry| entry.statement.clone()).collect();
         assert_eq!(sent, [Some(signed)]);
     }
 
     #[tokio::test]
-    async fn checks_of_logins_do_not_wait_for_the_disk() {
+    async fn checks_of_tokens_do_not_wait_for_the_disk() {
         let directory = tempfile::tempdir().expect("a directory");
         let [file, new] = ["revoked.json", "revoked.new"].map(|name| directory.path().join(name));
         // This named pipe replaces the new file. The writer waits until the test reads the pipe.
         assert!(std::process::Command::new("mkfifo").arg(&new).status().expect("mkfifo").success());
-        let logins = RevokedLogins::open(file.clone()).expect("an empty list");
+        let logins = RevokedTokens::open(file.clone()).expect("an empty list");
         let (writer, mut changes) = (logins.clone(), logins.changes());
         let batch = (0..100).map(|id| revoked(id, 100)).collect();
         let writer = std::thread::spawn(move || writer.add_all(batch, at(0)));
         changes.wait_for(|entries| entries.len() == 100).await.expect("the list exists");
-        assert!(logins.contains(LoginId(99)));
-        let written: Vec<RevokedLogin> = serde_json::from_slice(&std::fs::read(&new).expect("a list")).expect("JSON");
+        assert!(logins.contains(AccessTokenId(99)));
+        let written: Vec<RevokedToken> = serde_json::from_slice(&std::fs::read(&new).expect("a list")).expect("JSON");
         assert_eq!((written.len(), writer.join().expect("no panic").expect("stored")), (100, 100));
         let is_pipe = std::fs::metadata(&file).expect("a file").file_type().is_fifo();
         assert!(is_pipe, "the list was written only once");
     }
 
     #[test]
-    fn the_number_of_revoked_logins_is_limited() {
-        let logins = RevokedLogins::default();
+    fn the_number_of_revoked_tokens_is_limited() {
+        let logins = RevokedTokens::default();
         for id in 0..REVOKED_MAX {
             assert!(logins.add(revoked(id as u64, 100), at(0)).expect("room"));
         }
         assert!(matches!(logins.add(revoked(u64::MAX, 100), at(0)), Err(RevokeError::Full)));
-        assert!(logins.contains(LoginId(0)));
+        assert!(logins.contains(AccessTokenId(0)));
     }
 }

@@ -1,29 +1,29 @@
 //! The actions that are possible with a container, a process or a host in its current state.
 
-use access::Level;
+use access::Role;
 use api::control::Action;
 
 use crate::auth::{Auth, Caller};
 use crate::control::{ContainerPhase, ContainerState, ProcessState};
 
-/// ID, label and level of an action, and whether people have to confirm it.
-struct Kind(&'static str, &'static str, Level, bool);
+/// ID, label and role of an action, and whether people have to confirm it.
+struct Kind(&'static str, &'static str, Role, bool);
 
-const LOGS: Kind = Kind("logs", "Logs", Level::Logs, false);
-const EXEC: Kind = Kind("exec", "Terminal", Level::Exec, false);
-const ATTACH: Kind = Kind("attach", "Attach", Level::Exec, false);
-const INSPECT: Kind = Kind("inspect", "Inspect", Level::Exec, false);
-const START: Kind = Kind("start", "Start", Level::Lifecycle, false);
-const STOP: Kind = Kind("stop", "Stop", Level::Lifecycle, false);
-const RESTART: Kind = Kind("restart", "Restart", Level::Lifecycle, false);
-const PAUSE: Kind = Kind("pause", "Pause", Level::Lifecycle, false);
-const UNPAUSE: Kind = Kind("unpause", "Unpause", Level::Lifecycle, false);
-const KILL: Kind = Kind("kill", "Kill", Level::Lifecycle, true);
-const REMOVE: Kind = Kind("remove", "Remove", Level::Lifecycle, true);
-const SHELL: Kind = Kind("shell", "Terminal", Level::Host, false);
+const LOGS: Kind = Kind("logs", "Logs", Role::Logs, false);
+const EXEC: Kind = Kind("exec", "Terminal", Role::Exec, false);
+const ATTACH: Kind = Kind("attach", "Attach", Role::Exec, false);
+const INSPECT: Kind = Kind("inspect", "Inspect", Role::Exec, false);
+const START: Kind = Kind("start", "Start", Role::Lifecycle, false);
+const STOP: Kind = Kind("stop", "Stop", Role::Lifecycle, false);
+const RESTART: Kind = Kind("restart", "Restart", Role::Lifecycle, false);
+const PAUSE: Kind = Kind("pause", "Pause", Role::Lifecycle, false);
+const UNPAUSE: Kind = Kind("unpause", "Unpause", Role::Lifecycle, false);
+const KILL: Kind = Kind("kill", "Kill", Role::Lifecycle, true);
+const REMOVE: Kind = Kind("remove", "Remove", Role::Lifecycle, true);
+const SHELL: Kind = Kind("shell", "Terminal", Role::Host, false);
 
-fn offer(Kind(id, label, level, needs_confirmation): &Kind, auth: &Auth, caller: &Caller) -> Action {
-    let refused = caller.check_shown_level(auth, *level).err();
+fn offer(Kind(id, label, role, needs_confirmation): &Kind, auth: &Auth, caller: &Caller) -> Action {
+    let refused = caller.check_shown_role(auth, *role).err();
     let reason = refused.as_ref().map(ToString::to_string).unwrap_or_default();
     Action { id, label, is_allowed: refused.is_none(), reason, needs_confirmation: *needs_confirmation, started: None }
 }
@@ -41,7 +41,7 @@ pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerS
     };
     let action = |kind: &Kind| match &state.controls_host {
         Some(why) if [EXEC.0, ATTACH.0].contains(&kind.0) => {
-            let action = offer(&Kind(kind.0, kind.1, Level::Host, kind.3), auth, caller);
+            let action = offer(&Kind(kind.0, kind.1, Role::Host, kind.3), auth, caller);
             let reason = if action.is_allowed { String::new() } else { format!("{why}: {}", action.reason) };
             Action { reason, ..action }
         }
@@ -52,8 +52,8 @@ pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerS
 
 /// The actions that are possible with a process.
 pub(crate) fn process_actions(auth: &Auth, caller: &Caller, process: ProcessState) -> Vec<Action> {
-    let level = if process.is_contained { Level::Exec } else { Level::Host };
-    let signal = offer(&Kind("signal", "Send a signal", level, true), auth, caller);
+    let role = if process.is_contained { Role::Exec } else { Role::Host };
+    let signal = offer(&Kind("signal", "Send a signal", role, true), auth, caller);
     vec![Action { started: Some(process.id.start), ..signal }]
 }
 

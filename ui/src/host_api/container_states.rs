@@ -1,5 +1,5 @@
 //! The current states of containers, for the buttons of pages. Each open page asks every three seconds, and everybody who sees the map may
-//! ask. So the runtime gets only a few requests at a time, at most one for each container. Each answer is used for a second.
+//! ask. So the runtime gets only a few requests at a time, at most one for each container. Each response is used for a second.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::control::{ContainerState, ControlError, HostControls};
 /// Age up to which a state is used.
 const AGE_MAX: Duration = Duration::from_secs(1);
 
-/// Maximum number of requests at the same time. If Docker does not answer for one container, requests for the other containers must not
+/// Maximum number of requests at the same time. If Docker does not respond for one container, requests for the other containers must not
 /// wait.
 const REQUESTS_MAX: usize = 8;
 
@@ -36,8 +36,8 @@ impl Default for ContainerStates {
 impl ContainerStates {
     /// The state of a container.
     pub(super) async fn get(&self, host: &dyn HostControls, id: &str) -> Result<ContainerState, ControlError> {
-        let turn = self.turn(id);
-        let _turn = turn.lock().await;
+        let permit = self.permit(id);
+        let _permit = permit.lock().await;
         if let Some(state) = self.known(id) {
             return Ok(state);
         }
@@ -49,9 +49,9 @@ impl ContainerStates {
     }
 
     /// The lock of a container.
-    fn turn(&self, id: &str) -> Arc<tokio::sync::Mutex<()>> {
+    fn permit(&self, id: &str) -> Arc<tokio::sync::Mutex<()>> {
         let mut asked = self.asked.lock();
-        asked.retain(|_, turn| Arc::strong_count(turn) > 1);
+        asked.retain(|_, permit| Arc::strong_count(permit) > 1);
         asked.entry(id.to_owned()).or_default().clone()
     }
 
@@ -75,15 +75,15 @@ mod tests {
     use crate::NoControls;
 
     #[tokio::test(start_paused = true)]
-    async fn a_container_without_an_answer_does_not_block_the_others() {
+    async fn a_container_without_a_response_does_not_block_the_others() {
         let states = ContainerStates::default();
-        let stuck = states.turn("stuck");
+        let stuck = states.permit("stuck");
         let _asking = stuck.lock().await;
         let ask = |id| timeout(Duration::from_secs(1), states.get(&NoControls, id));
-        assert!(ask("stuck").await.is_err(), "the second question waits for the first one");
+        assert!(ask("stuck").await.is_err(), "the second query waits for the first one");
         assert!(matches!(ask("web").await, Ok(Err(ControlError::Unavailable(_)))));
         assert_eq!(states.asked.lock().len(), 2);
-        states.turn("db");
+        states.permit("db");
         assert_eq!(states.asked.lock().len(), 2, "unused locks are removed");
     }
 }

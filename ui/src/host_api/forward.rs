@@ -1,22 +1,22 @@
-//! Passes requests for another host on to its peer, and the answers back. Bytes of upgraded connections, such as WebSockets, are copied
+//! Passes requests for another host on to its peer, and the responses back. Bytes of upgraded connections, such as WebSockets, are copied
 //! in both directions.
 //!
 //! ```text
-//! browser ── HTTP ──▶ this peer ══ stream of the mesh, HTTP/1.1 ══▶ target peer, which checks the login
+//! browser ── HTTP ──▶ this peer ══ stream of the mesh, HTTP/1.1 ══▶ target peer, which checks the token
 //! ```
 //!
-//! The target peer lets all members of the mesh see the map without a login. So this peer has to check that its client may see the map.
+//! The target peer lets all members of the mesh see the map without a token. So this peer has to check that its client may see the map.
 //! It also checks the origin of the web page, and whether the client's connection is encrypted, because the target peer cannot see them.
 //!
-//! For a browser, the answer comes from this peer. If the other host is hostile, scripts in its answer could control all hosts. So this
+//! For a browser, the response comes from this peer. If the other host is hostile, scripts in its response could control all hosts. So this
 //! peer lets through only data: it removes most headers, and allows only media types that browsers do not execute.
 //!
 //! The other host gets the caller's token only if it has to act. A page that shows a container regularly asks which actions are possible.
-//! For these requests, the other host gets only the level of the login.
+//! For these requests, the other host gets only the role of the token.
 
 use std::sync::Arc;
 
-use access::{Level, Login, LoginId, LoginKey, SignedRequest, TokenError, VerifiedLogin};
+use access::{AccessTokenId, Role, SignedRequest, TokenClaims, TokenError, TokenKey, VerifiedToken};
 use api::control::MULTIPLEXED;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::header::{
@@ -39,7 +39,7 @@ use topology::{ContainerId, HostId, HostLiveness};
 use tracing::debug;
 
 use crate::auth::{
-    self, AccessError, CLIENT_HEADER, Caller, Identity, LEVEL_HEADER, OPERATOR_HEADER, client_header, credentials,
+    self, AccessError, CLIENT_HEADER, Caller, Identity, OPERATOR_HEADER, ROLE_HEADER, client_header, credentials,
 };
 use crate::control::ControlError;
 use crate::host_api::error::HostApiError;
@@ -57,7 +57,7 @@ const COPY_BYTES: usize = 32 * 1024;
 /// Headers of a request that the other host needs. Others can contain secrets, for example cookies or the password for a proxy.
 const OF_REQUESTS: [HeaderName; 3] = [ACCEPT, CONTENT_TYPE, HOST];
 
-/// Headers that open a WebSocket, in the request or the answer.
+/// Headers that open a WebSocket, in the request or the response.
 const OF_WEBSOCKETS: [HeaderName; 6] =
     [CONNECTION, UPGRADE, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION];
 
@@ -68,7 +68,7 @@ const READING: [&str; 7] =
 /// Media types of data. Browsers execute none of them.
 const DATA: [&str; 3] = ["application/json", PLAIN_TEXT, MULTIPLEXED];
 
-/// Answers requests for this host, and passes on all others. The path of the request names the host, or a pipe on it (`weave_scope`).
+/// Responds to requests for this host, and passes on all others. The path of the request names the host, or a pipe on it (`weave_scope`).
 pub(crate) async fn forward_to_host(
     State(api): State<Arc<HostApi>>,
     parameters: RawPathParams,
@@ -107,8 +107,8 @@ async fn forward(
         return Err(HostApiError::ForwardedTwice(quoted(host.as_str())).into());
     }
     let client = source.client(&api.server.proxies, &parts.headers);
-    let login = check(api, host, client, &parts)?;
-    if let (ForwardedLogin::Token(_) | ForwardedLogin::Signed { .. }, Some(container)) = (&login, container) {
+    let claims = check(api, host, client, &parts)?;
+    if let (ForwardedToken::Token(_) | ForwardedToken::Signed { .. }, Some(container)) = (&claims, container) {
         check_owner(api, host, container)?;
     }
     let is_upgrade = parts.headers.contains_key(UPGRADE);
@@ -125,44 +125,44 @@ async fn forward(
     parts.headers =
         selected(&parts.headers, |name, _| OF_REQUESTS.contains(name) || (is_upgrade && OF_WEBSOCKETS.contains(name)));
     credentials::remove_token(&mut parts.headers);
-    match login {
-        ForwardedLogin::Nothing => {}
-        ForwardedLogin::Level(level) => {
-            parts.headers.insert(LEVEL_HEADER, HeaderValue::from_static(level.name()));
+    match claims {
+        ForwardedToken::Nothing => {}
+        ForwardedToken::Role(role) => {
+            parts.headers.insert(ROLE_HEADER, HeaderValue::from_static(role.name()));
             if let Some(key) = &api.auth.operator {
                 let public = HeaderValue::try_from(HEXLOWER.encode(&key.public())).expect("digits are ASCII");
                 parts.headers.insert(OPERATOR_HEADER, public);
             }
         }
-        ForwardedLogin::Token(token) => {
+        ForwardedToken::Token(token) => {
             parts.headers.insert(AUTHORIZATION, authorization(&token)?);
         }
-        ForwardedLogin::Signed { key, id, level } => {
+        ForwardedToken::Signed { key, id, role } => {
             let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
             let request = SignedRequest::new(&peer.nonce().await?, parts.method.as_str(), path);
-            parts.headers.insert(AUTHORIZATION, authorization(&sign_for(key, host, id, level, request))?);
+            parts.headers.insert(AUTHORIZATION, authorization(&sign_for(key, host, id, role, request))?);
         }
     }
     parts.headers.insert(CLIENT_HEADER, client_header(client));
     // People may read logs slowly, for example with a pager.
     RequestConnection::of(&parts.extensions).write_limit.set(IDLE_MAX);
     parts.extensions.clear();
-    let mut answer = peer.send(Request::from_parts(parts, body)).await?;
+    let mut response = peer.send(Request::from_parts(parts, body)).await?;
     match permit {
-        Some(permit) if answer.status() == StatusCode::SWITCHING_PROTOCOLS => {
-            let peer_upgrade = hyper::upgrade::on(&mut answer);
+        Some(permit) if response.status() == StatusCode::SWITCHING_PROTOCOLS => {
+            let peer_upgrade = hyper::upgrade::on(&mut response);
             api.server.tasks.spawn(copy(api.server.stop.clone(), client_upgrade, peer_upgrade, permit));
-            *answer.headers_mut() = selected(answer.headers(), |name, _| OF_WEBSOCKETS.contains(name));
+            *response.headers_mut() = selected(response.headers(), |name, _| OF_WEBSOCKETS.contains(name));
         }
-        _ => *answer.headers_mut() = headers_of_data(answer.headers()),
+        _ => *response.headers_mut() = headers_of_data(response.headers()),
     }
-    Ok(answer)
+    Ok(response)
 }
 
-/// The headers that an answer of another host may have. Unknown media types become plain text. The router adds the headers that
+/// The headers that a response of another host may have. Unknown media types become plain text. The router adds the headers that
 /// protect the browser.
-fn headers_of_data(answer: &HeaderMap) -> HeaderMap {
-    let mut headers = selected(answer, |name, value| {
+fn headers_of_data(response: &HeaderMap) -> HeaderMap {
+    let mut headers = selected(response, |name, value| {
         name == RETRY_AFTER
             || (name == CONTENT_TYPE && DATA.iter().any(|data| value == data))
             // Another method would let the browser ask for a password.
@@ -178,23 +178,23 @@ fn selected(headers: &HeaderMap, is_selected: impl Fn(&HeaderName, &HeaderValue)
     selected.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// The part of the caller's login that the other host learns.
-enum ForwardedLogin<'a> {
-    /// Nothing, because the login is valid on this host only.
+/// The part of the caller's token that the other host learns.
+enum ForwardedToken<'a> {
+    /// Nothing, because the token is valid on this host only.
     Nothing,
-    /// The level that this peer has verified.
-    Level(Level),
+    /// The role that this peer has verified.
+    Role(Role),
     /// The token, because the other host has to check it.
     Token(String),
-    /// This peer signs the request for the caller, who has this level here.
-    Signed { key: &'a LoginKey, id: LoginId, level: Level },
+    /// This peer signs the request for the caller, who has this role here.
+    Signed { key: &'a TokenKey, id: AccessTokenId, role: Role },
 }
 
 /// Checks that a client may send a request to `host` through this peer.
-fn check<'a>(api: &'a HostApi, host: &HostId, client: Client, request: &Parts) -> Result<ForwardedLogin<'a>, ApiError> {
+fn check<'a>(api: &'a HostApi, host: &HostId, client: Client, request: &Parts) -> Result<ForwardedToken<'a>, ApiError> {
     auth::check_origin(&api.auth, request)?;
-    // Terminals are as secret as logins, and the other host cannot see whether the client's connection is encrypted. The checks of logins
-    // below are not enough, because the pipe of a terminal needs only the level `view`.
+    // Terminals are as secret as tokens, and the other host cannot see whether the client's connection is encrypted. The checks of tokens
+    // below are not enough, because the pipe of a terminal needs only the role `view`.
     if request.headers.contains_key(UPGRADE) {
         auth::check_privacy(&api.auth, request)?;
     }
@@ -204,46 +204,46 @@ fn check<'a>(api: &'a HostApi, host: &HostId, client: Client, request: &Parts) -
         let mesh = api.server.peers.borrow().clone();
         let name = mesh.peers.iter().find(|peer| peer.id == *host).map_or("", |peer| &peer.host);
         match api.auth.verify_for(&[host.as_str(), name], &token, client) {
-            Ok(VerifiedLogin { login, by_operator: true }) => {
-                if login.level > Level::View {
+            Ok(VerifiedToken { claims, by_operator: true }) => {
+                if claims.role > Role::View {
                     auth::check_privacy(&api.auth, request)?;
                 }
                 // A token for a single request is always sent, because the other host has to check that it was not used before. Nobody
                 // can use such a token a second time.
-                let hides_token = is_reading && login.request.is_none();
-                return Ok(if hides_token { ForwardedLogin::Level(login.level) } else { ForwardedLogin::Token(token) });
+                let hides_token = is_reading && claims.request.is_none();
+                return Ok(if hides_token { ForwardedToken::Role(claims.role) } else { ForwardedToken::Token(token) });
             }
-            // Only the other host can verify its own logins.
+            // Only the other host can verify its own tokens.
             Err(AccessError::BadToken(TokenError::OtherHost(issuer))) if issuer == host.as_str() => {
                 auth::check_privacy(&api.auth, request)?;
-                return Ok(ForwardedLogin::Token(token));
+                return Ok(ForwardedToken::Token(token));
             }
-            // The login is not valid on the other host. If the client may see the map here, it may still read the list of actions there.
+            // The token is not valid on the other host. If the client may see the map here, it may still read the list of actions there.
             // The list says that no action is allowed, and why.
             Err(AccessError::BadToken(TokenError::NotThisHost(_))) if is_reading => {
-                Caller::of(&api.auth, request)?.check_level(&api.auth, Level::View)?;
-                return Ok(ForwardedLogin::Nothing);
+                Caller::of(&api.auth, request)?.check_role(&api.auth, Role::View)?;
+                return Ok(ForwardedToken::Nothing);
             }
             Err(error) => return Err(error.into()),
             Ok(_) => {}
         }
     }
     let caller = Caller::of(&api.auth, request)?;
-    caller.check_level(&api.auth, Level::View)?;
+    caller.check_role(&api.auth, Role::View)?;
     let id = match &caller.identity {
-        Identity::Root => LoginId(0),
-        Identity::Login(verified) => verified.login.id,
-        Identity::Nobody | Identity::ProxyUser(_) => return Ok(ForwardedLogin::Nothing),
+        Identity::Root => AccessTokenId(0),
+        Identity::Token(verified) => verified.claims.id,
+        Identity::Nobody | Identity::ProxyUser(_) => return Ok(ForwardedToken::Nothing),
     };
     Ok(match (&api.auth.operator, caller.granted) {
-        (Some(_), Some(level)) if is_reading => ForwardedLogin::Level(level),
-        (Some(key), Some(level)) => ForwardedLogin::Signed { key, id, level },
-        _ => ForwardedLogin::Nothing,
+        (Some(_), Some(role)) if is_reading => ForwardedToken::Role(role),
+        (Some(key), Some(role)) => ForwardedToken::Signed { key, id, role },
+        _ => ForwardedToken::Nothing,
     })
 }
 
 /// Checks that no other host says that it runs the container too. If two hosts say this, the map shows the container on only one of them.
-/// A hostile host could claim the containers of other hosts in this way. It would then get the logins and the input of people who want to
+/// A hostile host could claim the containers of other hosts in this way. It would then get the tokens and the input of people who want to
 /// control them.
 ///
 /// A host that knows no name for the container does not count. The container then runs inside of another container of that host, and that
@@ -264,16 +264,16 @@ fn check_owner(api: &HostApi, host: &HostId, container: &str) -> Result<(), ApiE
     Err(ControlError::NotPossible(reason).into())
 }
 
-/// Whether the client may see the map of this host. It may not if it has a login that only another host can verify.
+/// Whether the client may see the map of this host. It may not if it has a token that only another host can verify.
 fn may_view(api: &HostApi, request: &Parts) -> bool {
     let caller = Caller::of(&api.auth, request);
-    api.auth.view_without_login || caller.is_ok_and(|caller| caller.check_level(&api.auth, Level::View).is_ok())
+    api.auth.view_without_login || caller.is_ok_and(|caller| caller.check_role(&api.auth, Role::View).is_ok())
 }
 
 /// A token for a single request to a host. It needs no time of expiry, because the host accepts the number in it only once and for a
 /// short time. So the clocks of the hosts need not agree.
-fn sign_for(key: &LoginKey, host: &HostId, id: LoginId, level: Level, request: SignedRequest) -> String {
-    key.sign(&Login { id, level, expires: Timestamp::MAX, hosts: vec![host.to_string()], request: Some(request) })
+fn sign_for(key: &TokenKey, host: &HostId, id: AccessTokenId, role: Role, request: SignedRequest) -> String {
+    key.sign(&TokenClaims { id, role, expires: Timestamp::MAX, hosts: vec![host.to_string()], request: Some(request) })
 }
 
 /// The value of the header with a token.

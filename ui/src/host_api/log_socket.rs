@@ -4,7 +4,7 @@
 //! logs would block all other requests of the page. This limit does not apply to WebSockets. Proxies pass on their messages at once.
 //! Pings prevent proxies from closing the connection while the container writes nothing.
 //!
-//! The messages contain the log in the format [`MULTIPLEXED`](api::control::MULTIPLEXED). The client answers each message after it has
+//! The messages contain the log in the format [`MULTIPLEXED`](api::control::MULTIPLEXED). The client responds to each message after it has
 //! processed it. So a slow client slows down the reader of the log.
 
 use std::io;
@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use crate::http::fair_limit::Permit;
-use crate::http::websocket::{self, say_goodbye};
+use crate::http::websocket::{self, close};
 use crate::views::live::socket::INCOMING_BYTES_MAX;
 
 /// Number of messages that the client can leave unanswered. Each has at most 64 KiB.
@@ -61,7 +61,7 @@ impl<L: Stream<Item = io::Result<Bytes>> + Unpin> LogSocket<L> {
         let (code, reason) =
             end.map_or_else(|reason| (CloseCode::Away, reason), |()| (CloseCode::Normal, "the log has ended"));
         tokio::select! {
-            _ = timeout(FAREWELL_DEADLINE, say_goodbye(&mut socket, code, reason)) => {}
+            _ = timeout(FAREWELL_DEADLINE, close(&mut socket, code, reason)) => {}
             () = async { permit.lost().await; sleep(SHUTDOWN_DEADLINE).await } => {}
             () = async { stop.cancelled().await; sleep(SHUTDOWN_DEADLINE).await } => {}
         }
@@ -88,7 +88,7 @@ async fn send(
                 }
                 None => return Ok(()),
             },
-            answer = socket.next() => match answer {
+            response = socket.next() => match response {
                 Some(Ok(Message::Binary(_) | Message::Text(_))) => {
                     unanswered = unanswered.saturating_sub(1);
                     continue;
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_does_not_answer_stops_the_log() {
+    async fn a_client_that_does_not_respond_stops_the_log() {
         let (near, far) = duplex(1024 * 1024);
         let mut server = WebSocketStream::from_raw_socket(near, Role::Server, None).await;
         let mut client = WebSocketStream::from_raw_socket(far, Role::Client, None).await;

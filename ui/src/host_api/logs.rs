@@ -18,7 +18,7 @@ use super::{ContainerPath, container_id};
 use crate::auth::Caller;
 use crate::auth::audit::AuditedAction;
 use crate::auth::credentials::selected_protocol;
-use crate::auth::login_end::{LoginEnd, until_login_ends};
+use crate::auth::token_end::{TokenEnd, until_token_ends};
 use crate::control::{LogOptions, Output, OutputChannel};
 use crate::host_api::HostApi;
 use crate::host_api::error::HostApiError;
@@ -27,7 +27,7 @@ use crate::http::PLAIN_TEXT;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
 use crate::http::source::RequestConnection;
-use crate::server::clock::login_time;
+use crate::server::clock::token_time;
 
 /// Maximum number of logs that clients read at the same time. Each needs about 200 KB of memory.
 pub(super) const LOGS_MAX: usize = 64;
@@ -67,7 +67,7 @@ pub(crate) async fn logs(
     let output = action.record(api.host.logs(&id, options).await)?;
     // People may read slowly, for example with a pager.
     write_limit.set(IDLE_MAX);
-    let output = until_login_ends(output, LoginEnd::of(&caller, &api.auth));
+    let output = until_token_ends(output, TokenEnd::of(&caller, &api.auth));
     if let Ok(accepted) = create_response(&request) {
         let log = Box::pin(output.map(|piece| piece.map(|piece| frame(&piece))));
         let socket = LogSocket { log, permit, stop: api.server.stop.clone() };
@@ -77,9 +77,9 @@ pub(crate) async fn logs(
                 Err(error) => debug!(%error, "the client left before the WebSocket opened"),
             }
         });
-        let mut answer = accepted.map(|()| Body::empty());
-        answer.headers_mut().extend(selected_protocol(request.headers()));
-        return Ok(answer);
+        let mut response = accepted.map(|()| Body::empty());
+        response.headers_mut().extend(selected_protocol(request.headers()));
+        return Ok(response);
     }
     let accepted = request.headers().get_all(ACCEPT).into_iter().filter_map(|value| value.to_str().ok());
     let is_multiplexed = accepted.into_iter().any(|value| value.contains(MULTIPLEXED));
@@ -94,7 +94,7 @@ pub(crate) async fn logs(
 fn options(query: &Params) -> Result<LogOptions, ApiError> {
     Ok(LogOptions {
         follow: flag(query, "follow"),
-        since: since(query, login_time().as_second())?,
+        since: since(query, token_time().as_second())?,
         tail: number(query, "tail", "it is a number of lines")?,
         timestamps: flag(query, "timestamps"),
     })

@@ -33,7 +33,7 @@ pub(crate) use messages::Framing;
 pub(crate) use permits::TerminalPermits;
 
 use crate::auth::audit::AuditedAction;
-use crate::auth::login_end::LoginEnd;
+use crate::auth::token_end::TokenEnd;
 use crate::auth::{Caller, credentials};
 use crate::control::{TerminalRequest, TerminalSize, TerminalTarget};
 use crate::host_api::error::HostApiError;
@@ -132,9 +132,9 @@ fn open(
 ) -> Result<Response, ApiError> {
     let (resized, size) = watch::channel(wanted.size);
     let options = TerminalOptions { framing: Framing::Channels, window, resized, size, end: CancellationToken::new() };
-    let mut answer = start(api, caller, wanted, options, request)?;
-    answer.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
-    Ok(answer)
+    let mut response = start(api, caller, wanted, options, request)?;
+    response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
+    Ok(response)
 }
 
 /// How a client uses a session.
@@ -151,7 +151,7 @@ pub(crate) struct TerminalOptions {
 /// Opens a WebSocket for a new session. If the program does not start, the client learns it through the WebSocket.
 ///
 /// Browsers do not tell a page why a WebSocket was refused. So the page sends the same request again without a WebSocket. This request
-/// gets the same answer, because the server checks last whether a request opens a WebSocket.
+/// gets the same response, because the server checks last whether a request opens a WebSocket.
 pub(crate) fn start(
     api: &Arc<HostApi>,
     caller: &Caller,
@@ -169,9 +169,9 @@ pub(crate) fn start(
     let (name, target) = describe(&wanted.target);
     let action = AuditedAction::new(api.auth.audit.as_ref(), caller, name, &target).with_start();
     let host_access = caller.host_access(&api.auth);
-    let login_end = LoginEnd::of(caller, &api.auth);
+    let token_end = TokenEnd::of(caller, &api.auth);
     let client = caller.client;
-    let session = TerminalSession { api: api.clone(), client, wanted, host_access, options, permit, action, login_end };
+    let session = TerminalSession { api: api.clone(), client, wanted, host_access, options, permit, action, token_end };
     api.server.tasks.spawn(async move {
         match upgrade.await {
             Ok(upgraded) => session.run(upgraded).await,

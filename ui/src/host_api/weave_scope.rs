@@ -1,7 +1,7 @@
 //! The API of Weave Scope for controls, so that its clients also work with this server. The controls do the same as the routes in
 //! `host_api`.
 //!
-//! A control that opens a terminal returns the ID of a **pipe**. The client then opens a WebSocket to this pipe. A login with the level
+//! A control that opens a terminal returns the ID of a **pipe**. The client then opens a WebSocket to this pipe. A token with the role
 //! `view` is enough for this, because the ID is random, and is valid for only one WebSocket. The ID also contains the host, so that each
 //! peer can find the pipe.
 
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Level;
+use access::Role;
 use api::control::StillWorking;
 use axum::Json;
 use axum::body::Bytes;
@@ -66,13 +66,13 @@ impl Control {
         })
     }
 
-    fn level(self) -> Level {
+    fn role(self) -> Role {
         match self {
-            Self::Change(..) => Level::Lifecycle,
-            Self::Exec | Self::Attach => Level::Exec,
-            Self::HostShell => Level::Host,
+            Self::Change(..) => Role::Lifecycle,
+            Self::Exec | Self::Attach => Role::Exec,
+            Self::HostShell => Role::Host,
             // Needs the ID of a pipe, which only its owner knows.
-            Self::Resize => Level::View,
+            Self::Resize => Role::View,
         }
     }
 }
@@ -88,7 +88,7 @@ pub(crate) async fn control(
 ) -> Result<Response, ApiError> {
     let (_, node, name) = path_parameters(path)?;
     let control = Control::parse(&name).ok_or_else(|| RequestError::NoRoute(quoted(&format!("the control {name}"))))?;
-    caller.check_level(&api.auth, control.level())?;
+    caller.check_role(&api.auth, control.role())?;
     let container = || {
         let id = node.strip_suffix(";<container>").map(str::to_owned);
         id.ok_or_else(|| ControlError::NotFound(format!("{:?} is not a container", quoted(&node))))

@@ -1,11 +1,11 @@
-//! Checks invitations. An invitation is a login with the level `view` that the key of a tenant has signed.
+//! Checks invitations. An invitation is a token with the role `view` that the key of a tenant has signed.
 
-use access::{Level, LoginId, LoginKey, LoginVerifier, TokenError};
+use access::{AccessTokenId, Role, TokenError, TokenKey, TokenVerifier};
 use api::ErrorCode;
 use jiff::Timestamp;
 
 use crate::http::error::ApiError;
-use crate::server::clock::login_time;
+use crate::server::clock::token_time;
 
 /// Why the hosted service refuses a request. Each text says what to do about it.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,7 +24,7 @@ pub(crate) enum InvitationError {
     #[error("this invitation was revoked; ask for a new one")]
     Revoked,
     #[error(
-        "this service accepts only an invitation with the level view; operators control hosts with `scope open \
+        "this service accepts only an invitation with the role view; operators control hosts with `scope open \
          --service-token-file FILE --key operator.key`"
     )]
     NotAnInvitation,
@@ -50,18 +50,18 @@ impl From<InvitationError> for ApiError {
     }
 }
 
-/// Accepts only the logins that `key` has signed.
-pub(super) fn verifier(key: &LoginKey) -> LoginVerifier {
-    LoginVerifier::new(key, None, Vec::new()).expect("there is no operator key that could be invalid")
+/// Accepts only the tokens that `key` has signed.
+pub(super) fn verifier(key: &TokenKey) -> TokenVerifier {
+    TokenVerifier::new(key, None, Vec::new()).expect("there is no operator key that could be invalid")
 }
 
 /// Checks that `token` is a valid invitation of the tenant whose key is `key`.
 pub(super) fn verify(
     token: &str,
-    key: &LoginKey,
-    is_revoked: impl FnOnce(LoginId) -> bool,
+    key: &TokenKey,
+    is_revoked: impl FnOnce(AccessTokenId) -> bool,
 ) -> Result<(), InvitationError> {
-    let verified = verifier(key).verify(token, login_time()).map_err(|error| match error {
+    let verified = verifier(key).verify(token, token_time()).map_err(|error| match error {
         TokenError::Invalid | TokenError::UnknownRestriction => InvitationError::Invalid,
         TokenError::OtherHost(_) => InvitationError::OtherTenant,
         TokenError::Expired(at) => InvitationError::Expired(at),
@@ -72,8 +72,8 @@ pub(super) fn verify(
         | TokenError::OtherOperator
         | TokenError::NotSigned => InvitationError::NotAnInvitation,
     })?;
-    if verified.login.level > Level::View || verified.login.request.is_some() {
+    if verified.claims.role > Role::View || verified.claims.request.is_some() {
         return Err(InvitationError::NotAnInvitation);
     }
-    if is_revoked(verified.login.id) { Err(InvitationError::Revoked) } else { Ok(()) }
+    if is_revoked(verified.claims.id) { Err(InvitationError::Revoked) } else { Ok(()) }
 }

@@ -28,7 +28,7 @@ pub(super) struct RequestLimit {
     permits: FairLimit,
 }
 
-/// The permit of a request in the limit. Each request has one in its extensions. Work that continues after the answer keeps a clone.
+/// The permit of a request in the limit. Each request has one in its extensions. Work that continues after the response keeps a clone.
 #[derive(Clone, Debug)]
 pub struct RequestPermit(Arc<Permit>);
 
@@ -55,7 +55,7 @@ impl RequestPermit {
     }
 }
 
-/// Answers a request if its client gets a permit.
+/// Responds to a request if its client gets a permit.
 pub(super) async fn limit_requests(
     State(limit): State<RequestLimit>,
     mut request: Request,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::{Level, LoginId, LoginKey};
+use access::{AccessTokenId, Role, TokenKey};
 use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
@@ -13,9 +13,9 @@ use tracing::{Instrument as _, warn};
 
 use super::{invitation, routes};
 use crate::app::features::Features;
-use crate::server::clock::login_time;
+use crate::server::clock::token_time;
 use crate::server::{MapHosts, ServerLimits};
-use crate::{App, Controls, RevokedLogin};
+use crate::{App, Controls, RevokedToken};
 
 /// Number of requests of a tenant that render at the same time, and number of live views that do. So a tenant renders on at most two
 /// threads.
@@ -24,8 +24,8 @@ const RENDERS_MAX: usize = 1;
 /// The settings of a [`TenantSite`] that are not in its [`App`].
 pub struct TenantSiteConfig {
     /// The key that has signed the invitations.
-    pub key: LoginKey,
-    /// Opens streams to the hosts, for their gauges and details.
+    pub key: TokenKey,
+    /// Opens streams to the hosts, for their metrics and details.
     pub hosts: Arc<dyn PeerStreams>,
     /// Maximum number of open live views. A browser tab has one.
     pub browsers_max: usize,
@@ -47,7 +47,7 @@ impl TenantSite {
             verifier: Arc::new(invitation::verifier(&key)),
             key,
             peers: hosts,
-            limit: Level::View,
+            limit: Role::View,
             view_without_login: false,
             ..Controls::none(&app.about)
         };
@@ -62,9 +62,9 @@ impl TenantSite {
         Self { routes: routes::of_tenant(&features), features, _running: stop.drop_guard() }
     }
 
-    /// Answers a request that [`Front::admit`](super::Front::admit) has returned.
-    pub async fn answer(&self, request: Request) -> Response {
-        super::answer(&self.routes, request).await
+    /// Responds to a request that [`Front::admit`](super::Front::admit) has returned.
+    pub async fn respond(&self, request: Request) -> Response {
+        super::respond(&self.routes, request).await
     }
 
     /// Whether a live view is open.
@@ -74,10 +74,10 @@ impl TenantSite {
     }
 
     /// Closes the live views of revoked invitations. Each has its number and its end.
-    pub fn revoke(&self, invitations: &[(LoginId, Timestamp)]) {
-        let (revoked, now) = (&self.features.auth.revoked, login_time());
+    pub fn revoke(&self, invitations: &[(AccessTokenId, Timestamp)]) {
+        let (revoked, now) = (&self.features.auth.revoked, token_time());
         for &(id, expires) in invitations.iter().filter(|(id, expires)| *expires > now && !revoked.contains(*id)) {
-            if let Err(error) = revoked.add(RevokedLogin { id, expires, statement: None }, now) {
+            if let Err(error) = revoked.add(RevokedToken { id, expires, statement: None }, now) {
                 warn!(%error, "the open pages of a revoked invitation stay open");
             }
         }

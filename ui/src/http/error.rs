@@ -56,7 +56,7 @@ pub(crate) enum RequestError {
     #[error("the header {0} may appear only once")]
     RepeatedHeader(HeaderName),
     #[error(
-        "this peer does not answer under the name {0:?}; if the name is right, start the peer with --allow-host and this name"
+        "this peer does not respond under the name {0:?}; if the name is right, start the peer with --allow-host and this name"
     )]
     UnknownHost(String),
     #[error(
@@ -68,9 +68,9 @@ pub(crate) enum RequestError {
     TooManySockets(usize),
     #[error("too many requests from your address are in progress; try again later")]
     TooManyRequests,
-    #[error("too many large answers are being sent; try again later")]
-    TooManyAnswers,
-    #[error("no answer within {0} s")]
+    #[error("too many large responses are being sent; try again later")]
+    TooManyResponses,
+    #[error("no response within {0} s")]
     TimedOut(u64),
 }
 
@@ -86,7 +86,7 @@ impl From<RequestError> for ApiError {
             RequestError::BadParameter { .. } => ErrorCode::BadParameter,
             RequestError::UnknownHost(_) => ErrorCode::Misdirected,
             RequestError::ForeignOrigin { .. } => ErrorCode::ForeignOrigin,
-            RequestError::TooManySockets(_) | RequestError::TooManyRequests | RequestError::TooManyAnswers => {
+            RequestError::TooManySockets(_) | RequestError::TooManyRequests | RequestError::TooManyResponses => {
                 ErrorCode::LimitReached
             }
             RequestError::TimedOut(_) => ErrorCode::Unavailable,

@@ -21,7 +21,7 @@ pub(crate) enum Source {
     },
     /// The Unix socket in the state directory. Only root and the user who runs the peer can open it.
     LocalSocket,
-    /// A stream of another peer. This peer does not trust the other one, so it checks the login itself.
+    /// A stream of another peer. This peer does not trust the other one, so it checks the token itself.
     Peer {
         /// The peer. Its key is verified.
         id: HostId,
@@ -69,7 +69,7 @@ pub(crate) struct RequestConnection {
     pub(crate) source: Source,
     /// Closes the connection when it is cancelled.
     pub(crate) end: CancellationToken,
-    /// Time for which the client may read nothing of the answer.
+    /// Time for which the client may read nothing of the response.
     pub(crate) write_limit: WriteLimit,
 }
 

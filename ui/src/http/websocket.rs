@@ -23,7 +23,7 @@ pub(crate) async fn open(upgraded: Upgraded, message_bytes_max: usize) -> Socket
 
 /// Sends a close frame and waits until the client closes too. If the connection were dropped with unread data, the kernel
 /// would reset it, and the client would miss the last messages.
-pub(crate) async fn say_goodbye(socket: &mut Socket, code: CloseCode, reason: &'static str) {
+pub(crate) async fn close(socket: &mut Socket, code: CloseCode, reason: &'static str) {
     if socket.send(Message::Close(Some(CloseFrame { code, reason: reason.into() }))).await.is_ok() {
         while let Some(Ok(_)) = socket.next().await {}
     }

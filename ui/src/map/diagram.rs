@@ -63,14 +63,14 @@ async fn serve(
     };
     // A diagram depends on metrics only through a search.
     if search.is_some() {
-        shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
+        shown.fetch_metrics_for_search(search.as_ref(), &[kind]).await;
     }
     let render = || {
         let diagram = shown.views().diagram(kind, options, search.as_ref(), grouping, shown.now())?;
         diagram.text(format).map(|text| DiagramText { format, text, node_count: diagram.node_count() })
     };
-    let answer = shown.server().if_changed(headers, shown.server().renders.run(render).await?);
-    Ok(([(CONTENT_SECURITY_POLICY, CSP)], answer).into_response())
+    let response = shown.server().if_changed(headers, shown.server().renders.run(render).await?);
+    Ok(([(CONTENT_SECURITY_POLICY, CSP)], response).into_response())
 }
 
 impl IntoResponse for DiagramText {

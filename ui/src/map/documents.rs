@@ -9,7 +9,7 @@ use axum::extract::rejection::PathRejection;
 use axum::http::header::ETAG;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
-use topology::cluster::sums::FetchedAddresses;
+use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::EdgeDetail;
 use topology::describe::sharing::Sharing;
 use topology::search::{FieldCompletion, Search, SearchResult};
@@ -31,7 +31,7 @@ pub(crate) async fn list(shown: Shown, Params(mut query): Params) -> Result<Json
     let search = take_search(&mut query)?;
     // The numbers of nodes depend on metrics only through a search.
     if search.is_some() {
-        shown.fetch_gauges_for_search(search.as_ref(), &ViewKind::ALL).await;
+        shown.fetch_metrics_for_search(search.as_ref(), &ViewKind::ALL).await;
     }
     let stats = |kind| shown.views().stats(kind, ViewOptions::from_query(kind, &query), search.as_ref(), shown.now());
     Ok(Json(shown.server().renders.run(|| topologies(stats)).await))
@@ -48,7 +48,7 @@ pub(crate) async fn topology(
     let kind = kind(&path_parameters(path)?)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
-    shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
+    shown.fetch_metrics_for_search(search.as_ref(), &[kind]).await;
     conditional(&shown, &headers, || Ok(shown.views().nodes(kind, options, search.as_ref(), shown.now()))).await
 }
 
@@ -63,7 +63,7 @@ pub(crate) async fn search(
     let kind = kind(&path_parameters(path)?)?;
     let search = Search::parse(&query.remove("q").unwrap_or_default())?;
     let options = ViewOptions::from_query(kind, &query);
-    shown.fetch_gauges_for_search(Some(&search), &[kind]).await;
+    shown.fetch_metrics_for_search(Some(&search), &[kind]).await;
     let result = || SharedJson::new(&shown.views().search(kind, options, &search, shown.now()));
     Ok(shown.server().if_changed(&headers, shown.server().renders.run(result).await))
 }
@@ -95,7 +95,7 @@ pub(crate) async fn edges(
     let kind = kind(&path_parameters(path)?)?;
     let search = take_search(&mut query)?;
     let options = ViewOptions::from_query(kind, &query);
-    shown.fetch_gauges_for_search(search.as_ref(), &[kind]).await;
+    shown.fetch_metrics_for_search(search.as_ref(), &[kind]).await;
     conditional(&shown, &headers, || Ok(shown.views().edges(kind, options, search.as_ref(), shown.now()))).await
 }
 
@@ -113,21 +113,21 @@ pub(crate) async fn edge(
         None => kind_of(&source, &target)?,
     };
     let ends: Vec<_> = [&source, &target].into_iter().filter_map(|id| NodeId::parse(kind, id)).collect();
-    shown.fetch_gauges(&ends).await;
+    shown.fetch_metrics(&ends).await;
     let missing = || ViewError::NoEdge { kind, from: quoted(&source), to: quoted(&target) };
-    let mut summing_hosts = BTreeSet::new();
+    let mut aggregating_hosts = BTreeSet::new();
     let without_addresses = || {
         let (version, edge) =
             shown.views().edge(kind, &source, &target, &FetchedAddresses::new()).ok_or_else(missing)?;
-        summing_hosts.clone_from(&edge.summing_hosts);
+        aggregating_hosts.clone_from(&edge.aggregating_hosts);
         Ok((version, SharedJson::new(&edge)))
     };
-    let answer = conditional(&shown, &headers, without_addresses).await?;
-    if summing_hosts.is_empty() {
-        return Ok(answer);
+    let response = conditional(&shown, &headers, without_addresses).await?;
+    if aggregating_hosts.is_empty() {
+        return Ok(response);
     }
-    // The addresses in sums change without a new version of the cluster.
-    let fetched = shown.fetch_summed_addresses(summing_hosts).await;
+    // The addresses in aggregates change without a new version of the cluster.
+    let fetched = shown.fetch_aggregated_addresses(aggregating_hosts).await;
     let with_addresses =
         || shown.views().edge(kind, &source, &target, &fetched).map(|(_, edge)| SharedJson::new(&edge));
     Ok(shown.server().if_changed(&headers, shown.server().renders.run(with_addresses).await.ok_or_else(missing)?))
@@ -144,7 +144,7 @@ fn kind_of(source: &str, target: &str) -> Result<ViewKind, ApiError> {
 /// Everything that the peer knows, in the format of Weave Scope.
 #[utoipa::path(get, path = "/api/report", params(At), responses((status = 200, body = Object)))]
 pub(crate) async fn report(shown: Shown, headers: HeaderMap) -> Result<Response, ApiError> {
-    shown.fetch_gauges(&[]).await;
+    shown.fetch_metrics(&[]).await;
     conditional(&shown, &headers, || Ok(shown.views().report(shown.now()))).await
 }
 
@@ -156,7 +156,7 @@ pub(crate) async fn sharing(shown: Shown, headers: HeaderMap) -> Response {
     shown.server().if_changed(&headers, groups)
 }
 
-/// Answers 304 if the client has the current version. Otherwise calls `render`, which returns the cluster version and the
+/// Responds with 304 if the client has the current version. Otherwise calls `render`, which returns the cluster version and the
 /// document.
 async fn conditional(
     shown: &Shown,
@@ -182,15 +182,15 @@ pub(crate) async fn node(
 }
 
 pub(super) async fn detail(shown: &Shown, kind: ViewKind, id: &str) -> Result<Response, ApiError> {
-    shown.fetch_gauges(NodeId::parse(kind, id).as_slice()).await;
+    shown.fetch_metrics(NodeId::parse(kind, id).as_slice()).await;
     let render = |fetched: &FetchedAddresses| {
         let node = shown.views().detail(kind, id, shown.now(), fetched);
         let mut node = node.ok_or_else(|| ViewError::NoNode { kind, id: quoted(id) })?;
         node.controls.retain(|_| shown.is_live());
-        Ok::<_, ApiError>((node.summing_hosts.clone(), SharedJson::new(&NodeDetails { node })))
+        Ok::<_, ApiError>((node.aggregating_hosts.clone(), SharedJson::new(&NodeDetails { node })))
     };
-    let (summing_hosts, mut detail) = shown.server().renders.run(|| render(&FetchedAddresses::new())).await?;
-    let fetched = shown.fetch_summed_addresses(summing_hosts).await;
+    let (aggregating_hosts, mut detail) = shown.server().renders.run(|| render(&FetchedAddresses::new())).await?;
+    let fetched = shown.fetch_aggregated_addresses(aggregating_hosts).await;
     if !fetched.is_empty() {
         (_, detail) = shown.server().renders.run(|| render(&fetched)).await?;
     }

@@ -40,7 +40,7 @@ pub(crate) async fn probes(shown: Shown, Params(query): Params) -> Response {
 }
 
 fn sources(entry: &HostEntry) -> impl Iterator<Item = ProbeSource> {
-    let newest = entry.gauges.host().next_back();
+    let newest = entry.metrics.host().next_back();
     entry.graph.status.sources.iter().map(move |(name, source)| ProbeSource {
         name: name.clone(),
         state: source.state,

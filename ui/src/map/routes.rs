@@ -9,7 +9,7 @@ use utoipa_axum::routes;
 
 use super::{MapApi, diagram, documents, probes, screen, streams, unwatched};
 use crate::http::error::missing;
-use crate::server::answer_limit::limited;
+use crate::server::response_limit::limited;
 
 pub(crate) fn routes(api: &Arc<MapApi>) -> OpenApiRouter {
     let documents = OpenApiRouter::new()

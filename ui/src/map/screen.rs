@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::map::Screen;
 use axum::Json;
 use axum::extract::State;
-use rpc::gauges::{HOSTS_MAX, fetch_for_screen};
+use rpc::metrics::{HOSTS_MAX, fetch_for_screen};
 use topology::HostId;
 
 use crate::http::params::Params;
@@ -21,7 +21,7 @@ const ON_SCREEN: Duration = Duration::from_secs(5);
 pub(crate) async fn screen(State(api): State<Arc<MapApi>>, Params(query): Params) -> Json<Screen> {
     let ids = query.get("hosts").into_iter().flat_map(|ids| ids.split(','));
     let hosts: Vec<_> = ids.take(HOSTS_MAX).filter_map(|id| HostId::new(id).ok()).collect();
-    fetch_for_screen(&api.gauges, &hosts, ON_SCREEN);
+    fetch_for_screen(&api.metrics, &hosts, ON_SCREEN);
     let (cluster, now) = (api.server.cluster.borrow().clone(), api.server.clock.now());
     let live = cluster.hosts().filter(|(_, entry)| entry.life.is_live());
     let ages: Vec<_> = live.filter_map(|(_, entry)| entry.summary_age(now)).collect();

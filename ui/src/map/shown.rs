@@ -7,8 +7,8 @@ use std::sync::Arc;
 use api::peers::MeshReport;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use rpc::gauges;
-use topology::cluster::sums::FetchedAddresses;
+use rpc::metrics;
+use topology::cluster::aggregates::FetchedAddresses;
 use topology::search::Search;
 use topology::{Cluster, HostId, NodeId, Timestamp, ViewKind};
 
@@ -83,22 +83,22 @@ impl Shown {
         }
     }
 
-    /// See [`gauges::fetch_for_answer`].
-    pub(crate) async fn fetch_gauges(&self, opened: &[NodeId]) {
+    /// See [`metrics::fetch_for_response`].
+    pub(crate) async fn fetch_metrics(&self, opened: &[NodeId]) {
         if self.is_live() {
-            gauges::fetch_for_answer(&self.api.gauges, opened).await;
+            metrics::fetch_for_response(&self.api.metrics, opened).await;
         }
     }
 
-    /// See [`gauges::fetch_for_search`].
-    pub(crate) async fn fetch_gauges_for_search(&self, search: Option<&Search>, views: &[ViewKind]) {
+    /// See [`metrics::fetch_for_search`].
+    pub(crate) async fn fetch_metrics_for_search(&self, search: Option<&Search>, views: &[ViewKind]) {
         if self.is_live() {
-            gauges::fetch_for_search(&self.api.gauges, search, views).await;
+            metrics::fetch_for_search(&self.api.metrics, search, views).await;
         }
     }
 
-    /// See [`SummedAddressLists::fetch`](rpc::summed_addresses::SummedAddressLists::fetch).
-    pub(crate) async fn fetch_summed_addresses(&self, hosts: BTreeSet<HostId>) -> FetchedAddresses {
-        if self.is_live() { self.api.summed_addresses.fetch(hosts).await } else { FetchedAddresses::new() }
+    /// See [`AggregatedAddressLists::fetch`](rpc::aggregated_addresses::AggregatedAddressLists::fetch).
+    pub(crate) async fn fetch_aggregated_addresses(&self, hosts: BTreeSet<HostId>) -> FetchedAddresses {
+        if self.is_live() { self.api.aggregated_addresses.fetch(hosts).await } else { FetchedAddresses::new() }
     }
 }

@@ -11,7 +11,7 @@ use axum::extract::{Path, Request, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use hyper::upgrade::OnUpgrade;
-use rpc::gauges;
+use rpc::metrics;
 use tokio_tungstenite::tungstenite::handshake::server::create_response;
 use topology::ViewOptions;
 use tracing::debug;
@@ -19,7 +19,7 @@ use tracing::debug;
 use super::documents::detail;
 use crate::auth::Caller;
 use crate::auth::credentials::selected_protocol;
-use crate::auth::login_end::LoginEnd;
+use crate::auth::token_end::TokenEnd;
 use crate::http::error::{ApiError, quoted};
 use crate::http::params::{Params, path_parameters};
 use crate::http::shared_params::{At, Continued, Filters, OfView, Paced};
@@ -110,22 +110,22 @@ async fn subscribe(
     };
     let feed = live.follow(key, client, since)?;
     if playback.is_none() {
-        gauges::fetch_for_live_view(&api.gauges);
+        metrics::fetch_for_live_view(&api.metrics);
     }
-    let login_end = LoginEnd::of(caller, &api.auth);
+    let token_end = TokenEnd::of(caller, &api.auth);
     Ok(ViewSubscriber {
         live,
         key,
         feed,
         stop: api.server.stop.clone(),
         client,
-        login_end,
+        token_end,
         permit,
         _playback: playback,
     })
 }
 
-/// Accepts a WebSocket. `accepted` is the answer to its request.
+/// Accepts a WebSocket. `accepted` is the response to its request.
 fn open_socket(
     api: &MapApi,
     subscriber: ViewSubscriber,

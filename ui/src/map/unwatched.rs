@@ -45,7 +45,7 @@ struct JoinCommand {
 pub(crate) async fn serve(shown: Shown, headers: HeaderMap) -> Response {
     let (cluster, mesh) = (shown.cluster(), shown.mesh());
     let uses_service = shown.server().hosts == MapHosts::OfTenant || mesh.mesh.service.is_some();
-    let answer = || {
+    let response = || {
         let peers: BTreeSet<IpAddr> = mesh.peers.iter().flat_map(|peer| &peer.addresses).map(SocketAddr::ip).collect();
         let unwatched = Unwatched::of(&cluster, &peers);
         let join = if uses_service {
@@ -55,7 +55,7 @@ pub(crate) async fn serve(shown: Shown, headers: HeaderMap) -> Response {
         };
         SharedJson::new(&UnwatchedResponse { unwatched, join })
     };
-    shown.server().if_changed(&headers, shown.server().renders.run(answer).await)
+    shown.server().if_changed(&headers, shown.server().renders.run(response).await)
 }
 
 impl JoinCommand {

@@ -34,9 +34,9 @@ use crate::http::shared_params::Between;
 use crate::http::source::RequestConnection;
 use crate::past::PastApi;
 
-/// Time after which the answer begins although the file is not complete, because a request has only 30 s. A later failure cannot change
+/// Time after which the response begins although the file is not complete, because a request has only 30 s. A later failure cannot change
 /// the status, so it breaks the connection.
-const ANSWER_AFTER: Duration = Duration::from_secs(20);
+const RESPONSE_AFTER: Duration = Duration::from_secs(20);
 
 /// Time limit for a download, so that a slow client cannot prevent other exports for long. 256 MiB need it at 1.2 Mbit/s.
 const DOWNLOAD_DEADLINE: Duration = Duration::from_secs(30 * 60);
@@ -96,7 +96,7 @@ pub(crate) async fn serve(
     client: Client,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
-    let (past, answer_at) = (api.past()?, Instant::now() + ANSWER_AFTER);
+    let (past, response_at) = (api.past()?, Instant::now() + RESPONSE_AFTER);
     let period = Period::parse(&query, api.server.clock.now())?;
     let exports = past.exports.as_ref().ok_or(PastError::NoExportDirectory)?;
     let permit = exports.permit(client, connection.end).await?;
@@ -108,7 +108,7 @@ pub(crate) async fn serve(
     });
     let disposition = format!("attachment; filename=\"{}\"", file_name(period.to));
     let headers = [(CONTENT_TYPE, "application/vnd.sqlite3".to_owned()), (CONTENT_DISPOSITION, disposition)];
-    if let Ok(written) = timeout_at(answer_at, &mut writing).await {
+    if let Ok(written) = timeout_at(response_at, &mut writing).await {
         let file = written.map_err(failed)??;
         return Ok((headers, [(CONTENT_LENGTH, file.bytes)], Body::from_stream(file.parts())).into_response());
     }

@@ -31,7 +31,7 @@ use crate::views::params::{kind_in_query, refuse_search};
 /// Maximum number of streams of one replay. A client whose stream was dropped gets the whole view.
 const STREAMS_MAX: usize = 4;
 
-/// Maximum number of changes that one `move` examines. If none of them alters the view, the answer shows the last one.
+/// Maximum number of changes that one `move` examines. If none of them alters the view, the response shows the last one.
 const CHANGES_PER_MOVE_MAX: usize = 32;
 
 /// The streams of one replay, the least recently used first.
@@ -99,12 +99,12 @@ pub(crate) async fn serve(
 ) -> Result<Response, ApiError> {
     let past = api.past()?;
     let request = MapRequest::parse(query, &headers, time, api.server.clock.now())?;
-    let lease = past.replays.lease(past.turns.wait(client).await, request.at, request.since);
+    let lease = past.replays.lease(past.queue.wait(client).await, request.at, request.since);
     let recording = past.recording.clone();
-    let (_, (answer, replaced)) = lease.run(move |replay| request.answer(&recording, replay)).await?;
+    let (_, (response, replaced)) = lease.run(move |replay| request.respond(&recording, replay)).await?;
     // Freeing the replaced facts and edges takes a tenth of a step. The client need not wait for this.
     spawn_blocking(move || drop(replaced));
-    Ok(answer)
+    Ok(response)
 }
 
 impl MapRequest {
@@ -140,7 +140,11 @@ impl MapRequest {
     }
 
     /// Also returns the moment that the client had before.
-    fn answer(self, recording: &Recording, replay: &mut ViewedReplay) -> Result<(Response, Option<Moment>), PastError> {
+    fn respond(
+        self,
+        recording: &Recording,
+        replay: &mut ViewedReplay,
+    ) -> Result<(Response, Option<Moment>), PastError> {
         let mut stream = replay.streams.take(self.view, self.since);
         let replaced = stream.shown.clone();
         let change = match self.direction {
@@ -166,13 +170,13 @@ impl MapRequest {
             recorded: moment.is_recorded,
             unknown_hosts: moment.unknown.iter().map(|host| UnknownHost { id: &host.id, name: &host.name }).collect(),
         };
-        let answer = self.encode(document, moment.cluster.threads());
+        let response = self.encode(document, moment.cluster.threads());
         stream.shown = Some(moment);
         replay.streams.put(stream);
-        Ok((answer, replaced))
+        Ok((response, replaced))
     }
 
-    /// Somebody drags a marker and waits for each answer. The compression of the router would need a third of this time.
+    /// Somebody drags a marker and waits for each response. The compression of the router would need a third of this time.
     fn encode(self, document: impl Serialize, threads: &Threads) -> Response {
         if self.accepts_gzip {
             GzipJson::new(&document, threads).into_response()

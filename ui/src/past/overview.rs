@@ -50,7 +50,7 @@ fn parse_step(text: &str) -> Result<Duration, ApiError> {
     step.ok_or_else(|| bad_parameter("step", text, "it is a whole number of seconds, at most a year"))
 }
 
-/// If the file cannot be read, the answer has no activity and names the problem.
+/// If the file cannot be read, the response has no activity and names the problem.
 fn overview(
     recording: &Recording,
     relations: Option<&Relations>,

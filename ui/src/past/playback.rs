@@ -63,6 +63,6 @@ async fn publish(
 }
 
 async fn step(past: &Past, client: Client, mut replay: Replay, at: Timestamp) -> Result<(Replay, Cluster), PastError> {
-    let moved = past.turns.run(client, move || replay.go_to(at).map(|moment| (replay, moment.cluster)));
+    let moved = past.queue.run(client, move || replay.go_to(at).map(|moment| (replay, moment.cluster)));
     Ok(moved.await??)
 }

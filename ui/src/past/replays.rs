@@ -1,5 +1,5 @@
 //! The replays that requests share. A request gets the replay that needs the least work to reach its moment, and has it for itself until
-//! it is answered.
+//! it is served.
 
 use std::cmp::Reverse;
 use std::ops::Deref;
@@ -14,8 +14,8 @@ use tokio::time::Instant;
 use topology::{Cluster, Timestamp};
 
 use super::PastError;
+use super::fair_queue::QueuePermit;
 use super::map::MapStreams;
-use super::turns::Turn;
 use crate::http::client::Client;
 use crate::server::metrics::HttpMetrics;
 use crate::views::cache::ViewCache;
@@ -78,7 +78,7 @@ pub(crate) struct ReplayLease {
     /// `None` after a failure, which can leave a replay between two moments.
     replay: Option<ViewedReplay>,
     replays: Arc<Replays>,
-    turn: Turn,
+    permit: QueuePermit,
 }
 
 impl Replays {
@@ -87,19 +87,24 @@ impl Replays {
     }
 
     /// The best replay for going to `at`. It has not moved yet. `since` is the state of a map that the client has.
-    pub(super) fn lease(self: &Arc<Self>, turn: Turn, at: Timestamp, since: Option<StatePosition>) -> ReplayLease {
+    pub(super) fn lease(
+        self: &Arc<Self>,
+        permit: QueuePermit,
+        at: Timestamp,
+        since: Option<StatePosition>,
+    ) -> ReplayLease {
         let mut pool = self.pool.lock();
         let continued = since.and_then(|since| pool.idle.iter().position(|idle| idle.replay.streams.contains(since)));
         let idle: Vec<_> = pool.idle.iter().map(|idle| (idle.client, idle.replay.at)).collect();
         let has_room = idle.len() + pool.leased < REPLAYS_MAX;
-        let replay = if let Some(index) = continued.or_else(|| choose(&idle, has_room, turn.client, at)) {
+        let replay = if let Some(index) = continued.or_else(|| choose(&idle, has_room, permit.client, at)) {
             pool.idle.remove(index).replay
         } else {
             pool.created += 1;
             self.create(pool.created)
         };
         pool.leased += 1;
-        ReplayLease { replay: Some(replay), replays: self.clone(), turn }
+        ReplayLease { replay: Some(replay), replays: self.clone(), permit }
     }
 
     /// Drops the replays and views that nobody has used for some time.
@@ -195,7 +200,7 @@ impl Drop for ReplayLease {
     fn drop(&mut self) {
         let mut pool = self.replays.pool.lock();
         pool.leased -= 1;
-        let (client, since) = (self.turn.client, Instant::now());
+        let (client, since) = (self.permit.client, Instant::now());
         pool.idle.extend(self.replay.take().map(|replay| IdleReplay { replay, client, since }));
     }
 }
@@ -207,7 +212,7 @@ mod tests {
 
     use super::*;
     use crate::PeerAbout;
-    use crate::past::Turns;
+    use crate::past::FairQueue;
 
     fn client(name: char) -> Client {
         Client::at([10, 0, 0, name as u8].into())
@@ -243,9 +248,9 @@ mod tests {
         let recording = Arc::new(Recording::new(directory.path().join("recording"), 1 << 24, own));
         let about = PeerAbout { id: "peer-a".into(), hostname: "a".into(), version: "1" };
         let replays = Replays::new(recording, Arc::new(HttpMetrics::new(Registry::default(), &about)));
-        let turns = Turns::new(1);
+        let queue = FairQueue::new(1);
         for (name, at) in ('a'..='j').zip((1..).map(minute)) {
-            let lease = replays.lease(turns.wait(client(name)).await, at, None);
+            let lease = replays.lease(queue.wait(client(name)).await, at, None);
             lease.run(move |replay| replay.go_to(at)).await.expect("an empty moment");
         }
         replays.sweep();

@@ -9,7 +9,7 @@ use utoipa_axum::routes;
 
 use super::{PastApi, export, map, overview, stored_metrics};
 use crate::auth::refuse_peers;
-use crate::server::answer_limit::limited;
+use crate::server::response_limit::limited;
 
 /// The routes that read the recording of this peer. Other peers may not use them.
 pub(crate) fn routes(api: &Arc<PastApi>) -> OpenApiRouter {

@@ -1,6 +1,6 @@
-//! The stored metrics of a node, for charts that reach back further than the gauges.
+//! The stored metrics of a node, for charts that reach back further than the metrics.
 //!
-//! Only the host of a node stores all of its metrics, so this peer asks that host. If the host does not answer, this peer uses its own
+//! Only the host of a node stores all of its metrics, so this peer asks that host. If the host does not respond, this peer uses its own
 //! recording, which has the summaries of all hosts.
 
 use std::collections::BTreeMap;
@@ -35,8 +35,8 @@ use crate::views::params::kind;
 /// Time for which a chart waits for another host.
 const FETCH_DEADLINE: Duration = Duration::from_secs(3);
 
-/// Maximum size of the answer of another host. A series of 500 samples has about 30 KB.
-const ANSWER_BYTES_MAX: usize = 512 * 1024;
+/// Maximum size of the response of another host. A series of 500 samples has about 30 KB.
+const RESPONSE_BYTES_MAX: usize = 512 * 1024;
 
 /// The samples that a request wants from a host.
 #[derive(Clone)]
@@ -172,7 +172,7 @@ async fn read(api: &PastApi, client: Client, host: HostId, selection: Selection)
     api.past()?.query(client, query).await?
 }
 
-/// Asks another host, and converts the times of its answer. The error is a text for people.
+/// Asks another host, and converts the times of its response. The error is a text for people.
 async fn fetch(api: &PastApi, host: &HostId, selection: &Selection) -> Result<StoredMetrics, String> {
     let clock = match api.cluster().host(host) {
         Some(entry) if !matches!(entry.life, HostLiveness::Gone { .. }) => entry.clock,
@@ -180,25 +180,26 @@ async fn fetch(api: &PastApi, host: &HostId, selection: &Selection) -> Result<St
     };
     let path = format!("/api/hosts/{host}/history/metrics?{}", selection.query(clock));
     let asked = timeout(FETCH_DEADLINE, ask(api, host, path)).await;
-    let mut answer = asked.map_err(|_| format!("the host did not answer within {} s", FETCH_DEADLINE.as_secs()))??;
-    for sample in answer.metrics.iter_mut().flat_map(|series| &mut series.samples) {
+    let mut response =
+        asked.map_err(|_| format!("the host did not respond within {} s", FETCH_DEADLINE.as_secs()))??;
+    for sample in response.metrics.iter_mut().flat_map(|series| &mut series.samples) {
         sample.date = clock.ours(sample.date);
     }
     let to = selection.period.to;
-    Ok(StoredMetrics { from: clock.ours(answer.from).min(to), to, problem: None, ..answer })
+    Ok(StoredMetrics { from: clock.ours(response.from).min(to), to, problem: None, ..response })
 }
 
 async fn ask(api: &PastApi, host: &HostId, path: String) -> Result<StoredMetrics, String> {
     let mut peer = PeerConnection::open(&api.rpc, host).await.map_err(|error| error.to_string())?;
-    let answer = peer.get(&path).await.map_err(|error| error.to_string())?;
-    match answer.status() {
+    let response = peer.get(&path).await.map_err(|error| error.to_string())?;
+    match response.status() {
         status if status.is_success() => {}
         status if status == ErrorCode::NoHistory.status() => {
             return Err("the host runs with --history 0".to_owned());
         }
-        status => return Err(format!("the host answered with the status {status}")),
+        status => return Err(format!("the host responded with the status {status}")),
     }
-    let body = to_bytes(answer.into_body(), ANSWER_BYTES_MAX).await.ok();
+    let body = to_bytes(response.into_body(), RESPONSE_BYTES_MAX).await.ok();
     body.and_then(|body| serde_json::from_slice(&body).ok())
-        .ok_or_else(|| "the host sent a malformed answer".to_owned())
+        .ok_or_else(|| "the host sent a malformed response".to_owned())
 }

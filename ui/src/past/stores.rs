@@ -10,14 +10,14 @@ use topology::Timestamp;
 /// The history files of a peer. The server only reads them. The default is no history.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// Answers questions about this host, for example what has changed.
+    /// Responds to queries about this host, for example what has changed.
     pub relations: Option<Arc<Relations>>,
     /// Gives the map of past moments.
     pub recording: Option<Arc<Recording>>,
     /// A directory that only this peer writes to. An export needs `export.tmp` in it while its file is written. `None` forbids exports.
     pub export_dir: Option<PathBuf>,
     /// Whether the recording is an exported file. Then there is no present: the cluster of the app must be that at the end of the file,
-    /// the clock of all answers stands there, and nodes have no controls.
+    /// the clock of all responses stands there, and nodes have no controls.
     pub is_file: bool,
 }
 

@@ -11,12 +11,12 @@ use super::PeerApi;
 pub(crate) fn routes(api: &Arc<PeerApi>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(super::clock))
-        .routes(routes!(super::gauge_stream))
+        .routes(routes!(super::metric_stream))
         .routes(routes!(super::top_entries))
         .with_state(api.clone())
 }
 
 /// The routes that concern one host. They need the level `view`.
 pub(crate) fn host_routes(api: &Arc<PeerApi>) -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(super::summed_addresses)).with_state(api.clone())
+    OpenApiRouter::new().routes(routes!(super::aggregated_addresses)).with_state(api.clone())
 }

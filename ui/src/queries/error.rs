@@ -1,38 +1,38 @@
-//! Why a question has no answer.
+//! Why a query has no response.
 
 use api::ErrorCode;
 use rpc::queries::TableError;
 
 use crate::http::error::{ApiError, bad_parameter};
 
-/// Why a question has no answer. A host that does not answer is no error: the answer names it. Only a policy needs at least one host.
+/// Why a query has no response. A host that does not respond is no error: the response names it. Only a policy needs at least one host.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum QuestionError {
+pub(crate) enum QueryError {
     #[error("the hosted service cannot ask hosts about their history; use `scope open` with the service token")]
     Hosted,
     #[error("this peer shows a file, so it has no hosts to ask; ask a running peer")]
     File,
     #[error("this peer shows a demo, whose hosts keep no history; ask a peer that runs without --demo")]
     Demo,
-    #[error("there is no policy, because no host gave an answer{0}")]
+    #[error("there is no policy, because no host gave a response{0}")]
     AllSilent(String),
     #[error("no host has the name or the id {0:?}; `scope ps hosts` lists all")]
     NoHost(String),
     #[error("{0}; rules of nftables are for one host, so name it with host= or --host, by its name or its id")]
     WhichHost(&'static str),
-    #[error("{0} questions are being answered, which is the limit; try again later")]
+    #[error("{0} queries are being served, which is the limit; try again later")]
     Busy(usize),
 }
 
-impl From<QuestionError> for ApiError {
-    fn from(error: QuestionError) -> Self {
+impl From<QueryError> for ApiError {
+    fn from(error: QueryError) -> Self {
         let code = match error {
-            QuestionError::Hosted => ErrorCode::NotAvailableHere,
-            QuestionError::File | QuestionError::Demo => ErrorCode::NotPossible,
-            QuestionError::AllSilent(_) => ErrorCode::HostUnreachable,
-            QuestionError::NoHost(_) => ErrorCode::NotFound,
-            QuestionError::WhichHost(_) => ErrorCode::BadParameter,
-            QuestionError::Busy(_) => ErrorCode::LimitReached,
+            QueryError::Hosted => ErrorCode::NotAvailableHere,
+            QueryError::File | QueryError::Demo => ErrorCode::NotPossible,
+            QueryError::AllSilent(_) => ErrorCode::HostUnreachable,
+            QueryError::NoHost(_) => ErrorCode::NotFound,
+            QueryError::WhichHost(_) => ErrorCode::BadParameter,
+            QueryError::Busy(_) => ErrorCode::LimitReached,
         };
         Self::new(code, &error)
     }

@@ -28,7 +28,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::auth::Caller;
-use crate::auth::login_end::LoginEnd;
+use crate::auth::token_end::TokenEnd;
 use crate::http::error::ApiError;
 use crate::queries::QueryApi;
 use crate::server::clock::now;
@@ -59,12 +59,12 @@ pub(crate) async fn events(
 ) -> Result<Response, ApiError> {
     api.check_possible()?;
     let permit = api.server.admit_socket(caller.client)?;
-    let (stop, login_end) = (api.server.stop.clone(), LoginEnd::of(&caller, &api.auth));
+    let (stop, token_end) = (api.server.stop.clone(), TokenEnd::of(&caller, &api.auth));
     let end = async move {
         tokio::select! {
             () = stop.cancelled() => {}
             () = permit.lost() => {}
-            _ = login_end.reached() => {}
+            _ = token_end.reached() => {}
         }
     };
     let log = subscribe(&api);

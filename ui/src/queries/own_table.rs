@@ -13,8 +13,8 @@ use crate::http::params::Params;
 
 /// For peers: the rows of one host for a query.
 #[utoipa::path(get, path = "/api/hosts/{host}/history/answer", responses((status = 200, body = Object)))]
-pub(crate) async fn answer(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
-    Ok(json(TableRoute::Answer.read(&api.tables, &query).await?))
+pub(crate) async fn rows(State(api): State<Arc<QueryApi>>, Params(query): Params) -> Result<Response, ApiError> {
+    Ok(json(TableRoute::Response.read(&api.tables, &query).await?))
 }
 
 /// For peers: the recent changes of one host.

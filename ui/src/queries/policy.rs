@@ -7,11 +7,11 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use history::policy::{Evidence, HostRelations, compose, nftables};
 use history::relations::SeenRelation;
-use rpc::queries::{AskedHost, HostAnswers, Question, Row as _, ask_all};
+use rpc::queries::{AskedHost, HistoryQuery, HostResponses, Row as _, ask_all};
 use topology::Timestamp;
 
-use super::shared_answers::{AnswerKey, SharedAnswer};
-use super::{QuestionError, selected_hosts, time};
+use super::shared_responses::{ResponseKey, SharedResponse};
+use super::{QueryError, selected_hosts, time};
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
@@ -45,47 +45,48 @@ pub(crate) async fn policy(
     let since = time(&query, "since", "7d")?;
     let hosts = hosts(&api, format, query.get("host").map(String::as_str))?;
     let create = async {
-        let HostAnswers { rows, coverage } = ask_all(&api.tables, Question::Relations { since }, hosts).await;
+        let HostResponses { rows, coverage } = ask_all(&api.tables, HistoryQuery::Relations { since }, hosts).await;
         let cluster = api.server.cluster.borrow().clone();
-        // A host without an answer gets no rules. They would forbid everything.
-        let answered = rows.into_iter().filter_map(|(id, rows)| {
+        // A host without a response gets no rules. They would forbid everything.
+        let responded = rows.into_iter().filter_map(|(id, rows)| {
             Some(HostRelations { graph: &cluster.host(&id)?.graph, relations: SeenRelation::merge(rows) })
         });
-        let (answered, evidence) = (Vec::from_iter(answered), evidence(&coverage, since));
-        if answered.is_empty() {
+        let (responded, evidence) = (Vec::from_iter(responded), evidence(&coverage, since));
+        if responded.is_empty() {
             let first = coverage.silent_hosts.first().map(|host| format!("; {}: {}", host.name, host.reason));
-            return Err(QuestionError::AllSilent(first.unwrap_or_default()));
+            return Err(QueryError::AllSilent(first.unwrap_or_default()));
         }
         let write = || match format {
-            Format::Compose => compose(&evidence, &answered, query.get("project").map(String::as_str)),
-            Format::Nftables => answered.iter().map(|host| nftables(&evidence, host, cluster.internet())).collect(),
+            Format::Compose => compose(&evidence, &responded, query.get("project").map(String::as_str)),
+            Format::Nftables => responded.iter().map(|host| nftables(&evidence, host, cluster.internet())).collect(),
         };
-        Ok(SharedAnswer::Text(api.server.renders.run(write).await.into()))
+        Ok(SharedResponse::Text(api.server.renders.run(write).await.into()))
     };
-    Ok(api.answers.get(AnswerKey::new("policy", &query), client, create).await?.into_response())
+    Ok(api.responses.get(ResponseKey::new("policy", &query), client, create).await?.into_response())
 }
 
 /// The hosts of a policy. For nftables this is exactly one, by default this host.
-fn hosts(api: &QueryApi, format: Format, wanted: Option<&str>) -> Result<Vec<AskedHost>, QuestionError> {
+fn hosts(api: &QueryApi, format: Format, wanted: Option<&str>) -> Result<Vec<AskedHost>, QueryError> {
     let selected = |wanted| selected_hosts(&api.server.cluster.borrow(), wanted);
     let hosts = match (format, wanted) {
         (Format::Compose, _) => return selected(wanted),
         (Format::Nftables, Some(_)) => selected(wanted)?,
         (Format::Nftables, None) => {
-            selected(Some(&api.server.about.id)).map_err(|_| QuestionError::WhichHost("this peer observes no host"))?
+            selected(Some(&api.server.about.id)).map_err(|_| QueryError::WhichHost("this peer observes no host"))?
         }
     };
-    if hosts.len() == 1 { Ok(hosts) } else { Err(QuestionError::WhichHost("several hosts have this name")) }
+    if hosts.len() == 1 { Ok(hosts) } else { Err(QueryError::WhichHost("several hosts have this name")) }
 }
 
 fn evidence(coverage: &Coverage, since: Timestamp) -> Evidence {
     let silent = coverage
         .silent_hosts
         .iter()
-        .map(|host| format!("{} gave no answer, so it is left out: {}", host.name, host.reason));
+        .map(|host| format!("{} gave no response, so it is left out: {}", host.name, host.reason));
     let problems =
         coverage.problems.iter().map(|host| format!("the history of {} is incomplete: {}", host.name, host.reason));
-    let omitted = (coverage.omitted > 0).then(|| format!("{} relations did not fit into the answer", coverage.omitted));
+    let omitted =
+        (coverage.omitted > 0).then(|| format!("{} relations did not fit into the response", coverage.omitted));
     let short = coverage.known_since.filter(|known_since| *known_since > since);
     let short = short
         .map(|known_since| format!("the history begins only at {known_since}, so rare connections may be missing"));

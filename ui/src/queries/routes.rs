@@ -9,7 +9,7 @@ use utoipa_axum::routes;
 
 use super::{QueryApi, events, own_table, policy};
 use crate::auth::refuse_peers;
-use crate::server::answer_limit::limited;
+use crate::server::response_limit::limited;
 
 /// The queries to all hosts. Other peers may not use them.
 pub(crate) fn routes(api: &Arc<QueryApi>) -> OpenApiRouter {
@@ -27,5 +27,5 @@ pub(crate) fn routes(api: &Arc<QueryApi>) -> OpenApiRouter {
 
 /// The queries to one host.
 pub(crate) fn host_routes(api: &Arc<QueryApi>) -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(own_table::answer)).routes(routes!(own_table::events)).with_state(api.clone())
+    OpenApiRouter::new().routes(routes!(own_table::rows)).routes(routes!(own_table::events)).with_state(api.clone())
 }

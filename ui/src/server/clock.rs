@@ -39,8 +39,8 @@ impl ViewClock {
     }
 }
 
-/// The current time in the type that logins use.
-pub(crate) fn login_time() -> jiff::Timestamp {
+/// The current time in the type that tokens use.
+pub(crate) fn token_time() -> jiff::Timestamp {
     let ms = i64::try_from(now().0).unwrap_or(i64::MAX);
     jiff::Timestamp::from_millisecond(ms).unwrap_or(jiff::Timestamp::MAX)
 }

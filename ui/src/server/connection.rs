@@ -1,6 +1,6 @@
 //! Serves HTTP/1.1 on one connection of any kind: TCP, TLS, a Unix socket or a stream of another peer.
 //!
-//! `axum::serve` cannot disconnect clients that never finish their headers or never read the answer. Therefore this module
+//! `axum::serve` cannot disconnect clients that never finish their headers or never read the response. Therefore this module
 //! does it, with time limits.
 
 use std::io;
@@ -32,11 +32,11 @@ use crate::server::Server;
 /// Time limit for the first byte, for the handshake of TLS, and for the headers of each request.
 pub(crate) const HEADERS_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Maximum size of the headers of a request. Also the maximum size of the part of an answer that waits in memory for the client.
+/// Maximum size of the headers of a request. Also the maximum size of the part of a response that waits in memory for the client.
 /// Proxies accept up to 32 KB of headers (nginx: `large_client_header_buffers`).
 pub(crate) const BUFFER_BYTES_MAX: usize = 32 * 1024;
 
-/// A connection is closed if the client reads nothing of an answer for this long. A working link never stalls for that long.
+/// A connection is closed if the client reads nothing of a response for this long. A working link never stalls for that long.
 const WRITE_DEADLINE: Duration = Duration::from_secs(30);
 
 /// Time after which the kernel closes the connection of a client that has vanished, for example because its machine was switched off.
@@ -92,7 +92,7 @@ impl Connections {
         drop(self.server.tasks.spawn(self.clone().run(stream, source, permit)));
     }
 
-    /// Serves one connection until it ends or another client needs its permit (see `FairLimit`). At shutdown, only the current answer
+    /// Serves one connection until it ends or another client needs its permit (see `FairLimit`). At shutdown, only the current response
     /// is finished.
     async fn run(self, stream: Box<dyn ByteStream>, source: Source, permit: Permit) {
         let write_limit = WriteLimit::new(WRITE_DEADLINE);
@@ -116,7 +116,7 @@ impl Connections {
         let ended = tokio::select! {
             ended = connection.as_mut() => ended,
             () = permit.lost() => return debug!(?source, "closed a connection, because another client needs it"),
-            () = end.cancelled() => return debug!(?source, "closed a connection, because another client needs an answer"),
+            () = end.cancelled() => return debug!(?source, "closed a connection, because another client needs a response"),
             () = self.server.stop.cancelled() => {
                 connection.as_mut().graceful_shutdown();
                 connection.await
@@ -141,7 +141,7 @@ async fn open(stream: TcpStream, tls: Option<TlsAcceptor>) -> io::Result<(Box<dy
     }
 }
 
-/// Tells the kernel to close the connection if the client does not answer, or reads nothing, for the time `after`.
+/// Tells the kernel to close the connection if the client does not respond, or reads nothing, for the time `after`.
 fn close_if_client_vanishes(stream: &TcpStream, after: Duration) -> rustix::io::Result<()> {
     sockopt::set_tcp_user_timeout(stream, u32::try_from(after.as_millis()).unwrap_or(u32::MAX))?;
     sockopt::set_tcp_keepidle(stream, KEEPALIVE)?;
@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_kernel_closes_the_connection_of_a_client_that_does_not_answer() {
+    async fn the_kernel_closes_the_connection_of_a_client_that_does_not_respond() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let client = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("the listener exists");
         let (mut stream, _) = listener.accept().await.expect("a client");

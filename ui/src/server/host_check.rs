@@ -1,7 +1,7 @@
 //! Protects the map from web pages of other sites. Such a page may be open in a browser that can reach this server.
 //!
 //! - **DNS rebinding.** The owner of a domain can make its name resolve to the address of this server. The browser then lets
-//!   a page of that domain read all answers. But the browser sends the domain's name in the header `Host`, and the server
+//!   a page of that domain read all responses. But the browser sends the domain's name in the header `Host`, and the server
 //!   accepts only known names.
 //! - **WebSockets.** Browsers let any page open a WebSocket to any server, and send the page's origin in the header
 //!   `Origin`. The server accepts only the origin of its own page. Requests without `Origin` do not come from a browser.
@@ -22,11 +22,11 @@ use crate::http::error::{ApiError, RequestError, quoted};
 use crate::http::source::Source;
 use crate::server::Server;
 
-/// Routes for monitoring. They answer under any name, because monitoring often uses names of its own. Their answers contain
+/// Routes for monitoring. They respond under any name, because monitoring often uses names of its own. Their responses contain
 /// no details of hosts or containers.
 const ANY_NAME: [&str; 2] = ["/healthz", "/metrics"];
 
-/// The names under which the server answers, in lower case. IP addresses and `localhost` are always accepted, so they are
+/// The names under which the server responds, in lower case. IP addresses and `localhost` are always accepted, so they are
 /// not in this set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HostNames(BTreeSet<String>);

@@ -19,7 +19,7 @@ use crate::PeerAbout;
 /// Media type of [`HttpMetrics::text`].
 pub(crate) const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Upper bounds of the request histogram in seconds. An answer with status 304 is faster than the first bound. A large view
+/// Upper bounds of the request histogram in seconds. A response with status 304 is faster than the first bound. A large view
 /// takes tens of milliseconds, and longer if it waits for a render permit.
 const BUCKETS: [f64; 9] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5, 10.0];
 
@@ -114,7 +114,7 @@ impl HttpMetrics {
         let build = Info::new([("version", about.version)]);
         to.register("build", "Version of scope", build);
         let seconds = Unit::Seconds;
-        to.register_with_unit("request_duration", "Time to answer a request", seconds, self.requests.clone());
+        to.register_with_unit("request_duration", "Time to respond to a request", seconds, self.requests.clone());
         to.register("view_updates", "Number of times a view was rendered or updated", self.updates.clone());
         to.register("diffs", "Messages for WebSockets, each counted once", self.messages.clone());
         to.register("lagged_sockets", "Times a WebSocket fell behind and got a new snapshot", self.lagged.clone());
@@ -126,7 +126,7 @@ impl HttpMetrics {
         to.register("cluster_changes", "Number of cluster changes since the start", self.version.clone());
     }
 
-    pub(crate) fn answered(&self, request: &RequestLabels, took: Duration) {
+    pub(crate) fn responded(&self, request: &RequestLabels, took: Duration) {
         self.requests.get_or_create(request).observe(took.as_secs_f64());
     }
 
@@ -147,15 +147,15 @@ impl HttpMetrics {
         self.lagged.inc();
     }
 
-    /// All metrics of the registry as text, after setting the gauges to `now`.
+    /// All metrics of the registry as text, after setting the metrics to `now`.
     pub(crate) fn text(&self, now: &CurrentCounts) -> String {
-        let gauges = [
+        let metrics = [
             (&self.live_views, now.live_views),
             (&self.sockets, now.sockets),
             (&self.connections, now.connections),
             (&self.hosts, now.hosts),
         ];
-        for (gauge, value) in gauges {
+        for (gauge, value) in metrics {
             gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
         }
         let LivenessCounts { live, suspect, gone } = now.peers;

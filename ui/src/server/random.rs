@@ -1,4 +1,4 @@
-//! Random numbers for codes, tokens and the numbers of logins.
+//! Random numbers for codes, keys and the IDs of tokens.
 
 use rand::TryRng as _;
 use rand::rngs::SysRng;

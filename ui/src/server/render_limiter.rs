@@ -16,7 +16,7 @@ impl RenderLimiter {
 
     /// Waits for a permit and runs `work`.
     pub(crate) async fn run<R>(&self, work: impl FnOnce() -> R) -> R {
-        let _turn = self.0.acquire().await.expect("the semaphore is never closed");
+        let _permit = self.0.acquire().await.expect("the semaphore is never closed");
         blocking(work)
     }
 }

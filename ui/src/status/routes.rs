@@ -7,7 +7,7 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
 use super::StatusApi;
-use crate::server::answer_limit::limited;
+use crate::server::response_limit::limited;
 
 /// The routes that need the level `view`.
 pub(crate) fn routes(api: &Arc<StatusApi>) -> OpenApiRouter {

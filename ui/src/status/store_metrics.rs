@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::History;
 
-/// Time for which `/metrics` waits for the stores. If a disk hangs, the answer has the previous values.
+/// Time for which `/metrics` waits for the stores. If a disk hangs, the response has the previous values.
 const READ_DEADLINE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -21,7 +21,7 @@ struct StoreLabels {
     store: &'static str,
 }
 
-/// The gauges of the stores that exist. Clones share them.
+/// The metrics of the stores that exist. Clones share them.
 #[derive(Clone)]
 pub(crate) struct StoreMetrics {
     bytes: Family<StoreLabels, Gauge>,
@@ -41,7 +41,7 @@ impl StoreMetrics {
         Self { bytes, bytes_max, problem, reading: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Sets the gauges to the current state of the stores.
+    /// Sets the metrics to the current state of the stores.
     pub(crate) async fn update(&self, history: &History) {
         if history.recording.is_none() && history.relations.is_none() {
             return;

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use serde::{Serialize, Serializer};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use topology::cluster::sums::FetchedAddresses;
+use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::{Detail, EdgeDetail, ViewEdges};
 use topology::describe::summary::Summary;
 use topology::export::diagram::{Diagram, DiagramTooLarge, Grouping};
@@ -272,7 +272,7 @@ impl ViewCache {
     }
 }
 
-/// The nodes of a view sorted by ID, so that equal views give equal answers.
+/// The nodes of a view sorted by ID, so that equal views give equal responses.
 pub(crate) fn sorted(view: &View) -> Vec<Arc<Node>> {
     let mut nodes: Vec<Arc<Node>> = view.nodes().cloned().collect();
     nodes.sort_unstable_by(|a, b| a.id.cmp(&b.id));

@@ -67,7 +67,7 @@ impl LiveViewKey {
 struct SubscribeRequest {
     /// The state that the subscriber has from an earlier subscription.
     since: Option<StatePosition>,
-    answer: oneshot::Sender<ViewSubscription>,
+    response: oneshot::Sender<ViewSubscription>,
 }
 
 /// The request queue of each live view's task. An unused task removes its queue while it holds this lock, so no request is
@@ -121,8 +121,8 @@ impl LiveViews {
         client: Client,
         since: Option<StatePosition>,
     ) -> Result<oneshot::Receiver<ViewSubscription>, ApiError> {
-        let (answer, feed) = oneshot::channel();
-        let ask = SubscribeRequest { since, answer };
+        let (response, feed) = oneshot::channel();
+        let ask = SubscribeRequest { since, response };
         let mut owners = self.owners.lock();
         let refused = match owners.get(&key) {
             Some(owner) => owner.try_send(ask),

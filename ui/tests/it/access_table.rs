@@ -1,10 +1,10 @@
-//! Sends each request with each kind of login, and writes the answers into `docs/security.md`.
+//! Sends each request with each kind of token, and writes the responses into `docs/security.md`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 
-use access::{Level, Login, LoginKey, SignedRequest};
+use access::{Role, SignedRequest, TokenClaims, TokenKey};
 use axum::body::{Body, to_bytes};
 use futures_util::StreamExt;
 use jiff::Timestamp;
@@ -39,8 +39,8 @@ enum Kind {
     Plain,
     /// A new one-time code in the body.
     Code,
-    /// The ID of a login in the body.
-    LoginId,
+    /// The ID of a token in the body.
+    AccessTokenId,
     /// A WebSocket with the map or a log.
     Socket,
     /// Server-sent events, which have no end.
@@ -108,7 +108,7 @@ const ROWS: [Row; 84] = [
     get("/api/login"),
     row("POST", "/api/login", Kind::Code),
     post("/api/logins"),
-    row("POST", "/api/logins/revoked", Kind::LoginId),
+    row("POST", "/api/logins/revoked", Kind::AccessTokenId),
     get("/api/hosts/{host}/access"),
     get("/api/hosts/{host}/nonce"),
     get("/api/hosts/{host}/summed-addresses"),
@@ -156,11 +156,11 @@ const ROWS: [Row; 84] = [
     post("/api/control/{host}/{container}/unknown"),
 ];
 
-/// The login of a request, or what is wrong with it.
+/// The token of a request, or what is wrong with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Column {
-    NoLogin,
-    Level(Level),
+    NoToken,
+    Role(Role),
     Expired,
     OtherHost,
     OtherMesh,
@@ -171,12 +171,12 @@ enum Column {
 }
 
 const COLUMNS: [Column; 13] = [
-    Column::NoLogin,
-    Column::Level(Level::View),
-    Column::Level(Level::Logs),
-    Column::Level(Level::Lifecycle),
-    Column::Level(Level::Exec),
-    Column::Level(Level::Host),
+    Column::NoToken,
+    Column::Role(Role::View),
+    Column::Role(Role::Logs),
+    Column::Role(Role::Lifecycle),
+    Column::Role(Role::Exec),
+    Column::Role(Role::Host),
     Column::Expired,
     Column::OtherHost,
     Column::OtherMesh,
@@ -189,8 +189,8 @@ const COLUMNS: [Column; 13] = [
 impl Column {
     fn title(self) -> &'static str {
         match self {
-            Self::NoLogin => "no login",
-            Self::Level(level) => level.name(),
+            Self::NoToken => "no token",
+            Self::Role(role) => role.name(),
             Self::Expired => "expired",
             Self::OtherHost => "of another host",
             Self::OtherMesh => "of another mesh",
@@ -203,17 +203,17 @@ impl Column {
 
     /// The token of the request. `path` contains no placeholders.
     async fn token(self, host: &TestHost, method: &str, path: &str) -> Option<String> {
-        let sign = |key: &LoginKey, login: &Login| Some(key.sign(login));
-        let all = login(Level::Host);
+        let sign = |key: &TokenKey, login: &TokenClaims| Some(key.sign(login));
+        let all = login(Role::Host);
         match self {
-            Self::NoLogin => None,
-            Self::Level(level) => sign(&operator_key(MESH), &login(level)),
-            Self::Expired => sign(&operator_key(MESH), &Login { expires: Timestamp::UNIX_EPOCH, ..all }),
+            Self::NoToken => None,
+            Self::Role(role) => sign(&operator_key(MESH), &login(role)),
+            Self::Expired => sign(&operator_key(MESH), &TokenClaims { expires: Timestamp::UNIX_EPOCH, ..all }),
             Self::OtherHost => sign(&host_key("peer-b"), &all),
             Self::OtherMesh => sign(&operator_key([8; 16]), &all),
             Self::Modified => {
-                // A login with the level `view`, whose level was changed after the signature.
-                let token = operator_key(MESH).sign(&login(Level::View));
+                // A token with the role `view`, whose role was changed after the signature.
+                let token = operator_key(MESH).sign(&login(Role::View));
                 let parts: Vec<_> = token.split('.').collect();
                 let changed = operator_key(MESH).sign(&all);
                 let message = changed.split('.').nth(2).expect("a token has four parts");
@@ -221,10 +221,10 @@ impl Column {
                 Some(format!("v4.public.{}{signature}.{}", &message[..message.len() - 80], parts[3]))
             }
             Self::UsedAgain => {
-                let viewer = bearer(&operator_key(MESH).sign(&login(Level::View)));
+                let viewer = bearer(&operator_key(MESH).sign(&login(Role::View)));
                 let nonce = host.served.ask("GET", &host.path("nonce"), &[("authorization", &viewer)]).await.json();
                 let request = SignedRequest::new(nonce["nonce"].as_str().expect("a number"), method, path);
-                sign(&operator_key(MESH), &Login { request: Some(request), ..all })
+                sign(&operator_key(MESH), &TokenClaims { request: Some(request), ..all })
             }
             Self::ForeignOrigin | Self::ForeignHost => sign(&operator_key(MESH), &all),
         }
@@ -237,11 +237,11 @@ struct Sender {
     clients: u32,
 }
 
-/// Status and body of an answer.
+/// Status and body of a response.
 type Reply = (u16, String);
 
 impl Sender {
-    async fn answer(&mut self, row: &Row, column: Column) -> Reply {
+    async fn respond(&mut self, row: &Row, column: Column) -> Reply {
         let mut path = self.path(row.path);
         let mut body = String::new();
         let mut pipe = String::new();
@@ -250,8 +250,8 @@ impl Sender {
             path = path.replace("{pipe}", &pipe);
         }
         match row.kind {
-            Kind::Code => body = json!({ "code": self.host.code(Level::Host).await }).to_string(),
-            Kind::LoginId => body = json!({ "id": "00000000000000ff" }).to_string(),
+            Kind::Code => body = json!({ "code": self.host.code(Role::Host).await }).to_string(),
+            Kind::AccessTokenId => body = json!({ "id": "00000000000000ff" }).to_string(),
             Kind::Resize => body = json!({ "pipeID": pipe, "width": "100", "height": "30" }).to_string(),
             Kind::Signal => path.push_str(&format!("?started={STARTED}")),
             _ => {}
@@ -284,9 +284,9 @@ impl Sender {
     /// The ID of a new pipe.
     async fn pipe(&self) -> String {
         let path = self.path("/api/control/{host}/{container}/docker_exec_container");
-        let token = bearer(&operator_key(MESH).sign(&login(Level::Exec)));
-        let answer = self.host.served.ask("POST", &path, &[("authorization", &token)]).await;
-        answer.json()["pipe"].as_str().expect("an ID").to_owned()
+        let token = bearer(&operator_key(MESH).sign(&login(Role::Exec)));
+        let response = self.host.served.ask("POST", &path, &[("authorization", &token)]).await;
+        response.json()["pipe"].as_str().expect("an ID").to_owned()
     }
 
     async fn send(&mut self, row: &Row, column: Column, path: &str, body: &str, token: Option<&str>) -> Reply {
@@ -312,14 +312,14 @@ impl Sender {
             _ => {}
         }
         if row.kind == Kind::Events {
-            let (answer, body) = self.host.served.begin(path, &headers).await.into_parts();
-            let body = if answer.status.is_success() { Body::empty() } else { Body::new(body) };
+            let (response, body) = self.host.served.begin(path, &headers).await.into_parts();
+            let body = if response.status.is_success() { Body::empty() } else { Body::new(body) };
             let body = to_bytes(body, usize::MAX).await.expect("a body");
-            return (answer.status.as_u16(), String::from_utf8_lossy(&body).into_owned());
+            return (response.status.as_u16(), String::from_utf8_lossy(&body).into_owned());
         }
         if !matches!(row.kind, Kind::Socket | Kind::Terminal | Kind::PipeSocket) {
-            let answer = self.host.served.send(row.method, path, &headers, body).await;
-            return (answer.status.as_u16(), String::from_utf8_lossy(&answer.body).into_owned());
+            let response = self.host.served.send(row.method, path, &headers, body).await;
+            return (response.status.as_u16(), String::from_utf8_lossy(&response.body).into_owned());
         }
         match self.host.served.open(path, &headers).await {
             Ok(mut socket) => {
@@ -351,7 +351,7 @@ async fn table() -> String {
         let is_socket = matches!(row.kind, Kind::Socket | Kind::Terminal | Kind::PipeSocket);
         let _ = write!(text, "| `{} {}` |", if is_socket { "WebSocket" } else { row.method }, row.path);
         for column in COLUMNS {
-            let (status, body) = sender.answer(row, column).await;
+            let (status, body) = sender.respond(row, column).await;
             let _ = write!(text, " {status} |");
             let error = serde_json::from_str::<serde_json::Value>(&body).ok();
             let error = error.and_then(|body| Some(body.get("error")?.as_str()?.to_owned()));
@@ -359,18 +359,18 @@ async fn table() -> String {
         }
         text.push('\n');
     }
-    text.push_str("\n| status | reason in the answer |\n| --- | --- |\n");
+    text.push_str("\n| status | reason in the response |\n| --- | --- |\n");
     for (status, error) in errors {
         let _ = writeln!(text, "| {status} | {error} |");
     }
     text
 }
 
-/// The text of an error without the names of levels and the port.
+/// The text of an error without the names of roles and the port.
 fn general(mut error: String) -> String {
-    for level in Level::ALL {
-        for before in ["level ", "--level ", "--controls "] {
-            error = error.replace(&format!("{before}{level}"), &format!("{before}…"));
+    for role in Role::ALL {
+        for before in ["role ", "--role ", "--controls "] {
+            error = error.replace(&format!("{before}{role}"), &format!("{before}…"));
         }
     }
     match error.split_once("https://127.0.0.1:") {

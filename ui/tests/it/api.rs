@@ -1,4 +1,4 @@
-//! Routes and answers of the JSON API.
+//! Routes and responses of the JSON API.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use topology::Timestamp;
 use topology::model::fact::Fact;
-use topology::model::gauges::{Gauges, HostGauges};
+use topology::model::metrics::{HostMetrics, MetricBlock};
 use topology::model::services::{RulePattern, ServiceRule};
 
 use super::harness::{Served, extra, id};
@@ -17,7 +17,7 @@ const JSON: &str = "application/json";
 const TEXT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 #[tokio::test]
-async fn every_route_answers() {
+async fn every_route_responses() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
     let cases: [(&str, &str, u16, &str); 36] = [
@@ -59,10 +59,14 @@ async fn every_route_answers() {
         ("DELETE", "/", 405, JSON),
     ];
     for (method, path, status, media_type) in cases {
-        let answer = served.ask(method, path, &[]).await;
-        assert_eq!((answer.status.as_u16(), answer.header("content-type")), (status, media_type), "{method} {path}");
+        let response = served.ask(method, path, &[]).await;
+        assert_eq!(
+            (response.status.as_u16(), response.header("content-type")),
+            (status, media_type),
+            "{method} {path}"
+        );
         if status >= 400 {
-            assert!(answer.json()["error"].as_str().is_some_and(|text| !text.is_empty()), "{method} {path}");
+            assert!(response.json()["error"].as_str().is_some_and(|text| !text.is_empty()), "{method} {path}");
         }
     }
 }
@@ -79,7 +83,7 @@ async fn the_error_for_an_unknown_topology_lists_the_known_ones() {
 }
 
 #[tokio::test]
-async fn a_renamed_host_shows_its_new_name_and_answers_under_it() {
+async fn a_renamed_host_shows_its_new_name_and_responds_under_it() {
     let mut served = Served::start().await;
     served.put(Fact::Host(topology::model::fact::Host { name: "renamed".into(), ..Default::default() }));
     assert_eq!(served.ask("GET", "/api", &[("host", "renamed:4040")]).await.json()["hostname"], "renamed");
@@ -198,7 +202,7 @@ async fn a_search_says_which_nodes_match_and_why() {
     assert_eq!(first.json(), json!({ "matches": { web: ["image: nginx:1"] }, "hidden": 2 }));
     // A page asks again after each change of the map. It gets only new results.
     let etag = [("if-none-match", first.header("etag"))];
-    served.measure(Gauges::Host(HostGauges::default()));
+    served.measure(MetricBlock::Host(HostMetrics::default()));
     assert_eq!(served.ask("GET", path, &etag).await.status, StatusCode::NOT_MODIFIED);
     served.put(extra("nginx-proxy"));
     assert_eq!(served.ask("GET", path, &etag).await.status, StatusCode::OK);
@@ -208,10 +212,10 @@ async fn a_search_says_which_nodes_match_and_why() {
 async fn an_error_in_a_search_has_its_position() {
     let served = Served::start().await;
     for path in ["/api/search/hosts", "/api/topology", "/api/topology/hosts", "/api/topology/hosts/edges"] {
-        let answer = served.get(&format!("{path}?q=web%20port:x")).await;
+        let response = served.get(&format!("{path}?q=web%20port:x")).await;
         let error = "the search has an error at character 10: a number is needed here, for example port:443";
         assert_eq!(
-            (answer.status, answer.json()),
+            (response.status, response.json()),
             (StatusCode::BAD_REQUEST, json!({ "error": error, "position": 10 }))
         );
     }
@@ -241,8 +245,8 @@ async fn edges_point_from_client_to_server() {
 async fn a_node_has_details_even_if_options_hide_it() {
     let served = Served::start().await;
     let old = format!("{};<container>", id('c'));
-    let answer = served.get(&format!("/api/topology/containers/{}%3B%3Ccontainer%3E?stopped=running", id('c'))).await;
-    let node = &answer.json()["node"];
+    let response = served.get(&format!("/api/topology/containers/{}%3B%3Ccontainer%3E?stopped=running", id('c'))).await;
+    let node = &response.json()["node"];
     assert_eq!((&node["id"], &node["label"], &node["controls"]), (&json!(old), &json!("old"), &json!([])));
 }
 
@@ -274,7 +278,7 @@ async fn rejected_service_rules_are_listed_with_the_sources() {
 }
 
 #[tokio::test]
-async fn unchanged_answers_are_not_sent_again() {
+async fn unchanged_responses_are_not_sent_again() {
     let mut served = Served::start().await;
     for path in ["/api/topology/containers?stopped=both", "/api/report"] {
         let first = served.get(path).await;
@@ -291,28 +295,28 @@ async fn unchanged_answers_are_not_sent_again() {
 }
 
 #[tokio::test]
-async fn answers_are_compressed_if_the_client_supports_it() {
+async fn responses_are_compressed_if_the_client_supports_it() {
     let served = Served::start().await;
     let plain = served.get("/api/topology/containers").await;
     assert_eq!(plain.header("content-encoding"), "");
     for (accept, want) in [("gzip", "gzip"), ("gzip, deflate, br", "gzip"), ("identity", "")] {
-        let answer = served.ask("GET", "/api/topology/containers", &[("accept-encoding", accept)]).await;
-        assert_eq!(answer.header("content-encoding"), want, "{accept}");
-        assert_eq!(answer.body.len() < plain.body.len(), !want.is_empty(), "{accept}");
-        assert!(answer.header("vary").eq_ignore_ascii_case("accept-encoding"), "{accept}");
+        let response = served.ask("GET", "/api/topology/containers", &[("accept-encoding", accept)]).await;
+        assert_eq!(response.header("content-encoding"), want, "{accept}");
+        assert_eq!(response.body.len() < plain.body.len(), !want.is_empty(), "{accept}");
+        assert!(response.header("vary").eq_ignore_ascii_case("accept-encoding"), "{accept}");
     }
 }
 
 #[tokio::test]
-async fn only_known_host_names_are_answered() {
+async fn only_known_host_names_are_served() {
     let served = Served::start().await;
     let ask = async |path: &str, host: &str| {
         let mut stream = TcpStream::connect(served.address).await.expect("the server listens");
         let request = format!("GET {path} HTTP/1.1\r\n{host}connection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await.expect("sent");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("an answer");
-        answer
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.expect("a response");
+        response
     };
     let cases = [
         // columns: path, lines with the host, status
@@ -328,26 +332,26 @@ async fn only_known_host_names_are_answered() {
         ("/api", "", 400),
     ];
     for (path, host, want) in cases {
-        let answer = ask(path, host).await;
-        assert!(answer.starts_with(&format!("HTTP/1.1 {want}")), "{path} {host:?}: {answer}");
-        assert_eq!(answer.contains("--allow-host"), want == 421, "{path} {host:?}: {answer}");
+        let response = ask(path, host).await;
+        assert!(response.starts_with(&format!("HTTP/1.1 {want}")), "{path} {host:?}: {response}");
+        assert_eq!(response.contains("--allow-host"), want == 421, "{path} {host:?}: {response}");
     }
 }
 
 #[tokio::test]
-async fn every_answer_has_security_headers() {
+async fn every_response_has_security_headers() {
     let served = Served::start().await;
     for path in ["/", "/api", "/api/nothing", "/metrics", "/api/topology/containers"] {
-        let answer = served.get(path).await;
-        let csp = answer.header("content-security-policy");
+        let response = served.get(path).await;
+        let csp = response.header("content-security-policy");
         assert!(csp.contains("default-src 'self'") && csp.contains("frame-ancestors 'none'"), "{path}: {csp}");
         assert!(!csp.contains("unsafe"), "{path}: {csp}");
         assert_eq!(
-            (answer.header("x-content-type-options"), answer.header("referrer-policy")),
+            (response.header("x-content-type-options"), response.header("referrer-policy")),
             ("nosniff", "no-referrer")
         );
         let caching = if path == "/" { "no-cache" } else { "no-store" };
-        assert_eq!(answer.header("cache-control"), caching, "{path}");
+        assert_eq!(response.header("cache-control"), caching, "{path}");
     }
 }
 

@@ -13,11 +13,12 @@ async fn a_diagram_has_its_media_type_runs_no_scripts_and_keeps_its_etag_until_i
         ("d2", "text/plain; charset=utf-8", r#"n_client_a -> n_web_a: "80""#),
     ];
     for (ending, media_type, edge) in cases {
-        let answer = served.get(&format!("/api/map.{ending}")).await;
-        let headers = ["content-type", "x-content-type-options", "content-security-policy"].map(|it| answer.header(it));
+        let response = served.get(&format!("/api/map.{ending}")).await;
+        let headers =
+            ["content-type", "x-content-type-options", "content-security-policy"].map(|it| response.header(it));
         let policy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; sandbox";
         assert_eq!(headers, [media_type, "nosniff", policy]);
-        let text = String::from_utf8_lossy(&answer.body);
+        let text = String::from_utf8_lossy(&response.body);
         assert!(text.contains(edge) && !text.contains("old"), "{text}");
     }
 

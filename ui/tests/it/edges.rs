@@ -4,15 +4,15 @@ use axum::http::StatusCode;
 use serde_json::json;
 use topology::Timestamp;
 use topology::model::fact::{Fact, Process};
-use topology::model::gauges::{FlowGauges, Gauges};
+use topology::model::metrics::{FlowMetrics, MetricBlock};
 
 use super::harness::{Served, id};
 
 const AT: Timestamp = Timestamp(1_795_339_800_000);
 
 /// Metrics of the only flow: `client` is connected to `web`.
-fn figures(sent: u64) -> Gauges {
-    Gauges::Flows(FlowGauges {
+fn figures(sent: u64) -> MetricBlock {
+    MetricBlock::Flows(FlowMetrics {
         at: AT,
         serials: vec![1],
         open: vec![3],
@@ -36,7 +36,7 @@ fn path(source: char, target: char) -> String {
 async fn an_edge_has_details_even_if_options_hide_it() {
     let mut served = Served::start().await;
     served.measure(figures(1200));
-    let answer = served.get(&format!("{}?topology=containers&system=system", path('a', 'b'))).await;
+    let response = served.get(&format!("{}?topology=containers&system=system", path('a', 'b'))).await;
     let traffic = json!({
         "open": 3, "opened": 120, "sent": 1200, "received": 53000, "rttMicros": 180, "retransmits": 2,
         "confirmed": false, "fading": false,
@@ -56,7 +56,7 @@ async fn an_edge_has_details_even_if_options_hide_it() {
         want[name] = value.clone();
         want["relations"][0][name] = value.clone();
     }
-    assert_eq!(answer.json(), want);
+    assert_eq!(response.json(), want);
 }
 
 #[tokio::test]
@@ -80,9 +80,9 @@ async fn an_edge_needs_its_topology_only_if_its_ends_do_not_determine_it() {
         ("/api/edge/%ff/x".into(), 400),
     ];
     for (path, status) in cases {
-        let answer = served.get(&path).await;
-        assert_eq!(answer.status.as_u16(), status, "{path}");
-        let error = answer.json()["error"].as_str().unwrap_or_default().to_owned();
+        let response = served.get(&path).await;
+        assert_eq!(response.status.as_u16(), status, "{path}");
+        let error = response.json()["error"].as_str().unwrap_or_default().to_owned();
         assert_eq!(error.is_empty(), status == 200, "{path}: {error}");
         assert!(status != 400 || path.contains("%ff") || error.contains("?topology="), "{path}: {error}");
     }
@@ -100,8 +100,8 @@ async fn the_list_of_edges_respects_the_options() {
     let cases =
         [("", json!([edge])), ("?t=1s", json!([edge])), ("?system=system", json!([])), ("?stopped=stopped", json!([]))];
     for (query, want) in cases {
-        let answer = served.get(&format!("/api/topology/containers/edges{query}")).await;
-        assert_eq!(answer.json(), json!({ "edges": want }), "{query}");
+        let response = served.get(&format!("/api/topology/containers/edges{query}")).await;
+        assert_eq!(response.json(), json!({ "edges": want }), "{query}");
     }
 }
 

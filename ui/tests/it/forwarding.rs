@@ -1,6 +1,6 @@
 //! Requests for other hosts.
 
-use access::{Level, Login, LoginKey};
+use access::{Role, TokenClaims, TokenKey};
 use futures_util::StreamExt;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -8,7 +8,7 @@ use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::Error;
 use topology::HostId;
 
-use super::harness::{Answer, ask_on, id};
+use super::harness::{Response, ask_on, id};
 use super::hosts::{HostOptions, MESH, TestHost, TestMesh, WEB, bearer, host_key, login, operator_key};
 
 /// Two hosts of one mesh. People use the page of the first one.
@@ -19,34 +19,34 @@ async fn start(entry: HostOptions) -> (TestMesh, TestHost, TestHost) {
     (mesh, entry, acting)
 }
 
-fn error(answer: &Answer) -> String {
-    answer.json()["error"].as_str().expect("text").to_owned()
+fn error(response: &Response) -> String {
+    response.json()["error"].as_str().expect("text").to_owned()
 }
 
 /// Sends a request to `acting` through `entry`.
-async fn ask(entry: &TestHost, acting: &TestHost, method: &str, path: &str, key: &LoginKey, level: Level) -> Answer {
-    let token = bearer(&key.sign(&login(level)));
+async fn ask(entry: &TestHost, acting: &TestHost, method: &str, path: &str, key: &TokenKey, role: Role) -> Response {
+    let token = bearer(&key.sign(&login(role)));
     entry.served.ask(method, &acting.path(path), &[("authorization", &token)]).await
 }
 
 #[tokio::test]
-async fn the_acting_host_checks_the_login_and_acts() {
+async fn the_acting_host_checks_the_token_and_acts() {
     let (_mesh, entry, acting) = start(HostOptions::default()).await;
     let stop = format!("containers/{WEB}/stop");
     let operator = operator_key(MESH);
-    assert_eq!(ask(&entry, &acting, "POST", &stop, &operator, Level::Logs).await.status.as_u16(), 403);
-    assert_eq!(ask(&entry, &acting, "POST", &stop, &operator, Level::Lifecycle).await.status.as_u16(), 204);
-    // The acting host also accepts its own logins through other hosts. The entry host does not send its own logins to
+    assert_eq!(ask(&entry, &acting, "POST", &stop, &operator, Role::Logs).await.status.as_u16(), 403);
+    assert_eq!(ask(&entry, &acting, "POST", &stop, &operator, Role::Lifecycle).await.status.as_u16(), 204);
+    // The acting host also accepts its own tokens through other hosts. The entry host does not send its own tokens to
     // other hosts.
-    assert_eq!(ask(&entry, &acting, "POST", &stop, &host_key("peer-b"), Level::Lifecycle).await.status.as_u16(), 204);
-    let refused = ask(&entry, &acting, "POST", &stop, &host_key("peer-a"), Level::Host).await;
+    assert_eq!(ask(&entry, &acting, "POST", &stop, &host_key("peer-b"), Role::Lifecycle).await.status.as_u16(), 204);
+    let refused = ask(&entry, &acting, "POST", &stop, &host_key("peer-a"), Role::Host).await;
     assert_eq!((refused.status.as_u16(), error(&refused).contains("`sudo scope login` on b")), (401, true));
-    let access = ask(&entry, &acting, "GET", "access", &host_key("peer-a"), Level::Host).await.json();
+    let access = ask(&entry, &acting, "GET", "access", &host_key("peer-a"), Role::Host).await.json();
     assert_eq!(access, json!({ "level": "view", "limit": "host" }));
 
     assert_eq!(acting.fake.take_actions(), [format!("Stop {WEB}"), format!("Stop {WEB}")]);
     assert!(entry.fake.take_actions().is_empty());
-    let logs = ask(&entry, &acting, "GET", &format!("containers/{WEB}/logs"), &operator, Level::Logs).await;
+    let logs = ask(&entry, &acting, "GET", &format!("containers/{WEB}/logs"), &operator, Role::Logs).await;
     assert_eq!(logs.body, "started\nno <b>disk</b>\n");
     assert_eq!(logs.header("content-type"), "text/plain; charset=utf-8");
 }
@@ -57,8 +57,8 @@ async fn the_entry_host_checks_what_only_it_can_see() {
     let ask = async |method, path: &str, headers: &[(&str, &str)]| {
         entry.served.ask(method, &acting.path(path), headers).await.status.as_u16()
     };
-    assert_eq!(ask("GET", "access", &[]).await, 401, "viewing needs a login");
-    let token = bearer(&operator_key(MESH).sign(&login(Level::Host)));
+    assert_eq!(ask("GET", "access", &[]).await, 401, "viewing needs a token");
+    let token = bearer(&operator_key(MESH).sign(&login(Role::Host)));
     let stop = format!("containers/{WEB}/stop");
     assert_eq!(ask("POST", &stop, &[("authorization", &token), ("origin", "http://evil.example")]).await, 403);
     assert_eq!(ask("POST", &stop, &[("authorization", &token), ("x-forwarded-for", "192.0.2.1")]).await, 403);
@@ -73,8 +73,8 @@ async fn a_peer_with_the_operator_key_signs_each_request() {
     let stop = format!("containers/{WEB}/stop");
     // The person is logged in on their own machine only.
     let own = host_key("peer-a");
-    assert_eq!(ask(&entry, &acting, "POST", &stop, &own, Level::Lifecycle).await.status.as_u16(), 204);
-    assert_eq!(ask(&entry, &acting, "POST", &stop, &own, Level::Logs).await.status.as_u16(), 403);
+    assert_eq!(ask(&entry, &acting, "POST", &stop, &own, Role::Lifecycle).await.status.as_u16(), 204);
+    assert_eq!(ask(&entry, &acting, "POST", &stop, &own, Role::Logs).await.status.as_u16(), 403);
     assert_eq!(entry.ask_as_root("POST", &acting.path(&stop), &Value::Null).await.status.as_u16(), 204);
     assert_eq!(entry.served.ask("POST", &acting.path(&stop), &[]).await.status.as_u16(), 401, "nobody");
     assert_eq!(acting.fake.take_actions().len(), 2);
@@ -82,8 +82,8 @@ async fn a_peer_with_the_operator_key_signs_each_request() {
     assert_eq!(who, "login 0000000000000000 of the operator");
 }
 
-/// A host of the mesh that answers one request with this text. Returns the request.
-fn answer_once(mesh: &TestMesh, id: &str, answer: &'static str) -> JoinHandle<String> {
+/// A host of the mesh that responds to one request with this text. Returns the request.
+fn response_once(mesh: &TestMesh, id: &str, response: &'static str) -> JoinHandle<String> {
     let mut streams = mesh.join(id);
     tokio::spawn(async move {
         let mut stream = streams.recv().await.expect("a request").stream;
@@ -91,7 +91,7 @@ fn answer_once(mesh: &TestMesh, id: &str, answer: &'static str) -> JoinHandle<St
         while !request.ends_with(b"\r\n\r\n") {
             request.push(stream.read_u8().await.expect("a complete request"));
         }
-        stream.write_all(answer.as_bytes()).await.expect("sent");
+        stream.write_all(response.as_bytes()).await.expect("sent");
         String::from_utf8(request).expect("text")
     })
 }
@@ -103,11 +103,12 @@ async fn a_hostile_host_cannot_send_scripts_to_the_browser() {
                    content-security-policy: script-src *\r\nx-content-type-options: none\r\nset-cookie: a=b\r\n\
                    access-control-allow-origin: *\r\nwww-authenticate: Basic realm=x\r\nlocation: //evil.example\r\n\r\n\
                    <script>alert(1)</script>";
-    let asked = answer_once(&mesh, "peer-x", hostile);
-    let answer = entry.served.get("/api/hosts/peer-x/actions").await;
+    let asked = response_once(&mesh, "peer-x", hostile);
+    let response = entry.served.get("/api/hosts/peer-x/actions").await;
     asked.await.expect("a request");
-    assert_eq!(answer.body, "<script>alert(1)</script>");
-    let mut headers: Vec<_> = answer.headers.keys().map(|name| (name.as_str(), answer.header(name.as_str()))).collect();
+    assert_eq!(response.body, "<script>alert(1)</script>");
+    let mut headers: Vec<_> =
+        response.headers.keys().map(|name| (name.as_str(), response.header(name.as_str()))).collect();
     headers.retain(|(name, _)| *name != "date");
     headers.sort_unstable();
     let want = [
@@ -122,20 +123,20 @@ async fn a_hostile_host_cannot_send_scripts_to_the_browser() {
 }
 
 #[tokio::test]
-async fn a_host_that_people_only_look_at_does_not_see_their_login() {
+async fn a_host_that_people_only_look_at_does_not_see_their_token() {
     let (mesh, entry, acting) = start(HostOptions::default()).await;
-    let token = bearer(&operator_key(MESH).sign(&login(Level::Lifecycle)));
+    let token = bearer(&operator_key(MESH).sign(&login(Role::Lifecycle)));
     let headers = [("authorization", &*token), ("cookie", "secret=1"), ("x-scope-level", "host")];
     let container = format!("containers/{WEB}/actions");
     for path in ["access", "actions", "processes/2/actions", &container] {
-        let asked = answer_once(&mesh, "peer-x", "HTTP/1.1 204 No Content\r\n\r\n");
+        let asked = response_once(&mesh, "peer-x", "HTTP/1.1 204 No Content\r\n\r\n");
         entry.served.ask("GET", &format!("/api/hosts/peer-x/{path}"), &headers).await;
         let request = asked.await.expect("a request");
         assert!(!request.contains("v4.public") && !request.contains("cookie"), "{request}");
         assert!(request.contains("x-scope-level: lifecycle\r\n"), "{request}");
     }
 
-    // The other host uses this level only to enable buttons. It does not use it when it has to act.
+    // The other host uses this role only to enable buttons. It does not use it when it has to act.
     let access = entry.served.ask("GET", &acting.path("access"), &headers).await.json();
     assert_eq!(access["level"], "lifecycle");
     let actions = entry.served.ask("GET", &acting.path(&container), &headers).await.json();
@@ -147,19 +148,19 @@ async fn a_host_that_people_only_look_at_does_not_see_their_login() {
     let from = HostId::new("peer-a").expect("an id");
     let stream = mesh.open(&from, "peer-b").await.expect("a stream");
     let stop = acting.path(&format!("containers/{WEB}/stop"));
-    let answer = ask_on(stream, "POST", &stop, &[("host", "a"), ("x-scope-level", "host")], "").await;
-    assert_eq!((answer.status.as_u16(), acting.fake.take_actions().len()), (401, 0));
-    // Only members of the mesh can send a level.
+    let response = ask_on(stream, "POST", &stop, &[("host", "a"), ("x-scope-level", "host")], "").await;
+    assert_eq!((response.status.as_u16(), acting.fake.take_actions().len()), (401, 0));
+    // Only members of the mesh can send a role.
     let own = acting.served.ask("GET", &acting.path("access"), &[("x-scope-level", "host")]).await;
     assert_eq!(own.status.as_u16(), 401);
 }
 
 #[tokio::test]
-async fn a_host_that_claims_the_container_of_another_one_gets_no_logins() {
+async fn a_host_that_claims_the_container_of_another_one_gets_no_tokens() {
     let (_mesh, entry, acting) = start(HostOptions::default()).await;
     // The facts of the entry host contain this container.
     let stop = format!("containers/{}/stop", id('b'));
-    let refused = ask(&entry, &acting, "POST", &stop, &operator_key(MESH), Level::Lifecycle).await;
+    let refused = ask(&entry, &acting, "POST", &stop, &operator_key(MESH), Role::Lifecycle).await;
     assert_eq!(refused.status.as_u16(), 409);
     assert!(error(&refused).starts_with("a (peer-a) says that it runs this container too"), "{}", error(&refused));
 }
@@ -167,17 +168,17 @@ async fn a_host_that_claims_the_container_of_another_one_gets_no_logins() {
 #[tokio::test]
 async fn readers_of_logs_leave_room_for_other_requests() {
     let (_mesh, entry, acting) = start(HostOptions::default()).await;
-    let token = bearer(&operator_key(MESH).sign(&login(Level::Lifecycle)));
+    let token = bearer(&operator_key(MESH).sign(&login(Role::Lifecycle)));
     let headers = [("authorization", &*token)];
     let follow = acting.path(&format!("containers/{WEB}/logs?follow"));
     let mut readers = Vec::new();
     loop {
-        let answer = entry.served.begin(&follow, &headers).await;
-        if answer.status().as_u16() != 200 {
-            assert_eq!(answer.status().as_u16(), 503);
+        let response = entry.served.begin(&follow, &headers).await;
+        if response.status().as_u16() != 200 {
+            assert_eq!(response.status().as_u16(), 503);
             break;
         }
-        readers.push(answer);
+        readers.push(response);
     }
     assert_eq!(readers.len(), 32);
     let stopped = entry.served.ask("POST", &acting.path(&format!("containers/{WEB}/stop")), &headers).await;
@@ -189,7 +190,7 @@ async fn readers_of_logs_leave_room_for_other_requests() {
 #[tokio::test]
 async fn a_page_follows_logs_over_a_websocket() {
     let (_mesh, entry, acting) = start(HostOptions::default()).await;
-    let token = bearer(&operator_key(MESH).sign(&login(Level::Logs)));
+    let token = bearer(&operator_key(MESH).sign(&login(Role::Logs)));
     for through in [&acting, &entry] {
         let open = async |id: &str| {
             let path = acting.path(&format!("containers/{id}/logs?follow"));
@@ -210,50 +211,50 @@ async fn a_forwarded_request_is_not_forwarded_again() {
     let (mesh, _entry, acting) = start(HostOptions::default()).await;
     let from = HostId::new("peer-a").expect("an id");
     let stream = mesh.open(&from, "peer-b").await.expect("a stream");
-    let answer = ask_on(stream, "GET", "/api/hosts/peer-a/access", &[("host", "a")], "").await;
-    assert_eq!(answer.status.as_u16(), 421);
+    let response = ask_on(stream, "GET", "/api/hosts/peer-a/access", &[("host", "a")], "").await;
+    assert_eq!(response.status.as_u16(), 421);
     // Members of the mesh can see the map, and no more.
     for (path, want) in [("access", 200), (&*format!("containers/{WEB}/logs"), 401)] {
         let stream = mesh.open(&from, "peer-b").await.expect("a stream");
-        let answer = ask_on(stream, "GET", &acting.path(path), &[("host", "a")], "").await;
-        assert_eq!(answer.status.as_u16(), want, "{path}");
+        let response = ask_on(stream, "GET", &acting.path(path), &[("host", "a")], "").await;
+        assert_eq!(response.status.as_u16(), want, "{path}");
     }
 }
 
 #[tokio::test]
 async fn an_unreachable_host_is_named_with_its_address() {
     let (_mesh, entry, _acting) = start(HostOptions { view_without_login: true, ..HostOptions::default() }).await;
-    let answer = entry.served.get("/api/hosts/peer-z/access").await;
-    assert_eq!((answer.status.as_u16(), &*error(&answer)), (502, "peer-z does not answer at 10.0.0.9:4030"));
+    let response = entry.served.get("/api/hosts/peer-z/access").await;
+    assert_eq!((response.status.as_u16(), &*error(&response)), (502, "peer-z does not respond at 10.0.0.9:4030"));
 }
 
 #[tokio::test]
-async fn an_invented_login_shows_nothing_of_the_mesh() {
+async fn an_invented_token_shows_nothing_of_the_mesh() {
     let (_mesh, entry, acting) = start(HostOptions::default()).await;
-    let ask = async |path: &str, key: LoginKey| {
-        let token = bearer(&key.sign(&login(Level::Host)));
-        let answer = entry.served.ask("GET", path, &[("authorization", &token)]).await;
-        (answer.status.as_u16(), error(&answer))
+    let ask = async |path: &str, key: TokenKey| {
+        let token = bearer(&key.sign(&login(Role::Host)));
+        let response = entry.served.ask("GET", path, &[("authorization", &token)]).await;
+        (response.status.as_u16(), error(&response))
     };
     for (key, want) in [(host_key("peer-x"), "host that created it"), (operator_key([8; 16]), "another mesh")] {
         let (status, reason) = ask(&acting.path("access"), key).await;
         assert_eq!((status, reason.contains(want)), (401, true), "{reason}");
     }
-    // The entry host cannot know whether this login is valid.
+    // The entry host cannot know whether this token is valid.
     assert_eq!(ask("/api/hosts/peer-z/access", host_key("peer-z")).await, (502, "cannot reach peer-z".to_owned()));
 }
 
 #[tokio::test]
-async fn a_login_for_one_host_is_refused_by_others() {
+async fn a_token_for_one_host_is_refused_by_others() {
     let (_mesh, entry, acting) = start(HostOptions::default()).await;
-    let token = Login { hosts: vec!["peer-b".to_owned()], ..login(Level::Exec) };
+    let token = TokenClaims { hosts: vec!["peer-b".to_owned()], ..login(Role::Exec) };
     let token = bearer(&operator_key(MESH).sign(&token));
     for (host, want) in [(&acting, 200), (&entry, 401)] {
-        let answer = entry.served.ask("GET", &host.path("access"), &[("authorization", &token)]).await;
-        assert_eq!(answer.status.as_u16(), want);
+        let response = entry.served.ask("GET", &host.path("access"), &[("authorization", &token)]).await;
+        assert_eq!(response.status.as_u16(), want);
     }
-    // If a login is valid only for the entry host, its page shows why people cannot control other hosts.
-    let token = Login { hosts: vec!["peer-a".to_owned()], ..login(Level::Exec) };
+    // If a token is valid only for the entry host, its page shows why people cannot control other hosts.
+    let token = TokenClaims { hosts: vec!["peer-a".to_owned()], ..login(Role::Exec) };
     let token = bearer(&operator_key(MESH).sign(&token));
     let ask =
         async |method, path: &str| entry.served.ask(method, &acting.path(path), &[("authorization", &token)]).await;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::body::{Body, Bytes, to_bytes};
-use axum::http::{HeaderMap, Request, Response, StatusCode};
+use axum::http::{HeaderMap, Request, StatusCode};
 use futures_util::StreamExt;
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
@@ -23,12 +23,12 @@ use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, Listener, ListenerKey, ProbeStatus,
     Process, Protocol, SourceState, SourceStatus,
 };
-use topology::model::gauges::{Gauges, HostGauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{HostMetrics, MetricBlock};
 use topology::{Cluster, ContainerId, HostId, Netns, ProcessId, Timestamp};
 use ui::{Access, App, Controls, History, Listeners, MeshReport, PeerAbout, Registry, serve};
 
-/// Size of an answer that the kernel cannot buffer completely. The kernel buffers up to 4 MiB at the sender (`tcp_wmem`). It
+/// Size of a response that the kernel cannot buffer completely. The kernel buffers up to 4 MiB at the sender (`tcp_wmem`). It
 /// buffers less at the receiver, because that buffer grows only while the client reads.
 pub(crate) const LARGE_BYTES: usize = 16 << 20;
 
@@ -42,15 +42,15 @@ pub(crate) struct Served {
     peers: watch::Sender<Arc<MeshReport>>,
 }
 
-/// A complete answer.
+/// A complete response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
 }
 
-impl Answer {
+impl Response {
     pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error} in {:?}", self.body))
     }
@@ -94,7 +94,7 @@ impl Served {
         let address = listener.local_addr().expect("bound");
         let mut writer = ClusterWriter::default();
         writer.apply(&peer(), facts().into_iter().map(put));
-        writer.add_gauges(&peer(), [gauges()]);
+        writer.add_metrics(&peer(), [metrics()]);
         let (cluster, reader) = watch::channel(writer.cluster());
         let hostname = id.trim_start_matches("peer-").to_owned();
         let about = PeerAbout { id: id.to_owned(), hostname: hostname.clone(), version: "0.1.0" };
@@ -129,21 +129,21 @@ impl Served {
         self.write(|writer| writer.apply(&peer(), [put(fact)]));
     }
 
-    pub(crate) fn measure(&mut self, block: Gauges) {
-        self.write(|writer| writer.add_gauges(&peer(), [block]));
+    pub(crate) fn measure(&mut self, block: MetricBlock) {
+        self.write(|writer| writer.add_metrics(&peer(), [block]));
     }
 
-    pub(crate) async fn get(&self, path: &str) -> Answer {
+    pub(crate) async fn get(&self, path: &str) -> Response {
         self.ask("GET", path, &[]).await
     }
 
     /// Sends one request on a new connection.
-    pub(crate) async fn ask(&self, method: &str, path: &str, headers: &[(&str, &str)]) -> Answer {
+    pub(crate) async fn ask(&self, method: &str, path: &str, headers: &[(&str, &str)]) -> Response {
         self.send(method, path, headers, "").await
     }
 
     /// Sends one request with a body on a new connection.
-    pub(crate) async fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+    pub(crate) async fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Response {
         let stream = TcpStream::connect(self.address).await.expect("the server listens");
         let own = self.address.to_string();
         let host = [("host", own.as_str())];
@@ -152,27 +152,27 @@ impl Served {
         ask_on(stream, method, path, &headers, body).await
     }
 
-    /// Sends one request. Returns when the answer begins.
-    pub(crate) async fn begin(&self, path: &str, headers: &[(&str, &str)]) -> Response<Incoming> {
+    /// Sends one request. Returns when the response begins.
+    pub(crate) async fn begin(&self, path: &str, headers: &[(&str, &str)]) -> hyper::Response<Incoming> {
         let stream = TcpStream::connect(self.address).await.expect("the server listens");
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.expect("HTTP/1.1");
-        // The task ends when the answer is dropped.
+        // The task ends when the response is dropped.
         tokio::spawn(connection);
         let mut request = Request::builder().uri(path);
         if headers.iter().all(|(name, _)| *name != "host") {
             request = request.header("host", self.address.to_string());
         }
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
-        sender.send_request(request.body(Body::empty()).expect("a well-formed request")).await.expect("an answer")
+        sender.send_request(request.body(Body::empty()).expect("a well-formed request")).await.expect("a response")
     }
 
-    /// Requests an answer that is larger than the kernel's buffers, and reads only its first bytes.
+    /// Requests a response that is larger than the kernel's buffers, and reads only its first bytes.
     pub(crate) async fn ask_without_reading(&mut self) -> TcpStream {
         self.put(extra(&"x".repeat(LARGE_BYTES)));
         let mut stream = TcpStream::connect(self.address).await.expect("the server listens");
         stream.write_all(b"GET /api/topology/containers HTTP/1.1\r\nhost: a\r\n\r\n").await.expect("sent");
         let mut first = [0; 12];
-        stream.read_exact(&mut first).await.expect("an answer");
+        stream.read_exact(&mut first).await.expect("a response");
         assert_eq!(&first, b"HTTP/1.1 200");
         stream
     }
@@ -202,7 +202,7 @@ pub(crate) async fn ask_on(
     path: &str,
     headers: &[(&str, &str)],
     body: &str,
-) -> Answer {
+) -> Response {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.expect("HTTP/1.1");
     let connection = tokio::spawn(connection);
     let mut request = Request::builder().method(method).uri(path);
@@ -210,11 +210,11 @@ pub(crate) async fn ask_on(
         request = request.header(*name, *value);
     }
     let request = request.body(Body::from(body.to_owned())).expect("a well-formed request");
-    let (parts, body) = sender.send_request(request).await.expect("an answer").into_parts();
+    let (parts, body) = sender.send_request(request).await.expect("a response").into_parts();
     let body = to_bytes(Body::new(body), usize::MAX).await.expect("a body");
     drop(sender);
     connection.await.expect("no panic").expect("the connection ends without an error");
-    Answer { status: parts.status, headers: parts.headers, body }
+    Response { status: parts.status, headers: parts.headers, body }
 }
 
 /// An open WebSocket.
@@ -292,13 +292,13 @@ fn facts() -> Vec<Fact> {
     ]
 }
 
-fn gauges() -> Gauges {
-    Gauges::Host(HostGauges {
+fn metrics() -> MetricBlock {
+    MetricBlock::Host(HostMetrics {
         at: Timestamp(1_795_339_800_000),
         cpu: 1234,
         probe_cpu: vec![("docker".into(), 75)],
         probe_lost: vec![("docker".into(), 3)],
-        ..HostGauges::default()
+        ..HostMetrics::default()
     })
 }
 

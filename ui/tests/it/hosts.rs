@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use access::{Issuer, Level, Login, LoginId, LoginKey, LoginVerifier};
+use access::{AccessTokenId, Issuer, Role, TokenClaims, TokenKey, TokenVerifier};
 use data_encoding::BASE64URL_NOPAD;
 use futures_util::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
@@ -24,9 +24,9 @@ use ui::control::{
     Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalSession,
     TerminalSize, TerminalTarget,
 };
-use ui::{AuditLog, Controls, History, Listeners, RevokedLogins, Tls};
+use ui::{AuditLog, Controls, History, Listeners, RevokedTokens, Tls};
 
-use super::harness::{Answer, Served, ask_on};
+use super::harness::{Response, Served, ask_on};
 
 /// Public label of the test mesh.
 pub(crate) const MESH: [u8; 16] = [7; 16];
@@ -56,15 +56,15 @@ pub(crate) const STARTED: u64 = 4711;
 pub(crate) struct TestHost {
     pub(crate) served: Served,
     pub(crate) fake: Arc<FakeHost>,
-    pub(crate) revoked: RevokedLogins,
-    pub(crate) key: LoginKey,
+    pub(crate) revoked: RevokedTokens,
+    pub(crate) key: TokenKey,
     id: String,
     directory: TempDir,
 }
 
 /// Options of a test host. The default is a host of a closed mesh that allows everything.
 pub(crate) struct HostOptions {
-    pub(crate) limit: Level,
+    pub(crate) limit: Role,
     pub(crate) view_without_login: bool,
     pub(crate) has_operator_key: bool,
     pub(crate) tls: Option<Tls>,
@@ -74,7 +74,7 @@ pub(crate) struct HostOptions {
 impl Default for HostOptions {
     fn default() -> Self {
         Self {
-            limit: Level::Host,
+            limit: Role::Host,
             view_without_login: false,
             has_operator_key: false,
             tls: None,
@@ -83,20 +83,20 @@ impl Default for HostOptions {
     }
 }
 
-/// The key with which a host signs its own logins.
-pub(crate) fn host_key(id: &str) -> LoginKey {
+/// The key with which a host signs its own tokens.
+pub(crate) fn host_key(id: &str) -> TokenKey {
     let seed = id.bytes().last().expect("an id");
-    LoginKey::new(&[seed; 32], Issuer::Host(id.to_owned()))
+    TokenKey::new(&[seed; 32], Issuer::Host(id.to_owned()))
 }
 
-pub(crate) fn operator_key(mesh: [u8; 16]) -> LoginKey {
-    LoginKey::new(&[99; 32], Issuer::Operator { mesh })
+pub(crate) fn operator_key(mesh: [u8; 16]) -> TokenKey {
+    TokenKey::new(&[99; 32], Issuer::Operator { mesh })
 }
 
-/// A login for an hour.
-pub(crate) fn login(level: Level) -> Login {
+/// A token for an hour.
+pub(crate) fn login(role: Role) -> TokenClaims {
     let expires = Timestamp::now() + SignedDuration::from_hours(1);
-    Login { id: LoginId(level as u64 + 1), level, expires, hosts: Vec::new(), request: None }
+    TokenClaims { id: AccessTokenId(role as u64 + 1), role, expires, hosts: Vec::new(), request: None }
 }
 
 /// The header with a token.
@@ -117,10 +117,10 @@ impl TestHost {
         let HostOptions { limit, view_without_login, has_operator_key, tls, history } = options;
         let key = host_key(id);
         let operator = operator_key(MESH);
-        let verifier = LoginVerifier::new(&key, Some((MESH, operator.public())), vec![id.to_owned()]);
+        let verifier = TokenVerifier::new(&key, Some((MESH, operator.public())), vec![id.to_owned()]);
         let fake = Arc::new(FakeHost::default());
         let [changes, reads] = ["audit.log", "audit.reads.log"].map(|name| directory.path().join(name));
-        let revoked = RevokedLogins::open(directory.path().join("revoked.json")).expect("an empty list");
+        let revoked = RevokedTokens::open(directory.path().join("revoked.json")).expect("an empty list");
         let controls = Controls {
             host: fake.clone(),
             peers: Arc::new(mesh.of(id)),
@@ -146,7 +146,7 @@ impl TestHost {
     }
 
     /// Sends a request as root, over the local socket.
-    pub(crate) async fn ask_as_root(&self, method: &str, path: &str, body: &Value) -> Answer {
+    pub(crate) async fn ask_as_root(&self, method: &str, path: &str, body: &Value) -> Response {
         let headers = [("host", "localhost"), ("content-type", "application/json")];
         ask_on(self.local_socket().await, method, path, &headers, &body.to_string()).await
     }
@@ -157,9 +157,9 @@ impl TestHost {
     }
 
     /// Creates a one-time code.
-    pub(crate) async fn code(&self, level: Level) -> String {
-        let answer = self.ask_as_root("POST", "/api/logins", &json!({ "level": level })).await;
-        answer.json()["code"].as_str().expect("a code").to_owned()
+    pub(crate) async fn code(&self, role: Role) -> String {
+        let response = self.ask_as_root("POST", "/api/logins", &json!({ "level": role })).await;
+        response.json()["code"].as_str().expect("a code").to_owned()
     }
 
     /// All lines of the audit file: who, what, target and result.
@@ -194,7 +194,7 @@ impl TestMesh {
     /// Opens a stream from one host to another one.
     pub(crate) async fn open(&self, from: &HostId, to: &str) -> Result<Box<dyn ByteStream>, PeerUnreachable> {
         let streams = self.0.lock().get(to).cloned();
-        let streams = streams.ok_or_else(|| PeerUnreachable(format!("{to} does not answer at 10.0.0.9:4030")))?;
+        let streams = streams.ok_or_else(|| PeerUnreachable(format!("{to} does not respond at 10.0.0.9:4030")))?;
         let (near, far) = duplex(64 * 1024);
         let address = SocketAddr::from(([10, 0, 0, 1], 4030));
         let incoming = IncomingStream { peer: from.clone(), address, stream: Box::new(far) };
@@ -218,7 +218,7 @@ pub(crate) struct FakeHost {
     /// Number of bytes that programs have written to their terminals.
     pub(crate) written: watch::Sender<usize>,
     /// Number of requests for the state of a container.
-    pub(crate) questions: AtomicUsize,
+    pub(crate) queries: AtomicUsize,
     /// Whether the programs `sleep` have woken up.
     pub(crate) awake: watch::Sender<bool>,
 }
@@ -229,7 +229,7 @@ impl Default for FakeHost {
             actions: watch::Sender::default(),
             running: watch::Sender::new(0),
             written: watch::Sender::new(0),
-            questions: AtomicUsize::new(0),
+            queries: AtomicUsize::new(0),
             awake: watch::Sender::new(false),
         }
     }
@@ -268,7 +268,7 @@ fn piece(channel: OutputChannel, text: &'static str) -> std::io::Result<Output> 
 
 impl HostControls for FakeHost {
     fn container(&self, id: &str) -> ControlFuture<'_, ContainerState> {
-        self.questions.fetch_add(1, Ordering::Relaxed);
+        self.queries.fetch_add(1, Ordering::Relaxed);
         let phase = if id == OLD { ContainerPhase::Exited } else { ContainerPhase::Running };
         let controls_host = (id == PRIVILEGED).then(|| "it is privileged".to_owned());
         let (id, name) = (id.to_owned(), "web".to_owned());

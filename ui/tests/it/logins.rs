@@ -1,10 +1,10 @@
-//! Logging in, revoking logins, and what happens on connections that others can read.
+//! Logging in, revoking tokens, and what happens on connections that others can read.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use access::{Level, Login, LoginId, SignedRequest};
+use access::{AccessTokenId, Role, SignedRequest, TokenClaims};
 use axum::body::{Body, to_bytes};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -15,9 +15,9 @@ use rustls::{ClientConfig, RootCertStore};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use ui::{RevokedLogins, Tls};
+use ui::{RevokedTokens, Tls};
 
-use super::harness::{Answer, ask_on, extra};
+use super::harness::{Response, ask_on, extra};
 use super::hosts::{
     HostOptions, MESH, OLD, STUBBORN, TestHost, TestMesh, WEB, bearer, host_key, localhost, login, operator_key,
     terminal_protocols,
@@ -35,17 +35,17 @@ async fn start(options: HostOptions) -> TestHost {
 }
 
 /// Sends a one-time code.
-async fn redeem(host: &TestHost, code: &str, headers: &[(&str, &str)]) -> Answer {
+async fn redeem(host: &TestHost, code: &str, headers: &[(&str, &str)]) -> Response {
     let headers: Vec<_> = headers.iter().copied().chain([JSON]).collect();
     host.served.send("POST", "/api/login", &headers, &json!({ "code": code }).to_string()).await
 }
 
-fn error(answer: &Answer) -> String {
-    answer.json()["error"].as_str().expect("text").to_owned()
+fn error(response: &Response) -> String {
+    response.json()["error"].as_str().expect("text").to_owned()
 }
 
 #[tokio::test]
-async fn a_login_link_works_once_and_gives_a_login_of_its_level() {
+async fn a_login_link_works_once_and_gives_a_token_of_its_role() {
     let host = start(HostOptions::default()).await;
     let link = host.ask_as_root("POST", "/api/logins", &json!({ "level": "lifecycle" })).await.json();
     let code = link["code"].as_str().expect("a code");
@@ -65,7 +65,7 @@ async fn a_login_link_works_once_and_gives_a_login_of_its_level() {
     assert_eq!(ask("POST", &format!("containers/{WEB}/stop")).await, 204);
     assert_eq!(ask("POST", &format!("containers/{OLD}/stop")).await, 409);
     assert_eq!(ask("POST", "containers/none/stop").await, 404);
-    assert_eq!(ask("GET", &format!("containers/{WEB}")).await, 403, "inspecting needs a higher level");
+    assert_eq!(ask("GET", &format!("containers/{WEB}")).await, 403, "inspecting needs a higher role");
     assert_eq!(host.fake.take_actions(), [format!("Stop {WEB}")]);
     let who = format!("login {}", link["id"].as_str().expect("an ID"));
     let audited: Vec<_> = host.audit().into_iter().filter(|[by, ..]| *by == who).collect();
@@ -77,29 +77,29 @@ async fn a_login_link_works_once_and_gives_a_login_of_its_level() {
 }
 
 #[tokio::test]
-async fn without_a_login_the_level_depends_on_the_mesh() {
-    for (view_without_login, level) in [(false, Value::Null), (true, json!("view"))] {
+async fn without_a_token_the_role_depends_on_the_mesh() {
+    for (view_without_login, role) in [(false, Value::Null), (true, json!("view"))] {
         let host = start(HostOptions { view_without_login, ..HostOptions::default() }).await;
         let status = host.served.get("/api/login").await.json();
-        assert_eq!(status["level"], level);
+        assert_eq!(status["level"], role);
         let status = host.served.get("/api/topology/hosts").await.status;
         assert_eq!(status.as_u16(), if view_without_login { 200 } else { 401 });
     }
 }
 
 #[tokio::test]
-async fn the_limit_of_a_host_does_not_hide_what_a_login_allows_on_others() {
+async fn the_limit_of_a_host_does_not_hide_what_a_token_allows_on_others() {
     let cases = [
-        // Columns: whether the peer signs the requests to other hosts; the key of the login; the shown level.
+        // Columns: whether the peer signs the requests to other hosts; the key of the token; the shown role.
         (false, host_key("peer-a"), "view"),
         (false, operator_key(MESH), "exec"),
         (true, host_key("peer-a"), "exec"),
     ];
-    for (has_operator_key, key, level) in cases {
-        let host = start(HostOptions { limit: Level::View, has_operator_key, ..HostOptions::default() }).await;
-        let token = bearer(&key.sign(&login(Level::Exec)));
+    for (has_operator_key, key, role) in cases {
+        let host = start(HostOptions { limit: Role::View, has_operator_key, ..HostOptions::default() }).await;
+        let token = bearer(&key.sign(&login(Role::Exec)));
         let status = host.served.ask("GET", "/api/login", &[("authorization", &token)]).await.json();
-        assert_eq!(status["level"], level, "{has_operator_key}");
+        assert_eq!(status["level"], role, "{has_operator_key}");
     }
 }
 
@@ -110,35 +110,35 @@ async fn passwords_and_tokens_for_a_proxy_are_ignored() {
     for authorization in ["Basic dXNlcjp3b3Jk", "Bearer eyJhbGciOiJub25lIn0.e30."] {
         // More than the number of failed logins after which a client has to wait.
         for _ in 0..12 {
-            let answer = host.served.ask("GET", "/api", &[client, ("authorization", authorization)]).await;
-            assert_eq!(answer.status.as_u16(), 200, "{authorization}");
+            let response = host.served.ask("GET", "/api", &[client, ("authorization", authorization)]).await;
+            assert_eq!(response.status.as_u16(), 200, "{authorization}");
         }
     }
-    let answer = host.served.ask("GET", "/api", &[client, ("authorization", "Bearer v4.public.forged")]).await;
-    assert_eq!(answer.status.as_u16(), 401);
+    let response = host.served.ask("GET", "/api", &[client, ("authorization", "Bearer v4.public.forged")]).await;
+    assert_eq!(response.status.as_u16(), 401);
 }
 
 #[tokio::test]
-async fn logins_above_view_are_refused_on_readable_connections() {
+async fn tokens_above_view_are_refused_on_readable_connections() {
     let tls = Tls::create(&["a".to_owned()], Timestamp::now()).expect("a certificate");
     let host = start(HostOptions { tls: Some(tls), ..HostOptions::default() }).await;
-    let ask = async |protocol, level| {
-        let token = bearer(&operator_key(MESH).sign(&login(level)));
+    let ask = async |protocol, role| {
+        let token = bearer(&operator_key(MESH).sign(&login(role)));
         let [client, protocol] = remote(protocol);
         host.served.ask("GET", "/api", &[client, protocol, ("authorization", &token)]).await
     };
-    assert_eq!(ask("https", Level::Logs).await.status.as_u16(), 200);
-    assert_eq!(ask("http", Level::View).await.status.as_u16(), 200);
-    let refused = ask("http", Level::Logs).await;
+    assert_eq!(ask("https", Role::Logs).await.status.as_u16(), 200);
+    assert_eq!(ask("http", Role::View).await.status.as_u16(), 200);
+    let refused = ask("http", Role::Logs).await;
     assert_eq!(refused.status.as_u16(), 403);
     let address = format!("use it at https://{}/", localhost(&host.served));
     assert!(error(&refused).ends_with(&address), "{}", error(&refused));
 
     // A code that others may have read can no longer be used.
-    let code = host.code(Level::Exec).await;
+    let code = host.code(Role::Exec).await;
     assert_eq!(redeem(&host, &code, &remote("http")).await.status.as_u16(), 403);
     assert_eq!(redeem(&host, &code, &remote("https")).await.status.as_u16(), 401);
-    let harmless = host.code(Level::View).await;
+    let harmless = host.code(Role::View).await;
     assert_eq!(redeem(&host, &harmless, &remote("http")).await.status.as_u16(), 200);
 }
 
@@ -171,7 +171,7 @@ async fn a_client_has_to_wait_after_ten_wrong_codes() {
     for _ in 0..10 {
         assert_eq!(redeem(&host, "wrong", &client).await.status.as_u16(), 401);
     }
-    let code = host.code(Level::Exec).await;
+    let code = host.code(Role::Exec).await;
     assert_eq!(redeem(&host, &code, &client).await.status.as_u16(), 429);
     assert_eq!(redeem(&host, &code, &[]).await.status.as_u16(), 200, "others do not wait");
 }
@@ -180,10 +180,10 @@ async fn a_client_has_to_wait_after_ten_wrong_codes() {
 async fn a_signed_request_can_be_sent_once() {
     let host = start(HostOptions::default()).await;
     let path = host.path(&format!("containers/{WEB}/stop"));
-    let viewer = bearer(&operator_key(MESH).sign(&login(Level::View)));
+    let viewer = bearer(&operator_key(MESH).sign(&login(Role::View)));
     let nonce = host.served.ask("GET", &host.path("nonce"), &[("authorization", &viewer)]).await.json();
     let request = SignedRequest::new(nonce["nonce"].as_str().expect("a number"), "POST", &path);
-    let signed = Login { request: Some(request), expires: Timestamp::MAX, ..login(Level::Host) };
+    let signed = TokenClaims { request: Some(request), expires: Timestamp::MAX, ..login(Role::Host) };
     let token = bearer(&operator_key(MESH).sign(&signed));
     let ask = async |path: &str| host.served.ask("POST", path, &[("authorization", &token)]).await.status.as_u16();
     assert_eq!(ask(&path.replace("stop", "kill")).await, 401, "another request");
@@ -193,35 +193,35 @@ async fn a_signed_request_can_be_sent_once() {
 }
 
 #[tokio::test]
-async fn a_revoked_login_is_refused_on_all_hosts() {
+async fn a_revoked_token_is_refused_on_all_hosts() {
     let mesh = TestMesh::default();
     let [a, b] = ["peer-a", "peer-b"].map(|id| TestHost::start(id, &mesh, HostOptions::default()));
     let (a, b) = tokio::join!(a, b);
-    let token = bearer(&operator_key(MESH).sign(&login(Level::Exec)));
+    let token = bearer(&operator_key(MESH).sign(&login(Role::Exec)));
     let ask =
         async |host: &TestHost| host.served.ask("GET", "/api", &[("authorization", &token)]).await.status.as_u16();
     assert_eq!((ask(&a).await, ask(&b).await), (200, 200));
 
     // The operator signs the revocation, and sends it to one host.
-    let id = login(Level::Exec).id;
-    let statement = operator_key(MESH).sign(&RevokedLogins::statement(id, Timestamp::MAX));
+    let id = login(Role::Exec).id;
+    let statement = operator_key(MESH).sign(&RevokedTokens::statement(id, Timestamp::MAX));
     for _ in 0..2 {
         let headers = [("authorization", &*bearer(&statement)), JSON];
-        let answer = a.served.send("POST", "/api/logins/revoked", &headers, "{}").await;
-        assert_eq!(answer.status.as_u16(), 204);
+        let response = a.served.send("POST", "/api/logins/revoked", &headers, "{}").await;
+        assert_eq!(response.status.as_u16(), 204);
     }
     assert_eq!((ask(&a).await, ask(&b).await), (401, 200));
     assert_eq!(a.audit().iter().filter(|[_, action, ..]| action == "withdraw login").count(), 1);
     // Outside of tests, the mesh passes the statement on to the other host.
     let known: Vec<_> = a.revoked.changes().borrow().values().filter_map(|entry| entry.statement.clone()).collect();
     let key = super::hosts::host_key("peer-b");
-    let verifier = access::LoginVerifier::new(&key, Some((MESH, operator_key(MESH).public())), Vec::new());
+    let verifier = access::TokenVerifier::new(&key, Some((MESH, operator_key(MESH).public())), Vec::new());
     b.revoked.learn(known.iter().map(String::as_str), &verifier.expect("a key"));
     assert_eq!((ask(&a).await, ask(&b).await), (401, 401));
 
-    // Root revokes a login on this host only.
-    let id = LoginId(7);
-    let mine = bearer(&b.key.sign(&Login { id, ..login(Level::Exec) }));
+    // Root revokes a token on this host only.
+    let id = AccessTokenId(7);
+    let mine = bearer(&b.key.sign(&TokenClaims { id, ..login(Role::Exec) }));
     let ask = async || b.served.ask("GET", "/api", &[("authorization", &mine)]).await.status.as_u16();
     assert_eq!(ask().await, 200);
     assert_eq!(b.ask_as_root("POST", "/api/logins/revoked", &json!({ "id": id })).await.status.as_u16(), 204);
@@ -231,20 +231,20 @@ async fn a_revoked_login_is_refused_on_all_hosts() {
 #[tokio::test]
 async fn root_learns_that_a_revocation_for_all_hosts_is_not_valid() {
     let host = start(HostOptions::default()).await;
-    let id = LoginId(7);
-    let statement = bearer(&operator_key([8; 16]).sign(&RevokedLogins::statement(id, Timestamp::MAX)));
+    let id = AccessTokenId(7);
+    let statement = bearer(&operator_key([8; 16]).sign(&RevokedTokens::statement(id, Timestamp::MAX)));
     let headers = [("host", "localhost"), ("authorization", &*statement), JSON];
     let body = json!({ "id": id }).to_string();
-    let answer = ask_on(host.local_socket().await, "POST", "/api/logins/revoked", &headers, &body).await;
-    assert_eq!((answer.status.as_u16(), error(&answer).contains("another mesh")), (401, true));
+    let response = ask_on(host.local_socket().await, "POST", "/api/logins/revoked", &headers, &body).await;
+    assert_eq!((response.status.as_u16(), error(&response).contains("another mesh")), (401, true));
     assert!(host.revoked.changes().borrow().is_empty());
 }
 
 #[tokio::test]
-async fn everything_that_a_login_has_opened_ends_with_it() {
+async fn everything_that_a_token_has_opened_ends_with_it() {
     let mut host = start(HostOptions::default()).await;
-    let id = login(Level::Exec).id;
-    let token = operator_key(MESH).sign(&login(Level::Exec));
+    let id = login(Role::Exec).id;
+    let token = operator_key(MESH).sign(&login(Role::Exec));
     let authorization = [("authorization", &*bearer(&token))];
     let mut map = host.served.open("/api/topology/containers/ws", &authorization).await.expect("a socket");
     map.next().await.expect("the view");
@@ -255,25 +255,25 @@ async fn everything_that_a_login_has_opened_ends_with_it() {
     let logs = host.served.begin(&host.path(&format!("containers/{WEB}/logs?follow")), &authorization).await;
     assert_eq!(logs.status().as_u16(), 200);
 
-    let viewer = bearer(&operator_key(MESH).sign(&login(Level::View)));
+    let viewer = bearer(&operator_key(MESH).sign(&login(Role::View)));
     let map_of_other = host.served.open("/api/topology/containers/ws", &[("authorization", &viewer)]).await;
     let mut map_of_other = map_of_other.expect("a socket");
     map_of_other.next().await.expect("the view");
 
-    let answer = host.ask_as_root("POST", "/api/logins/revoked", &json!({ "id": id })).await;
-    assert_eq!(answer.status.as_u16(), 204);
+    let response = host.ask_as_root("POST", "/api/logins/revoked", &json!({ "id": id })).await;
+    assert_eq!(response.status.as_u16(), 204);
     assert_eq!(map.next().await, None);
     host.fake.wait_for_programs(0).await;
     let end = terminal.0.next().await.expect("the result").expect("a message").into_data();
-    assert!(String::from_utf8_lossy(&end).contains("this login was revoked"), "{end:?}");
+    assert!(String::from_utf8_lossy(&end).contains("this token was revoked"), "{end:?}");
     assert!(to_bytes(Body::new(logs.into_body()), usize::MAX).await.is_err(), "the logs do not end normally");
     host.served.put(extra("redis"));
-    assert!(map_of_other.next().await.is_some(), "other logins are still valid");
+    assert!(map_of_other.next().await.is_some(), "other tokens are still valid");
 }
 
 #[tokio::test]
 async fn the_limit_of_a_host_is_also_valid_for_root() {
-    let host = start(HostOptions { limit: Level::Logs, ..HostOptions::default() }).await;
+    let host = start(HostOptions { limit: Role::Logs, ..HostOptions::default() }).await;
     let refused = host.ask_as_root("POST", &host.path(&format!("containers/{WEB}/stop")), &Value::Null).await;
     assert_eq!(refused.status.as_u16(), 403);
     assert!(error(&refused).contains("--controls lifecycle"), "{}", error(&refused));
@@ -287,23 +287,23 @@ async fn the_limit_of_a_host_is_also_valid_for_root() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_change_is_answered_before_it_is_done() {
+async fn a_slow_change_is_served_before_it_is_done() {
     let host = start(HostOptions::default()).await;
-    let answer = host.ask_as_root("POST", &host.path("containers/slow/restart"), &Value::Null).await;
-    assert_eq!(answer.status.as_u16(), 202);
+    let response = host.ask_as_root("POST", &host.path("containers/slow/restart"), &Value::Null).await;
+    assert_eq!(response.status.as_u16(), 202);
     host.fake.wait_for_action("Restart slow").await;
 }
 
 #[tokio::test]
 async fn many_pages_with_the_same_container_ask_its_runtime_once_a_second() {
     let host = start(HostOptions::default()).await;
-    let token = bearer(&operator_key(MESH).sign(&login(Level::Lifecycle)));
+    let token = bearer(&operator_key(MESH).sign(&login(Role::Lifecycle)));
     let headers = [("authorization", &*token)];
     let [actions, stop] = ["actions", "stop"].map(|last| host.path(&format!("containers/{WEB}/{last}")));
-    let asked = || host.fake.questions.load(Ordering::Relaxed);
+    let asked = || host.fake.queries.load(Ordering::Relaxed);
     let started = Instant::now();
-    let answers = join_all((0..30).map(|_| host.served.ask("GET", &actions, &headers))).await;
-    assert!(answers.iter().all(|answer| answer.status.as_u16() == 200));
+    let responses = join_all((0..30).map(|_| host.served.ask("GET", &actions, &headers))).await;
+    assert!(responses.iter().all(|response| response.status.as_u16() == 200));
     let (asked_first, seconds) = (asked(), started.elapsed().as_secs() as usize);
     assert!(asked_first <= seconds + 1, "{asked_first} requests in {seconds} s");
 
@@ -326,7 +326,7 @@ async fn a_container_has_one_change_at_a_time() {
         assert_eq!(ask("kill").await.status.as_u16(), 204);
     };
     tokio::select! {
-        answer = ask("stop") => panic!("it does not stop: {answer:?}"),
+        response = ask("stop") => panic!("it does not stop: {response:?}"),
         () = others => {}
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the HTTP server over real connections. Each test starts a server with a small cluster on its own port.
 
 mod access_table;
+mod aggregated_addresses;
 mod api;
 mod diagram;
 mod edges;
@@ -13,9 +14,8 @@ mod logins;
 mod page;
 mod past;
 mod peers;
-mod questions;
+mod queries;
 mod shutdown;
 mod sockets;
-mod summed_addresses;
 mod terminals;
 mod unwatched;

@@ -27,9 +27,9 @@ async fn all_links_of_the_page_work() {
     let links: Vec<_> = text.split(['"', '\'']).filter(|it| it.starts_with("./") || it.starts_with("api/")).collect();
     assert!(!links.is_empty(), "{text}");
     for link in links {
-        let answer = served.get(&format!("/{}", link.trim_start_matches("./"))).await;
-        assert_eq!(answer.status, StatusCode::OK, "{link}");
-        assert!(!answer.header("content-type").contains("octet-stream"), "{link}");
+        let response = served.get(&format!("/{}", link.trim_start_matches("./"))).await;
+        assert_eq!(response.status, StatusCode::OK, "{link}");
+        assert!(!response.header("content-type").contains("octet-stream"), "{link}");
     }
 }
 

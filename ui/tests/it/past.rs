@@ -99,8 +99,8 @@ fn containers<'a>(nodes: impl IntoIterator<Item = &'a Value>) -> String {
 }
 
 async fn containers_at(served: &Served, query: &str) -> String {
-    let answer = served.get(&format!("/api/topology/containers?{query}")).await.json();
-    containers(answer["nodes"].as_object().unwrap_or_else(|| panic!("{answer}")).values())
+    let response = served.get(&format!("/api/topology/containers?{query}")).await.json();
+    containers(response["nodes"].as_object().unwrap_or_else(|| panic!("{response}")).values())
 }
 
 fn uptime(node: &Value) -> &Value {
@@ -163,8 +163,8 @@ async fn an_etag_is_valid_only_for_its_moment() {
     let paths = [at(12).to_string(), at(14).to_string(), String::new()];
     let paths = paths.map(|time| format!("/api/topology/containers?timestamp={time}"));
     for path in &paths {
-        let answer = served.get(path).await;
-        let known = [("if-none-match", answer.header("etag"))];
+        let response = served.get(path).await;
+        let known = [("if-none-match", response.header("etag"))];
         assert_eq!(served.ask("GET", path, &known).await.status, StatusCode::NOT_MODIFIED, "{path}");
         for other in paths.iter().filter(|other| *other != path) {
             assert_eq!(served.ask("GET", other, &known).await.status, StatusCode::OK, "{path} {other}");
@@ -197,7 +197,7 @@ async fn the_number_of_playbacks_is_limited_and_shared_fairly() {
     for _ in 0..4 {
         sockets.push(open("10.0.0.1").await.expect("a place"));
     }
-    assert!(matches!(open("10.0.0.1").await, Err(Error::Http(answer)) if answer.status() == 503));
+    assert!(matches!(open("10.0.0.1").await, Err(Error::Http(response)) if response.status() == 503));
     let mut other = open("10.0.0.2").await.expect("a place of the first client");
     assert!(other.next().await.is_some());
     while sockets[0].next().await.is_some() {}
@@ -208,9 +208,9 @@ async fn without_a_recording_the_past_is_an_error_that_names_the_flag() {
     let served = Served::start().await;
     let metrics = container_path("/api/history/metrics", 'a');
     for path in ["/api/topology?timestamp=1m", "/api/history", "/api/history/map", "/api/history/export", &metrics] {
-        let answer = served.get(path).await;
-        assert_eq!(answer.status, StatusCode::CONFLICT, "{path}");
-        assert!(answer.json()["error"].as_str().is_some_and(|error| error.contains("--history")), "{answer:?}");
+        let response = served.get(path).await;
+        assert_eq!(response.status, StatusCode::CONFLICT, "{path}");
+        assert!(response.json()["error"].as_str().is_some_and(|error| error.contains("--history")), "{response:?}");
     }
 }
 

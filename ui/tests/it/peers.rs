@@ -1,4 +1,4 @@
-//! The API's answers about the mesh and about other hosts.
+//! The API's responses about the mesh and about other hosts.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ fn id(host: &str) -> HostId {
     HostId::new(&format!("peer-{host}")).expect("an id")
 }
 
-/// A mesh of five hosts. Two of them do not answer.
+/// A mesh of five hosts. Two of them do not respond.
 fn cut() -> MeshReport {
     let link = PeerLinkReport {
         address: "[2001:db8::7]:4030".parse().expect("an address"),
@@ -77,28 +77,31 @@ fn cut() -> MeshReport {
 async fn peers_are_sorted_with_the_local_one_first_then_by_liveness() {
     let served = Served::start().await;
     served.mesh(cut());
-    let answer = served.get("/api/peers").await.json();
-    assert_eq!(answer["time"], "2026-11-22T09:30:00Z");
+    let response = served.get("/api/peers").await.json();
+    assert_eq!(response["time"], "2026-11-22T09:30:00Z");
     assert_eq!(
-        answer["mesh"],
+        response["mesh"],
         json!({ "open": true, "listen": ["0.0.0.0:4030"], "epoch": 2, "version": 7, "waitingChanges": 12, "waitingMs": 1500,
                 "problems": ["another machine uses this peer's key"] })
     );
-    assert_eq!(answer["discovery"], json!([{ "name": "scope.weave.local", "state": "no such name", "addresses": [] }]));
+    assert_eq!(
+        response["discovery"],
+        json!([{ "name": "scope.weave.local", "state": "no such name", "addresses": [] }])
+    );
     let row = |peer: &Value| (peer["host"].clone(), peer["life"].clone(), peer["lastHeardMs"].clone());
-    let rows: Vec<_> = answer["peers"].as_array().expect("a list").iter().map(row).collect();
+    let rows: Vec<_> = response["peers"].as_array().expect("a list").iter().map(row).collect();
     let want =
         [("a", "live", 0), ("b", "live", 0), ("c", "live", 1000), ("d", "suspect", 12_000), ("e", "gone", 120_000)];
     assert_eq!(rows, want.map(|(host, life, ms)| (json!(host), json!(life), json!(ms))));
     assert_eq!(
-        answer["peers"][1],
+        response["peers"][1],
         json!({
             "id": "peer-b", "host": "b", "addresses": ["192.0.2.7:4030"], "agent": "scope/0.1.0", "life": "live",
             "lastHeardMs": 0, "lag": 2, "clockAheadMs": null, "epoch": 3, "version": 41, "isSelf": false,
             "link": { "address": "[2001:db8::7]:4030", "direction": "outgoing", "rttMs": 1.235, "bytesIn": 10, "bytesOut": 20 },
         })
     );
-    assert_eq!((&answer["peers"][0]["isSelf"], &answer["peers"][0]["link"]), (&json!(true), &Value::Null));
+    assert_eq!((&response["peers"][0]["isSelf"], &response["peers"][0]["link"]), (&json!(true), &Value::Null));
     let about = served.get("/api").await.json();
     assert_eq!(about["peers"], json!({ "live": 3, "suspect": 1, "gone": 1 }));
     assert_eq!((&about["openMesh"], &about["meshProblems"]), (&json!(true), &json!(1)));
@@ -108,9 +111,9 @@ async fn peers_are_sorted_with_the_local_one_first_then_by_liveness() {
     }
 }
 
-/// `scope status` also reads the answer as a `MeshReport`.
+/// `scope status` also reads the response as a `MeshReport`.
 #[tokio::test]
-async fn the_answer_can_be_read_as_a_report_again() {
+async fn the_response_can_be_read_as_a_report_again() {
     let served = Served::start().await;
     served.mesh(cut());
     let read: MeshReport = serde_json::from_slice(&served.get("/api/peers").await.body).expect("a report");

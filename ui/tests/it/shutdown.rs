@@ -23,7 +23,7 @@ async fn shutdown_closes_websockets_and_idle_connections() {
     let mut idle = TcpStream::connect(served.address).await.expect("the server listens");
     idle.write_all(b"GET /healthz HTTP/1.1\r\nhost: a\r\n\r\n").await.expect("sent");
     let mut first = [0; 12];
-    idle.read_exact(&mut first).await.expect("an answer");
+    idle.read_exact(&mut first).await.expect("a response");
     assert_eq!(&first, b"HTTP/1.1 200");
 
     served.stop.cancel();
@@ -50,7 +50,7 @@ async fn a_client_that_never_finishes_its_headers_is_disconnected() {
 }
 
 #[tokio::test]
-async fn an_unread_answer_does_not_delay_the_shutdown() {
+async fn an_unread_response_does_not_delay_the_shutdown() {
     let mut served = Served::start().await;
     let _stream = served.ask_without_reading().await;
     served.stop.cancel();
@@ -58,22 +58,22 @@ async fn an_unread_answer_does_not_delay_the_shutdown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_does_not_read_its_answer_is_disconnected() {
+async fn a_client_that_does_not_read_its_response_is_disconnected() {
     let mut served = Served::start().await;
     let mut stream = served.ask_without_reading().await;
     sleep(Duration::from_secs(31)).await;
     assert_eq!(served.connections().await, 1, "only the connection of this request");
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.expect("the data that was already sent, then the end");
-    assert!(answer.len() < LARGE_BYTES, "the answer was complete: {}", answer.len());
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).await.expect("the data that was already sent, then the end");
+    assert!(response.len() < LARGE_BYTES, "the response was complete: {}", response.len());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_answers_no_ping_is_disconnected() {
+async fn a_client_that_responds_to_no_ping_is_disconnected() {
     let served = Served::start().await;
     let mut socket = served.open("/api/topology/hosts/ws", &[]).await.expect("a socket");
     socket.next().await.expect("the view");
-    // The client does not read in the meantime, so it does not answer pings.
+    // The client does not read in the meantime, so it does not respond to pings.
     for _ in 0..13 {
         advance(Duration::from_secs(5)).await;
         tokio::task::yield_now().await;
@@ -87,18 +87,18 @@ async fn a_client_that_answers_no_ping_is_disconnected() {
 }
 
 #[tokio::test]
-async fn unread_answers_are_limited_by_their_bytes_and_monitoring_still_works() {
+async fn unread_responses_are_limited_by_their_bytes_and_monitoring_still_works() {
     let mut served = Served::start().await;
     // This name cannot be compressed, so the stored document has several megabytes.
     let digits = |number: u64| format!("{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
     served.put(extra(&(0..).take(LARGE_BYTES / 16).map(digits).collect::<String>()));
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for _ in 0..4 {
-        answers.push(served.begin("/api/topology/containers", &[]).await);
+        responses.push(served.begin("/api/topology/containers", &[]).await);
     }
-    let statuses: Vec<_> = answers.iter().map(|answer| answer.status().as_u16()).collect();
+    let statuses: Vec<_> = responses.iter().map(|response| response.status().as_u16()).collect();
     assert_eq!(statuses, [200, 200, 200, 503]);
-    assert!(answers[3].headers().contains_key("retry-after"));
+    assert!(responses[3].headers().contains_key("retry-after"));
     for path in ["/api", "/healthz", "/metrics"] {
         assert_eq!(served.get(path).await.status, StatusCode::OK, "{path}");
     }

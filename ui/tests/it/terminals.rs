@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use access::Level;
+use access::Role;
 use axum::body::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ async fn start() -> (TestHost, TestHost) {
 }
 
 async fn open(served: &Served, path: &str) -> Result<Socket, Error> {
-    let protocols = terminal_protocols(&operator_key(MESH).sign(&login(Level::Host)));
+    let protocols = terminal_protocols(&operator_key(MESH).sign(&login(Role::Host)));
     served.open(path, &[("sec-websocket-protocol", &protocols)]).await
 }
 
@@ -176,8 +176,8 @@ async fn a_program_that_does_not_read_its_input_ends_soon_after_the_client_has_l
 }
 
 /// Requests a terminal that is refused, with and without a WebSocket. Returns the status and the reason.
-async fn refusal(served: &Served, path: &str, level: Level) -> (u16, String) {
-    let token = operator_key(MESH).sign(&login(level));
+async fn refusal(served: &Served, path: &str, role: Role) -> (u16, String) {
+    let token = operator_key(MESH).sign(&login(role));
     let protocols = terminal_protocols(&token);
     let refused = match served.open(path, &[("sec-websocket-protocol", &protocols)]).await {
         Err(Error::Http(response)) => {
@@ -185,10 +185,10 @@ async fn refusal(served: &Served, path: &str, level: Level) -> (u16, String) {
         }
         other => panic!("{:?}", other.map(|_| "a terminal")),
     };
-    // A page learns the reason only from this answer, because browsers do not show why a WebSocket was refused.
-    let answer = served.ask("GET", path, &[("authorization", &bearer(&token))]).await;
-    assert_eq!((answer.status.as_u16(), &answer.body), (refused.0, &refused.1));
-    (refused.0, answer.json()["error"].as_str().expect("text").to_owned())
+    // A page learns the reason only from this response, because browsers do not show why a WebSocket was refused.
+    let reply = served.ask("GET", path, &[("authorization", &bearer(&token))]).await;
+    assert_eq!((reply.status.as_u16(), &reply.body), (refused.0, &refused.1));
+    (refused.0, reply.json()["error"].as_str().expect("text").to_owned())
 }
 
 #[tokio::test]
@@ -199,8 +199,8 @@ async fn the_number_of_terminals_is_limited() {
         sockets.push(open(&acting.served, &exec(&acting, "")).await.expect("a terminal"));
     }
     for through in [&acting, &entry] {
-        let (status, reason) = refusal(&through.served, &exec(&acting, ""), Level::Host).await;
-        assert_eq!((status, &*reason), (503, "b has 12 open terminals, which is the limit for one login; close one"));
+        let (status, reason) = refusal(&through.served, &exec(&acting, ""), Role::Host).await;
+        assert_eq!((status, &*reason), (503, "b has 12 open terminals, which is the limit for one token; close one"));
     }
     drop(sockets);
     acting.fake.wait_for_programs(0).await;
@@ -210,17 +210,17 @@ async fn the_number_of_terminals_is_limited() {
 async fn a_page_can_find_out_why_a_terminal_was_refused() {
     let (entry, acting) = start().await;
     for through in [&acting, &entry] {
-        let ask = async |query, level| refusal(&through.served, &exec(&acting, query), level).await;
-        assert_eq!(ask("", Level::Logs).await.0, 403);
+        let ask = async |query, role| refusal(&through.served, &exec(&acting, query), role).await;
+        assert_eq!(ask("", Role::Logs).await.0, 403);
         assert_eq!(
-            ask("rows=0", Level::Exec).await,
+            ask("rows=0", Role::Exec).await,
             (400, "rows=\"0\" is not valid; it is a positive number".to_owned())
         );
         // If everything else is right, a proxy may have removed the headers of the WebSocket.
-        let token = bearer(&operator_key(MESH).sign(&login(Level::Exec)));
-        let answer = through.served.ask("GET", &exec(&acting, ""), &[("authorization", &token)]).await;
-        assert_eq!(answer.status.as_u16(), 426);
-        assert!(answer.json()["error"].as_str().expect("text").contains("a proxy in between"));
+        let token = bearer(&operator_key(MESH).sign(&login(Role::Exec)));
+        let response = through.served.ask("GET", &exec(&acting, ""), &[("authorization", &token)]).await;
+        assert_eq!(response.status.as_u16(), 426);
+        assert!(response.json()["error"].as_str().expect("text").contains("a proxy in between"));
     }
     assert!(acting.fake.take_actions().is_empty(), "nothing has started");
 }
@@ -248,17 +248,20 @@ async fn an_idle_session_ends_after_a_warning() {
 #[tokio::test]
 async fn clients_of_weave_scope_can_open_terminals_on_other_hosts() {
     let (entry, _acting) = start().await;
-    let token = bearer(&operator_key(MESH).sign(&login(Level::Exec)));
+    let token = bearer(&operator_key(MESH).sign(&login(Role::Exec)));
     let headers = [("authorization", &*token)];
     let control = |name: &str| format!("/api/control/peer-b/{WEB}%3B%3Ccontainer%3E/{name}");
     let opened = entry.served.ask("POST", &control("docker_exec_container"), &headers).await.json();
     assert_eq!((&opened["raw_tty"], &opened["resize_tty_control"]), (&json!(true), &json!("docker_resize_exec_tty")));
     let pipe = opened["pipe"].as_str().expect("an ID");
     let path = format!("/api/pipe/{pipe}");
-    let viewer = bearer(&operator_key(MESH).sign(&login(Level::View)));
+    let viewer = bearer(&operator_key(MESH).sign(&login(Role::View)));
     let readable = [("authorization", &*viewer), ("x-forwarded-for", "192.0.2.1")];
     let refused = entry.served.open(&path, &readable).await.err();
-    assert!(matches!(refused, Some(Error::Http(answer)) if answer.status().as_u16() == 403), "others could read it");
+    assert!(
+        matches!(refused, Some(Error::Http(response)) if response.status().as_u16() == 403),
+        "others could read it"
+    );
     let mut socket = entry.served.open(&path, &headers).await.expect("a terminal");
     send(&mut socket, b"hello").await;
     assert_eq!(next(&mut socket).await.expect("the echo"), "hello");

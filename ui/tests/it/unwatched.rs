@@ -40,7 +40,7 @@ fn peer(host: &str, addresses: &[&str]) -> PeerReport {
     }
 }
 
-async fn answer(served: &Served, mesh: LocalPeerReport, peers: Vec<PeerReport>) -> Value {
+async fn respond(served: &Served, mesh: LocalPeerReport, peers: Vec<PeerReport>) -> Value {
     served.mesh(MeshReport { mesh, peers, ..MeshReport::default() });
     served.get("/api/unwatched").await.json()
 }
@@ -64,7 +64,7 @@ async fn the_command_names_addresses_that_an_unwatched_machine_can_reach() {
     for (peers, command) in cases {
         let open = LocalPeerReport { open: true, ..LocalPeerReport::default() };
         assert_eq!(
-            answer(&served, open, peers).await,
+            respond(&served, open, peers).await,
             json!({ "total": 1, "machines": [machine], "command": command })
         );
     }
@@ -79,14 +79,14 @@ async fn the_command_for_an_unwatched_machine_names_the_file_of_the_secret_or_to
         (with_service, "sudo scope launch --service-token-file service.token", "service.token"),
     ];
     for (mesh, command, file) in cases {
-        let answer = answer(&served, mesh, vec![peer("a", &["10.9.0.2:4030"])]).await;
-        assert_eq!(answer["command"], command);
-        assert!(answer["hint"].as_str().is_some_and(|hint| hint.contains(file)), "{answer}");
+        let response = respond(&served, mesh, vec![peer("a", &["10.9.0.2:4030"])]).await;
+        assert_eq!(response["command"], command);
+        assert!(response["hint"].as_str().is_some_and(|hint| hint.contains(file)), "{response}");
     }
 }
 
 #[tokio::test]
 async fn a_peer_without_facts_is_not_an_unwatched_machine() {
-    let answer = answer(&start().await, LocalPeerReport::default(), vec![peer("b", &["192.168.1.9:4030"])]).await;
-    assert_eq!(answer["total"], 0);
+    let response = respond(&start().await, LocalPeerReport::default(), vec![peer("b", &["192.168.1.9:4030"])]).await;
+    assert_eq!(response["total"], 0);
 }

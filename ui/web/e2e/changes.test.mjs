@@ -175,24 +175,24 @@ test("the filter shows only unused containers, on the map, in the table and from
   await waitForNodes(["client", "web", "api", "redis"]);
 });
 
-test("an incomplete or failed answer says so", async () => {
+test("an incomplete or failed response says so", async () => {
   mock.changes.isOn = true;
   mock.changes.knownForMs = 2 * DAY;
   mock.changes.envelope = {
     omitted: 17,
     hosts: 2,
-    silentHosts: [{ id: "k", name: "kyoto", reason: "no answer within 5 s" }],
+    silentHosts: [{ id: "k", name: "kyoto", reason: "no response within 5 s" }],
     problems: [{ id: "o", name: "osaka", reason: "the disk is full" }],
   };
   await open("#/containers?panel=changes&tab=unused");
   await changes().getByText("It is too early to say what is unused").waitFor();
   assert.match(
     await changes().innerText(),
-    /kyoto did not answer.*within 5 s.*osaka is incomplete. The disk is full.*17 more rows.*began only 2 d ago.*scope unused/s,
+    /kyoto did not respond.*within 5 s.*osaka is incomplete. The disk is full.*17 more rows.*began only 2 d ago.*scope unused/s,
   );
-  mock.changes.error = "too many questions";
+  mock.changes.error = "too many queries";
   await tab("Ports").click();
-  await changes().getByText("Too many questions.").waitFor();
+  await changes().getByText("Too many queries.").waitFor();
   mock.changes.error = "";
   await changes().getByRole("button", { name: "Ask again" }).click();
   await changes().getByText("No open port was found").waitFor();

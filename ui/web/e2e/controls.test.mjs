@@ -1,4 +1,4 @@
-/** Tests of logins, actions, logs and terminals in Chromium, against a mock peer. */
+/** Tests of tokens, actions, logs and terminals in Chromium, against a mock peer. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
@@ -61,10 +61,10 @@ test("a login link also works in a tab that already shows the map", async () => 
   assert.equal(page.url(), before);
 });
 
-test("a closed mesh shows its map after a login, and hides it when the login is revoked", async () => {
+test("a closed mesh shows its map after a token, and hides it when the token is revoked", async () => {
   mock.controls.isClosed = true;
   await page.goto(url);
-  await page.getByRole("heading", { name: "This mesh shows its map only after a login" }).waitFor();
+  await page.getByRole("heading", { name: "This mesh shows its map only after a token" }).waitFor();
   await assertAccessible();
   const token = mock.controls.createToken("view");
   await page.getByLabel("Login link").fill(`${url}#token=${token}`);
@@ -73,13 +73,13 @@ test("a closed mesh shows its map after a login, and hides it when the login is 
   await page.getByText("Live", { exact: true }).waitFor();
   mock.controls.tokens.delete(token);
   await page.reload();
-  await page.getByText("This login was revoked").waitFor();
+  await page.getByText("This token was revoked").waitFor();
   assert.equal(await page.locator("canvas").count(), 0);
   ignoreErrors("status of 401");
   ignoreErrors("HTTP Authentication failed");
 });
 
-test("over plain HTTP from another machine, a login is not sent, and the page offers HTTPS", async () => {
+test("over plain HTTP from another machine, a token is not sent, and the page offers HTTPS", async () => {
   mock.controls.isEncrypted = false;
   // The peer reports the port 4040, but the browser reaches the peer through another port. The link must keep the browser's
   // port.
@@ -87,20 +87,20 @@ test("over plain HTTP from another machine, a login is not sent, and the page of
   const code = mock.controls.createCode("exec");
   const other = url.replace("127.0.0.1", "other-machine.test");
   await open(`#login=${code}`, other);
-  await account().getByText("The login was not used").waitFor();
+  await account().getByText("The token was not used").waitFor();
   const link = account().getByRole("link");
   assert.equal(await link.textContent(), `https://other-machine.test:${mock.port}/`);
   assert.equal(await link.getAttribute("href"), `https://other-machine.test:${mock.port}/#login=${code}`);
   assert.ok(mock.controls.codes.has(code), "the code was not used");
 });
 
-test("a kiosk shows no map after its login has ended, and says why", async () => {
+test("a kiosk shows no map after its token has ended, and says why", async () => {
   mock.controls.isClosed = true;
   await open(`#/containers?screen=kiosk&token=${mock.controls.createToken("view")}`);
   mock.controls.tokens.clear();
   // The page repeats its requests at once when it becomes visible.
   await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
-  await page.getByRole("alert").getByText("This login was revoked").waitFor();
+  await page.getByRole("alert").getByText("This token was revoked").waitFor();
   assert.equal(await page.locator("canvas").count(), 0);
   await assertAccessible();
   ignoreErrors("401");
@@ -110,7 +110,7 @@ test("forbidden actions are disabled and say why", async () => {
   await open();
   await select("web");
   await panel("web")
-    .getByText("This needs a login: run sudo scope login on tokyo and open the link.")
+    .getByText("This needs a token: run sudo scope login on tokyo and open the link.")
     .waitFor();
   assert.equal(await action("Stop").getAttribute("aria-disabled"), "true");
   await action("Stop").click({ force: true });
@@ -177,7 +177,7 @@ test("dangerous actions ask first", async () => {
     .getByText(/^Remove web\?/)
     .waitFor();
   await page.keyboard.press("Escape");
-  // The button `Remove` has the focus again. The first Enter shows the question, and the second Enter cancels.
+  // The button `Remove` has the focus again. The first Enter shows the query, and the second Enter cancels.
   await page.keyboard.press("Enter");
   await panel("web")
     .getByText(/^Remove web\?/)
@@ -233,14 +233,12 @@ test("the details say why a container on another host cannot be controlled", asy
   mock.put(container("far", { host: "osaka" }));
   await select("far");
   await panel("far")
-    .getByText("Cannot reach osaka: it does not answer (addresses: 192.0.2.11:4030).")
+    .getByText("Cannot reach osaka: it does not respond (addresses: 192.0.2.11:4030).")
     .waitFor();
   mock.controls.controlsHost.set("web", "this container is privileged");
   await select("web");
   await panel("web")
-    .getByText(
-      /^Terminal, Attach: this container is privileged: tokyo allows nobody more than the level exec/,
-    )
+    .getByText(/^Terminal, Attach: this container is privileged: tokyo allows nobody more than the role exec/)
     .waitFor();
   ignoreErrors("status of 502");
 });
@@ -248,7 +246,7 @@ test("the details say why a container on another host cannot be controlled", asy
 test("logs are followed, searched and downloaded, and continue after an interruption without repetition", async () => {
   await openAs("logs");
   await action("Logs").click();
-  await logLine("upstream api answered").waitFor();
+  await logLine("upstream api responded").waitFor();
   assert.match(await logLine("upstream").getAttribute("class"), /stderr/);
   assert.equal(await logLine("INFO").locator(".ansi-2").textContent(), "INFO");
   await logLine("INFO")
@@ -465,7 +463,7 @@ test("a terminal says why it has ended, and what was lost", async () => {
     .waitFor();
   mock.controls.limit = "logs";
   await pane("Terminal: web").getByRole("button", { name: "Open a new terminal" }).click();
-  await pane("Terminal: web").getByText("Tokyo allows nobody more than the level logs").waitFor();
+  await pane("Terminal: web").getByText("Tokyo allows nobody more than the role logs").waitFor();
   ignoreErrors("403");
 });
 

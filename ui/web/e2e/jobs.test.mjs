@@ -1,4 +1,4 @@
-/** What people want to know from the page, and how many clicks they need until the answer is on the screen. */
+/** What people want to know from the page, and how many clicks they need until the response is on the screen. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { API, demo, editJson, freezeLive, open, POSTGRES, REDIS, WEB } from "./demo-fixture.mjs";

@@ -1,4 +1,4 @@
-/** What happens to a wall screen over weeks. `views/screens.mjs` tests its links and logins with real hosts. */
+/** What happens to a wall screen over weeks. `views/screens.mjs` tests its links and tokens with real hosts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { editJson, open } from "./demo-fixture.mjs";

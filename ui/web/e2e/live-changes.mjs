@@ -24,7 +24,7 @@ try {
   await page.getByRole("list", { name: "Nodes" }).waitFor({ state: "attached" });
   await page.getByRole("button", { name: "Changes", exact: true }).click();
   await rows("Replaced", replacedContainer, newImage).first().waitFor();
-  await panel.getByText("did not answer, so").filter({ hasText: silentHost }).waitFor();
+  await panel.getByText("did not respond, so").filter({ hasText: silentHost }).waitFor();
   await screenshot("changes");
 
   await panel.getByRole("tab", { name: "Ports" }).click();

@@ -5,7 +5,7 @@
  *
  * More flags: --topology containers, --absent gone,older, --theme dark.
  * If no DNS server knows the name in --url, --address 10.0.0.1 gives the IP address for this name. Then the script waits
- * until a program answers there, and accepts any certificate.
+ * until a program responds there, and accepts any certificate.
  *
  * With --peers alpha=live,beta=live, the script opens the peers panel and waits until the panel and the nodes show these
  * states. If --peers-later alpha=live,beta=suspect is given too, the script saves the first screenshot, waits for these
@@ -76,11 +76,11 @@ async function open(page) {
   if (flags.topology + panel !== "") address.hash = `#/${flags.topology}${panel}`;
   const end = Date.now() + STEP_MS;
   for (;;) {
-    const answer = await page.goto(address.href).catch((error) => error);
+    const response = await page.goto(address.href).catch((error) => error);
     // With --address, the page comes from a proxy, which may start after this script. So the script repeats the request until
     // it succeeds.
-    if (flags.address === "" || answer?.ok?.() || Date.now() > end) {
-      if (answer instanceof Error) throw answer;
+    if (flags.address === "" || response?.ok?.() || Date.now() > end) {
+      if (response instanceof Error) throw response;
       return;
     }
     await page.waitForTimeout(100);

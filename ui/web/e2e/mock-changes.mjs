@@ -1,4 +1,4 @@
-/** The mock peer's answers to the questions about the history: `api/changes`, `api/ports` and `api/unused`. */
+/** The mock peer's responses to the queries about the history: `api/changes`, `api/ports` and `api/unused`. */
 import { sendJson } from "./mock-json.mjs";
 
 const MINUTE = 60_000;
@@ -11,19 +11,19 @@ export class MockChanges {
     this.peer = peer;
     /** Whether the peer has the capability `changes`. */
     this.isOn = false;
-    /** The rows of the answers, without their `nodes`. */
+    /** The rows of the responses, without their `nodes`. */
     this.rows = { changes: [], missing: [], ports: [], unused: [] };
     this.knownForMs = 40 * DAY;
-    /** Further fields of each answer. */
+    /** Further fields of each response. */
     this.envelope = { omitted: 0, hosts: 1, silentHosts: [], problems: [] };
-    /** If this is not empty, each question fails with this text. */
+    /** If this is not empty, each query fails with this text. */
     this.error = "";
-    /** The path and the query of each question. */
+    /** The path and the query of each query. */
     this.asked = [];
   }
 
-  /** Returns whether the request was a question. */
-  answer(request, response, url, path) {
+  /** Returns whether the request was a query. */
+  reply(request, response, url, path) {
     const kind = /^api\/(changes|ports|unused)$/.exec(path)?.[1];
     if (!kind || !this.isOn) return false;
     this.asked.push(path + url.search);
@@ -77,7 +77,7 @@ export class MockChanges {
     };
   }
 
-  /** Adds a history in which each question has an answer. */
+  /** Adds a history in which each query has a response. */
   fill() {
     const [client, web, api, redis] = ["client", "web", "api", "redis"];
     const change = (agoMs, kind, name, detail = "") => ({

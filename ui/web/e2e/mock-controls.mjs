@@ -1,10 +1,10 @@
 /**
- * Logins and controls of the mock peer. Routes, parameters, status codes and texts are those of a real peer. The comments name the
+ * Tokens and controls of the mock peer. Routes, parameters, status codes and texts are those of a real peer. The comments name the
  * files in `ui/src` that define them. The state of containers is in the nodes of the mock peer.
  */
 import { sendJson } from "./mock-json.mjs";
 
-/** Each level includes the levels before it. */
+/** Each role includes the roles before it. */
 const LEVELS = ["view", "logs", "lifecycle", "exec", "host"];
 const includes = (level, needed) => LEVELS.indexOf(level) >= LEVELS.indexOf(needed);
 
@@ -19,7 +19,7 @@ const TERMINALS_MAX = 12;
 /** Name of the mock peer's host. In URLs, the name of a host can replace the ID of its peer. */
 const HOST = "tokyo";
 
-/** Method, path below `api/hosts/{host}/`, level and handler: `router.rs`. */
+/** Method, path below `api/hosts/{host}/`, role and handler: `router.rs`. */
 const ROUTES = [
   ["GET", /^actions$/, "view", "hostActions"],
   ["GET", /^processes\/(\d+)\/actions$/, "view", "processActions"],
@@ -32,7 +32,7 @@ const ROUTES = [
   ["POST", /^containers\/([^/]+)\/([^/]+)$/, "lifecycle", "change"],
 ];
 
-/** Label and level of each action, and whether people have to confirm it: `host_api/actions.rs`. */
+/** Label and role of each action, and whether people have to confirm it: `host_api/actions.rs`. */
 const ACTIONS = {
   logs: ["Logs", "logs", false],
   exec: ["Terminal", "exec", false],
@@ -69,7 +69,7 @@ const NEXT_STATE = {
 const EXIT_CODES = { HUP: 129, INT: 130, QUIT: 131, KILL: 137, USR1: 138, USR2: 140, TERM: 143 };
 const SIGNALS = [...Object.keys(EXIT_CODES), "STOP", "CONT"];
 
-/** An answer with a status and `{"error": message}`: `http/error.rs`, `auth/access_error.rs`. */
+/** A response with a status and `{"error": message}`: `http/error.rs`, `auth/access_error.rs`. */
 class Refusal extends Error {
   constructor(status, message) {
     super(message);
@@ -80,16 +80,16 @@ class Refusal extends Error {
 export class MockControls {
   constructor(mock) {
     this.mock = mock;
-    /** Whether the map needs a login, as in a closed mesh. */
+    /** Whether the map needs a token, as in a closed mesh. */
     this.isClosed = false;
     /** Whether the mock is a tenant of a service. */
     this.isHosted = false;
-    /** The highest level that this host allows. */
+    /** The highest role that this host allows. */
     this.limit = "exec";
     /** Whether the connection counts as encrypted. */
     this.isEncrypted = true;
     this.httpsPort = null;
-    /** Levels of unused one-time codes, and of tokens. */
+    /** Roles of unused one-time codes, and of tokens. */
     this.codes = new Map();
     this.tokens = new Map();
     /** All changes that the page has requested, for example `stop web`. */
@@ -101,7 +101,7 @@ export class MockControls {
      * finish at once.
      */
     this.held = null;
-    /** Whether changes are slow. Then the peer answers before a change is finished. */
+    /** Whether changes are slow. Then the peer responds before a change is finished. */
     this.isSlow = false;
     /** A promise that new WebSockets wait for. */
     this.beforeSocket = null;
@@ -119,7 +119,7 @@ export class MockControls {
     this.lines = [
       [1, "2026-12-21T09:58:00.000000001Z", "\u001b[32mINFO\u001b[0m listening on 0.0.0.0:80"],
       [1, "2026-12-21T09:58:02.120000000Z", "GET /health 200 0.4 ms"],
-      [2, "2026-12-21T09:58:03.500000000Z", "\u001b[33mWARN\u001b[0m upstream api answered after 1.2 s"],
+      [2, "2026-12-21T09:58:03.500000000Z", "\u001b[33mWARN\u001b[0m upstream api responded after 1.2 s"],
     ];
     this.readers = new Set();
     this.logRequests = [];
@@ -129,14 +129,14 @@ export class MockControls {
     this.openedTerminals = 0;
   }
 
-  /** A code that can be exchanged once for a token with this level. */
+  /** A code that can be exchanged once for a token with this role. */
   createCode(level) {
     const code = `code-${level}-${this.codes.size}`;
     this.codes.set(code, level);
     return code;
   }
 
-  /** A token with this level. Its text is no valid PASETO token, but it has the same form. */
+  /** A token with this role. Its text is no valid PASETO token, but it has the same form. */
   createToken(level) {
     const payload = Buffer.concat([Buffer.from(JSON.stringify({ level })), Buffer.alloc(64)]);
     const token = `v4.public.${payload.toString("base64url")}.${this.tokens.size}`;
@@ -145,10 +145,10 @@ export class MockControls {
   }
 
   /**
-   * Answers requests for logins and controls. Also refuses all other API requests if the caller may not see the map.
-   * Returns whether it has answered.
+   * Responds to requests for tokens and controls. Also refuses all other API requests if the caller may not see the map.
+   * Returns whether it has responded.
    */
-  async answer(request, response, url, path) {
+  async reply(request, response, url, path) {
     try {
       if (path === "api/login") await this.login(request, response);
       else {
@@ -176,7 +176,7 @@ export class MockControls {
     }
   }
 
-  /** Finds the route of a control, and checks the login. `null` for all other routes. */
+  /** Finds the route of a control, and checks the token. `null` for all other routes. */
   authorize(request, path) {
     const caller = this.caller(request);
     this.check(caller, "view");
@@ -184,7 +184,7 @@ export class MockControls {
     if (!host) return null;
     const isThis = ({ id, host: name }) => name === host || id === host;
     if (!this.mock.peers.some((peer) => isThis(peer) && peer.life === "live"))
-      throw new Refusal(502, `cannot reach ${host}: it does not answer (addresses: 192.0.2.11:4030)`);
+      throw new Refusal(502, `cannot reach ${host}: it does not reply (addresses: 192.0.2.11:4030)`);
     const route = ROUTES.find(([method, pattern]) => method === request.method && pattern.test(rest));
     if (!route) throw new Refusal(404, `/${path} does not exist; see docs/api.md for all routes`);
     const [, pattern, level, handler] = route;
@@ -199,11 +199,11 @@ export class MockControls {
     const token = encoded ? Buffer.from(encoded, "base64url").toString() : headers["x-scope-token"];
     if (!token) return { level: this.isClosed ? null : "view", isLoggedIn: false };
     const level = this.tokens.get(token);
-    if (!level) throw new Refusal(401, "this login was revoked; run `scope login` for a new one");
+    if (!level) throw new Refusal(401, "this token was revoked; run `scope login` for a new one");
     if (level !== "view" && !this.isEncrypted)
       throw new Refusal(
         403,
-        "others could read this login on the way, because the connection is not encrypted; use it through a proxy with HTTPS",
+        "others could read this token on the way, because the connection is not encrypted; use it through a proxy with HTTPS",
       );
     return { level, isLoggedIn: true };
   }
@@ -213,13 +213,13 @@ export class MockControls {
     if (!includes(this.limit, needed))
       return new Refusal(
         403,
-        `${HOST} allows nobody more than the level ${this.limit}; to change this, start its peer with \`--controls ${needed}\``,
+        `${HOST} allows nobody more than the role ${this.limit}; to change this, start its peer with \`--controls ${needed}\``,
       );
     if (level && includes(level, needed)) return null;
     return isLoggedIn
       ? new Refusal(
           403,
-          `this needs a login with the level ${needed}, and yours has the level ${level}; run \`scope login --level ${needed}\``,
+          `this needs a login with the level ${needed}, and yours has the level ${level}; run \`scope login --role ${needed}\``,
         )
       : new Refusal(401, `this needs a login: run \`sudo scope login\` on ${HOST} and open the link`);
   }
@@ -380,7 +380,7 @@ export class MockControls {
 
   /**
    * Sends a log, and new lines as they appear: `host_api/log_socket.rs`. A real peer sends more only after the page has
-   * answered.
+   * responded.
    */
   follow(ws, url) {
     this.logRequests.push(url.search);
@@ -433,7 +433,7 @@ export class MockControls {
     );
   }
 
-  /** Answers a WebSocket whose request was not refused. */
+  /** Responds to a WebSocket whose request was not refused. */
   open(ws, url) {
     if (url.pathname.endsWith("/logs")) this.follow(ws, url);
     else this.openTerminal(ws, url);

@@ -22,7 +22,7 @@ export class MockHistory {
     this.problem = null;
     /** If set, the peer shows a file that ends at this time. */
     this.fileEndMs = null;
-    /** The addresses of all requests that the history has answered. */
+    /** The addresses of all requests that the history has responded. */
     this.requests = [];
     /** Each request for a map waits for the result of this function. It can return the message of an error. */
     this.beforeMap = () => undefined;
@@ -60,15 +60,15 @@ export class MockHistory {
     return isInGap ? undefined : this.states.findLast((state) => state.atMs <= atMs);
   }
 
-  /** The mock peer as it was at a time. It has no history itself, so it answers with its own nodes. */
+  /** The mock peer as it was at a time. It has no history itself, so it responds with its own nodes. */
   peerAt(atMs) {
     const { containers = [], hosts = [] } = this.stateAt(atMs) ?? {};
     const nodes = new Map(containers.map((node) => [node.id, withUptime(node, atMs)]));
     return Object.assign(Object.create(this.mock), { history: undefined, nodes, hosts, now: () => atMs });
   }
 
-  /** Answers a request that is about the past. Returns whether it was one. */
-  async answer(request, response, url, path) {
+  /** Responds to a request that is about the past. Returns whether it was one. */
+  async reply(request, response, url, path) {
     const params = url.searchParams;
     if (!path.startsWith("api/history") && !params.has("timestamp")) return false;
     this.requests.push(url);
@@ -82,7 +82,7 @@ export class MockHistory {
     else if (path === "api/history/map") {
       const error = await this.beforeMap();
       send(error ? { error } : this.map(params), error ? 500 : 200);
-    } else await this.peerAt(Date.parse(params.get("timestamp"))).answer(request, response);
+    } else await this.peerAt(Date.parse(params.get("timestamp"))).response(request, response);
     return true;
   }
 

@@ -1,7 +1,7 @@
 /**
  * What the tests in `views/` need. They look at the real hosts of scope/tests/e2e/views.rs, which sets these variables:
  *
- * - `VIEW_LINK`, `LOGS_LINK`: login links with these levels.
+ * - `VIEW_LINK`, `LOGS_LINK`: login links with these roles.
  * - `PICTURES`: the directory for screenshots.
  *
  * With `PAGE_DIST`, the browser loads the page from this directory. So a change of the page needs no new peer.
@@ -15,7 +15,7 @@ import { recordTexts } from "./map-texts.mjs";
 
 export const { VIEW_LINK, LOGS_LINK, PICTURES, PAGE_DIST } = process.env;
 
-/** The address of the page, without a login. */
+/** The address of the page, without a token. */
 export const PAGE_URL = VIEW_LINK.split("#")[0];
 
 export const DESKTOP = { width: 1440, height: 900 };

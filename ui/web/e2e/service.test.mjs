@@ -47,9 +47,9 @@ const address = (tenant) => origin + tenant.prefix;
 const invitation = (tenant) => `#token=${tenant.controls.createToken("view")}`;
 const shutOut = () => page.getByRole("heading", { name: "You need an invitation to see this map" });
 
-/** Loads the page of a tenant without a login link, and waits until it says that it has no login. */
+/** Loads the page of a tenant without a login link, and waits until it says that it has no token. */
 async function openUninvited(at) {
-  // The page asks for the map before it knows that it has no login. The browser would report each refusal as an error.
+  // The page asks for the map before it knows that it has no token. The browser would report each refusal as an error.
   await page.route("**/api**", (route) =>
     route.request().url().endsWith("/login") ? route.continue() : route.abort(),
   );
@@ -76,7 +76,7 @@ test("one browser keeps the invitations of two tenants, and sends each only to i
   }
 });
 
-test("the login of a page at the root keeps its name in the storage", async () => {
+test("the token of a page at the root keeps its name in the storage", async () => {
   await open();
   await page.evaluate(
     (token) => localStorage.setItem("scope.token", token),
@@ -107,7 +107,7 @@ test("the page of a tenant offers no controls, and requests nothing outside of i
   );
 });
 
-test("the login screen asks for an invitation, also without encryption", async () => {
+test("the token screen asks for an invitation, also without encryption", async () => {
   acme.controls.isEncrypted = false;
   await openUninvited(address(acme).replace("127.0.0.1", "other-machine.test"));
   await page.getByLabel("Invitation link").waitFor();

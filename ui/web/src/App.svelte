@@ -20,7 +20,7 @@
 
   const PRELOAD_DELAY_MS = 800;
 
-  // The account is first, because it must remove a login from the URL before the session reads the URL.
+  // The account is first, because it must remove a token from the URL before the session reads the URL.
   const account = new Account();
   const session = new Session();
   const panes = new Panes();
@@ -58,7 +58,7 @@
     return () => clearInterval(clock);
   });
 
-  // A login changes what the peer sends, so all connections are opened again.
+  // A token changes what the peer sends, so all connections are opened again.
   $effect(() => {
     void account.epoch;
     if (account.isBusy || account.isShutOut) return undefined;
@@ -83,7 +83,7 @@
     });
   });
   // Without access to the map, the page shows no panes. They are closed, because their terminals would run their
-  // commands again after the next login.
+  // commands again after the next token.
   $effect(() => {
     if (account.isShutOut) panes.closeAll();
   });

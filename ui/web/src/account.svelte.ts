@@ -24,7 +24,7 @@ import {
 import { fields, text } from "./model/parse";
 import { strings } from "./strings";
 
-/** Interval of the check whether the login is still valid. */
+/** Interval of the check whether the token is still valid. */
 const STATUS_INTERVAL_MS = 60_000;
 
 const SHUT_OUT: LoginStatus = {
@@ -37,20 +37,20 @@ const SHUT_OUT: LoginStatus = {
 };
 
 export class Account {
-  /** `null` until the peer has answered, and for peers without logins. */
+  /** `null` until the peer has responded, and for peers without tokens. */
   status = $state.raw<LoginStatus | null>(null);
-  /** Why the last login failed, or why it has ended. Empty if there is no problem. */
+  /** Why the last token failed, or why it has ended. Empty if there is no problem. */
   problem = $state("");
-  /** Increases with each login and logout. Then all connections have to be opened again. */
+  /** Increases with each token and logout. Then all connections have to be opened again. */
   epoch = $state(0);
-  /** Whether a login link is being used. The page does not request the map before the login is complete. */
+  /** Whether a login link is being used. The page does not request the map before the token is complete. */
   isBusy = $state(false);
   /** A login link that was not used, because the connection is not encrypted. */
   private unused = $state.raw<LoginLink | null>(null);
-  /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a stronger login. */
+  /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a stronger token. */
   private isForView = false;
 
-  /** Whether the browser has a login. A login by a reverse proxy has no ID, so a level above `view` counts as a login too. */
+  /** Whether the browser has a token. A login by a reverse proxy has no ID, so a role above `view` counts as a token too. */
   readonly isLoggedIn = $derived(
     this.status !== null && (this.status.id !== "" || includes(this.status.level, "logs")),
   );
@@ -58,7 +58,7 @@ export class Account {
   readonly isShutOut = $derived(this.status !== null && this.status.level === null);
   /** Whether a service hosts this page. Then nobody can control hosts here. */
   readonly isHosted = $derived(this.status?.isHosted === true);
-  /** The address of this page over HTTPS, if the peer accepts logins only there. Otherwise empty. */
+  /** The address of this page over HTTPS, if the peer accepts tokens only there. Otherwise empty. */
   readonly httpsAddress = $derived(
     this.status === null || this.isHosted || this.mayLogIn(this.status)
       ? ""
@@ -72,7 +72,7 @@ export class Account {
   }
 
   /**
-   * Logs in if the page was opened with a login link. Then checks regularly whether the login is still valid. Returns a
+   * Logs in if the page was opened with a login link. Then checks regularly whether the token is still valid. Returns a
    * function that stops the checks.
    */
   start(): () => void {
@@ -107,14 +107,14 @@ export class Account {
   async refresh(): Promise<void> {
     const token = currentToken();
     const outcome = await this.ask(token);
-    // Somebody has logged in or out in the meantime, perhaps in another tab. So this answer is about an older login.
+    // Somebody has logged in or out in the meantime, perhaps in another tab. So this response is about an older token.
     if (currentToken() !== token) return;
     if (outcome.ok) {
       this.status = parseLoginStatus(outcome.body);
       return;
     }
     const hasToken = token !== "";
-    // The status is 403 if the peer accepts this login only over HTTPS.
+    // The status is 403 if the peer accepts this token only over HTTPS.
     if (outcome.status !== 401 && !(outcome.status === 403 && hasToken)) return;
     // A peer always gives a reason. If there is none, a proxy has refused the request, for example because the login at the
     // proxy has ended.
@@ -141,7 +141,7 @@ export class Account {
 
   /**
    * Returns the login link in the URL of the page. Removes it from the URL, so that the history of the browser does not contain it.
-   * If the link has no view, the URL gets `hashBefore`. The token of a screen stays, and a frame accepts no other login.
+   * If the link has no view, the URL gets `hashBefore`. The token of a screen stays, and a frame accepts no other token.
    */
   private takeLink(hashBefore: string): LoginLink | null {
     const link = parseLoginLink(location.hash);
@@ -159,14 +159,14 @@ export class Account {
     this.isBusy = false;
   }
 
-  /** Whether a login above `view` may be sent over this connection. */
+  /** Whether a token above `view` may be sent over this connection. */
   private mayLogIn(status: LoginStatus | null): boolean {
     return isPrivate(location.href) || status?.isSecure === true;
   }
 
   private async use(link: LoginLink): Promise<void> {
     this.problem = "";
-    // The level of a code is not known before it is used. So a code is never sent without encryption.
+    // The role of a code is not known before it is used. So a code is never sent without encryption.
     const isHarmless = "token" in link && levelOfToken(link.token) === "view";
     if (!isHarmless && !this.mayLogIn(this.status)) {
       this.unused = link;

@@ -50,32 +50,32 @@ test("every response or network error becomes a result", async () => {
       "unreachable",
     ],
   ];
-  for (const [answer, want] of cases) {
-    vi.stubGlobal("fetch", () => Promise.resolve().then(answer));
+  for (const [response, want] of cases) {
+    vi.stubGlobal("fetch", () => Promise.resolve().then(response));
     expect((await get("http://peer/", SIGNAL)).type).toBe(want);
   }
 });
 
-test("an answer about an older login does not end a newer one", async () => {
-  const answers: ((answer: Response) => void)[] = [];
-  vi.stubGlobal("fetch", () => new Promise<Response>((done) => answers.push(done)));
+test("a response about an older token does not end a newer one", async () => {
+  const responses: ((response: Response) => void)[] = [];
+  vi.stubGlobal("fetch", () => new Promise<Response>((done) => responses.push(done)));
   setToken("old");
   const refreshed = new Account().refresh();
   setToken("new");
-  answers[0]?.(new Response('{"error":"this login was revoked"}', { status: 401 }));
+  responses[0]?.(new Response('{"error":"this token was revoked"}', { status: 401 }));
   await refreshed;
   expect(currentToken()).toBe("new");
 });
 
-test("other tabs never see a refused login", async () => {
+test("other tabs never see a refused token", async () => {
   const stored: string[] = [];
   vi.stubGlobal("fetch", () => {
     stored.push(currentToken());
-    return Promise.resolve(new Response('{"error":"the login is invalid"}', { status: 401 }));
+    return Promise.resolve(new Response('{"error":"the token is invalid"}', { status: 401 }));
   });
   setToken("good");
   const account = new Account();
   await account.logIn("v4.public.forged");
   expect([...stored, currentToken()]).toEqual(["good", "good"]);
-  expect(account.problem).toBe("the login is invalid");
+  expect(account.problem).toBe("the token is invalid");
 });

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { parseChanges, parseMissing, parsePorts, parseUnused } from "../src/changes/answers";
+import { parseChanges, parseMissing, parsePorts, parseUnused } from "../src/changes/responses";
 import { notesOf } from "../src/changes/notes";
 import { cardOf, marksOf } from "../src/changes/on-map";
-import { choiceOf, questionUrl } from "../src/changes/questions";
+import { choiceOf, queryUrl } from "../src/changes/queries";
 import { isNeedlesslyPublished, keyed, needlessPorts, nodesOfUnused } from "../src/changes/rows";
 import { byId, chain, marksOf as marksFrom, node } from "./fixtures";
 
@@ -104,7 +104,7 @@ test("the notes name each silent host, and a history that is shorter than the pe
     hosts: 1,
     silentHosts,
   });
-  const silent = "kyoto, osaka did not answer, so their rows are missing. No route.";
+  const silent = "kyoto, osaka did not respond, so their rows are missing. No route.";
   expect(notesOf(report, "1h").map(({ text }) => text)).toEqual([silent]);
   expect(notesOf(report, "1d").map(({ text }) => text)).toEqual([
     silent,
@@ -112,14 +112,14 @@ test("the notes name each silent host, and a history that is shorter than the pe
   ]);
 });
 
-test("invalid answers and addresses become empty answers and defaults", () => {
+test("invalid responses and addresses become empty responses and defaults", () => {
   for (const raw of [null, 7, { changes: "x" }, { changes: [null, 3] }])
     expect(parseChanges(raw).rows).toEqual([]);
   expect(
     parseChanges({ changes: [{ subject: { name: "a\u202e", project: "p" } }] }).rows[0]?.subject.label,
   ).toBe("p/a\\u202e");
   expect(choiceOf({ tab: "constructor", period: "30d" })).toEqual({ tab: "changes", period: "1h" });
-  expect(questionUrl("http://peer/t/a/#/hosts", "unused", "3d", { topology: "hosts" })).toBe(
+  expect(queryUrl("http://peer/t/a/#/hosts", "unused", "3d", { topology: "hosts" })).toBe(
     "http://peer/t/a/api/unused?days=3&topology=hosts",
   );
 });

@@ -3,8 +3,8 @@ import { HeldOrder } from "../src/model/held-order";
 
 test("rows keep their places while somebody points at them", () => {
   const order = new HeldOrder();
-  const apply = (ids: string, isHeld: boolean, question = ""): string =>
-    order.apply([...ids], (id) => id, isHeld, question).join("");
+  const apply = (ids: string, isHeld: boolean, query = ""): string =>
+    order.apply([...ids], (id) => id, isHeld, query).join("");
   expect(apply("abc", false)).toBe("abc");
   expect(apply("cba", true), "the order is held").toBe("abc");
   expect(apply("dcb", true), "a is gone, and d is new").toBe("bcd");

@@ -135,12 +135,12 @@ test("bars are scaled by the changes that the strip shows", () => {
 test("the line of a chart is interrupted where samples are missing", () => {
   const lines = (seconds: number[], lengthSeconds: number): number => {
     const samples = seconds.map((second) => ({ date: rfc3339(NOW + 1000 * second), value: 1 }));
-    const answer = {
+    const response = {
       from: rfc3339(NOW),
       to: rfc3339(NOW + 1000 * lengthSeconds),
       metrics: [{ id: "cpu", samples }],
     };
-    const chart = parseCharts(answer).chartOf("cpu");
+    const chart = parseCharts(response).chartOf("cpu");
     return (sparkline(chart.samples, 100, 20, chart.period)?.line ?? "").split("M").length - 1;
   };
   expect(lines([0, 15, 31, 60], 3600)).toBe(1);

@@ -31,17 +31,17 @@ class FakeSocket {
 
 const last = (): FakeSocket => FakeSocket.all.at(-1) as FakeSocket;
 
-/** Answers of `fetch`, first to last. After these, requests fail. */
-let answers: Response[] = [];
+/** Responses of `fetch`, first to last. After these, requests fail. */
+let responses: Response[] = [];
 
 beforeEach(() => {
   FakeSocket.all = [];
-  answers = [];
+  responses = [];
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date"] });
   vi.stubGlobal("WebSocket", FakeSocket);
   vi.stubGlobal("fetch", () => {
-    const answer = answers.shift();
-    return answer ? Promise.resolve(answer) : Promise.reject(new TypeError("unreachable"));
+    const response = responses.shift();
+    return response ? Promise.resolve(response) : Promise.reject(new TypeError("unreachable"));
   });
   vi.spyOn(Math, "random").mockReturnValue(0);
 });
@@ -113,7 +113,7 @@ test("if the WebSocket does not open, the stream uses events", async () => {
       controller.close();
     },
   });
-  answers = [new Response(body)];
+  responses = [new Response(body)];
   const { log } = connect();
   last().close();
   await vi.waitFor(() => expect(log.length).toBe(4));

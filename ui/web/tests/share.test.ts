@@ -17,7 +17,7 @@ import { byId, finish, graphOf, node } from "./fixtures";
 
 const measure = (_: string, text: string) => ({ width: 2 * text.length }) as TextMetrics;
 
-/** A token with an invalid signature. The page only reads its level. */
+/** A token with an invalid signature. The page only reads its role. */
 const tokenOf = (level: string): string =>
   `v4.public.${btoa(JSON.stringify({ level }) + "s".repeat(64)).replaceAll("=", "")}`;
 
@@ -94,7 +94,7 @@ test("a file name has the local time", () => {
   expect(fileName("hosts", "d2")).toBe("scope-hosts.d2");
 });
 
-test("only a lasting view login is added to a link", () => {
+test("only a lasting view token is added to a link", () => {
   const view = tokenOf("view");
   expect(parsePasted(`https://a:4040/#token=${view}`)).toEqual({ kind: "added", token: view });
   expect(parsePasted(tokenOf("exec"))).toEqual({ kind: "strong" });
@@ -109,7 +109,7 @@ test("the link of a screen has the view and the token, but no password and no op
   expect(frameHtml(link, '"><')).toContain('cpu&amp;screen=embed&amp;token=T" title="&quot;&gt;&lt;"');
 });
 
-test("a login and a view share one hash, and the login never becomes a part of the view", () => {
+test("a token and a view share one hash, and the token never becomes a part of the view", () => {
   const cases = [
     ["#token=T", ""],
     ["#/hosts?token=T", "#/hosts"],
@@ -124,7 +124,7 @@ test("a login and a view share one hash, and the login never becomes a part of t
   expect(parseLoginLink(formatHash({ ...parseHash("#/hosts"), query: "&token=T" }))).toBeNull();
 });
 
-test("only a screen keeps a token in its address, and only with the level view", () => {
+test("only a screen keeps a token in its address, and only with the role view", () => {
   const [view, exec] = [tokenOf("view"), tokenOf("exec")];
   expect(screenTokenIn(`#/?screen=kiosk&token=${view}`)).toBe(view);
   expect(screenTokenIn(`#/?screen=kiosk&token=${exec}`)).toBe("");

@@ -10,15 +10,15 @@ test("a broken screen is loaded again only when the peer accepts its token", asy
   vi.useFakeTimers();
   const reload = vi.fn();
   vi.stubGlobal("location", { reload });
-  const answers = [
+  const responses = [
     () => Promise.reject(new TypeError("no peer")),
     () => Promise.resolve(new Response("{}", { status: 401 })),
     () => Promise.resolve(new Response("{}")),
   ];
-  vi.stubGlobal("fetch", () => answers.shift()?.());
+  vi.stubGlobal("fetch", () => responses.shift()?.());
   reloadWhenAccepted("token");
   await vi.advanceTimersByTimeAsync(2 * RECOVER_INTERVAL_MS);
-  expect([answers.length, reload.mock.calls.length]).toEqual([1, 0]);
+  expect([responses.length, reload.mock.calls.length]).toEqual([1, 0]);
   await vi.advanceTimersByTimeAsync(RECOVER_INTERVAL_MS);
   await vi.waitFor(() => expect(reload).toHaveBeenCalledOnce());
 });

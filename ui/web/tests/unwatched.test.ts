@@ -5,7 +5,7 @@ import { UnwatchedMachines } from "../src/unwatched/watch.svelte";
 /** The machines in a new tab of the browser. The peer knows five, and lists two. */
 function openTab(): UnwatchedMachines {
   const tab = new UnwatchedMachines();
-  tab.answer = parseUnwatched({ total: 5, machines: [{ address: "10.0.0.1" }, { address: "10.0.0.2" }] });
+  tab.response = parseUnwatched({ total: 5, machines: [{ address: "10.0.0.1" }, { address: "10.0.0.2" }] });
   return tab;
 }
 
@@ -27,9 +27,9 @@ test("two tabs keep what the other one has dismissed", () => {
 });
 
 test("the command has no hidden characters, and invalid machines are dropped", () => {
-  const answer = parseUnwatched({
+  const response = parseUnwatched({
     command: "scope\nreboot",
     machines: [{}, { address: "a", uses: [80, "x"] }],
   });
-  expect(answer).toMatchObject({ command: "scope\\u000areboot", total: 1, machines: [{ uses: [80] }] });
+  expect(response).toMatchObject({ command: "scope\\u000areboot", total: 1, machines: [{ uses: [80] }] });
 });

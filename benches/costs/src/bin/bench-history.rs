@@ -12,8 +12,8 @@ use history::recording::{Direction, Moment, Recording, Replay};
 use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::Fact;
-use topology::model::gauges::{GaugeSummary, Gauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{MetricBlock, MetricSummary};
 use topology::{Timestamp, View, ViewKind, ViewOptions};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
@@ -75,7 +75,7 @@ fn record(path: PathBuf, count: u32, load: Load, minutes: u32) -> Result<Recordi
     let mut random = Random(1);
     for round in 1..=minutes * ROUNDS_PER_MINUTE {
         let mut now = Timestamp(START.0 + u64::from(round) * ROUND_MS);
-        writer.add_gauges(&hosts[0].peer(), gauges(hosts[0], now, load, &mut random));
+        writer.add_metrics(&hosts[0].peer(), metrics(hosts[0], now, load, &mut random));
         for hosts in hosts.chunks(count.div_ceil(OBSERVATIONS_PER_ROUND) as usize) {
             hosts.iter().for_each(|host| writer.apply(&host.peer(), changes(*host, round, now, load, &mut random)));
             let cluster = writer.cluster();
@@ -102,26 +102,26 @@ fn changes(host: SyntheticHost, round: u32, at: Timestamp, load: Load, random: &
         if round.is_multiple_of(load.churn_rounds) { host.churn(round / load.churn_rounds) } else { Vec::new() };
     if round.is_multiple_of(ROUNDS_PER_MINUTE / 2) {
         let (cpu, memory_kib, load1) = (random.below(10_000), random.below(1 << 22).into(), random.below(800));
-        changes.push(FactChange::put(Fact::Summary(GaugeSummary { at, cpu, memory_kib, load1 })));
+        changes.push(FactChange::put(Fact::Summary(MetricSummary { at, cpu, memory_kib, load1 })));
     }
     changes
 }
 
-/// The gauges of a host, with random values in the active rows.
-fn gauges(host: SyntheticHost, now: Timestamp, load: Load, random: &mut Random) -> Vec<Gauges> {
-    let mut blocks = host.gauges(START);
+/// The metrics of a host, with random values in the active rows.
+fn metrics(host: SyntheticHost, now: Timestamp, load: Load, random: &mut Random) -> Vec<MetricBlock> {
+    let mut blocks = host.metrics(START);
     for block in &mut blocks {
         match block {
-            Gauges::Host(it) => (it.at, it.cpu, it.load1) = (now, random.below(10_000), random.below(800)),
-            Gauges::Containers(it) => {
+            MetricBlock::Host(it) => (it.at, it.cpu, it.load1) = (now, random.below(10_000), random.below(800)),
+            MetricBlock::Containers(it) => {
                 let rows = it.containers.len();
                 (it.at, it.cpu, it.memory_kib) = (now, random.column(rows, load, 500), random.column(rows, load, 4096));
             }
-            Gauges::Processes(it) => {
+            MetricBlock::Processes(it) => {
                 let rows = it.pids.len();
                 (it.at, it.cpu, it.memory_kib) = (now, random.column(rows, load, 500), random.column(rows, load, 4096));
             }
-            Gauges::Flows(it) => {
+            MetricBlock::Flows(it) => {
                 let rows = it.serials.len();
                 (it.sent, it.received) = (random.column(rows, load, 1000), random.column(rows, load, 1000));
                 (it.at, it.rtt) = (now, random.column(rows, load, 100));
@@ -153,7 +153,7 @@ fn measure_replay(recording: &Arc<Recording>) -> Result {
                 at = recording.nearest_change(at, direction, kind)?.ok_or("there is no further change")?;
                 show(&mut replay, &mut view, at)
             })?;
-            // A peer also frees the previous moment after its answer.
+            // A peer also frees the previous moment after its response.
             drop(std::mem::replace(&mut shown, next));
         }
         println!("  {name} change: {} (limit: 16 ms)", times.summary());

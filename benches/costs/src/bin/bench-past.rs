@@ -1,4 +1,4 @@
-//! Measures how fast a peer answers the page's requests for past maps: from the request until the last byte, over loopback.
+//! Measures how fast a peer responds to the page's requests for past maps: from the request until the last byte, over loopback.
 //!
 //! Usage: `bench-past [CONTAINERS]`. The cluster is that of `scope launch --demo`. The default of 1,200 containers gives 50 hosts.
 
@@ -56,7 +56,7 @@ async fn main() -> Result {
     for (name, direction, steps) in [("next change", "later", STEPS + 1), ("previous change", "earlier", STEPS)] {
         let mut times = Vec::new();
         for _ in 0..steps {
-            let Answer { timestamp, position, .. } = last;
+            let Response { timestamp, position, .. } = last;
             let time;
             (last, time) =
                 page.ask(&format!("timestamp={timestamp}&since={position}&move={direction}&only=structure")).await?;
@@ -94,10 +94,10 @@ fn print(name: &str, mut times: Vec<Duration>) {
     println!("  {name}: median {median:.1?}, maximum {maximum:.1?}");
 }
 
-/// The part of an answer that the next request needs.
+/// The part of a response that the next request needs.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Answer {
+struct Response {
     timestamp: String,
     position: String,
     #[serde(default)]
@@ -136,8 +136,8 @@ impl Page {
         Ok(self.server.await?)
     }
 
-    /// Asks for a map of containers. The time does not include the work of a client, which decompresses and parses the answer.
-    async fn ask(&mut self, query: &str) -> Result<(Answer, Duration)> {
+    /// Asks for a map of containers. The time does not include the work of a client, which decompresses and parses the response.
+    async fn ask(&mut self, query: &str) -> Result<(Response, Duration)> {
         let request = Request::get(format!("/api/history/map?topology=containers&{query}"))
             .header("host", self.address.to_string())
             .header("accept-encoding", "gzip");

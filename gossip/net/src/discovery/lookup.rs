@@ -22,8 +22,8 @@ const LOOKUPS_AT_ONCE: usize = 16;
 /// it.
 const LITERAL_EVERY: Duration = Duration::from_secs(30);
 
-/// Maximum pause between searches for a missing interface. They send no packets, so they need no long backoff.
-const INTERFACE_PAUSE_MAX: Duration = Duration::from_secs(5);
+/// Maximum backoff between searches for a missing interface. They send no packets, so they need no long backoff.
+const INTERFACE_BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// A name or an address of peers.
 #[derive(Debug)]
@@ -164,9 +164,9 @@ impl RepeatedLookup<'_> {
             let wait = match &looked_up {
                 Ok(answer) => lookup_schedule::after_answer(answer.ttl),
                 Err(LookupError::NoInterface { .. }) => {
-                    lookup_schedule::after_failure(failures, 0.0).min(INTERFACE_PAUSE_MAX)
+                    lookup_schedule::after_failure(failures, 0.0).min(INTERFACE_BACKOFF_MAX)
                 }
-                Err(_) => self.question.pause_after(failures, &self.view.borrow(), rand::random()),
+                Err(_) => self.question.backoff_after(failures, &self.view.borrow(), rand::random()),
             };
             let outcome = outcome(looked_up, failures);
             self.question.log(&before, &outcome);
@@ -215,9 +215,9 @@ impl PeerNameLookup {
         matches!(self.name, Name::Mesh(_))
     }
 
-    /// The pause after failed lookups. It stays short for a PEER while no other peer is live. The mesh's name gets no such
+    /// The backoff after failed lookups. It stays short for a PEER while no other peer is live. The mesh's name gets no such
     /// preference, because every single host looks it up, and most DNS servers never know it.
-    fn pause_after(&self, failures: u32, mesh: &MeshAddresses, dice: f64) -> Duration {
+    fn backoff_after(&self, failures: u32, mesh: &MeshAddresses, dice: f64) -> Duration {
         match mesh.live.is_empty() && !self.is_mesh() {
             true => lookup_schedule::after_urgent_failure(failures, dice),
             false => lookup_schedule::after_failure(failures, dice),
@@ -342,7 +342,7 @@ mod tests {
         let joined = MeshAddresses { live: ["192.0.2.1:4030".parse().unwrap()].into(), ..MeshAddresses::default() };
         let cases = [(peer, &alone, 3, 4), (peer, &alone, 20, 30), (peer, &joined, 20, 300), (mesh, &alone, 20, 300)];
         for (name, view, failures, want) in cases {
-            assert_eq!(name.pause_after(failures, view, 0.0).as_secs(), want, "{name}, {view:?}");
+            assert_eq!(name.backoff_after(failures, view, 0.0).as_secs(), want, "{name}, {view:?}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! Registers this peer in the weaveDNS of its host, with weaveDNS's HTTP API: `PUT /name/{id}/{ip}` and `DELETE`.
 //!
-//! Most hosts have no weaveDNS, so it is normal that nothing answers. Peers do not remove the entries of dead peers,
+//! Most hosts have no weaveDNS, so it is normal that nothing responds. Peers do not remove the entries of dead peers,
 //! because weaveDNS deletes an entry only on the host where it was added. If Weave no longer runs on a host, weaveDNS
 //! itself drops all entries of that host.
 
@@ -103,7 +103,7 @@ impl Registrar<'_> {
         for ip in ips {
             match self.request(Method::DELETE, *ip, String::new()).await {
                 Err(error @ WeaveError::Refused { .. }) => debug!(%ip, %error, "not deleted"),
-                answer => answer?,
+                response => response?,
             }
         }
         Ok(())
@@ -161,7 +161,7 @@ impl Registrar<'_> {
     }
 }
 
-/// Sends one request on its own connection. `None` if no HTTP server answers.
+/// Sends one request on its own connection. `None` if no HTTP server responds.
 async fn send(server: SocketAddr, request: Request<Full<Bytes>>) -> Option<StatusCode> {
     let stream = TcpStream::connect(server).await.ok()?;
     http1::send(stream, request).await.ok().map(|response| response.status())

@@ -102,10 +102,10 @@ pub(super) enum Refusal {
     SameKey { other: RunAge, address: SocketAddr },
 }
 
-/// The answer of the service to a [`Hello`].
+/// The response of the service to a [`Hello`].
 pub(super) type Verdict = Result<(), Refusal>;
 
-/// Does the service's side of the handshake, up to the verdict. `socket` is the connection after the answer
+/// Does the service's side of the handshake, up to the verdict. `socket` is the connection after the response
 /// `101 Switching Protocols`, and `keypair` is the service's key in the mesh of the tenant.
 ///
 /// # Errors

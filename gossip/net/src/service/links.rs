@@ -30,7 +30,7 @@ use crate::swarm::{EVENTS_MAX, LinkDownReason, NetworkCommand, NetworkEvent};
 /// Maximum number of banned peers. A further ban replaces the one that ends first.
 const BANS_MAX: usize = 256;
 
-/// At the end, a link has this time to deliver its last frames, such as the goodbye of a host.
+/// At the end, a link has this time to deliver its last frames, such as the leave message of a host.
 const CLOSE_MAX: Duration = Duration::from_millis(500);
 
 /// The links of one side.
@@ -182,7 +182,7 @@ impl ConnectedPeer {
 }
 
 impl Connection {
-    /// Also returns the calls that the session of the connection must answer.
+    /// Also returns the calls that the session of the connection must respond.
     pub(super) fn new(peer: PeerId, address: SocketAddr, hello: Hello) -> (Arc<Connection>, StreamCalls) {
         let (streams, calls) = SessionOpener::new();
         let (limits, end, end_reason) = (StreamLimits::of_connections(1), CancellationToken::new(), OnceLock::new());

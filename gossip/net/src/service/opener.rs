@@ -39,8 +39,8 @@ pub enum OpenError {
     #[error("too many terminals, logs and requests are open: close some, or try again later")]
     Busy,
     /// The host did not accept the stream in time.
-    #[error("the host did not answer within {} s", OPEN_MAX.as_secs())]
-    NoAnswer,
+    #[error("the host did not respond within {} s", OPEN_MAX.as_secs())]
+    NoResponse,
     /// The handshake inside the circuit failed.
     #[error("cannot encrypt the connection to the host: {0}")]
     Handshake(HandshakeError),
@@ -67,5 +67,5 @@ impl StreamOpener {
 
 /// Fails after [`OPEN_MAX`].
 pub(super) async fn in_time<T>(steps: impl Future<Output = Result<T, OpenError>>) -> Result<T, OpenError> {
-    tokio::time::timeout(OPEN_MAX, steps).await.unwrap_or(Err(OpenError::NoAnswer))
+    tokio::time::timeout(OPEN_MAX, steps).await.unwrap_or(Err(OpenError::NoResponse))
 }

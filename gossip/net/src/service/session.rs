@@ -113,7 +113,7 @@ impl Session {
         }
     }
 
-    /// Answers the next call for a stream.
+    /// Responds to the next call for a stream.
     fn poll_call(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), LinkDownReason>> {
         if self.calls.waiting.is_none() {
             let Some(call) = ready!(self.calls.queue.poll_recv(cx)) else { return Poll::Pending };

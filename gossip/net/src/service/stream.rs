@@ -5,7 +5,7 @@
 //! | a viewer to the service | the peer id of a host |
 //! | the service to a host | one byte for the [`StreamKind`] |
 //!
-//! The other side answers with one byte, see [`answer`].
+//! The other side responds with one byte, see [`response`].
 
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -31,7 +31,7 @@ use crate::swarm::requests::Socket;
 /// Maximum number of the service's own streams to one host. This is the limit between two normal peers.
 const REQUESTS_PER_CONNECTION_MAX: usize = 64;
 
-/// Maximum number of circuits of one viewer, and to one host. A viewer needs up to 64 for gauges. Terminals and logs need one each.
+/// Maximum number of circuits of one viewer, and to one host. A viewer needs up to 64 for metrics. Terminals and logs need one each.
 const CIRCUITS_PER_CONNECTION_MAX: usize = 128;
 
 /// Maximum number of requests and circuits of a connection together.
@@ -40,11 +40,11 @@ pub(super) const STREAMS_PER_CONNECTION_MAX: usize = REQUESTS_PER_CONNECTION_MAX
 /// Maximum content of a Noise message in a [`ServiceStream`].
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 
-// The answer to a new stream.
+// The response to a new stream.
 const ACCEPTED: u8 = 1;
 const BUSY: u8 = 2;
 const NOT_CONNECTED: u8 = 3;
-const NO_ANSWER: u8 = 4;
+const NO_RESPONSE: u8 = 4;
 
 /// A stream of bytes in both directions. Shutdown and drop work as for a [`RequestStream`](crate::swarm::RequestStream).
 ///
@@ -99,26 +99,26 @@ impl StreamLimits {
 
 /// Sends the first bytes of a new stream, and waits until the other side has accepted it.
 pub(super) async fn ask(stream: &mut SessionStream, first_bytes: &[u8]) -> Result<(), OpenError> {
-    let mut answer = [0];
+    let mut response = [0];
     stream.write_all(first_bytes).await.map_err(|_| OpenError::NotConnected)?;
-    stream.read_exact(&mut answer).await.map_err(|_| OpenError::NotConnected)?;
-    match answer {
+    stream.read_exact(&mut response).await.map_err(|_| OpenError::NotConnected)?;
+    match response {
         [ACCEPTED] => Ok(()),
         [BUSY] => Err(OpenError::Busy),
-        [NO_ANSWER] => Err(OpenError::NoAnswer),
+        [NO_RESPONSE] => Err(OpenError::NoResponse),
         _ => Err(OpenError::NotConnected),
     }
 }
 
 /// Tells the other side whether its new stream is accepted. If this fails, the next read or write fails too.
-pub(super) async fn answer(stream: &mut SessionStream, refusal: Option<&OpenError>) {
-    let answer = match refusal {
+pub(super) async fn respond(stream: &mut SessionStream, refusal: Option<&OpenError>) {
+    let response = match refusal {
         None => ACCEPTED,
         Some(OpenError::Busy) => BUSY,
-        Some(OpenError::NoAnswer) => NO_ANSWER,
+        Some(OpenError::NoResponse) => NO_RESPONSE,
         Some(_) => NOT_CONNECTED,
     };
-    let _ = stream.write_all(&[answer]).await;
+    let _ = stream.write_all(&[response]).await;
 }
 
 /// Does the Noise handshake inside a circuit, without a time limit. Returns the verified id of the other end.

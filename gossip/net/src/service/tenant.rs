@@ -42,7 +42,7 @@ pub struct TenantNetworkConfig {
     pub hosts_max: usize,
     /// Maximum number of connected viewers.
     pub viewers_max: usize,
-    /// Maximum rate at which the service reads frames, answers to requests, and circuits, of all connections together. The
+    /// Maximum rate at which the service reads frames, responses to requests, and circuits, of all connections together. The
     /// burst is five seconds. All busy streams get the same share, which is at least 1 KiB/s.
     pub bytes_per_second_max: usize,
 }

@@ -12,7 +12,7 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use super::handshake::{Hello, Run, introduce, send_verdict};
 use super::session::{Session, SessionOpener, SessionStream};
 use super::socket::{Side, WebSocketBytes};
-use super::stream::{StreamKind, answer, ask};
+use super::stream::{StreamKind, ask, respond};
 use super::*;
 use crate::swarm::requests::{NetworkLimit, Socket};
 use crate::swarm::{LinkDownReason, NetworkEvent};
@@ -76,7 +76,7 @@ fn relay(
         near.read_exact(&mut [0; 32]).await.unwrap();
         let mut far = host.streams.open().await.unwrap();
         ask(&mut far, &[StreamKind::Circuit as u8]).await.unwrap();
-        answer(&mut near, None).await;
+        respond(&mut near, None).await;
         let ((mut from_viewer, mut to_viewer), (from_host, mut to_host)) = (near.split(), far.split());
         let forward = async {
             let mut buffer = [0; 4096];
@@ -132,14 +132,14 @@ async fn a_viewer_notices_that_the_service_relays_to_another_host() {
 #[tokio::test]
 async fn a_host_limits_the_streams_of_a_hostile_service() {
     let (_, _host, service) = connect_to_hostile_service(UplinkRole::Publisher).await;
-    let (mut streams, mut answers) = (Vec::new(), Vec::new());
+    let (mut streams, mut responses) = (Vec::new(), Vec::new());
     for _ in 0..65 {
         let mut stream = service.streams.open().await.unwrap();
-        answers.push(ask(&mut stream, &[StreamKind::Request as u8]).await);
+        responses.push(ask(&mut stream, &[StreamKind::Request as u8]).await);
         streams.push(stream);
     }
-    assert_eq!(answers.pop(), Some(Err(OpenError::Busy)));
-    assert!(answers.iter().all(Result::is_ok));
+    assert_eq!(responses.pop(), Some(Err(OpenError::Busy)));
+    assert!(responses.iter().all(Result::is_ok));
 }
 
 /// A real tenant, and the socket of a hostile host that it has admitted.

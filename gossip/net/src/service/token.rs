@@ -79,10 +79,10 @@ impl TenantId {
         ClusterId(self.0)
     }
 
-    /// The label of the mesh in the logins that an operator key signs for this tenant.
+    /// The label of the mesh in the tokens that an operator key signs for this tenant.
     ///
     /// The service chooses the id. If the id itself were the label, the service could choose the label of a normal mesh that
-    /// has the same operator key. A login for this tenant would then be valid in that mesh.
+    /// has the same operator key. A token for this tenant would then be valid in that mesh.
     #[must_use]
     pub fn operator_label(self) -> [u8; 16] {
         derive(&self.0, b"scope tenant operator label 1")

@@ -27,8 +27,8 @@ pub enum DialError {
     /// No program listens on the port.
     #[error("connection refused")]
     Refused,
-    /// No answer within the timeout.
-    #[error("no answer in time")]
+    /// No response within the timeout.
+    #[error("no response in time")]
     Timeout,
     /// The other side closed the connection before the link was up. It may have reached its limit of neighbours, it may have
     /// banned this peer, or it may not be a `scope`.
@@ -43,10 +43,10 @@ pub enum DialError {
     /// This peer denied the connection because of a limit or a ban.
     #[error(transparent)]
     Denied(#[from] DenialReason),
-    /// Another peer than the expected one answered.
-    #[error("another peer answered: {found}")]
+    /// Another peer than the expected one responded.
+    #[error("another peer responded: {found}")]
     WrongPeer {
-        /// The peer that answered.
+        /// The peer that responded.
         found: PeerId,
     },
     /// There is already a link to that peer.
@@ -58,7 +58,7 @@ pub enum DialError {
     /// The address belongs to this peer itself.
     #[error("the address belongs to this peer itself")]
     Itself,
-    /// Another run with the key of this peer answered.
+    /// Another run with the key of this peer responded.
     #[error(transparent)]
     SameKey(KeyConflict),
 }
@@ -117,7 +117,7 @@ impl DialError {
             ErrorKind::ConnectionRefused => DialError::Refused,
             ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable => DialError::Unreachable,
             ErrorKind::TimedOut => DialError::Timeout,
-            ErrorKind::InvalidData => DialError::NotScope, // a wrong answer to the size test
+            ErrorKind::InvalidData => DialError::NotScope, // a wrong response to the path MTU probe
             kind if is_closed(kind) => DialError::Dropped,
             _ => DialError::Other(error.to_string()),
         }

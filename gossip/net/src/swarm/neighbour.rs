@@ -18,7 +18,7 @@ pub(super) struct NeighbourConnection {
     pub(super) address: SocketAddr,
     pub(super) dialed: bool,
     pub(super) since: Instant,
-    /// When a frame or an answer to a ping last arrived.
+    /// When a frame or a response to a ping last arrived.
     pub(super) heard: Instant,
     /// The substream that the other side opened, to read from.
     pub(super) inbound: Option<Stream>,

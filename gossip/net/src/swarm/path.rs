@@ -2,7 +2,7 @@
 //!
 //! A tunnel has a smaller MTU than the hosts at its ends. If its ICMP messages get lost, the hosts never learn this. TCP then
 //! connects, but hangs at the first full segment (a *black hole*, RFC 2923). So each dialled connection begins with a
-//! [size test](size_test). If only the small packets of the test arrive, the dialler opens further connections with a smaller
+//! [path MTU probe](mtu_probe). If only the small packets of the test arrive, the dialler opens further connections with a smaller
 //! maximum segment size, and uses the first one that passes. TCP applies this limit to both directions.
 //!
 //! If a path changes later, its connections fall silent and are closed. Their replacements begin with a new test.
@@ -11,8 +11,8 @@
 //! only after a [check], and only until a later check passes.
 
 mod check;
+mod mtu_probe;
 mod report;
-mod size_test;
 mod socket;
 mod table;
 #[cfg(test)]
@@ -59,16 +59,16 @@ impl Paths {
         if address.ip().to_canonical().is_loopback() {
             return Ok(socket);
         }
-        let socket = size_test::first_that_passes(socket, address).await?;
+        let socket = mtu_probe::first_that_passes(socket, address).await?;
         if let Some(segment_bytes_max) = socket.segment_bytes_max() {
             self.0.send_modify(|table| table.suspect(LimitedPath { address, segment_bytes_max }));
         }
         Ok(socket)
     }
 
-    /// Answers the size test of an accepted connection, if the connection begins with one. Has no timeout.
-    async fn answer(&self, mut socket: MeshSocket) -> io::Result<MeshSocket> {
-        size_test::answer(&mut socket).await?;
+    /// Responds to the path MTU probe of an accepted connection, if the connection begins with one. Has no timeout.
+    async fn respond(&self, mut socket: MeshSocket) -> io::Result<MeshSocket> {
+        mtu_probe::respond(&mut socket).await?;
         if let Some(segment_bytes_max) = socket.segment_bytes_max() {
             let (mut address, port) = (socket.stream().peer_addr()?, socket.stream().local_addr()?.port());
             let remote_port = address.port();

@@ -147,7 +147,7 @@ impl RequestService {
             match handshake::respond(noise.clone(), socket, address).await {
                 Ok((connection, Purpose::Request)) => opener.serve(connection),
                 Ok((connection, Purpose::DialBack)) => opener.take_dialled_back(connection),
-                Ok((connection, Purpose::Check)) => check::answer(noise, connection).await,
+                Ok((connection, Purpose::Check)) => check::respond(noise, connection).await,
                 Err(reason) => debug!(%address, %reason, "incoming connection for requests failed"),
             }
             drop(permit);

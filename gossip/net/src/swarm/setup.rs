@@ -12,7 +12,7 @@ use libp2p::swarm::derive_prelude::Either;
 use libp2p::{TransportError, noise};
 use libp2p_identity::Keypair;
 
-/// Timeout for one step of setting up a connection, such as the TCP connection with its size test. While a host is unreachable, TCP
+/// Timeout for one step of setting up a connection, such as the TCP connection with its path MTU probe. While a host is unreachable, TCP
 /// repeats the first packet after 1, 3 and 7 s. This timeout ends the dial before the long pause, and a new dial starts with
 /// short pauses again. So a host that is reachable again is usually noticed within three seconds.
 pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
@@ -40,7 +40,7 @@ pub(super) enum TransportFailure {
     /// The other side sent a wrong message in the Noise handshake.
     #[error("{0}")]
     Noise(String),
-    #[error("no answer within {LINK_SETUP_MAX:?}")]
+    #[error("no response within {LINK_SETUP_MAX:?}")]
     Timeout,
     /// The other side is another run with our key.
     #[error(transparent)]

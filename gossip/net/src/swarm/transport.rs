@@ -1,4 +1,4 @@
-//! Sets up connections: TCP with its [size test](super::path), then Noise, then Yamux. If a step fails, the error
+//! Sets up connections: TCP with its [path MTU probe](super::path), then Noise, then Yamux. If a step fails, the error
 //! names the step. Incoming connections for [requests](super::requests) leave the transport after the first step.
 
 pub(super) mod mux;

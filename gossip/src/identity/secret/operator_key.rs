@@ -15,7 +15,7 @@ pub(super) const OPERATOR_PREFIX: &str = "scope-operator2-";
 /// Length of the decoded text: the seed of the private key, then the shared part of the join secret.
 const TEXT_BYTES: usize = KEY_BYTES + SECRET_BYTES;
 
-/// The private key that signs logins for all hosts of a mesh, and the join secret of this mesh. No host needs this key,
+/// The private key that signs tokens for all hosts of a mesh, and the join secret of this mesh. No host needs this key,
 /// so only people should have it. The text form is `scope-operator2-` and 103 characters of base32. Only
 /// [`OperatorKey::reveal`] returns this text.
 #[derive(Clone, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use super::{KEY_BYTES, PREFIX, PREFIX_WITH_OPERATOR};
 /// Start of the text of a public key.
 const PUBLIC_PREFIX: &str = "scope-operator-public1-";
 
-/// The public half of an [`OperatorKey`](super::OperatorKey). It verifies logins, and is not secret. The text form is
+/// The public half of an [`OperatorKey`](super::OperatorKey). It verifies tokens, and is not secret. The text form is
 /// `scope-operator-public1-` and 52 characters of base32.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OperatorPublicKey(pub [u8; KEY_BYTES]);

@@ -16,17 +16,17 @@ use crate::wire::signing::{ForgedHeartbeat, Heartbeat, HeartbeatVerdict, Heartbe
 /// Longest time that a version or a regular heartbeat needs to reach all peers.
 const TRANSIT_MAX: Duration = Duration::from_secs(5);
 
-/// Time that a peer has to answer a report. It can be short, because reports and answers travel on all links at once.
+/// Time that a peer has to respond to a report. It can be short, because reports and responses travel on all links at once.
 const SUSPECT_AFTER: Duration = Duration::from_secs(1);
 
-/// Time without an answer after which the neighbour of a lost peer starts a roll call.
+/// Time without a response after which the neighbour of a lost peer starts a roll call.
 const ROLL_CALL_AFTER: Duration = Duration::from_millis(500);
 
-/// Time without an answer after which a peer expects a roll call. It is shorter than [`ROLL_CALL_AFTER`], because a report
+/// Time without a response after which a peer expects a roll call. It is shorter than [`ROLL_CALL_AFTER`], because a report
 /// travels more slowly than a roll call.
 const ROLL_CALL_EXPECTED_AFTER: Duration = Duration::from_millis(350);
 
-/// Time without an answer after which a lost peer counts as gone.
+/// Time without a response after which a lost peer counts as gone.
 const GONE_AFTER: Duration = Duration::from_secs(30);
 
 /// Deadlines are rounded up to a multiple of this time, because each check visits all peers.
@@ -91,7 +91,7 @@ struct Row {
     /// The run and the anchor in the peer record, and the verifier for this chain.
     chain: Option<(OriginId, [u8; 8], HeartbeatVerifier)>,
     loss: Option<Loss>,
-    /// When to report the peer again, unless its link works by then. The first report may get a heartbeat as its answer
+    /// When to report the peer again, unless its link works by then. The first report may get a heartbeat as its response
     /// that the peer sent just before it stopped.
     report_again_at: Option<Time>,
 }
@@ -182,7 +182,7 @@ impl FailureDetector {
         self.roll_calls.deadline().is_some()
     }
 
-    /// Takes the chain of a peer from its record. A new chain answers a report, as a heartbeat does.
+    /// Takes the chain of a peer from its record. A new chain responds to a report, as a heartbeat does.
     pub(super) fn on_peer_record(&mut self, ix: PeerIndex, origin: OriginId, record: &PeerRecord) {
         let row = self.row_mut(ix);
         let known = row.chain.map(|(origin, anchor, verifier)| (origin, anchor, verifier.last().chain));
@@ -194,7 +194,7 @@ impl FailureDetector {
         row.beat_every = Duration::from_millis(record.beat_ms.into()).min(2 * BEAT_EVERY);
     }
 
-    /// Records a sign of life at the time `at`. It answers a report only if it is too new to have been on its way when the
+    /// Records a sign of life at the time `at`. It responds to a report only if it is too new to have been on its way when the
     /// peer stopped.
     pub(super) fn on_sign_of_life(&mut self, now: Time, ix: PeerIndex, at: Time) {
         let row = self.row_mut(ix);
@@ -227,7 +227,7 @@ impl FailureDetector {
         }
     }
 
-    /// Verifies a heartbeat of a run. A new heartbeat of a tracked peer is a sign of life, and answers a report.
+    /// Verifies a heartbeat of a run. A new heartbeat of a tracked peer is a sign of life, and responds to a report.
     pub(super) fn on_heartbeat(
         &mut self,
         now: Time,
@@ -259,12 +259,12 @@ impl FailureDetector {
                 return Ok(ReportOutcome::Outdated);
             }
             Some(HeartbeatVerdict::Newer) if self.is_lost(ix) => {
-                // The peer gets new time to answer. Otherwise a relay could make it suspect by passing on each answer as a report.
+                // The peer gets new time to respond. Otherwise a relay could make it suspect by passing on each response as a report.
                 let row = self.row_mut(ix);
                 if let (Some(PeerLiveness::Live), Some(loss)) = (row.life, &mut row.loss) {
                     loss.since = now;
                 }
-                // The neighbours must learn that this heartbeat does not answer their reports.
+                // The neighbours must learn that this heartbeat does not respond to their reports.
                 self.events.push_back(DetectorEvent::Lost(ix));
             }
             Some(_) => self.mark_lost(now, ix, LossCause::Report),
@@ -283,7 +283,7 @@ impl FailureDetector {
             && !self.has_loss_from(&(self.roll_calls.last_at()..=now.saturating_sub(ROLL_CALL_EXPECTED_AFTER)))
     }
 
-    /// Whether a peer was lost within this range of time, and has not answered yet.
+    /// Whether a peer was lost within this range of time, and has not responded yet.
     fn has_loss_from(&self, time: &RangeInclusive<Time>) -> bool {
         self.rows.iter().filter_map(|row| row.loss).any(|loss| time.contains(&loss.since))
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::mesh::Time;
 
-/// Time that all peers have to answer a roll call.
-const ANSWER_WITHIN: Duration = Duration::from_millis(800);
+/// Time that all peers have to respond to a roll call.
+const RESPONSE_WITHIN: Duration = Duration::from_millis(800);
 
 /// A roll call that arrives within this time after another one counts as the same. Often several peers call at once.
 const MERGE_WITHIN: Duration = Duration::from_secs(1);
@@ -25,7 +25,7 @@ pub(super) struct RollCalls {
     started_at: Option<Time>,
     /// Start of the roll call before the last one.
     previous_at: Time,
-    /// Whether the answers to the last roll call are not evaluated yet.
+    /// Whether the responses to the last roll call are not evaluated yet.
     is_open: bool,
     ids: VecDeque<u64>,
 }
@@ -65,7 +65,7 @@ impl RollCalls {
 
     /// End of the open roll call.
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.started_at.filter(|_| self.is_open).map(|at| at + ANSWER_WITHIN)
+        self.started_at.filter(|_| self.is_open).map(|at| at + RESPONSE_WITHIN)
     }
 
     /// Closes the open roll call if its time is over. Returns the range from the start of the previous roll call to the start

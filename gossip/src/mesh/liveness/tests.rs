@@ -35,7 +35,7 @@ fn queued(cx: &mut Context, to: PeerIndex) -> Vec<PeerIndex> {
 }
 
 #[test]
-fn a_report_goes_to_all_neighbours_and_the_answer_to_the_reporter() {
+fn a_report_goes_to_all_neighbours_and_the_response_to_the_reporter() {
     let (mut liveness, mut cx) = peer();
     let [first, second] = [1, 2].map(|count| chain(&cx, FAR).beat(count).unwrap());
     assert_eq!(liveness.on_lost(&mut cx, A, FAR, EPOCH, first), Ok(Evidence::Nothing));
@@ -50,7 +50,7 @@ fn a_report_goes_to_all_neighbours_and_the_answer_to_the_reporter() {
 }
 
 #[test]
-fn a_roll_call_is_forwarded_once_and_answered() {
+fn a_roll_call_is_forwarded_once_and_responded() {
     let (mut liveness, mut cx) = peer();
     cx.link(B).origin_state_mut(LOCAL_PEER).is_child = true;
     liveness.on_roll_call(&mut cx, A, 7);

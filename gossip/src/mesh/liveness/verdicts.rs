@@ -34,7 +34,7 @@ impl Liveness {
         }
     }
 
-    /// Answers the roll call of a viewer with the verdicts about all publishers.
+    /// Responds to the roll call of a viewer with the verdicts about all publishers.
     pub(in crate::mesh) fn on_roll_call_of_viewer(cx: &mut Context, via: PeerIndex) {
         cx.link(via).useless += USELESS_STEP;
         for ix in cx.peers.all().skip(1) {

@@ -1,4 +1,4 @@
-//! Decides when a known peer may be dialled: limits the number of dials, and pauses after failures.
+//! Decides when a known peer may be dialled: limits the number of dials, and backoffs after failures.
 //! [`neighbours`](super) decides which peers are needed.
 
 use std::collections::BTreeMap;
@@ -18,12 +18,12 @@ const BAN: Duration = Duration::from_secs(60);
 /// Maximum number of dials of known peers at the same time. More dials would look like a port scan.
 pub(super) const DIALS_MAX: usize = 16;
 
-/// Pauses between dials of one peer. They double from the first value up to a maximum: `PAUSE_MAX` for live peers,
-/// `PAUSE_GONE` for silent ones, and `PAUSE_LONG_GONE` after a silence of [`LONG`].
-pub(super) const PAUSE_MIN: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
-const PAUSE_GONE: Duration = Duration::from_secs(1);
-const PAUSE_LONG_GONE: Duration = Duration::from_secs(10);
+/// Backoffs between dials of one peer. They double from the first value up to a maximum: `BACKOFF_MAX` for live peers,
+/// `BACKOFF_GONE` for silent ones, and `BACKOFF_LONG_GONE` after a silence of [`LONG`].
+pub(super) const BACKOFF_MIN: Duration = Duration::from_millis(500);
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
+const BACKOFF_GONE: Duration = Duration::from_secs(1);
+const BACKOFF_LONG_GONE: Duration = Duration::from_secs(10);
 
 /// Silence after which a peer is dialled less often.
 const LONG: Duration = Duration::from_secs(180);
@@ -54,11 +54,11 @@ impl Attempts {
         self.under_way_for(now).is_none() && self.next <= now
     }
 
-    /// Records a failure. The next dial follows after a random time between half of the pause and the whole pause.
-    pub(super) fn fail(&mut self, now: Time, rng: &mut ChaCha8Rng, pause: impl FnOnce(u32) -> Duration) {
+    /// Records a failure. The next dial follows after a random time between half of the backoff and the whole backoff.
+    pub(super) fn fail(&mut self, now: Time, rng: &mut ChaCha8Rng, backoff: impl FnOnce(u32) -> Duration) {
         self.under_way_until = None;
         self.failures = self.failures.saturating_add(1);
-        self.next = now + pause(self.failures).mul_f64(rng.random_range(0.5..=1.0));
+        self.next = now + backoff(self.failures).mul_f64(rng.random_range(0.5..=1.0));
     }
 }
 
@@ -147,18 +147,18 @@ impl Dialler {
         silence: Duration,
     ) {
         let longest = match life {
-            PeerLiveness::Live => PAUSE_MAX,
-            _ if silence < LONG => PAUSE_GONE,
-            _ => PAUSE_LONG_GONE,
+            PeerLiveness::Live => BACKOFF_MAX,
+            _ if silence < LONG => BACKOFF_GONE,
+            _ => BACKOFF_LONG_GONE,
         };
-        self.peer(ix).attempts.fail(now, rng, |failures| backoff::delay(failures, PAUSE_MIN, longest));
+        self.peer(ix).attempts.fail(now, rng, |failures| backoff::delay(failures, BACKOFF_MIN, longest));
     }
 
     /// A link to the peer is open. `dialed` says whether this side dialled `address`.
     pub(super) fn on_link_up(&mut self, now: Time, ix: PeerIndex, address: SocketAddr, dialed: bool) {
         let peer = self.peer(ix);
         peer.attempts.under_way_until = None;
-        peer.attempts.next = now + PAUSE_MIN;
+        peer.attempts.next = now + BACKOFF_MIN;
         peer.was_reached = true;
         peer.missing_since = None;
         peer.good = dialed.then_some(address).or(peer.good);

@@ -11,7 +11,7 @@ use limits::backoff;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom as _;
 
-use super::dialler::{Attempts, DIALS_MAX, PAUSE_MIN};
+use super::dialler::{Attempts, BACKOFF_MIN, DIALS_MAX};
 use crate::mesh::Time;
 use crate::mesh::state::peer_index::PeerIndex;
 
@@ -27,17 +27,17 @@ const HEAD_START: Duration = Duration::from_millis(150);
 /// which has room for 1,024 by default.
 const URGENT_DIALS_MAX: usize = 512;
 
-/// Maximum pause between dials of an address. The first [`TRIES`] failures do not make the pause longer, because they may only
+/// Maximum backoff between dials of an address. The first [`TRIES`] failures do not make the backoff longer, because they may only
 /// mean that many other peers connect to this address at the same time.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
 const TRIES: u32 = 8;
 
 /// Like [`TRIES`], but for a peer without links. If a thousand peers join through one address, the last of them must try for
 /// about ten seconds.
 const TRIES_ALONE: u32 = 32;
 
-/// Like [`PAUSE_MAX`], but for [`HintFailure::Itself`].
-const PAUSE_ITSELF_MAX: Duration = Duration::from_secs(300);
+/// Like [`BACKOFF_MAX`], but for [`HintFailure::Itself`].
+const BACKOFF_ITSELF_MAX: Duration = Duration::from_secs(300);
 
 /// The circumstances in which the dial of a hint failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,7 +95,7 @@ impl Hints {
         }
     }
 
-    /// Ends the pause of an address that was skipped because it belonged to a live peer. A pause after a failure stays.
+    /// Ends the backoff of an address that was skipped because it belonged to a live peer. A backoff after a failure stays.
     pub(super) fn check_again(&mut self, now: Time, address: SocketAddr) {
         if let Some(hint) = self.hints.get_mut(&address).filter(|hint| hint.attempts.failures == 0) {
             hint.attempts.next = hint.attempts.next.min(now);
@@ -134,7 +134,7 @@ impl Hints {
             if dials.addresses.len() >= if is_urgent { urgent_room } else { ordinary_room } {
                 dials.again_at = dials.again_at.or(is_urgent.then_some(now + HEAD_START));
             } else if is_known(address, hint.leads_to) {
-                hint.attempts.next = now + PAUSE_MAX;
+                hint.attempts.next = now + BACKOFF_MAX;
             } else {
                 hint.attempts.start(now);
                 dials.addresses.push(address);
@@ -155,9 +155,9 @@ impl Hints {
         let shares = u32::try_from(self.hints.len().div_ceil(DIALS_MAX)).unwrap_or(u32::MAX);
         let attempts = &mut self.hints.get_mut(&address)?.attempts;
         let after =
-            |failures: u32, tries| backoff::delay(failures.saturating_sub(tries / shares), PAUSE_MIN, PAUSE_MAX);
+            |failures: u32, tries| backoff::delay(failures.saturating_sub(tries / shares), BACKOFF_MIN, BACKOFF_MAX);
         attempts.fail(now, rng, |failures| match failure {
-            HintFailure::Itself => backoff::delay(failures, PAUSE_MIN, PAUSE_ITSELF_MAX),
+            HintFailure::Itself => backoff::delay(failures, BACKOFF_MIN, BACKOFF_ITSELF_MAX),
             HintFailure::WithoutLinks => after(failures, TRIES_ALONE),
             HintFailure::WithLinks => after(failures, TRIES),
         });
@@ -181,7 +181,7 @@ mod tests {
         (hints, ChaCha8Rng::seed_from_u64(1))
     }
 
-    /// Starts dials for as long as urgent ones wait. No dial gets an answer. Returns the addresses and the time of the last dial.
+    /// Starts dials for as long as urgent ones wait. No dial gets a response. Returns the addresses and the time of the last dial.
     fn dial_all(hints: &mut Hints, rng: &mut ChaCha8Rng, mut now: Time, is_alone: bool) -> (Vec<SocketAddr>, Time) {
         let mut dialled = Vec::new();
         loop {
@@ -217,7 +217,7 @@ mod tests {
             for port in 0..200 {
                 hints.on_dial_failed(Time::ZERO, &mut rng, address(port), HintFailure::WithLinks);
             }
-            assert_eq!(dial_all(&mut hints, &mut rng, PAUSE_MAX, is_alone).0.len(), want, "alone: {is_alone}");
+            assert_eq!(dial_all(&mut hints, &mut rng, BACKOFF_MAX, is_alone).0.len(), want, "alone: {is_alone}");
         }
     }
 
@@ -236,8 +236,8 @@ mod tests {
         use HintFailure::{WithLinks, WithoutLinks};
         for (failure, count, is_short) in [(WithoutLinks, 1, true), (WithLinks, 1, false), (WithoutLinks, 200, false)] {
             let (mut hints, mut rng) = hints(count);
-            let pauses = (0..20).map(|_| hints.on_dial_failed(Time::ZERO, &mut rng, address(0), failure).unwrap());
-            assert_eq!(pauses.max().unwrap() <= PAUSE_MIN, is_short, "{failure:?}, {count} addresses");
+            let backoffs = (0..20).map(|_| hints.on_dial_failed(Time::ZERO, &mut rng, address(0), failure).unwrap());
+            assert_eq!(backoffs.max().unwrap() <= BACKOFF_MIN, is_short, "{failure:?}, {count} addresses");
         }
     }
 }

@@ -32,7 +32,7 @@ pub(in crate::mesh) struct Push {
     /// Whether changes of the origin are accepted from this neighbour now.
     pub(in crate::mesh) is_allowed: bool,
     /// Whether the neighbour has the open request for the origin.
-    pub(in crate::mesh) is_answer: bool,
+    pub(in crate::mesh) is_response: bool,
 }
 
 /// The result of [`Replication::receive`].
@@ -76,7 +76,7 @@ impl Replication {
         let peer = &cx.peers[ix];
         let origin = OriginId { peer: peer.id, epoch };
         // The first parts of a requested snapshot can end below the held version. They are needed nevertheless.
-        let reached = OriginVersion { epoch, version: if push.is_answer { head.version } else { span.until } };
+        let reached = OriginVersion { epoch, version: if push.is_response { head.version } else { span.until } };
         if head.version != span.complete_at {
             return Err(ProtocolViolation::Malformed);
         }
@@ -109,9 +109,9 @@ impl Replication {
 
     /// Returns the interval if it is complete, alone or with earlier parts.
     fn collect_parts(&mut self, cx: &mut Context, push: &Push, interval: Interval) -> Reception {
-        let Push { via, ix, head, span, ref payload, is_answer, .. } = *push;
+        let Push { via, ix, head, span, ref payload, is_response, .. } = *push;
         let (now, origin, host) = (cx.now, interval.origin(), cx.link(via).host);
-        if !span.is_whole() && !is_answer {
+        if !span.is_whole() && !is_response {
             return drop_push(cx, push, span.complete_at, Delivery::UnrequestedPart);
         }
         let complete = |interval, by| {
@@ -124,11 +124,11 @@ impl Replication {
             let position = collected.parts.position();
             position.origin == origin && position.version == span.since
         };
-        // Only the answer to the open request can complete the collected parts. Otherwise, any neighbour could spoil them.
-        if span.is_whole() && !(is_answer && parts.as_deref().is_some_and(goes_on)) {
+        // Only the response to the open request can complete the collected parts. Otherwise, any neighbour could spoil them.
+        if span.is_whole() && !(is_response && parts.as_deref().is_some_and(goes_on)) {
             return complete(interval, Some(via));
         }
-        // A request can be sent twice, for example if the origin announces a version during the transfer. The second answer
+        // A request can be sent twice, for example if the origin announces a version during the transfer. The second response
         // must not replace the collected parts, and must not cause a further request.
         let is_elsewhere =
             |collected: &ReceivedParts| collected.parts.position().origin == origin && !goes_on(collected);

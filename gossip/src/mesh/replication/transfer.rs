@@ -74,7 +74,7 @@ pub(super) struct EncodedInterval {
 
 impl EncodedInterval {
     /// Whether this interval contains exactly the changes after a position, up to the held version.
-    pub(super) fn answers(&self, from: ResumePosition, held: OriginVersion) -> bool {
+    pub(super) fn responds(&self, from: ResumePosition, held: OriginVersion) -> bool {
         let goes_on = from.epoch == held.epoch && from.version == self.span.since;
         let begins = self.span.since == Version::ZERO && (from.version == Version::ZERO || from.epoch < held.epoch);
         self.span.until == held.version && (goes_on || begins)

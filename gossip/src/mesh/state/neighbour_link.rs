@@ -94,9 +94,9 @@ pub(in crate::mesh) struct NeighbourLink {
     pub(in crate::mesh) forged: BTreeSet<PeerIndex>,
     /// When the neighbour's digest was last compared with ours.
     pub(in crate::mesh) compared: Time,
-    /// When the latest answered request was sent. The neighbour answers requests in order. So if an older request is
+    /// When the latest request with a response was sent. The neighbour responds to requests in order. So if an older request is
     /// still open, the neighbour has skipped it.
-    pub(in crate::mesh) answered: Time,
+    pub(in crate::mesh) responded: Time,
     /// Time of the first request timeout since the neighbour last sent new changes.
     pub(in crate::mesh) mute_since: Option<Time>,
     /// Recent faults: unanswered requests, late versions, and changes or heartbeats that could not be verified.
@@ -114,7 +114,7 @@ pub(in crate::mesh) struct NeighbourLink {
 pub(in crate::mesh) struct LinkOriginState {
     /// The newest version that the neighbour holds, according to the messages that were sent and received on this link.
     pub(in crate::mesh) held_version: OriginVersion,
-    /// The position of the neighbour's last request, until the request is answered.
+    /// The position of the neighbour's last request, until the request is served.
     pub(in crate::mesh) wants: Option<ResumePosition>,
     /// Whether the neighbour gets new changes as soon as they arrive.
     pub(in crate::mesh) is_child: bool,
@@ -191,7 +191,7 @@ impl NeighbourLink {
             useful: 0,
             forged: BTreeSet::new(),
             compared: Time::ZERO,
-            answered: Time::ZERO,
+            responded: Time::ZERO,
             mute_since: None,
             faults: 0,
             useless: 0,

@@ -29,7 +29,7 @@ pub(in crate::mesh) enum Delivery {
     Incomplete,
     /// A part of an interval was dropped, because it was not requested.
     UnrequestedPart,
-    /// A part of an interval was dropped, because it answers an earlier request. The last request is still open.
+    /// A part of an interval was dropped, because it responds to an earlier request. The last request is still open.
     RepeatedPart,
     /// Earlier changes are missing.
     Gap,
@@ -72,9 +72,9 @@ impl Trees {
 
     /// A new version was applied. Checks whether the parent is still the best one, and announces the version.
     fn on_new_version(&mut self, cx: &mut Context, via: PeerIndex, ix: PeerIndex) {
-        let is_answer = self.is_asked(via, ix);
+        let is_response = self.is_asked(via, ix);
         self.finish_pull(cx, ix);
-        let outcome = self.origins[ix].position.on_delivery(via, is_answer);
+        let outcome = self.origins[ix].position.on_delivery(via, is_response);
         if let Some(link) = outcome.late_parent.and_then(|parent| cx.links.get_mut(&parent)) {
             link.faults += FAULTS_STEP;
         }

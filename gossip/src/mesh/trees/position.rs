@@ -96,7 +96,7 @@ impl TreePosition {
         AnnouncementOutcome::WaitUntil(until)
     }
 
-    /// A neighbour has delivered a new version. `was_requested` says whether it answered a request.
+    /// A neighbour has delivered a new version. `was_requested` says whether it responded to a request.
     pub(super) fn on_delivery(&mut self, via: PeerIndex, was_requested: bool) -> DeliveryOutcome {
         self.waits_until = None;
         let announced_by = self.announced_by.take();

@@ -15,7 +15,7 @@ use crate::mesh::state::peer_index::{LOCAL_PEER, PeerIndex};
 pub(super) const PULL_TIMEOUT: Duration = Duration::from_secs(4);
 const PULL_RTTS: u32 = 4;
 
-/// A late version is requested from another neighbour if the asked one does not answer within this time plus
+/// A late version is requested from another neighbour if the asked one does not respond within this time plus
 /// [`PULL_RTTS`] round trip times. Its link may have fallen silent, or it may not have the version.
 pub(super) const MOVE_AFTER: Duration = Duration::from_millis(250);
 
@@ -141,11 +141,11 @@ impl Trees {
         Some(pull)
     }
 
-    /// Marks the request for an origin as answered, and sends requests that were waiting.
+    /// Marks the request for an origin as served, and sends requests that were waiting.
     pub(super) fn finish_pull(&mut self, cx: &mut Context, ix: PeerIndex) {
         if let Some(pull) = self.drop_pull(cx, ix) {
             if let Some(link) = cx.links.get_mut(&pull.via) {
-                link.answered = link.answered.max(pull.asked);
+                link.responded = link.responded.max(pull.asked);
             }
             self.work_backlog(cx);
         }
@@ -182,7 +182,7 @@ impl Trees {
         self.make_movable(cx, ix, 0);
     }
 
-    /// Moves the open request to another neighbour, if the answer is late and no large frames explain this.
+    /// Moves the open request to another neighbour, if the response is late and no large frames explain this.
     pub(super) fn move_late_request(&mut self, cx: &mut Context, ix: PeerIndex) {
         if let Some(pull) = self.origins[ix].pull
             && pull.movable_from.is_some_and(|from| from <= cx.now)
@@ -207,10 +207,10 @@ impl Trees {
 
     pub(super) fn on_pull_timeout(&mut self, cx: &mut Context, ix: PeerIndex, pull: PendingPull) {
         let is_slow = |link: &NeighbourLink| {
-            link.useful > pull.useful && link.answered <= pull.asked && cx.now < pull.asked + MUTE_AFTER
+            link.useful > pull.useful && link.responded <= pull.asked && cx.now < pull.asked + MUTE_AFTER
         };
         if cx.links.get(&pull.via).is_some_and(is_slow) {
-            // The neighbour still delivers changes, and has not answered a later request before this one. So only its
+            // The neighbour still delivers changes, and has not responded to a later request before this one. So only its
             // connection is slow. A request to another neighbour would transfer the same changes twice.
             let asked = pull.asked;
             self.start_pull(cx, pull.via, ix);

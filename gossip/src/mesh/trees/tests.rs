@@ -85,7 +85,7 @@ fn the_first_urgent_version_does_not_wait_for_the_parent() {
 }
 
 #[test]
-fn a_late_version_is_soon_requested_from_another_neighbour_unless_large_frames_delay_the_answer() {
+fn a_late_version_is_soon_requested_from_another_neighbour_unless_large_frames_delay_the_response() {
     for (frame_bytes, want) in [(100, vec![(C, Want)]), (64_000, vec![])] {
         let mut peer = Peer::settled();
         peer.have(B, 3);
@@ -118,7 +118,7 @@ fn a_neighbour_that_cannot_take_a_request_causes_no_faults_for_the_asked_one() {
 }
 
 #[test]
-fn a_request_without_an_answer_goes_to_another_neighbour() {
+fn a_request_without_a_response_goes_to_another_neighbour() {
     let mut peer = Peer::settled();
     assert_eq!(peer.have(A, 3), [(A, Graft)]);
     assert_eq!(peer.have(B, 3), []);

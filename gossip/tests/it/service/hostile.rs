@@ -85,7 +85,7 @@ fn nobody_can_report_a_publisher_as_lost_or_delay_its_changes() {
         _ => None,
     });
     let beat: Heartbeat = beat.unwrap();
-    // The victim could not answer a report in time.
+    // The victim could not respond to a report in time.
     star.freeze(victim);
     star.peers[victim].received.clear();
     let from = ResumePosition { epoch: Epoch(9), version: Version(99), removals_after: Version(99) };

@@ -1,11 +1,11 @@
 //! The flows of this host with their totals and rates. A flow keeps its serial number for as long as it is in the table.
 //! After its last connection, it stays in the table for a while, so that its edge on the map fades before it disappears.
 
+mod aggregates;
 mod intervals;
 mod recent;
 mod remote_left;
 mod review;
-mod sums;
 mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -13,12 +13,13 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use topology::Netns;
-use topology::cluster::sums::is_sum;
+use topology::cluster::aggregates::is_aggregate;
 use topology::model::fact::{Direction, Evidence, Flow, FlowKey, FlowOwner, Protocol};
-use topology::model::gauges::FlowGauges;
+use topology::model::metrics::FlowMetrics;
 
 use crate::translation::RemoteEnd;
 use crate::{ClockReading, ProcessTable, TcpInfo, TrafficTotals, free_spare_room};
+pub use aggregates::InternetTest;
 use intervals::Intervals;
 #[cfg(test)]
 pub(super) use intervals::PAUSE_MAX;
@@ -26,9 +27,8 @@ use recent::{EndedSamples, SampleTimes};
 #[cfg(test)]
 pub(super) use remote_left::MARK_KEPT;
 #[cfg(test)]
-pub(super) use review::{NAMED_MAX, REGULAR_AFTER, SUMMED_KEPT};
-use review::{PortAddresses, SUMMED_MAX, ServicePort};
-pub use sums::InternetTest;
+pub(super) use review::{AGGREGATED_KEPT, NAMED_MAX, REGULAR_AFTER};
+use review::{AGGREGATED_MAX, PortAddresses, ServicePort};
 use usage::UsageLedger;
 
 /// Maximum number of flows of a host. Further flows are left out, and the status of the source reports this.
@@ -78,7 +78,7 @@ impl CountedConnection {
 #[derive(Clone, Debug)]
 struct FlowEntry {
     flow: Flow,
-    /// Whether the remote address belongs to the Internet. False for a sum.
+    /// Whether the remote address belongs to the Internet. False for an aggregate.
     is_internet: bool,
     /// When the flow began.
     since: Instant,
@@ -171,7 +171,7 @@ impl FlowEntry {
             self.received_rate = per_second(total.received.saturating_sub(self.rated.received), elapsed);
             (self.rated, self.rated_at) = (total, self.read_at);
         } else if self.open.count == 0 || now.saturating_duration_since(self.read_at) >= 2 * reading_interval {
-            // Short connections can have ended beside the idle ones. This is usual in a sum.
+            // Short connections can have ended beside the idle ones. This is usual in an aggregate.
             let new = if self.open.count == 0 { TrafficTotals::default() } else { total.minus(self.rated) };
             let elapsed = now.saturating_duration_since(self.rated_at);
             (self.sent_rate, self.received_rate) = (per_second(new.sent, elapsed), per_second(new.received, elapsed));
@@ -179,7 +179,7 @@ impl FlowEntry {
         }
     }
 
-    /// Adds the connections of `other` to this flow, which is its sum or the flow of its successor.
+    /// Adds the connections of `other` to this flow, which is its aggregate or the flow of its successor.
     fn absorb(&mut self, other: &Self) {
         self.open = self.open.plus(other.open);
         self.ended = self.ended.plus(other.ended);
@@ -188,7 +188,7 @@ impl FlowEntry {
         self.active_at = self.active_at.max(other.active_at);
         self.stay = self.stay.max(other.stay);
         self.read_at = self.read_at.max(other.read_at);
-        // If only one flow is marked, the other one is about the party that has the address now.
+        // If only one flow is marked, the other one is about the endpoint that has the address now.
         let starts = [&self.flow, &other.flow].map(|flow| (flow.remote_has_left, flow.first_seen));
         (self.flow.remote_has_left, self.flow.first_seen) = starts[0].min(starts[1]);
         self.flow.evidence |= other.flow.evidence;
@@ -205,19 +205,19 @@ fn per_second(bytes: u64, elapsed: Duration) -> u64 {
 /// The flows of this host.
 #[derive(Default)]
 pub(super) struct FlowTable {
-    /// The published flows, including sums.
+    /// The published flows, including aggregates.
     flows: HashMap<FlowKey, FlowEntry>,
-    /// The flows that are published only as a part of their sum.
-    summed: BTreeMap<FlowKey, Box<FlowEntry>>,
+    /// The flows that are published only as a part of their aggregate.
+    aggregated: BTreeMap<FlowKey, Box<FlowEntry>>,
     ports: BTreeMap<ServicePort, PortAddresses>,
     intervals: Intervals,
     usage: UsageLedger,
     /// The marked flows that have got a new connection, see [`remote_left`].
     reconnected: BTreeSet<FlowKey>,
-    /// Without a test, no flow is summed.
+    /// Without a test, no flow is aggregated.
     internet_test: Option<InternetTest>,
     is_test_new: bool,
-    /// Whether there was a review since the summed addresses were last listed.
+    /// Whether there was a review since the aggregated addresses were last listed.
     is_list_due: bool,
     last_serial: u32,
     rated_at: Option<Instant>,
@@ -226,7 +226,7 @@ pub(super) struct FlowTable {
     has_changed: bool,
     /// Whether a connection was opened or closed since the last [`FlowTable::take_activity`].
     had_activity: bool,
-    published: Option<FlowGauges>,
+    published: Option<FlowMetrics>,
 }
 
 impl FlowTable {
@@ -240,17 +240,17 @@ impl FlowTable {
         evidence: Evidence,
         now: ClockReading,
     ) -> bool {
-        if is_sum(key.remote) {
+        if is_aggregate(key.remote) {
             return true; // Only a forged packet has such an address. It is not counted.
         }
         if let Some(entry) = self.flows.get_mut(&key) {
             self.has_changed |= entry.observe(remote, evidence, now.clock);
             return true;
         }
-        // A new translation can move a summed flow to another sum.
-        if let Some(mut entry) = self.take_from_sum(&key) {
+        // A new translation can move an aggregated flow to another aggregate.
+        if let Some(mut entry) = self.take_from_aggregate(&key) {
             entry.observe(remote, evidence, now.clock);
-            self.add_to_sum(entry);
+            self.add_to_aggregate(entry);
             return true;
         }
         // All traffic of a new flow is newer than the last computation of the rates.
@@ -261,19 +261,19 @@ impl FlowTable {
         self.insert_new(entry, now.clock)
     }
 
-    /// Publishes a new flow, or adds it to its sum. Returns false if there is no room.
+    /// Publishes a new flow, or adds it to its aggregate. Returns false if there is no room.
     fn insert_new(&mut self, mut entry: FlowEntry, now: Instant) -> bool {
         if self.flows.len() >= FLOWS_MAX {
             return false;
         }
         let Flow { key, via, .. } = entry.flow;
-        // A sum stores only one `via`, so redirected outgoing flows are never summed.
+        // An aggregate stores only one `via`, so redirected outgoing flows are never aggregated.
         let is_redirected = key.direction == Direction::Outgoing && via.is_some();
         entry.is_internet = !is_redirected && self.internet_test.as_ref().is_some_and(|test| test(&key, now));
         if !entry.is_internet || self.ports.entry(entry.port()).or_default().admit(key.remote) {
             self.publish(entry);
-        } else if self.summed.len() < SUMMED_MAX {
-            self.add_to_sum(Box::new(entry));
+        } else if self.aggregated.len() < AGGREGATED_MAX {
+            self.add_to_aggregate(Box::new(entry));
         } else {
             return false;
         }
@@ -331,11 +331,11 @@ impl FlowTable {
             *counting = counting.minus(totals);
             entry.rated = entry.rated.minus(totals.without_count());
         });
-        if self.flows.get(key).is_some_and(|entry| entry.total().count == 0) && !is_sum(key.remote) {
+        if self.flows.get(key).is_some_and(|entry| entry.total().count == 0) && !is_aggregate(key.remote) {
             self.flows.remove(key);
             self.has_changed = true;
-        } else if self.summed.get(key).is_some_and(|entry| entry.total().count == 0) {
-            self.summed.remove(key);
+        } else if self.aggregated.get(key).is_some_and(|entry| entry.total().count == 0) {
+            self.aggregated.remove(key);
         }
     }
 
@@ -397,9 +397,9 @@ impl FlowTable {
         });
     }
 
-    /// Whether the table has no room for another published or summed flow.
+    /// Whether the table has no room for another published or aggregated flow.
     pub(super) fn is_full(&self) -> bool {
-        self.flows.len() >= FLOWS_MAX || self.summed.len() >= SUMMED_MAX
+        self.flows.len() >= FLOWS_MAX || self.aggregated.len() >= AGGREGATED_MAX
     }
 
     pub(super) fn len(&self) -> usize {
@@ -419,8 +419,8 @@ impl FlowTable {
     pub(super) fn by_relation(&self, processes: &ProcessTable) -> HashMap<OwnerlessFlowKey, FlowKey> {
         let mut flows = HashMap::new();
         // The process of an incoming connection is known from its listener.
-        let summed = self.summed.iter().filter(|(key, _)| key.direction == Direction::Outgoing);
-        let all = self.flows.iter().chain(summed.map(|(key, entry)| (key, &**entry)));
+        let aggregated = self.aggregated.iter().filter(|(key, _)| key.direction == Direction::Outgoing);
+        let all = self.flows.iter().chain(aggregated.map(|(key, entry)| (key, &**entry)));
         for (key, entry) in all.filter(|(key, _)| matches!(key.owner, FlowOwner::Process(id) if processes.contains(id)))
         {
             let lowest = flows.entry(relation(entry.flow.netns, key)).or_insert(*key);
@@ -438,20 +438,22 @@ impl FlowTable {
                 || elsewhere.get(&entry.flow.key).inspect(|netns| entry.flow.netns = **netns).is_some()
         };
         let is_affected = |entry: &FlowEntry| gone.contains(&entry.flow.netns);
-        let summed =
-            self.summed.values().filter(|it| is_affected(it) || self.flows.get(&it.sum_key()).is_some_and(is_affected));
-        let summed: Vec<FlowKey> = summed.map(|entry| entry.flow.key).collect();
-        let summed: Vec<_> = summed.iter().filter_map(|key| self.take_from_sum(key)).collect();
+        let aggregated = self
+            .aggregated
+            .values()
+            .filter(|it| is_affected(it) || self.flows.get(&it.aggregate_key()).is_some_and(is_affected));
+        let aggregated: Vec<FlowKey> = aggregated.map(|entry| entry.flow.key).collect();
+        let aggregated: Vec<_> = aggregated.iter().filter_map(|key| self.take_from_aggregate(key)).collect();
         self.has_changed |= self.flows.values().any(is_affected);
         self.flows.retain(|_, entry| stays(entry));
-        for mut entry in summed {
+        for mut entry in aggregated {
             if stays(&mut entry) {
-                self.add_to_sum(entry);
+                self.add_to_aggregate(entry);
             }
         }
     }
 
-    /// Gives each flow the owner that `owner` returns. A summed flow gets the owner of its sum. Returns the old and the new
+    /// Gives each flow the owner that `owner` returns. An aggregated flow gets the owner of its aggregate. Returns the old and the new
     /// key of each flow that changed.
     pub(super) fn reassign(&mut self, owner: impl Fn(&Flow) -> FlowOwner) -> BTreeMap<FlowKey, FlowKey> {
         let mut moved: BTreeMap<FlowKey, FlowKey> = self
@@ -464,35 +466,36 @@ impl FlowTable {
             .iter()
             .flat_map(|(old, new)| self.members(*old).map(|key| (key, FlowKey { owner: new.owner, ..key })));
         let members: Vec<(FlowKey, FlowKey)> = members.collect();
-        let summed: Vec<_> = members.iter().filter_map(|(old, new)| Some((self.take_from_sum(old)?, *new))).collect();
+        let aggregated: Vec<_> =
+            members.iter().filter_map(|(old, new)| Some((self.take_from_aggregate(old)?, *new))).collect();
         for (old, new) in &moved {
             let Some(mut entry) = self.flows.remove(old) else { continue };
             self.has_changed = true;
             self.rename(&mut entry, *new);
             self.flows.entry(*new).and_modify(|successor| successor.absorb(&entry)).or_insert(entry);
         }
-        for (mut entry, new) in summed {
+        for (mut entry, new) in aggregated {
             self.rename(&mut entry, new);
             match self.flows.get_mut(&new) {
                 Some(successor) => successor.absorb(&entry),
-                None => self.add_to_sum(entry),
+                None => self.add_to_aggregate(entry),
             }
         }
         moved.extend(members);
         moved
     }
 
-    /// Gives a flow a new key. If a summed flow has this key, the two flows become one.
+    /// Gives a flow a new key. If an aggregated flow has this key, the two flows become one.
     fn rename(&mut self, entry: &mut FlowEntry, key: FlowKey) {
         entry.flow.key = key;
-        if let Some(summed) = self.take_from_sum(&key) {
-            entry.absorb(&summed);
-            entry.since = entry.since.min(summed.since);
+        if let Some(aggregated) = self.take_from_aggregate(&key) {
+            entry.absorb(&aggregated);
+            entry.since = entry.since.min(aggregated.since);
         }
     }
 
     /// Ends a round: marks flows as open or fading, and removes old ones. Once per [`RATE_INTERVAL`], it also computes the
-    /// rates and reviews the summed flows.
+    /// rates and reviews the aggregated flows.
     pub(super) fn finish_round(&mut self, now: Instant, reading_interval: Duration) {
         for entry in self.flows.values_mut() {
             self.has_changed |= entry.update_open(now);
@@ -502,7 +505,7 @@ impl FlowTable {
         let is_due = self.rated_at.is_none_or(|at| now.saturating_duration_since(at) >= RATE_INTERVAL);
         if is_due {
             self.flows.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
-            self.summed.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
+            self.aggregated.values_mut().for_each(|entry| entry.compute_rates(now, reading_interval));
             self.rated_at = Some(now);
             self.sample_times.push(now);
             self.intervals.forget_old(now);
@@ -512,11 +515,11 @@ impl FlowTable {
         }
     }
 
-    /// Removes the published flows whose stay is over. The review removes a sum together with its last flow.
+    /// Removes the published flows whose stay is over. The review removes an aggregate together with its last flow.
     fn remove_idle(&mut self, now: Instant) {
         let is_crowded = self.flows.len() > CROWDED;
         let is_over = |entry: &FlowEntry| entry.idle(now) >= if is_crowded { REMOVED_AFTER } else { entry.stay };
-        for (key, entry) in self.flows.extract_if(|key, entry| is_over(entry) && !is_sum(key.remote)) {
+        for (key, entry) in self.flows.extract_if(|key, entry| is_over(entry) && !is_aggregate(key.remote)) {
             self.intervals.remember(relation(entry.flow.netns, &key), entry.active_at);
             self.has_changed = true;
         }
@@ -534,30 +537,30 @@ impl FlowTable {
     }
 
     /// Totals and rates of all flows, if they differ from the last returned ones.
-    pub(super) fn gauges_if_changed(&mut self, now: ClockReading) -> Option<FlowGauges> {
+    pub(super) fn metrics_if_changed(&mut self, now: ClockReading) -> Option<FlowMetrics> {
         let mut entries: Vec<&FlowEntry> = self.flows.values().collect();
         entries.sort_unstable_by_key(|entry| entry.flow.serial);
-        let mut gauges = FlowGauges::default();
+        let mut metrics = FlowMetrics::default();
         let period = self.sample_times.period(now.clock);
         for entry in entries {
-            gauges.serials.push(entry.flow.serial);
-            gauges.open.push(clamped(entry.open.count));
-            gauges.ended.push(entry.recently_ended(period, now.clock));
-            gauges.opened.push(clamped(entry.total().count));
-            gauges.sent.push(two_digits(entry.sent_rate));
-            gauges.received.push(two_digits(entry.received_rate));
-            gauges.rtt.push(clamped(two_digits(entry.rtt_micros.into())));
-            gauges.counters_mut().zip(entry.total().counters, |column, count| column.push(clamped(count)));
-            gauges.idle.push(clamped(now.clock.saturating_duration_since(entry.active_at).as_secs()));
+            metrics.serials.push(entry.flow.serial);
+            metrics.open.push(clamped(entry.open.count));
+            metrics.ended.push(entry.recently_ended(period, now.clock));
+            metrics.opened.push(clamped(entry.total().count));
+            metrics.sent.push(two_digits(entry.sent_rate));
+            metrics.received.push(two_digits(entry.received_rate));
+            metrics.rtt.push(clamped(two_digits(entry.rtt_micros.into())));
+            metrics.counters_mut().zip(entry.total().counters, |column, count| column.push(clamped(count)));
+            metrics.idle.push(clamped(now.clock.saturating_duration_since(entry.active_at).as_secs()));
         }
-        (self.published.as_ref() != Some(&gauges)).then(|| {
-            self.published = Some(gauges.clone());
-            FlowGauges { at: now.at, ..gauges }
+        (self.published.as_ref() != Some(&metrics)).then(|| {
+            self.published = Some(metrics.clone());
+            FlowMetrics { at: now.at, ..metrics }
         })
     }
 
     #[cfg(test)]
-    pub(super) fn published(&self) -> Option<FlowGauges> {
+    pub(super) fn published(&self) -> Option<FlowMetrics> {
         self.published.clone()
     }
 }

@@ -2,7 +2,7 @@
 //! [`remote_has_left`](topology::model::fact::Flow::remote_has_left).
 //!
 //! When the flow gets a new connection, it leads to the next owner of the address. So the old connections are *left out* of it
-//! from then on. The mark is only a suspicion. A connection is no longer old if it carries data, or if its remote party returns.
+//! from then on. The mark is only a suspicion. A connection is no longer old if it carries data, or if its remote endpoint returns.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
@@ -22,7 +22,7 @@ const FIN_BYTES: u64 = 2;
 
 #[derive(Debug)]
 struct OldConnection {
-    /// The serial number of the flow. `None` if the flow got another mark since, which is about another party.
+    /// The serial number of the flow. `None` if the flow got another mark since, which is about another endpoint.
     serial: Option<u32>,
     marked_at: Instant,
     /// The bytes in both directions, at the first reading after the mark.

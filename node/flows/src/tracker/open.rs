@@ -103,7 +103,7 @@ impl Tracker {
         let SocketEnd { protocol, direction, local, remote, .. } = *socket;
         let (netns, now) = (namespace.report.netns, round.now);
         // Conntrack may have removed the entry of this connection. The translation of a connection never changes, so
-        // the previous answer is still right.
+        // the previous response is still right.
         let translation = translation(direction, protocol, local, remote, round.translations)
             .or_else(|| previous.and_then(|previous| previous.translation));
         let remote_end = RemoteEnd::new(direction, local, remote, translation);

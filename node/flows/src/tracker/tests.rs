@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use topology::model::fact::{Evidence, InterfaceAddress, Listener};
 use topology::{ProcessId, Timestamp};
 
+mod aggregates;
 mod forwarders;
 mod late;
 mod model;
 mod rare;
 mod remote_left;
-mod sums;
 mod usage;
 
 use super::ended::{PROCESS_WAIT_MAX, WAIT_MAX, WAITING_MAX};
@@ -273,13 +273,13 @@ impl World {
     /// translation, and whether it fades.
     fn flows(&mut self) -> String {
         let now = self.now();
-        let changed = self.tracker.flows.gauges_if_changed(now);
-        let gauges = changed.or_else(|| self.tracker.flows.published()).unwrap_or_default();
+        let changed = self.tracker.flows.metrics_if_changed(now);
+        let metrics = changed.or_else(|| self.tracker.flows.published()).unwrap_or_default();
         let mut flows: Vec<_> = self.tracker.flows.flows().cloned().collect();
         flows.sort_by_key(|flow| flow.key);
         let mut text = String::new();
         for flow in flows {
-            let figures = gauges.figures(flow.serial).expect("every flow has a row");
+            let figures = metrics.figures(flow.serial).expect("every flow has a row");
             let key = FactKey::Flow(flow.key).to_string();
             let key = key.trim_start_matches("flow/").replace("outgoing/tcp", "to").replace("incoming/tcp", "from");
             write!(text, "{key} {}/{}", figures.open, figures.opened).expect("a string takes all");
@@ -861,7 +861,7 @@ fn udp_flows_without_a_connected_socket_come_from_conntrack() {
     world.full_round(2.0, &[], vec![], Some(Vec::new()));
     assert!(world.flows().lines().all(|line| line.contains(" 0/")), "{}", world.flows());
 
-    // A flow without an answer counts only if a process on this host receives the datagrams.
+    // A flow without a response counts only if a process on this host receives the datagrams.
     let mut unanswered = World::new(EndSource::Ebpf);
     let tries =
         vec![tracked("172.17.0.2:5000", "10.9.9.9:9", false), tracked("172.17.0.2:5000", "10.0.0.1:514", false)];
@@ -893,18 +893,18 @@ fn a_connection_that_changes_its_owner_leaves_no_flow_behind() {
 }
 
 #[test]
-fn facts_and_gauges_are_returned_only_if_they_changed() {
+fn facts_and_metrics_are_returned_only_if_they_changed() {
     let mut world = World::new(EndSource::ScansOnly);
     world.round(0.0, &[(WEB, &format!("7 *:80\n{OPEN}"))], Vec::new());
     let facts = world.tracker.facts_if_changed(Some(HOST)).expect("they are new");
     let kinds: Vec<_> = facts.keys().map(ToString::to_string).collect();
     assert_eq!(kinds, ["listener/2/tcp/0.0.0.0/80", "flow/7.70/outgoing/tcp/10.9.9.9/80", "netns/2"]);
     let now = world.now();
-    assert!(world.tracker.gauges_if_changed(now).is_some());
+    assert!(world.tracker.metrics_if_changed(now).is_some());
     world.round(1.0, &[(WEB, &format!("7 *:80\n{OPEN}"))], Vec::new());
     let now = world.now();
     assert_eq!(world.tracker.facts_if_changed(Some(HOST)), None);
-    assert_eq!(world.tracker.gauges_if_changed(now), None);
+    assert_eq!(world.tracker.metrics_if_changed(now), None);
     assert_eq!(world.tracker.external_addresses(), [(at("10.9.9.9:80").ip(), [WEB].into())].into());
 }
 

@@ -101,7 +101,7 @@ impl Tracker {
             Some((netns, SocketEnd { cookie, protocol, direction, local, remote, owner, is_open: true, info: None }))
         };
         let server = end(Direction::Incoming, flow.server, flow.translated_client);
-        // If the server did not answer, and no process on this host receives the datagrams, there may be no server. Such a
+        // If the server did not respond, and no process on this host receives the datagrams, there may be no server. Such a
         // flow is not counted.
         if !flow.has_reply && server.as_ref().is_none_or(|(_, server)| server.owner.is_none()) {
             return Vec::new();

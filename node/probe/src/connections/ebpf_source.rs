@@ -91,10 +91,10 @@ impl EbpfSource {
     pub(super) fn holders(&mut self) -> Option<Vec<(u64, ProcessId)>> {
         let (tracer, _) = self.tracer.as_mut()?;
         let mut holders = Vec::new();
-        let answer = tracer.holders(&mut holders).map_err(|error| error.to_string());
-        self.holders_problem = holders_problem(&answer);
+        let response = tracer.holders(&mut holders).map_err(|error| error.to_string());
+        self.holders_problem = holders_problem(&response);
         // After an error, the caller reads /proc instead. That is slower and has the same result.
-        answer.is_ok().then_some(holders)
+        response.is_ok().then_some(holders)
     }
 
     /// Takes one socket of each network namespace from the last list of [`holders`](Self::holders).
@@ -224,9 +224,9 @@ fn off(mode: &str, reason: String) -> SourceStatus {
     SourceStatus { state: SourceState::Off, mode: mode.to_owned(), reason }
 }
 
-/// The problem with a list of socket holders. `answer` says whether the list was complete, or contains the error.
-fn holders_problem(answer: &Result<bool, String>) -> Option<String> {
-    match answer {
+/// The problem with a list of socket holders. `response` says whether the list was complete, or contains the error.
+fn holders_problem(response: &Result<bool, String>) -> Option<String> {
+    match response {
         Ok(true) => None,
         Ok(false) => {
             Some("there are more open sockets than it lists: the process of some connections is unknown".to_owned())
@@ -264,15 +264,15 @@ mod tests {
             (None, refused(), vec!["refused: the processes"]),
             (Some(0), refused(), vec!["counts", "refused: the processes"]),
         ];
-        for (lost, answer, want) in cases {
+        for (lost, response, want) in cases {
             let mut ebpf_source = EbpfSource::new(Path::new("/proc"), true);
             ebpf_source.lost_at = lost.map(|_| start);
-            ebpf_source.holders_problem = holders_problem(&answer);
+            ebpf_source.holders_problem = holders_problem(&response);
             let mut source = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
             ebpf_source.degrade(start + Duration::from_secs(lost.unwrap_or(0)), &mut source);
             let state = if want.is_empty() { SourceState::Ok } else { SourceState::Degraded };
-            assert_eq!(source.state, state, "{lost:?} {answer:?}");
-            assert!(want.iter().all(|words| source.reason.contains(words)), "{lost:?} {answer:?}: {}", source.reason);
+            assert_eq!(source.state, state, "{lost:?} {response:?}");
+            assert!(want.iter().all(|words| source.reason.contains(words)), "{lost:?} {response:?}: {}", source.reason);
         }
     }
 }

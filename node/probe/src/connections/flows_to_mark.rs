@@ -1,5 +1,5 @@
-//! Passes the flows whose remote party has left from the hub to the tracker. The hub finds them, because it sees every
-//! version of the cluster. The probe could miss a party that exists only between two rounds.
+//! Passes the flows whose remote endpoint has left from the hub to the tracker. The hub finds them, because it sees every
+//! version of the cluster. The probe could miss an endpoint that exists only between two rounds.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

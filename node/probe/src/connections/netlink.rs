@@ -23,9 +23,9 @@ const DATAGRAM_BYTES_MAX: usize = 32 * 1024;
 const CONTROL_BYTES: usize = 64;
 /// Number of attempts if a dump is incomplete.
 const ATTEMPTS_MAX: u32 = 3;
-/// Timeout for an answer. The kernel creates the answer while we send or read, so the timeout never expires on a healthy
+/// Timeout for a response. The kernel creates the response while we send or read, so the timeout never expires on a healthy
 /// kernel.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The lowest negated errno (`MAX_ERRNO`, `linux/err.h`).
 const ERRNO_MIN: i32 = -4095;
 /// Socket options of netlink(7).
@@ -38,7 +38,7 @@ pub enum NetlinkError {
     /// The kernel requires `CAP_NET_ADMIN` in the user namespace that owns the network namespace.
     #[error("permission denied: run as root, or with CAP_NET_ADMIN")]
     Denied,
-    /// The kernel answered with another error: a module is missing, or a security policy forbids the request.
+    /// The kernel responded with another error: a module is missing, or a security policy forbids the request.
     #[error("the kernel refused the request: {0}")]
     Refused(Errno),
     /// A netlink socket could not be opened, set up, written or read.
@@ -58,7 +58,7 @@ pub enum NetlinkError {
 }
 
 impl NetlinkError {
-    /// Converts the error code of an answer.
+    /// Converts the error code of a response.
     fn refused(errno: Errno) -> Self {
         if errno == Errno::PERM { Self::Denied } else { Self::Refused(errno) }
     }
@@ -90,7 +90,7 @@ pub struct DumpProgress {
     pub incomplete: bool,
 }
 
-/// Sends dump requests, one after the other, and appends the items of the answers to `items`, at most `limit`. `parse` reads
+/// Sends dump requests, one after the other, and appends the items of the responses to `items`, at most `limit`. `parse` reads
 /// one datagram. An incomplete dump is repeated.
 ///
 /// # Errors
@@ -159,10 +159,10 @@ pub(super) struct NetlinkDatagram<'a> {
 }
 
 impl NetlinkSocket {
-    /// Opens a socket for requests. [`receive`](Self::receive) waits for the answer.
+    /// Opens a socket for requests. [`receive`](Self::receive) waits for the response.
     pub(super) fn open(protocol: isize) -> Result<Self, Errno> {
         let socket = with_errno(netlink_sys::Socket::new(protocol))?;
-        set_socket_timeout(&socket, Timeout::Recv, Some(ANSWER_TIMEOUT))?;
+        set_socket_timeout(&socket, Timeout::Recv, Some(RESPONSE_TIMEOUT))?;
         Ok(Self { socket, buffer: vec![0; DATAGRAM_BYTES_MAX].into() })
     }
 
@@ -239,7 +239,7 @@ fn nsid(control: &ControlMessageOwned) -> Option<i32> {
     is_nsid.then(|| unknown.data_bytes.first_chunk().map(|bytes| i32::from_ne_bytes(*bytes)))?
 }
 
-/// Fills in the header of a request. `request` is the whole message. `sequence` is the number that the answer will have.
+/// Fills in the header of a request. `request` is the whole message. `sequence` is the number that the response will have.
 pub(super) fn write_header(request: &mut [u8], message_type: u16, flags: u16, sequence: u32) {
     let length = u32::try_from(request.len()).expect("a request has less than 100 bytes");
     let mut header = NetlinkBuffer::new(request);
@@ -276,7 +276,7 @@ pub(super) fn messages(
 /// payload of all other messages to `parse_payload`.
 ///
 /// # Errors
-/// [`NetlinkError::Refused`] or [`NetlinkError::Denied`] if the kernel answers with an error. [`NetlinkError::Malformed`] if
+/// [`NetlinkError::Refused`] or [`NetlinkError::Denied`] if the kernel responds with an error. [`NetlinkError::Malformed`] if
 /// a message has an invalid length or a malformed payload.
 pub(super) fn parse(
     datagram: &[u8],
@@ -289,7 +289,7 @@ pub(super) fn parse(
         match message.message_type() {
             NLMSG_NOOP => {}
             NLMSG_OVERRUN => progress.incomplete = true,
-            // An error message with code 0 is an acknowledgement. An acknowledgement ends an answer too.
+            // An error message with code 0 is an acknowledgement. An acknowledgement ends a response too.
             NLMSG_DONE | NLMSG_ERROR => {
                 return match error_code(message.payload()) {
                     Ok(None) => Ok(DumpProgress { done: true, ..progress }),

@@ -50,7 +50,7 @@ pub struct InetSocket {
 }
 
 /// State of a socket. The states of TCP are those of RFC 9293 §3.3.2. A UDP socket is either `Established` or `Bound`. The
-/// states of the handshake are left out, because otherwise the map would show an edge to an address that never answers.
+/// states of the handshake are left out, because otherwise the map would show an edge to an address that never responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SocketState {
     /// Open. For UDP: connected to one remote address.

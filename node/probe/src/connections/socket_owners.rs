@@ -292,7 +292,7 @@ impl SocketOwners {
         walk.find(&[ourselves], |inode| new.contains_key(&inode), &mut take);
     }
 
-    /// Whether to ask the kernel for the holders of all sockets. One answer covers all namespaces.
+    /// Whether to ask the kernel for the holders of all sockets. One response covers all namespaces.
     fn is_asking(&self) -> bool {
         let age = self.scan - self.asked_at;
         self.was_told && (age >= REWALK_SCANS || age >= REASK_SCANS && self.askings > 0)

@@ -12,7 +12,7 @@ use topology::model::usage::FlowUsage;
 use crate::names::ReceivedNames;
 
 /// Maximum number of reports in the queue, about 9 MB. One namespace can fill half of it, which is enough for one report of
-/// each flow that the tracker can keep in its sums.
+/// each flow that the tracker can keep in its aggregates.
 const REPORTS_MAX: usize = 65_536;
 
 /// Reports that wait for their reader. Clones share them. A namespace can have as many reports in the queue as there are free
@@ -87,7 +87,7 @@ impl UsageQueue {
     }
 }
 
-/// The name of a server in a sum. It is unknown which namespace has looked it up, so it counts only if it is the only name.
+/// The name of a server in an aggregate. It is unknown which namespace has looked it up, so it counts only if it is the only name.
 pub(super) fn only_name(names: &ReceivedNames, address: IpAddr, now: Instant) -> Option<Arc<str>> {
     let mut names: BTreeSet<Arc<str>> = names.of(address, now).into_iter().collect();
     names.pop_first().filter(|_| names.is_empty())

@@ -27,8 +27,8 @@ const REFUSAL_BYTES_MAX: usize = 1024;
 pub trait RuntimeRequest: Message + Clone + 'static {
     /// Path of the method: `/SERVICE/NAME`.
     const METHOD: &'static str;
-    /// The answer. Some methods send several answers.
-    type Answer: Message + Default + 'static;
+    /// The response. Some methods send several responses.
+    type Response: Message + Default + 'static;
 }
 
 /// A connection to a container runtime. All clones use the same connection, which is closed when the last clone is
@@ -36,7 +36,7 @@ pub trait RuntimeRequest: Message + Clone + 'static {
 #[derive(Clone, Debug)]
 pub struct RuntimeClient {
     grpc: Grpc<Channel>,
-    /// Time limit of an answer.
+    /// Time limit of a response.
     limit: Duration,
 }
 
@@ -46,8 +46,8 @@ pub enum RuntimeError {
     /// The socket cannot be opened, or the connection has failed.
     #[error("{0}")]
     Connection(#[from] io::Error),
-    /// The runtime did not answer in time.
-    #[error("no answer within {} s", .0.as_secs())]
+    /// The runtime did not respond in time.
+    #[error("no response within {} s", .0.as_secs())]
     Silent(Duration),
     /// The runtime has refused the request.
     #[error("{message}")]
@@ -86,7 +86,7 @@ impl From<Status> for RuntimeError {
 }
 
 impl RuntimeClient {
-    /// Connects to the runtime at a socket. `limit` is the time limit for the connection attempt, and for each answer.
+    /// Connects to the runtime at a socket. `limit` is the time limit for the connection attempt, and for each response.
     ///
     /// # Errors
     /// [`RuntimeError`]
@@ -106,33 +106,33 @@ impl RuntimeClient {
         timeout(limit, connect).await.map_err(|_| RuntimeError::Silent(limit))?
     }
 
-    /// The same connection with another time limit for answers.
+    /// The same connection with another time limit for responses.
     #[must_use]
     pub fn with_limit(&self, limit: Duration) -> Self {
         Self { grpc: self.grpc.clone(), limit }
     }
 
-    /// Sends a request that has one answer.
+    /// Sends a request that has one response.
     ///
     /// # Errors
     /// [`RuntimeError`]
-    pub async fn call<R: RuntimeRequest>(&self, request: &R) -> Result<R::Answer, RuntimeError> {
+    pub async fn call<R: RuntimeRequest>(&self, request: &R) -> Result<R::Response, RuntimeError> {
         let call = async {
-            let mut answers = self.open(request).await?;
-            let answer = answers.message().await?;
-            // The status comes after the answer.
-            while answers.message().await?.is_some() {}
-            answer.ok_or_else(|| io::Error::other("an answer is empty").into())
+            let mut responses = self.open(request).await?;
+            let response = responses.message().await?;
+            // The status comes after the response.
+            while responses.message().await?.is_some() {}
+            response.ok_or_else(|| io::Error::other("a response is empty").into())
         };
         timeout(self.limit, call).await.map_err(|_| RuntimeError::Silent(self.limit))?
     }
 
-    /// Sends a request that can have many answers. Waits until the runtime begins to answer. A stream of events can
+    /// Sends a request that can have many responses. Waits until the runtime begins to respond. A stream of events can
     /// begin days later, with the first event.
     ///
     /// # Errors
     /// [`RuntimeError`]
-    pub async fn open<R: RuntimeRequest>(&self, request: &R) -> Result<Streaming<R::Answer>, RuntimeError> {
+    pub async fn open<R: RuntimeRequest>(&self, request: &R) -> Result<Streaming<R::Response>, RuntimeError> {
         let mut request = Request::new(request.clone());
         // Containers of Kubernetes are in this namespace of containerd. Only containerd's own API needs the header.
         request.metadata_mut().insert("containerd-namespace", MetadataValue::from_static("k8s.io"));

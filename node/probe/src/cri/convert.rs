@@ -1,4 +1,4 @@
-//! Converts answers of a runtime to facts, without IO. Any field of an answer may be missing, invalid or too long.
+//! Converts responses of a runtime to facts, without IO. Any field of a response may be missing, invalid or too long.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -42,11 +42,11 @@ pub(super) struct Pod {
 }
 
 impl Pod {
-    /// `None` if the answer has no usable ID.
-    pub(super) fn of(answer: &PodSandboxStatusResponse, runtime: SourceId) -> Option<Self> {
-        let status = answer.status.as_ref()?;
+    /// `None` if the response has no usable ID.
+    pub(super) fn of(response: &PodSandboxStatusResponse, runtime: SourceId) -> Option<Self> {
+        let status = response.status.as_ref()?;
         let id = id_of(&status.id)?;
-        let info = RuntimeInfo::of(&answer.info);
+        let info = RuntimeInfo::of(&response.info);
         let names = status.metadata.clone().unwrap_or_default();
         let spec = info.spec.unwrap_or_default();
         let hostname = cut(&spec.hostname, NAME_BYTES_MAX).to_owned();

@@ -18,7 +18,7 @@ use crate::schedule::EarlyRoundTrigger;
 /// not cause these events.
 const TOPICS: [&str; 4] = ["/containers/create", "/containers/delete", "/tasks/start", "/tasks/delete"];
 
-/// Pause between an event and the round that it triggers. The part of containerd that answers the probe receives the same event, and
+/// Pause between an event and the round that it triggers. The part of containerd that responds to the probe receives the same event, and
 /// needs a moment to process it. Also, several events often come together, and one round is enough for all of them.
 const DELAY: Duration = Duration::from_millis(100);
 

@@ -14,10 +14,10 @@ use super::client::RuntimeRequest;
 
 /// Implements [`RuntimeRequest`] for a message.
 macro_rules! request {
-    ($request:ident, $method:literal, $answer:ident) => {
+    ($request:ident, $method:literal, $response:ident) => {
         impl RuntimeRequest for $request {
             const METHOD: &'static str = $method;
-            type Answer = $answer;
+            type Response = $response;
         }
     };
 }
@@ -58,7 +58,7 @@ pub enum PodSandboxState {
 pub struct PodSandboxStatusRequest {
     #[prost(string, tag = "1")]
     pub pod_sandbox_id: String,
-    /// Whether the answer has [`PodSandboxStatusResponse::info`].
+    /// Whether the response has [`PodSandboxStatusResponse::info`].
     #[prost(bool, tag = "2")]
     pub verbose: bool,
 }
@@ -203,7 +203,7 @@ pub enum ContainerState {
 pub struct ContainerStatusRequest {
     #[prost(string, tag = "1")]
     pub container_id: String,
-    /// Whether the answer has [`ContainerStatusResponse::info`].
+    /// Whether the response has [`ContainerStatusResponse::info`].
     #[prost(bool, tag = "2")]
     pub verbose: bool,
 }

@@ -1,6 +1,6 @@
 //! Reads the pods and containers of a runtime.
 //!
-//! Each round lists all pods and containers. These lists are cheap, because the runtimes answer from their memory. The details of a
+//! Each round lists all pods and containers. These lists are cheap, because the runtimes respond from their memory. The details of a
 //! pod or container are read when it is new, and when its state has changed. Nothing else can change, because Kubernetes creates a
 //! new container instead of restarting one.
 
@@ -22,7 +22,7 @@ use super::messages::{
     Container, ContainerStatusRequest, ContainerStatusResponse, ListContainersRequest, ListImagesRequest,
     ListPodSandboxRequest, PodSandbox, PodSandboxStatusRequest, PodSandboxStatusResponse,
 };
-use super::{ANSWER_TIMEOUT, Config, POLL_INTERVAL, events};
+use super::{Config, POLL_INTERVAL, RESPONSE_TIMEOUT, events};
 use crate::docker::event::id_of;
 use crate::schedule::{ClockReading, EarlyRoundTrigger};
 use crate::{ContainerInit, ContainerInits, SourceId, image_names};
@@ -36,7 +36,7 @@ const ROUND_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of requests at the same time.
 const REQUESTS_MAX: usize = 8;
 
-/// Longest pause between two attempts to use a runtime that does not work.
+/// Longest backoff between two attempts to use a runtime that does not work.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
 /// Whether the runtime works.
@@ -44,7 +44,7 @@ const RETRY_MAX: Duration = Duration::from_secs(30);
 pub(super) enum RuntimeState {
     /// It does not run, and has no known containers.
     Absent,
-    /// It has answered in the last round.
+    /// It has responded in the last round.
     Works,
     /// A containerd that does not offer the CRI.
     WithoutCri,
@@ -118,7 +118,7 @@ impl CriRuntime {
             return;
         }
         if !is_stopped {
-            // To look for a stopped runtime costs almost nothing, so there is no pause.
+            // To look for a stopped runtime costs almost nothing, so there is no backoff.
             self.backoff.failed(now.clock);
         }
         self.state =
@@ -162,7 +162,7 @@ impl CriRuntime {
     }
 
     async fn refresh(&mut self, changed: &EarlyRoundTrigger) -> Result<(), RuntimeError> {
-        let client = RuntimeClient::connect(&self.socket, ANSWER_TIMEOUT).await?;
+        let client = RuntimeClient::connect(&self.socket, RESPONSE_TIMEOUT).await?;
         // The containers are listed first, so that the later list of pods has the pod of each container.
         let containers = client.call(&ListContainersRequest {}).await?.containers;
         let pods = client.call(&ListPodSandboxRequest {}).await?.items;
@@ -181,9 +181,9 @@ impl CriRuntime {
         let is_new = |pod: &&PodSandbox| self.pods.get(&pod.id).is_none_or(|(state, _)| *state != pod.state);
         let new: Vec<&PodSandbox> = listed.iter().filter(is_new).collect();
         let requests = new.iter().map(|pod| PodSandboxStatusRequest { pod_sandbox_id: pod.id.clone(), verbose: true });
-        let answers: Vec<Option<PodSandboxStatusResponse>> = call_all(client, requests).await?;
-        for (pod, answer) in new.into_iter().zip(answers) {
-            if let Some(details) = answer.and_then(|answer| Pod::of(&answer, self.config.runtime)) {
+        let responses: Vec<Option<PodSandboxStatusResponse>> = call_all(client, requests).await?;
+        for (pod, response) in new.into_iter().zip(responses) {
+            if let Some(details) = response.and_then(|response| Pod::of(&response, self.config.runtime)) {
                 self.pods.insert(pod.id.clone(), (pod.state, details));
                 self.is_changed = true;
             }
@@ -210,11 +210,11 @@ impl CriRuntime {
             let images = client.call(&ListImagesRequest {}).await?.images;
             let requests =
                 new.iter().map(|(id, _)| ContainerStatusRequest { container_id: id.to_string(), verbose: true });
-            let answers: Vec<Option<ContainerStatusResponse>> = call_all(client, requests).await?;
-            for ((id, container), answer) in new.into_iter().zip(answers) {
+            let responses: Vec<Option<ContainerStatusResponse>> = call_all(client, requests).await?;
+            for ((id, container), response) in new.into_iter().zip(responses) {
                 let pod = self.pods.get(&container.pod_sandbox_id).map(|(_, pod)| pod);
-                let state = (answer.is_some() && pod.is_some()).then_some(container.state);
-                let details = answer.unwrap_or_default();
+                let state = (response.is_some() && pod.is_some()).then_some(container.state);
+                let details = response.unwrap_or_default();
                 let container = convert::container(id.clone(), container, &details, pod, &images, &self.config);
                 self.containers.insert(id.clone(), (state, container));
             }
@@ -229,15 +229,15 @@ impl CriRuntime {
     }
 }
 
-/// Sends several requests at the same time. An answer is `None` if the runtime refuses the request, for example because the container
-/// has just been removed, or if it does not answer.
+/// Sends several requests at the same time. A response is `None` if the runtime refuses the request, for example because the container
+/// has just been removed, or if it does not respond.
 async fn call_all<R: RuntimeRequest>(
     client: &RuntimeClient,
     requests: impl Iterator<Item = R>,
-) -> Result<Vec<Option<R::Answer>>, RuntimeError> {
+) -> Result<Vec<Option<R::Response>>, RuntimeError> {
     let calls = requests.map(|request| async move {
         match client.call(&request).await {
-            Ok(answer) => Ok(Some(answer)),
+            Ok(response) => Ok(Some(response)),
             Err(error @ RuntimeError::Connection(_)) => Err(error),
             Err(error) => {
                 tracing::debug!(%error, method = R::METHOD, "a container runtime refused details");

@@ -1,4 +1,4 @@
-//! Details that the runtimes report although the CRI does not define them. They are JSON in the map `info` of an answer. containerd
+//! Details that the runtimes report although the CRI does not define them. They are JSON in the map `info` of a response. containerd
 //! and CRI-O use the same names for the parts that are read here. The description of a container follows the
 //! [OCI runtime specification](https://github.com/opencontainers/runtime-spec/blob/main/config.md).
 
@@ -99,14 +99,14 @@ impl Default for PodPortProtocol {
 }
 
 impl RuntimeInfo {
-    /// Reads the map `info` of an answer. Missing fields get default values.
+    /// Reads the map `info` of a response. Missing fields get default values.
     #[must_use]
     pub fn of(info: &HashMap<String, String>) -> Self {
         parse(info).unwrap_or_default()
     }
 }
 
-/// Reads the map `info` of an answer as any type. `None` if it is missing or has another form.
+/// Reads the map `info` of a response as any type. `None` if it is missing or has another form.
 #[must_use]
 pub fn parse<T: DeserializeOwned>(info: &HashMap<String, String>) -> Option<T> {
     let text = info.get("info")?;

@@ -32,8 +32,8 @@ const PORTS: &str = r#"[{"name":"http","hostPort":8080,"containerPort":80,"proto
 /// A refusal of the runtime: code and message.
 type Refusal = (u32, &'static str);
 
-/// Answers a request with this method and message.
-type Answers = dyn Fn(&str, &Bytes) -> Result<Vec<u8>, Refusal> + Send + Sync;
+/// Responds to a request with this method and message.
+type Responses = dyn Fn(&str, &Bytes) -> Result<Vec<u8>, Refusal> + Send + Sync;
 
 /// An imitation of a runtime. It ends with the test's Tokio runtime.
 struct FakeRuntime {
@@ -44,24 +44,24 @@ struct FakeRuntime {
 }
 
 impl FakeRuntime {
-    fn start(answers: impl Fn(&str, &Bytes) -> Result<Vec<u8>, Refusal> + Send + Sync + 'static) -> Self {
+    fn start(responses: impl Fn(&str, &Bytes) -> Result<Vec<u8>, Refusal> + Send + Sync + 'static) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("runtime.sock");
         let listener = UnixListener::bind(&socket).unwrap();
         let calls = Arc::new(Mutex::new(Vec::new()));
         let noted = calls.clone();
-        let answers: Arc<Answers> = Arc::new(move |method: &str, message: &Bytes| {
+        let responses: Arc<Responses> = Arc::new(move |method: &str, message: &Bytes| {
             noted.lock().push(method.rsplit('/').next().unwrap().to_owned());
-            answers(method, message)
+            responses(method, message)
         });
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let answers = answers.clone();
+                let responses = responses.clone();
                 tokio::spawn(async move {
                     let mut connection = h2::server::handshake(stream).await.unwrap();
                     while let Some(Ok((request, response))) = connection.accept().await {
-                        tokio::spawn(answer(request, response, answers.clone()));
+                        tokio::spawn(respond(request, response, responses.clone()));
                     }
                 });
             }
@@ -82,7 +82,7 @@ impl FakeRuntime {
     }
 }
 
-async fn answer(request: Request<RecvStream>, mut response: SendResponse<Bytes>, answers: Arc<Answers>) {
+async fn respond(request: Request<RecvStream>, mut response: SendResponse<Bytes>, responses: Arc<Responses>) {
     let (head, mut body) = request.into_parts();
     let mut message = BytesMut::new();
     while let Some(bytes) = body.data().await {
@@ -90,12 +90,12 @@ async fn answer(request: Request<RecvStream>, mut response: SendResponse<Bytes>,
     }
     let mut stream = response.send_response(Response::new(()), false).unwrap();
     let mut status = HeaderMap::new();
-    match answers(head.uri.path(), &message.split_off(5).freeze()) {
-        Ok(answer) => {
+    match responses(head.uri.path(), &message.split_off(5).freeze()) {
+        Ok(reply) => {
             let mut frame = BytesMut::new();
             frame.put_u8(0);
-            frame.put_u32(answer.len().try_into().unwrap());
-            frame.extend_from_slice(&answer);
+            frame.put_u32(reply.len().try_into().unwrap());
+            frame.extend_from_slice(&reply);
             stream.send_data(frame.freeze(), false).unwrap();
             status.insert("grpc-status", "0".parse().unwrap());
         }
@@ -290,13 +290,13 @@ async fn a_runtime_that_hangs_gets_fewer_and_fewer_requests() {
         runtime
             .read(ClockReading { clock: start.clock + Duration::from_secs(second), ..start }, &Default::default())
             .await;
-        if before.elapsed() >= ANSWER_TIMEOUT {
+        if before.elapsed() >= RESPONSE_TIMEOUT {
             attempts.push(second);
         }
     }
     assert_eq!(attempts, [0, 5, 15, 35]);
     let source = status(&runtime, start);
-    assert!(source.reason.contains("does not answer"), "{}", source.reason);
+    assert!(source.reason.contains("does not respond"), "{}", source.reason);
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Requests of the probe to a daemon, with bollard. Each request has its own connection, which limits the cost of the answer.
+//! Requests of the probe to a daemon, with bollard. Each request has its own connection, which limits the cost of the response.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,12 +20,12 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 use topology::{ContainerId, ImageId};
 
-use super::answer_limits::AnswerLimits;
 use super::endpoint::DockerEndpoint;
 use super::event;
 use super::exchange::{connect, error_message, send};
+use super::response_limits::ResponseLimits;
 
-/// [`without_unknown`] searches for unknown values down to this depth of an answer. In a list of containers, the type of a port has this
+/// [`without_unknown`] searches for unknown values down to this depth of a response. In a list of containers, the type of a port has this
 /// depth.
 const UNKNOWN_DEPTH_MAX: usize = 4;
 
@@ -33,24 +33,24 @@ const UNKNOWN_DEPTH_MAX: usize = 4;
 #[derive(Clone, Debug)]
 pub(super) struct DaemonClient {
     docker: Docker,
-    /// Whether an answer had podman's header. It is stored here, because bollard does not return the headers.
+    /// Whether a response had podman's header. It is stored here, because bollard does not return the headers.
     is_podman: Arc<AtomicBool>,
 }
 
 impl DaemonClient {
     /// `user` is the ID of the user who runs the daemon; `None` if root runs it.
     pub(super) fn new(endpoint: DockerEndpoint, user: Option<u32>) -> Result<Self, Error> {
-        let (limits, is_podman) = (AnswerLimits::new(user), Arc::new(AtomicBool::new(false)));
+        let (limits, is_podman) = (ResponseLimits::new(user), Arc::new(AtomicBool::new(false)));
         let seen = Arc::clone(&is_podman);
         let transport = move |request: BollardRequest| {
             let (endpoint, limits, is_podman) = (endpoint.clone(), limits.clone(), Arc::clone(&seen));
             async move {
                 let stream = limits.apply(connect(&endpoint, user).await?);
-                let answer = send(stream, path_only(&request)?).await?;
-                if answer.headers().contains_key("libpod-api-version") {
+                let response = send(stream, path_only(&request)?).await?;
+                if response.headers().contains_key("libpod-api-version") {
                     is_podman.store(true, Ordering::Relaxed);
                 }
-                successful(answer).await
+                successful(response).await
             }
         };
         // The callers have their own time limits.
@@ -59,9 +59,9 @@ impl DaemonClient {
         Ok(Self { docker, is_podman })
     }
 
-    /// Checks that the daemon answers. Returns whether it is podman; `None` if a proxy refuses the request. Some proxies do not even
-    /// answer a ping. So if there is no answer after `patience`, this method also requests a short list of containers, and the first
-    /// answer counts.
+    /// Checks that the daemon responds. Returns whether it is podman; `None` if a proxy refuses the request. Some proxies do not even
+    /// respond to a ping. So if there is no response after `patience`, this method also requests a short list of containers, and the first
+    /// response counts.
     pub(super) async fn ping(&self, patience: Duration) -> Result<Option<bool>, Error> {
         let ping = self.docker.ping().map_ok(drop);
         let list = async {
@@ -69,15 +69,15 @@ impl DaemonClient {
             let short = ListContainersOptions { limit: Some(1), ..ListContainersOptions::default() };
             self.docker.list_containers(Some(short)).await.map(drop)
         };
-        let decide = |answer| match answer {
+        let decide = |response| match response {
             Ok(()) | Err(Error::JsonDataError { .. }) => Ok(Ok(Some(self.is_podman.load(Ordering::Relaxed)))),
             Err(Error::DockerResponseServerError { status_code: 400..=499, .. }) => Ok(Ok(None)),
             // No connection.
             Err(error @ Error::IOError { .. }) => Ok(Err(error)),
             Err(error) => Err(error),
         };
-        let (answer, _) = select_ok([ping.map(decide).boxed(), list.map(decide).boxed()]).await?;
-        answer
+        let (response, _) = select_ok([ping.map(decide).boxed(), list.map(decide).boxed()]).await?;
+        response
     }
 
     /// All containers.
@@ -94,7 +94,7 @@ impl DaemonClient {
         without_unknown(self.docker.inspect_image(id.as_str()).await)
     }
 
-    /// The events that the probe uses, beginning at `since` (time since 1970). `patience` is the time limit for the start of the answer,
+    /// The events that the probe uses, beginning at `since` (time since 1970). `patience` is the time limit for the start of the response,
     /// in whole seconds. An event that bollard does not know ends the stream.
     pub(super) fn events(
         &self,
@@ -122,14 +122,14 @@ fn path_only(request: &BollardRequest) -> Result<Request<Full<Bytes>>, Error> {
     Ok(Request::get(path).body(Full::default())?)
 }
 
-/// Returns the answer if its status is a success. Otherwise, returns an error with a short message. Without this, the message would be
-/// the whole answer, for example the web page of a proxy.
-async fn successful(answer: Response<Incoming>) -> Result<Response<Incoming>, Error> {
-    let status = answer.status();
+/// Returns the response if its status is a success. Otherwise, returns an error with a short message. Without this, the message would be
+/// the whole response, for example the web page of a proxy.
+async fn successful(response: Response<Incoming>) -> Result<Response<Incoming>, Error> {
+    let status = response.status();
     if status.is_success() {
-        return Ok(answer);
+        return Ok(response);
     }
-    let message = error_message(answer.into_body()).await;
+    let message = error_message(response.into_body()).await;
     Err(Error::DockerResponseServerError { status_code: status.as_u16(), message })
 }
 
@@ -137,13 +137,13 @@ async fn successful(answer: Response<Incoming>) -> Result<Response<Incoming>, Er
 /// would make the whole list unreadable.
 ///
 /// # Errors
-/// The error of `answer`, if nothing of the answer is readable.
-pub fn without_unknown<T: DeserializeOwned>(answer: Result<T, Error>) -> Result<T, Error> {
-    let Err(Error::JsonDataError { contents, .. }) = &answer else { return answer };
-    let is_known = |answer: &Value| T::deserialize(answer).is_ok();
+/// The error of `response`, if nothing of the response is readable.
+pub fn without_unknown<T: DeserializeOwned>(response: Result<T, Error>) -> Result<T, Error> {
+    let Err(Error::JsonDataError { contents, .. }) = &response else { return response };
+    let is_known = |response: &Value| T::deserialize(response).is_ok();
     match known_part(serde_json::from_str(contents)?, UNKNOWN_DEPTH_MAX, &is_known) {
         Some(known) => Ok(serde_json::from_value(known)?),
-        None => answer,
+        None => response,
     }
 }
 
@@ -174,7 +174,7 @@ fn known_part(value: Value, depth: usize, is_known: &dyn Fn(&Value) -> bool) -> 
 mod tests {
     use super::*;
 
-    /// The result of a request that the daemon answers with `text`.
+    /// The result of a request that the daemon responds with `text`.
     fn read<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
         let unreadable = |error: serde_json::Error| Error::JsonDataError {
             message: error.to_string(),
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_unknown_values_of_an_answer_are_left_out() {
+    fn only_the_unknown_values_of_a_response_are_left_out() {
         let list = r#"[
             {"Id":"a","State":"running"},
             {"Id":"b","State":"stopped","Status":"Exited (3) 1 second ago"},

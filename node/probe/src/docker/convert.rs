@@ -1,4 +1,4 @@
-//! Converts answers of the daemon to facts, without IO. Any field of an answer may be missing, invalid or too long.
+//! Converts responses of the daemon to facts, without IO. Any field of a response may be missing, invalid or too long.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -37,41 +37,41 @@ const TABLE_BYTES_MAX: usize = 64 * 1024;
 const ORCHESTRATOR_LABELS: [&str; 5] =
     ["com.docker.", "io.kubernetes.", "io.podman.", "works.weave.", "com.amazonaws.ecs."];
 
-/// The fact of an inspected container; `None` if the answer has no usable id.
+/// The fact of an inspected container; `None` if the response has no usable id.
 pub(super) fn container(
-    answer: &ContainerInspectResponse,
+    response: &ContainerInspectResponse,
     runtime: &str,
     variables: ShownVariables,
 ) -> Option<Container> {
-    let mut container = Container::new(id_of(answer.id.as_deref()?)?);
-    container.name = name(answer.name.as_deref());
-    container.image_id = image_id(answer.image.as_deref());
-    container.command = command(answer.path.as_deref(), answer.args.as_deref().unwrap_or_default());
-    container.created_at = answer.created.as_deref().and_then(time).unwrap_or_default();
-    container.restart_count = answer.restart_count.and_then(|count| u64::try_from(count).ok()).unwrap_or_default();
+    let mut container = Container::new(id_of(response.id.as_deref()?)?);
+    container.name = name(response.name.as_deref());
+    container.image_id = image_id(response.image.as_deref());
+    container.command = command(response.path.as_deref(), response.args.as_deref().unwrap_or_default());
+    container.created_at = response.created.as_deref().and_then(time).unwrap_or_default();
+    container.restart_count = response.restart_count.and_then(|count| u64::try_from(count).ok()).unwrap_or_default();
     container.runtime = runtime.to_owned();
-    let mode = answer.host_config.as_ref().and_then(|config| config.network_mode.as_deref());
+    let mode = response.host_config.as_ref().and_then(|config| config.network_mode.as_deref());
     container.network_mode = network_mode(mode);
-    if let Some(state) = &answer.state {
+    if let Some(state) = &response.state {
         container.state = state_of(state);
         container.health = state.health.as_ref().and_then(|health| health_of(health.status?.as_ref()));
         container.oom_killed = state.oom_killed.unwrap_or_default();
         container.started_at = state.started_at.as_deref().and_then(time);
         container.init_pid = state.pid.and_then(|pid| u32::try_from(pid).ok()).filter(|pid| *pid > 0);
     }
-    if let Some(config) = &answer.config {
+    if let Some(config) = &response.config {
         container.image = cut(config.image.as_deref().unwrap_or_default(), NAME_BYTES_MAX).to_owned();
         container.hostname = hostname(config.hostname.as_deref(), config.domainname.as_deref());
         (container.labels, container.omitted.labels) = labels(config.labels.as_ref());
         (container.env, container.omitted.env) = env(config.env.as_deref().unwrap_or_default(), variables);
     }
-    let settings = answer.network_settings.as_ref();
+    let settings = response.network_settings.as_ref();
     (container.networks, container.omitted.networks) =
         networks(settings.and_then(|settings| settings.networks.as_ref()));
-    let exposed = answer.config.as_ref().and_then(|config| config.exposed_ports.as_deref()).unwrap_or_default();
+    let exposed = response.config.as_ref().and_then(|config| config.exposed_ports.as_deref()).unwrap_or_default();
     (container.ports, container.omitted.ports) =
         ports::of_inspected(settings.and_then(|settings| settings.ports.as_ref()), exposed);
-    (container.mounts, container.omitted.mounts) = mounts(answer.mounts.as_deref().unwrap_or_default());
+    (container.mounts, container.omitted.mounts) = mounts(response.mounts.as_deref().unwrap_or_default());
     Some(container)
 }
 
@@ -102,16 +102,16 @@ pub(super) fn listed_container(summary: &ContainerSummary, runtime: &str) -> Opt
     Some(container)
 }
 
-/// The fact of an image; `None` if the answer has no usable id.
-pub(super) fn image(answer: &ImageInspect) -> Option<Image> {
-    let tags = answer.repo_tags.iter().flatten().filter(|tag| !tag.starts_with("<none>"));
+/// The fact of an image; `None` if the response has no usable id.
+pub(super) fn image(response: &ImageInspect) -> Option<Image> {
+    let tags = response.repo_tags.iter().flatten().filter(|tag| !tag.starts_with("<none>"));
     let mut tags: Vec<String> = tags.map(|tag| cut(tag, NAME_BYTES_MAX).to_owned()).collect();
     tags.sort_unstable();
     tags.dedup();
-    let mut image = Image::new(image_id(answer.id.as_deref())?);
-    image.size_bytes = answer.size.and_then(|size| u64::try_from(size).ok()).unwrap_or_default();
+    let mut image = Image::new(image_id(response.id.as_deref())?);
+    image.size_bytes = response.size.and_then(|size| u64::try_from(size).ok()).unwrap_or_default();
     (image.tags, image.omitted.tags) = first(tags, ROWS_MAX);
-    (image.labels, image.omitted.labels) = labels(answer.config.as_ref().and_then(|config| config.labels.as_ref()));
+    (image.labels, image.omitted.labels) = labels(response.config.as_ref().and_then(|config| config.labels.as_ref()));
     Some(image)
 }
 
@@ -322,12 +322,12 @@ mod tests {
     macro_rules! fixture {
         ($name:literal) => {
             serde_json::from_str(include_str!(concat!("../../tests/fixtures/docker/", $name)))
-                .expect("a recorded answer")
+                .expect("a recorded response")
         };
     }
 
-    fn inspected(answer: &ContainerInspectResponse) -> Container {
-        container(answer, "docker", ShownVariables::Masked).expect("has an id")
+    fn inspected(response: &ContainerInspectResponse) -> Container {
+        container(response, "docker", ShownVariables::Masked).expect("has an id")
     }
 
     #[test]
@@ -407,8 +407,8 @@ mod tests {
                 "",
             ),
         ];
-        for (answer, state, started, pid, mode, network) in cases {
-            let got = inspected(&answer);
+        for (response, state, started, pid, mode, network) in cases {
+            let got = inspected(&response);
             assert_eq!((got.state, got.started_at.is_some(), got.init_pid), (state, started, pid), "{}", got.name);
             assert_eq!((got.network_mode.as_str(), got.is_in_host_network()), (mode, mode == "host"), "{}", got.name);
             let names: Vec<&str> = got.networks.keys().map(String::as_str).collect();
@@ -421,15 +421,15 @@ mod tests {
         let list: Vec<ContainerSummary> = fixture!("list.json");
         let listed: Vec<Container> = list.iter().filter_map(|row| listed_container(row, "docker")).collect();
         assert_eq!(listed.len(), list.len());
-        let answers: [ContainerInspectResponse; 5] = [
+        let responses: [ContainerInspectResponse; 5] = [
             fixture!("inspect-onhost.json"),
             fixture!("inspect-sidecar.json"),
             fixture!("inspect-never.json"),
             fixture!("inspect-failed.json"),
             fixture!("inspect-frozen.json"),
         ];
-        for answer in answers {
-            let want = inspected(&answer);
+        for response in responses {
+            let want = inspected(&response);
             let got = listed.iter().find(|row| row.id == want.id).expect("listed");
             assert_eq!((&got.name, &got.image, &got.image_id), (&want.name, &want.image, &want.image_id));
             assert_eq!((got.state, &got.networks, &got.labels), (want.state, &want.networks, &want.labels));
@@ -448,7 +448,7 @@ mod tests {
 
     #[test]
     fn health_lack_of_memory_and_mounts_are_recognized() {
-        let mut answer: ContainerInspectResponse = fixture!("inspect-web.json");
+        let mut response: ContainerInspectResponse = fixture!("inspect-web.json");
         let healths = [
             ("none", None),
             ("starting", Some(ContainerHealth::Starting)),
@@ -457,8 +457,8 @@ mod tests {
         ];
         for (status, want) in healths {
             let state = format!(r#"{{"Status":"running","OOMKilled":true,"Health":{{"Status":"{status}"}}}}"#);
-            answer.state = Some(serde_json::from_str(&state).expect("a state"));
-            let got = inspected(&answer);
+            response.state = Some(serde_json::from_str(&state).expect("a state"));
+            let got = inspected(&response);
             assert_eq!((got.health, got.oom_killed), (want, true), "{status}");
         }
         let mounts = r#"[
@@ -466,7 +466,7 @@ mod tests {
             {"Type":"bind","Source":"/etc/web","Destination":"/etc/web","RW":false},
             {"Type":"tmpfs","Source":"","Destination":"/tmp","RW":true}
         ]"#;
-        answer.mounts = Some(serde_json::from_str(mounts).expect("mounts"));
+        response.mounts = Some(serde_json::from_str(mounts).expect("mounts"));
         let mount = |target: &str, kind: &str, source: &str, read_only| Mount {
             target: target.to_owned(),
             kind: kind.to_owned(),
@@ -478,7 +478,7 @@ mod tests {
             mount("/tmp", "tmpfs", "", false),
             mount("/var/data", "volume", "data", false),
         ];
-        assert_eq!(inspected(&answer).mounts, want);
+        assert_eq!(inspected(&response).mounts, want);
     }
 
     #[test]
@@ -505,7 +505,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_without_a_known_name_is_read_from_the_rest_of_the_answer() {
+    fn a_state_without_a_known_name_is_read_from_the_rest_of_the_response() {
         let started = r#""ExitCode":3,"StartedAt":"2026-11-22T09:35:16Z""#;
         let cases = [
             (format!(r#"{{"Running":false,{started}}}"#), ContainerState::Exited(3)),
@@ -528,20 +528,21 @@ mod tests {
     #[test]
     fn secrets_are_masked_in_commands_labels_and_variables() {
         let text = |text: &str| text.replace('*', "abcdefghij234567");
-        let mut answer = ContainerInspectResponse { id: Some("ab".to_owned()), ..ContainerInspectResponse::default() };
-        answer.path = Some("scope".to_owned());
-        answer.args = Some(vec!["launch".to_owned(), text("--secret=scope1-*")]);
-        answer.config = Some(ContainerConfig {
+        let mut response =
+            ContainerInspectResponse { id: Some("ab".to_owned()), ..ContainerInspectResponse::default() };
+        response.path = Some("scope".to_owned());
+        response.args = Some(vec!["launch".to_owned(), text("--secret=scope1-*")]);
+        response.config = Some(ContainerConfig {
             labels: Some([(text("scope1-*"), text("join scope1-*"))].into()),
             env: Some(vec![text("MESH=scope1-*"), text("scope1-*=x"), text("SCOPE_SECRET=scope1-*")]),
             ..ContainerConfig::default()
         });
         let summary = ContainerSummary {
-            id: answer.id.clone(),
+            id: response.id.clone(),
             command: Some(text("scope launch --secret=scope1-*")),
             ..ContainerSummary::default()
         };
-        let got = inspected(&answer);
+        let got = inspected(&response);
         let listed = listed_container(&summary, "docker").expect("has an id");
         for command in [got.command, listed.command] {
             assert_eq!(command, "scope launch --secret=***");
@@ -573,23 +574,23 @@ mod tests {
         let long = "ü".repeat(10_000);
         let rows = |n: usize| (0..n).map(|row| (format!("{row}{long}"), long.clone())).collect::<HashMap<_, _>>();
         let list = |n: usize| rows(n).into_iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>();
-        let mut answer: ContainerInspectResponse = fixture!("inspect-web.json");
-        answer.name = Some(format!("/{long}"));
-        answer.path = Some(long.clone());
-        answer.args = Some(list(100));
-        let config = answer.config.as_mut().expect("recorded");
+        let mut response: ContainerInspectResponse = fixture!("inspect-web.json");
+        response.name = Some(format!("/{long}"));
+        response.path = Some(long.clone());
+        response.args = Some(list(100));
+        let config = response.config.as_mut().expect("recorded");
         config.labels = Some(rows(500));
         config.env = Some(list(500).into_iter().chain((0..500).map(|n| format!("V{n}=x"))).collect());
         config.hostname = Some(long.clone());
         config.domainname = Some(long.clone());
-        let settings = answer.network_settings.as_mut().expect("recorded");
+        let settings = response.network_settings.as_mut().expect("recorded");
         settings.ports = Some((1..=u16::MAX).map(|port| (format!("{port}/tcp"), None)).collect());
         settings.networks = Some((0..1000).map(|n| (format!("{n}{long}"), EndpointSettings::default())).collect());
         let path = Some(long.clone());
         let mount = MountPoint { destination: path.clone(), source: path.clone(), typ: path, ..MountPoint::default() };
-        answer.mounts = Some(vec![mount; 1000]);
+        response.mounts = Some(vec![mount; 1000]);
 
-        let got = inspected(&answer);
+        let got = inspected(&response);
         assert!(got.name.len() <= NAME_BYTES_MAX && got.command.len() <= COMMAND_BYTES_MAX);
         assert!(got.labels.len() <= ROWS_MAX && got.env.len() <= ROWS_MAX && got.networks.len() <= NETWORKS_MAX);
         assert!(got.labels.iter().all(|(name, value)| name.len().max(value.len()) <= TEXT_BYTES_MAX));
@@ -620,7 +621,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_without_id_is_no_container_and_a_minimal_one_gets_defaults() {
+    fn a_response_without_id_is_no_container_and_a_minimal_one_gets_defaults() {
         assert_eq!(container(&ContainerInspectResponse::default(), "docker", ShownVariables::Masked), None);
         assert_eq!(listed_container(&ContainerSummary::default(), "docker"), None);
         assert_eq!(image(&ImageInspect::default()), None);

@@ -1,4 +1,4 @@
-//! The address of a daemon: accepted forms and defaults. Also the messages that explain to people why a daemon does not answer.
+//! The address of a daemon: accepted forms and defaults. Also the messages that explain to people why a daemon does not respond.
 
 use std::error::Error as _;
 use std::io::ErrorKind;
@@ -120,18 +120,18 @@ pub(super) fn docker(named: Option<&str>, environment: Option<&str>) -> Result<D
     })
 }
 
-/// A daemon that answered.
+/// A daemon that responded.
 #[derive(Clone, Debug)]
 pub(super) struct DockerDaemon {
     pub(super) client: DaemonClient,
     pub(super) endpoint: DockerEndpoint,
     /// `docker` or `podman`.
     pub(super) runtime: &'static str,
-    /// Time that the daemon needed for its first answer.
-    pub(super) answered_after: Duration,
+    /// Time that the daemon needed for its first response.
+    pub(super) responded_after: Duration,
 }
 
-/// Connects to the daemon of a source. The daemon usually answers within `patience`. After `limit`, the attempt fails.
+/// Connects to the daemon of a source. The daemon usually responds within `patience`. After `limit`, the attempt fails.
 pub(super) async fn connect(
     source: SourceId,
     endpoint: &DockerEndpoint,
@@ -143,7 +143,7 @@ pub(super) async fn connect(
     let pong = timeout(limit, client.ping(patience)).await.map_err(|_| DaemonFailure::Silent(limit))?;
     let is_podman = pong.map_err(|error| DaemonFailure::of(&error))?.unwrap_or_else(|| is_podman(source));
     let runtime = if is_podman { "podman" } else { "docker" };
-    Ok(DockerDaemon { client, endpoint: endpoint.clone(), runtime, answered_after: started_at.elapsed() })
+    Ok(DockerDaemon { client, endpoint: endpoint.clone(), runtime, responded_after: started_at.elapsed() })
 }
 
 fn is_podman(source: SourceId) -> bool {
@@ -159,7 +159,7 @@ pub(super) enum DaemonFailure {
     Refused,
     /// No permission to use the socket.
     Forbidden,
-    /// No answer in time.
+    /// No response in time.
     Silent(Duration),
     /// The daemon, or a proxy in front of it, does not allow the request.
     Denied(String),
@@ -218,7 +218,7 @@ impl DaemonFailure {
             }
             Self::Silent(timeout) => {
                 let seconds = timeout.as_secs_f32();
-                format!("{daemon} at {endpoint} did not answer within {seconds} s: is it stuck?")
+                format!("{daemon} at {endpoint} did not respond within {seconds} s: is it stuck?")
             }
             Self::Denied(error) | Self::Other(error) => format!("{daemon} at {endpoint} failed: {error}"),
         }
@@ -302,15 +302,15 @@ mod tests {
     #[test]
     fn the_error_of_a_request_says_what_is_wrong_with_the_daemon() {
         let io = |kind: ErrorKind| Error::IOError { err: kind.into() };
-        let answer =
+        let response =
             |status_code, message: &str| Error::DockerResponseServerError { status_code, message: message.to_owned() };
         let cases = [
             (io(ErrorKind::PermissionDenied), DaemonFailure::Forbidden),
             (io(ErrorKind::ConnectionRefused), DaemonFailure::Refused),
             (io(ErrorKind::NotFound), DaemonFailure::Absent),
             (io(ErrorKind::BrokenPipe), DaemonFailure::Other("broken pipe".to_owned())),
-            (answer(403, "no"), DaemonFailure::Denied("status 403: no".to_owned())),
-            (answer(502, ""), DaemonFailure::Other("status 502".to_owned())),
+            (response(403, "no"), DaemonFailure::Denied("status 403: no".to_owned())),
+            (response(502, ""), DaemonFailure::Other("status 502".to_owned())),
         ];
         for (error, want) in cases {
             assert_eq!(DaemonFailure::of(&error), want, "{error}");

@@ -1,5 +1,5 @@
 //! The subscription to the events of a daemon. The daemon, or a proxy in front of it, can refuse the subscription or end it at any
-//! time, and still answer all other requests. Then the feed subscribes again later, with growing pauses.
+//! time, and still respond to all other requests. Then the feed subscribes again later, with growing backoffs.
 
 use std::time::Duration;
 
@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep_until};
 use super::client::DaemonClient;
 use super::session::now_unix;
 
-/// First and longest pause before the next attempt to subscribe.
-const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(300)];
+/// First and longest backoff before the next attempt to subscribe.
+const BACKOFFS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(300)];
 
 /// News about the subscription.
 #[derive(Debug)]
@@ -32,11 +32,11 @@ pub(super) enum FeedUpdate {
 /// Why no events arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FeedProblem {
-    /// The daemon answers the request with an error.
+    /// The daemon responds to the request with an error.
     Refused,
     /// The daemon accepts the subscription and ends it soon.
     Interrupted,
-    /// The request gets no answer. A daemon answers even before the first event, so a proxy must be holding the answer back.
+    /// The request gets no response. A daemon responds even before the first event, so a proxy must be holding the response back.
     Silent,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct EventFeed {
     since: Duration,
     /// A subscription that lasts this long counts as working. If it ends after this time, the next attempt follows soon.
     works_after: Duration,
-    /// Time limit of the answer to a subscription.
+    /// Time limit of the response to a subscription.
     patience: Duration,
     backoff: Backoff,
     problem: Option<FeedProblem>,
@@ -60,9 +60,9 @@ pub(super) struct EventFeed {
 
 impl EventFeed {
     /// Prepares the first subscription. [`Self::next`] sends the request. A subscription that lasts for `works_after` counts as
-    /// working. `patience` is the time limit of the answer.
+    /// working. `patience` is the time limit of the response.
     pub(super) fn open(client: DaemonClient, works_after: Duration, patience: Duration) -> Self {
-        let backoff = Backoff::new(PAUSES[0], PAUSES[1]).reset_after(works_after);
+        let backoff = Backoff::new(BACKOFFS[0], BACKOFFS[1]).reset_after(works_after);
         let (subscribed_at, since) = (Instant::now(), now_unix());
         let patience = patience + Duration::from_secs(1); // bollard ignores fractions of a second
         let mut feed =
@@ -83,7 +83,7 @@ impl EventFeed {
             self.subscribe();
             return FeedUpdate::Subscribed;
         };
-        // Until the time limit, a proxy that holds the answer back looks the same as a daemon without events.
+        // Until the time limit, a proxy that holds the response back looks the same as a daemon without events.
         let is_silent = self.problem == Some(FeedProblem::Silent);
         let proven_after = self.works_after + if is_silent { self.patience } else { Duration::ZERO };
         let ended = tokio::select! {

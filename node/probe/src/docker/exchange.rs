@@ -1,4 +1,4 @@
-//! The exchange of a request and its answer with a daemon. The probe and the controls of containers use it. Each request has its own
+//! The exchange of a request and its response with a daemon. The probe and the controls of containers use it. Each request has its own
 //! connection.
 
 use std::io;
@@ -16,22 +16,22 @@ use tokio_util::either::Either;
 use super::endpoint::DockerEndpoint;
 use super::{tcp, unix};
 
-/// Longest answer that is read for its error message.
+/// Longest response that is read for its error message.
 const ERROR_BYTES_MAX: usize = 16 * 1024;
 
-/// Why a request has no answer.
+/// Why a request has no response.
 #[derive(Debug, thiserror::Error)]
 pub enum ExchangeError {
     /// The connection could not be opened.
     #[error(transparent)]
     Connect(#[from] io::Error),
-    /// The connection ended before the answer did.
+    /// The connection ended before the response did.
     #[error(transparent)]
     Interrupted(#[from] hyper::Error),
 }
 
 /// Sends a request whose address is only a path, maybe with a query. `user` is the ID of the user who runs the daemon; `None` if root
-/// runs it. The answer can have any status.
+/// runs it. The response can have any status.
 ///
 /// # Errors
 /// [`ExchangeError`]
@@ -61,18 +61,18 @@ pub(super) async fn send(
 }
 
 /// The reason for an error, from the daemon or from a proxy; empty if there is none.
-pub async fn error_message(answer: Incoming) -> String {
+pub async fn error_message(response: Incoming) -> String {
     #[derive(Deserialize)]
     struct Reason {
         message: String,
     }
-    let answer = http1::read(answer, ERROR_BYTES_MAX).await.unwrap_or_default();
-    if let Ok(Reason { message }) = serde_json::from_slice(&answer) {
+    let response = http1::read(response, ERROR_BYTES_MAX).await.unwrap_or_default();
+    if let Ok(Reason { message }) = serde_json::from_slice(&response) {
         return message;
     }
     // A daemon that expects TLS says so in plain text. The web page of a proxy contains no more information than the status of the
-    // answer, so it is left out.
-    let text = String::from_utf8_lossy(&answer);
+    // response, so it is left out.
+    let text = String::from_utf8_lossy(&response);
     let line = text.lines().next().unwrap_or_default().trim();
     if line.starts_with('<') { String::new() } else { line.to_owned() }
 }

@@ -1,5 +1,5 @@
 //! A fake daemon for tests. It lists and inspects containers, and streams events and samples of CPU and memory use, with
-//! HTTP/1.1 over a Unix socket. On demand it delays answers, ends the streams of samples, or crashes. After a crash, all
+//! HTTP/1.1 over a Unix socket. On demand it delays responses, ends the streams of samples, or crashes. After a crash, all
 //! connections are closed and new connections are refused.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,8 +44,8 @@ pub(super) const REFUSAL: &str = "a rule forbids this";
 /// How a socket proxy refuses a request.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Refusal {
-    /// It answers with this status, and with [`REFUSAL`] in plain text.
-    Answer(&'static str),
+    /// It responds with this status, and with [`REFUSAL`] in plain text.
+    Response(&'static str),
     /// It closes the connection.
     HangUp,
 }
@@ -61,7 +61,7 @@ pub(super) struct FakeDaemon {
 struct SharedDaemonState {
     world: Mutex<FakeDaemonState>,
     live: broadcast::Sender<String>,
-    /// Requests whose answers are delayed.
+    /// Requests whose responses are delayed.
     held: watch::Sender<BTreeSet<String>>,
     /// Number of open streams of samples.
     streams: watch::Sender<usize>,
@@ -81,7 +81,7 @@ impl FakeDaemon {
             history: Vec::new(),
             requests: Vec::new(),
             refused: BTreeSet::new(),
-            refusal: Refusal::Answer("403 Forbidden"),
+            refusal: Refusal::Response("403 Forbidden"),
         };
         let shared = SharedDaemonState {
             world: Mutex::new(world),
@@ -97,7 +97,7 @@ impl FakeDaemon {
         fake
     }
 
-    /// Answers like podman from now on.
+    /// Responds like podman from now on.
     pub(super) fn pose_as_podman(&self) {
         self.world().is_podman = true;
     }
@@ -155,7 +155,7 @@ impl FakeDaemon {
         let _ = self.shared.live.send(format!("{event}\n"));
     }
 
-    /// Delays the answers to these requests until [`Self::release`].
+    /// Delays the responses to these requests until [`Self::release`].
     pub(super) fn hold(&self, requests: &[&str]) {
         self.shared.held.send_modify(|held| held.extend(requests.iter().map(|request| (*request).to_owned())));
     }
@@ -170,12 +170,12 @@ impl FakeDaemon {
         self.world().refusal = refusal;
     }
 
-    /// Sends the delayed answers to this request.
-    pub(super) fn answer(&self, request: &str) {
+    /// Sends the delayed responses to this request.
+    pub(super) fn respond(&self, request: &str) {
         self.shared.held.send_modify(|held| held.retain(|held| held != request));
     }
 
-    /// Sends all delayed answers.
+    /// Sends all delayed responses.
     pub(super) fn release(&self) {
         self.shared.held.send_modify(BTreeSet::clear);
     }
@@ -225,11 +225,11 @@ fn names(requests: &BTreeSet<String>, request: &str) -> bool {
 async fn serve(listener: UnixListener, shared: Arc<SharedDaemonState>) {
     let mut connections = JoinSet::new(); // an abort of this task drops the set and closes all connections
     while let Ok((stream, _)) = listener.accept().await {
-        connections.spawn(answer(stream, Arc::clone(&shared)));
+        connections.spawn(respond(stream, Arc::clone(&shared)));
     }
 }
 
-async fn answer(mut stream: UnixStream, shared: Arc<SharedDaemonState>) -> std::io::Result<()> {
+async fn respond(mut stream: UnixStream, shared: Arc<SharedDaemonState>) -> std::io::Result<()> {
     let target = read_target(&mut stream).await?;
     let (path, query) = target.split_once('?').unwrap_or((&target, ""));
     let parts: Vec<&str> = path.trim_matches('/').split('/').collect();
@@ -249,9 +249,9 @@ async fn answer(mut stream: UnixStream, shared: Arc<SharedDaemonState>) -> std::
         names(&world.refused, &request).then_some(world.refusal)
     };
     match refusal {
-        Some(Refusal::Answer(status)) => {
-            let answer = format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n{REFUSAL}\n");
-            return stream.write_all(answer.as_bytes()).await;
+        Some(Refusal::Response(status)) => {
+            let response = format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n{REFUSAL}\n");
+            return stream.write_all(response.as_bytes()).await;
         }
         Some(Refusal::HangUp) => return Ok(()),
         None => {}
@@ -263,7 +263,7 @@ async fn answer(mut stream: UnixStream, shared: Arc<SharedDaemonState>) -> std::
     if request.starts_with("stats:") {
         return stream_samples(stream, &shared).await;
     }
-    let body = body(&shared.world(), &parts); // created before the wait, so a delayed answer is outdated
+    let body = body(&shared.world(), &parts); // created before the wait, so a delayed response is outdated
     shared.wait_while_held(&request).await;
     let (status, body) = body.map_or(("404 Not Found", json!({"message": "no such thing"})), |body| ("200 OK", body));
     let (body, length) = (body.to_string(), body.to_string().len());

@@ -1,10 +1,10 @@
-//! Sends facts, status and gauges of one daemon to the hub. A status is sent only if it changed.
+//! Sends facts, status and metrics of one daemon to the hub. A status is sent only if it changed.
 
 use std::sync::Arc;
 
 use tokio::sync::watch;
 use topology::model::fact::{SourceState, SourceStatus};
-use topology::model::gauges::{ContainerGauges, Gauges};
+use topology::model::metrics::{ContainerMetrics, MetricBlock};
 
 use super::registry::ContainerRegistry;
 use super::user_daemons::restricted;
@@ -22,8 +22,8 @@ pub(super) struct DockerPublisher {
     runtime_containers: watch::Sender<RuntimeContainers>,
     nudge: Arc<dyn Fn() + Send + Sync>,
     published_status: Option<SourceStatus>,
-    /// Whether the last block of gauges had rows.
-    has_gauges: bool,
+    /// Whether the last block of metrics had rows.
+    has_metrics: bool,
 }
 
 impl DockerPublisher {
@@ -33,7 +33,7 @@ impl DockerPublisher {
         runtime_containers: watch::Sender<RuntimeContainers>,
         nudge: Arc<dyn Fn() + Send + Sync>,
     ) -> Self {
-        Self { source, updates, runtime_containers, nudge, published_status: None, has_gauges: false }
+        Self { source, updates, runtime_containers, nudge, published_status: None, has_metrics: false }
     }
 
     /// Sends the status if it changed. Changes are logged here, so a daemon that stays unavailable causes only one log
@@ -69,17 +69,17 @@ impl DockerPublisher {
         Ok(count)
     }
 
-    pub(super) async fn gauges(&mut self, block: ContainerGauges) -> Result<(), HubClosed> {
-        self.has_gauges = !block.containers.is_empty();
-        self.send(ProbeUpdate::Gauges(self.source, Gauges::Containers(block))).await
+    pub(super) async fn metrics(&mut self, block: ContainerMetrics) -> Result<(), HubClosed> {
+        self.has_metrics = !block.containers.is_empty();
+        self.send(ProbeUpdate::MetricBlock(self.source, MetricBlock::Containers(block))).await
     }
 
-    /// Sends an empty block of gauges if the last one had rows.
-    pub(super) async fn no_gauges(&mut self) -> Result<(), HubClosed> {
-        if !self.has_gauges {
+    /// Sends an empty block of metrics if the last one had rows.
+    pub(super) async fn no_metrics(&mut self) -> Result<(), HubClosed> {
+        if !self.has_metrics {
             return Ok(());
         }
-        self.gauges(ContainerGauges { at: read_clocks().at, ..ContainerGauges::default() }).await
+        self.metrics(ContainerMetrics { at: read_clocks().at, ..ContainerMetrics::default() }).await
     }
 
     /// Removes everything that was sent, because the daemon no longer exists.

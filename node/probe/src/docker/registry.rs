@@ -1,16 +1,16 @@
 //! The known containers and images of the daemon, and what to inspect next. This module has no IO and no clock. `session.rs`
-//! passes in events and answers, and sends the requests.
+//! passes in events and responds, and sends the requests.
 //!
 //! ```text
-//!            touched, listed              next_request              answered
+//!            touched, listed              next_request              responded
 //!   Idle ──────────────────▶ Queued ─────────────────────▶ Asked ─────────────▶ Idle      (found)
-//!                              ▲                            │  │──────────────▶ Waiting   (no answer)
+//!                              ▲                            │  │──────────────▶ Waiting   (no response)
 //!                              └──── touched meanwhile ─────┘                     │ due, touched
 //!                              ▲──────────────────────────────────────────────────┘
 //! ```
 //! A container is *touched* when an event names it. Each container is in exactly one of these states, so many events about a
 //! container cause only one request. If events arrive during that request, a second request follows, because the first
-//! answer may be older than the events.
+//! response may be older than the events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,8 +26,8 @@ use crate::{ContainerInit, ContainerInits};
 
 /// Maximum number of containers of a daemon that root runs.
 pub(super) const CONTAINERS_MAX: usize = 5_000;
-/// Maximum number of concurrent requests. The daemon can answer several requests at the same time. A few containers that do
-/// not answer must not delay the requests for other containers.
+/// Maximum number of concurrent requests. The daemon can respond to several requests at the same time. A few containers that do
+/// not respond must not delay the requests for other containers.
 const REQUESTS_MAX: usize = 8;
 /// Maximum number of concurrent background requests, which come from lists and retries. The remaining requests are reserved
 /// for events and images.
@@ -52,7 +52,7 @@ pub(super) enum InspectOutcome<T> {
     Gone,
     /// The daemon, or a proxy in front of it, does not allow the request.
     Refused,
-    /// No answer, or an unreadable one.
+    /// No response, or an unreadable one.
     Failed,
 }
 
@@ -71,7 +71,7 @@ enum InspectState {
     Idle,
     /// Priority, and the value of [`ContainerRegistry::step`] that orders requests of the same priority.
     Queued(InspectPriority, u64),
-    /// The request is under way. `again` means that the container must be inspected once more after the answer.
+    /// The request is under way. `again` means that the container must be inspected once more after the response.
     Asked {
         background: bool,
         retry: bool,
@@ -91,7 +91,7 @@ struct ContainerRecord {
     progress: InspectState,
     /// Value of [`ContainerRegistry::step`] when an event last named the container.
     touched: u64,
-    /// Pauses between inspections while they fail. `None` if the last inspection did not fail.
+    /// Backoffs between inspections while they fail. `None` if the last inspection did not fail.
     backoff: Option<Backoff>,
     /// Whether the daemon refuses to describe the container. Then its facts come from lists. It is inspected again only after an
     /// event or after [`ContainerRegistry::retry_refused`].
@@ -142,7 +142,7 @@ pub(super) struct ContainerRegistry {
     containers_refused: bool,
     images_refused: bool,
     is_changed: bool,
-    /// End of the current pause. Background requests wait until then, to save CPU time.
+    /// End of the current backoff. Background requests wait until then, to save CPU time.
     rest_until: Option<Instant>,
 }
 
@@ -177,7 +177,7 @@ impl ContainerRegistry {
         }
     }
 
-    /// Forgets all requests, because their connection is lost. Keeps the facts from earlier answers.
+    /// Forgets all requests, because their connection is lost. Keeps the facts from earlier responses.
     pub(super) fn forget_requests(&mut self) {
         self.queue.clear();
         self.waiting.clear();
@@ -228,7 +228,7 @@ impl ContainerRegistry {
     }
 
     /// Applies the outcome of a container's inspection.
-    pub(super) fn container_answered(&mut self, id: &ContainerId, outcome: InspectOutcome<Container>, now: Instant) {
+    pub(super) fn container_responded(&mut self, id: &ContainerId, outcome: InspectOutcome<Container>, now: Instant) {
         self.asked.all = self.asked.all.saturating_sub(1);
         let Some(entry) = self.containers.get_mut(id) else { return };
         let InspectState::Asked { background, retry, again } = entry.progress else { return };
@@ -252,7 +252,7 @@ impl ContainerRegistry {
     }
 
     /// Applies the outcome of an image's inspection.
-    pub(super) fn image_answered(&mut self, id: &ImageId, outcome: InspectOutcome<Image>) {
+    pub(super) fn image_responded(&mut self, id: &ImageId, outcome: InspectOutcome<Image>) {
         self.asked.all = self.asked.all.saturating_sub(1);
         self.images_refused = matches!(outcome, InspectOutcome::Refused);
         let Some(entry) = self.images.get_mut(id) else { return };
@@ -337,7 +337,7 @@ impl ContainerRegistry {
         self.waiting.first_key_value().map(|((due, _), _)| *due).filter(|_| self.asked.retries < RETRIES_MAX)
     }
 
-    /// Whether all requests have been answered and none is queued.
+    /// Whether all requests have been served and none is queued.
     pub(super) fn is_settled(&self) -> bool {
         self.asked.all == 0 && self.queue.is_empty() && self.images_due.is_empty()
     }
@@ -357,7 +357,7 @@ impl ContainerRegistry {
         }
     }
 
-    /// Whether this container runs, according to the last answer of the daemon.
+    /// Whether this container runs, according to the last response of the daemon.
     pub(super) fn is_running(&self, id: &ContainerId) -> bool {
         let container = self.containers.get(id).and_then(|entry| entry.container.as_ref());
         container.is_some_and(|container| container.state.is_running())
@@ -500,7 +500,7 @@ impl ContainerRegistry {
             InspectState::Queued(turn, step) => drop(self.queue.remove(&(turn, step))),
             InspectState::Waiting(due, step) => drop(self.waiting.remove(&(due, step))),
             InspectState::Asked { background, retry, .. } => {
-                // The request is still under way. `container_answered` subtracts it from `asked.all`.
+                // The request is still under way. `container_responded` subtracts it from `asked.all`.
                 self.asked.background -= usize::from(background);
                 self.asked.retries -= usize::from(retry);
             }

@@ -12,7 +12,7 @@ use rustix::process::geteuid;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use topology::model::fact::{Container, ContainerState, Fact, Image, SourceState, SourceStatus};
-use topology::model::gauges::{ContainerGauges, Gauges};
+use topology::model::metrics::{ContainerMetrics, MetricBlock};
 use topology::{ContainerId, FactKey};
 
 use super::convert::id;
@@ -43,7 +43,7 @@ fn quick() -> DockerTiming {
         works_after: ms(50),
         grace: ms(100),
         retry_min: ms(20),
-        gauges_every: ms(20),
+        metrics_every: ms(20),
         request_timeout: Duration::from_secs(10),
         ping_every: Duration::from_secs(10),
         list_every: Duration::from_secs(3600),
@@ -146,11 +146,12 @@ impl Probe {
         }
     }
 
-    async fn gauges(&mut self, want: impl Fn(&ContainerGauges) -> bool) {
-        // Gauges arrive all the time, so a time limit for each update would never expire. This limit covers the whole loop.
+    async fn metrics(&mut self, want: impl Fn(&ContainerMetrics) -> bool) {
+        // Metrics arrive all the time, so a time limit for each update would never expire. This limit covers the whole loop.
         in_time("gauges", async {
             loop {
-                if let ProbeUpdate::Gauges(SourceId::Docker, Gauges::Containers(block)) = self.update("gauges").await
+                if let ProbeUpdate::MetricBlock(SourceId::Docker, MetricBlock::Containers(block)) =
+                    self.update("gauges").await
                     && want(&block)
                 {
                     return;
@@ -211,7 +212,7 @@ async fn the_daemon_may_start_after_the_probe() {
 }
 
 #[tokio::test]
-async fn a_container_has_the_runtime_that_answers() {
+async fn a_container_has_the_runtime_that_responds() {
     for (is_podman, want) in [(false, "docker"), (true, "podman")] {
         let mut fake = FakeDaemon::new(&[("a", "running")]);
         if is_podman {
@@ -280,7 +281,7 @@ async fn a_proxy_that_refuses_images_or_containers_is_reported() {
 async fn lists_describe_containers_that_the_daemon_does_not_inspect() {
     for status in ["403 Forbidden", "404 Not Found"] {
         let mut fake = FakeDaemon::new(&[("a", "running")]);
-        fake.refuse_with(Refusal::Answer(status));
+        fake.refuse_with(Refusal::Response(status));
         fake.refuse(&["inspect"]);
         fake.start();
         let mut probe = probe(&fake, quick());
@@ -312,7 +313,7 @@ async fn a_proxy_may_refuse_by_closing_the_connection() {
 
 #[tokio::test]
 async fn a_proxy_without_its_daemon_counts_as_unavailable() {
-    for refusal in [Refusal::Answer("503 Service Unavailable"), Refusal::HangUp] {
+    for refusal in [Refusal::Response("503 Service Unavailable"), Refusal::HangUp] {
         let mut fake = FakeDaemon::new(&[("a", "running")]);
         fake.refuse_with(refusal);
         fake.start();
@@ -420,7 +421,7 @@ async fn a_container_started_between_list_and_subscription_is_not_missed() {
     fake.hold(&["events"]);
     fake.start();
     let mut probe = probe(&fake, quick());
-    probe.status(SourceState::Ok).await; // listed, but the subscription has no answer yet
+    probe.status(SourceState::Ok).await; // listed, but the subscription has no response yet
     fake.put("a", "running");
     fake.event("container", "start", "a");
     fake.release();
@@ -462,7 +463,7 @@ async fn a_burst_of_events_about_one_container_causes_two_requests() {
 }
 
 #[tokio::test]
-async fn a_container_that_does_not_answer_is_shown_as_listed_and_blocks_no_other() {
+async fn a_container_that_does_not_respond_is_shown_as_listed_and_blocks_no_other() {
     let mut fake = FakeDaemon::new(&[("a", "running"), ("b", "running"), ("c", "exited")]);
     fake.hold(&["inspect:a"]);
     fake.start();
@@ -484,7 +485,7 @@ async fn a_daemon_that_hangs_counts_as_unavailable() {
     probe.shows(&["a=a!"]).await;
     fake.hold(&["ping", "list", "inspect:a"]);
     let source = probe.status(SourceState::Degraded).await;
-    assert!(source.reason.contains("did not answer within 1 s"), "{source:?}");
+    assert!(source.reason.contains("did not respond within 1 s"), "{source:?}");
     assert_eq!(probe.containers(), ["a=a!"]);
     fake.release();
     probe.status(SourceState::Ok).await;
@@ -504,15 +505,15 @@ async fn a_daemon_may_need_long_for_its_list() {
 }
 
 #[tokio::test]
-async fn a_daemon_may_need_long_for_every_answer() {
+async fn a_daemon_may_need_long_for_every_response() {
     let mut fake = FakeDaemon::new(&[("a", "running")]);
     fake.hold(&["ping", "list"]);
     fake.start();
     let short = Duration::from_millis(200);
     let mut probe = probe(&fake, DockerTiming { request_timeout: short, ping_every: short / 2, ..quick() });
     let source = probe.status(SourceState::Off).await;
-    assert!(source.reason.contains("did not answer within 0.2 s"), "{source:?}");
-    fake.answer("ping");
+    assert!(source.reason.contains("did not respond within 0.2 s"), "{source:?}");
+    fake.respond("ping");
     in_time("the first list", requests(&fake, "list", 1)).await;
     fake.hold(&["ping"]);
     in_time("more pings", requests(&fake, "ping", fake.count("ping") + 2)).await;
@@ -558,15 +559,15 @@ async fn a_probe_that_panics_is_off_until_it_restarts() {
 }
 
 #[tokio::test]
-async fn gauges_end_with_the_connection() {
+async fn metrics_end_with_the_connection() {
     let mut fake = FakeDaemon::new(&[("a", "running")]);
     fake.start();
     let mut probe = probe(&fake, DockerTiming { grace: PATIENCE, ..quick() });
     probe.shows(&["a=a!"]).await;
     probe.unreadable.send_replace(Arc::new([id("a")].into()));
-    probe.gauges(|block| block.containers == [id("a").prefix()]).await;
+    probe.metrics(|block| block.containers == [id("a").prefix()]).await;
     fake.crash().await;
-    probe.gauges(|block| block.containers.is_empty()).await;
+    probe.metrics(|block| block.containers.is_empty()).await;
 }
 
 #[tokio::test]
@@ -576,10 +577,10 @@ async fn a_stream_of_samples_that_ended_is_opened_again() {
     let mut probe = probe(&fake, quick());
     probe.shows(&["a=a!"]).await;
     probe.unreadable.send_replace(Arc::new([id("a")].into()));
-    probe.gauges(|block| block.containers == [id("a").prefix()]).await;
+    probe.metrics(|block| block.containers == [id("a").prefix()]).await;
     fake.end_streams();
-    probe.gauges(|block| block.containers.is_empty()).await;
-    probe.gauges(|block| block.containers == [id("a").prefix()]).await;
+    probe.metrics(|block| block.containers.is_empty()).await;
+    probe.metrics(|block| block.containers == [id("a").prefix()]).await;
     assert_eq!(fake.count("stats:a"), 2);
 }
 
@@ -651,10 +652,10 @@ async fn samples_are_streamed_only_for_containers_with_unreadable_cgroups() {
     probe.shows(&["a=a!", "b=b!", "c=c"]).await;
     probe.unreadable.send_replace(Arc::new([id("a"), id("c"), id("unknown")].into()));
     probe
-        .gauges(|block| block.containers == [id("a").prefix()] && block.cpu == [2500] && block.memory_kib == [4])
+        .metrics(|block| block.containers == [id("a").prefix()] && block.cpu == [2500] && block.memory_kib == [4])
         .await;
     assert_eq!(*fake.streams().borrow(), 1);
     probe.unreadable.send_replace(Arc::default());
-    probe.gauges(|block| block.containers.is_empty()).await;
+    probe.metrics(|block| block.containers.is_empty()).await;
     in_time("the stream's end", fake.streams().wait_for(|count| *count == 0)).await.expect("the fake daemon runs");
 }

@@ -2,10 +2,10 @@
 //!
 //! The session subscribes to events before it lists the containers, and also asks for the events of the last second. So a
 //! container that starts between the two requests is in the list, in the events or in both. Requests run concurrently. Only
-//! the task of the session changes the registry, one answer at a time.
+//! the task of the session changes the registry, one response at a time.
 //!
-//! A refused or slow request does not end the session. Only a ping without an answer ends it. A busy daemon gets more time to
-//! answer a ping.
+//! A refused or slow request does not end the session. Only a ping without a response ends it. A busy daemon gets more time to
+//! respond to a ping.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -33,14 +33,14 @@ use crate::schedule::thread_cpu_time;
 /// The first facts are published when all containers are inspected, but at the latest after this time. In this time, a few
 /// hundred containers can be inspected.
 const FIRST_LIST_PATIENCE: Duration = Duration::from_millis(200);
-/// Pause after a message to the hub, for each fact in the message. Each message contains all facts, so many facts cost much CPU
-/// time. The pause limits this cost to a few percent of a CPU. It is 1 ms after 50 facts and 100 ms after 5,000 facts.
+/// Backoff after a message to the hub, for each fact in the message. Each message contains all facts, so many facts cost much CPU
+/// time. The backoff limits this cost to a few percent of a CPU. It is 1 ms after 50 facts and 100 ms after 5,000 facts.
 const PACE_PER_FACT: Duration = Duration::from_micros(20);
-/// First and longest pause after a list that failed.
-const LIST_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(60)];
+/// First and longest backoff after a list that failed.
+const LIST_BACKOFFS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(60)];
 
-/// An answer of the daemon, with the request it belongs to.
-enum DaemonAnswer {
+/// A response of the daemon, with the request it belongs to.
+enum DaemonResponse {
     List(u64, Result<Vec<ContainerSummary>, DaemonFailure>),
     Container(ContainerId, Box<InspectOutcome<Container>>),
     Image(ImageId, InspectOutcome<Image>),
@@ -54,7 +54,7 @@ pub(super) struct DaemonSession<'a> {
     probe: &'a mut DockerProbe,
     events: EventFeed,
     stats: DockerStatsStreams,
-    answers: FuturesUnordered<BoxFuture<'static, DaemonAnswer>>,
+    responses: FuturesUnordered<BoxFuture<'static, DaemonResponse>>,
     /// When the first list arrived.
     listed_at: Option<Instant>,
     /// Why the last list is missing.
@@ -84,15 +84,15 @@ impl<'a> DaemonSession<'a> {
     pub(super) fn new(daemon: &'a DockerDaemon, probe: &'a mut DockerProbe) -> Self {
         probe.registry.forget_requests();
         let (now, timing) = (Instant::now(), &probe.config.timing);
-        let patience = patience(timing.request_timeout, daemon.answered_after);
+        let patience = patience(timing.request_timeout, daemon.responded_after);
         Self {
             daemon,
             events: EventFeed::open(daemon.client.clone(), timing.works_after, patience),
             stats: DockerStatsStreams::new(),
-            answers: FuturesUnordered::new(),
+            responses: FuturesUnordered::new(),
             listed_at: None,
             list_problem: None,
-            list_backoff: Backoff::new(LIST_PAUSES[0], LIST_PAUSES[1]),
+            list_backoff: Backoff::new(LIST_BACKOFFS[0], LIST_BACKOFFS[1]),
             has_settled: false,
             is_listing: false,
             is_pinging: false,
@@ -121,7 +121,7 @@ impl<'a> DaemonSession<'a> {
         self.ask_list();
         loop {
             if self.probe.source.user().is_some() {
-                // Pause here, because a user's daemon could send events all the time.
+                // Backoff here, because a user's daemon could send events all the time.
                 let rest = self.rest();
                 if !rest.is_zero() {
                     sleep(rest).await;
@@ -132,8 +132,8 @@ impl<'a> DaemonSession<'a> {
             let wake_at = self.wake_at();
             tokio::select! {
                 update = self.events.next() => self.take_update(&update),
-                Some(answer) = self.answers.next() => {
-                    if let Err(failure) = self.take_answer(answer) {
+                Some(response) = self.responses.next() => {
+                    if let Err(failure) = self.take_response(response) {
                         return Ok(failure);
                     }
                 }
@@ -168,14 +168,14 @@ impl<'a> DaemonSession<'a> {
         self.probe.registry.apply(action);
     }
 
-    /// Applies an answer of the daemon.
+    /// Applies a response of the daemon.
     ///
     /// # Errors
     /// The failure of a ping, because it shows that the daemon is unavailable.
-    fn take_answer(&mut self, answer: DaemonAnswer) -> Result<(), DaemonFailure> {
+    fn take_response(&mut self, response: DaemonResponse) -> Result<(), DaemonFailure> {
         let now = Instant::now();
-        match answer {
-            DaemonAnswer::List(mark, list) => {
+        match response {
+            DaemonResponse::List(mark, list) => {
                 self.is_listing = false;
                 match list {
                     Ok(list) => self.take_list(mark, &list),
@@ -186,20 +186,20 @@ impl<'a> DaemonSession<'a> {
                     }
                 }
             }
-            DaemonAnswer::Container(id, outcome) => {
+            DaemonResponse::Container(id, outcome) => {
                 let outcome = as_seen_here(*outcome, self.daemon.endpoint.is_local());
                 if matches!(outcome, InspectOutcome::Refused | InspectOutcome::Failed) {
                     self.list_at = self.list_at.min(now + self.probe.config.timing.poll_every);
                 }
-                self.probe.registry.container_answered(&id, outcome, now);
+                self.probe.registry.container_responded(&id, outcome, now);
             }
-            DaemonAnswer::Image(id, outcome) => self.probe.registry.image_answered(&id, outcome),
-            DaemonAnswer::Ping(pong) => {
+            DaemonResponse::Image(id, outcome) => self.probe.registry.image_responded(&id, outcome),
+            DaemonResponse::Ping(pong) => {
                 self.is_pinging = false;
                 self.heard_at = now;
                 match pong {
                     Ok(took) => self.patience = patience(self.probe.config.timing.request_timeout, took),
-                    // Some daemons answer nothing else while they prepare their first list.
+                    // Some daemons respond to nothing else while they prepare their first list.
                     Err(failure @ DaemonFailure::Silent(_)) if self.is_listing && self.listed_at.is_none() => {
                         self.list_problem = Some(failure.reason(self.probe.source, &self.daemon.endpoint));
                     }
@@ -263,17 +263,17 @@ impl<'a> DaemonSession<'a> {
         }
         if self.slow_at.take_if(|slow_at| now >= *slow_at).is_some() && self.listed_at.is_none() {
             let endpoint = &self.daemon.endpoint;
-            let problem = || format!("{endpoint} answers, but has not listed its containers yet: is it busy?");
+            let problem = || format!("{endpoint} responds, but has not listed its containers yet: is it busy?");
             self.list_problem.get_or_insert_with(problem);
         }
         if self.probe.grace_end().is_some_and(|end| now >= end) {
             self.probe.end_grace().await?;
         }
         if now >= self.stats_at {
-            self.stats_at = now + self.probe.config.timing.gauges_every;
+            self.stats_at = now + self.probe.config.timing.metrics_every;
             self.follow_unreadable();
             if let Some(block) = self.stats.block(Timestamp(now_unix().as_millis().try_into().unwrap_or(u64::MAX))) {
-                self.probe.publisher.gauges(block).await?;
+                self.probe.publisher.metrics(block).await?;
             }
         }
         Ok(())
@@ -299,7 +299,7 @@ impl<'a> DaemonSession<'a> {
         }
         let status = self.listed_at.map(|_| self.status());
         let is_ok = status.as_ref().is_some_and(|status| status.state == SourceState::Ok);
-        // The answer to a ping shows whether a problem concerns one request or the whole daemon.
+        // The response to a ping shows whether a problem concerns one request or the whole daemon.
         if self.is_pinging && !is_ok {
             return Ok(());
         }
@@ -338,7 +338,7 @@ impl<'a> DaemonSession<'a> {
         if silent > 0 {
             let command = self.daemon.runtime;
             reasons.push(format!(
-                "the daemon did not answer requests for details of {silent} containers: try `{command} inspect`"
+                "the daemon did not respond to requests for details of {silent} containers: try `{command} inspect`"
             ));
         }
         if containers_refused {
@@ -372,18 +372,18 @@ impl<'a> DaemonSession<'a> {
         self.heard_at + self.probe.config.timing.ping_every
     }
 
-    /// Asks whether the daemon still answers.
+    /// Asks whether the daemon still responds.
     fn ping(&mut self) {
         self.heard_at = Instant::now(); // the next ping follows after the usual time
         if std::mem::replace(&mut self.is_pinging, true) {
             return;
         }
         let (client, limit) = (self.daemon.client.clone(), self.patience);
-        self.answers.push(Box::pin(async move {
+        self.responses.push(Box::pin(async move {
             let asked_at = Instant::now();
             let pong = timeout(limit, client.ping(limit / 2)).await.map_err(|_| DaemonFailure::Silent(limit));
             let pong = pong.and_then(|pong| pong.map_err(|error| DaemonFailure::of(&error)));
-            DaemonAnswer::Ping(pong.map(|_| asked_at.elapsed()))
+            DaemonResponse::Ping(pong.map(|_| asked_at.elapsed()))
         }));
     }
 
@@ -397,10 +397,10 @@ impl<'a> DaemonSession<'a> {
         self.is_listing = true;
         let mark = self.probe.registry.list_mark();
         let (client, limit) = (self.daemon.client.clone(), self.probe.config.timing.request_timeout * LONG_TIMEOUTS);
-        self.answers.push(Box::pin(async move {
+        self.responses.push(Box::pin(async move {
             let list = timeout(limit, client.list()).await;
             let list = list.map_err(|_| DaemonFailure::Silent(limit));
-            DaemonAnswer::List(mark, list.and_then(|list| list.map_err(|error| DaemonFailure::of(&error))))
+            DaemonResponse::List(mark, list.and_then(|list| list.map_err(|error| DaemonFailure::of(&error))))
         }));
     }
 
@@ -411,12 +411,12 @@ impl<'a> DaemonSession<'a> {
             let client = self.daemon.client.clone();
             let (limit, runtime) = (self.patience, self.daemon.runtime);
             let variables = self.probe.config.variables;
-            self.answers.push(match request {
+            self.responses.push(match request {
                 InspectRequest::Container(id) => Box::pin(inspect_container(client, id, runtime, variables, limit)),
                 InspectRequest::Image(id) => Box::pin(inspect_image(client, id, limit)),
             });
         }
-        // A pause is never extended, and some requests are sent between two pauses. So the probe inspects all containers
+        // A backoff is never extended, and some requests are sent between two backoffs. So the probe inspects all containers
         // even of a very long list.
         if !is_resting {
             let rest = self.rest();
@@ -424,13 +424,13 @@ impl<'a> DaemonSession<'a> {
         }
     }
 
-    /// The time for which the probe must pause now, because of the CPU time that it has used.
+    /// The time for which the probe must backoff now, because of the CPU time that it has used.
     fn rest(&mut self) -> Duration {
         self.probe.cpu_budget.rest(Instant::now().into_std(), thread_cpu_time())
     }
 }
 
-/// Time limit of short requests to a daemon that needed the time `took` for its last answer. A busy daemon gets more time than
+/// Time limit of short requests to a daemon that needed the time `took` for its last response. A busy daemon gets more time than
 /// `usual`.
 fn patience(usual: Duration, took: Duration) -> Duration {
     usual.max(took * 2)
@@ -442,19 +442,19 @@ async fn inspect_container(
     runtime: &'static str,
     variables: ShownVariables,
     limit: Duration,
-) -> DaemonAnswer {
-    let answer = timeout(limit, client.container(&id)).await;
-    let container = |answer| convert::container(&answer, runtime, variables).filter(|found| found.id == id);
-    let outcome = outcome(answer.ok(), container);
-    DaemonAnswer::Container(id, Box::new(outcome))
+) -> DaemonResponse {
+    let response = timeout(limit, client.container(&id)).await;
+    let container = |response| convert::container(&response, runtime, variables).filter(|found| found.id == id);
+    let outcome = outcome(response.ok(), container);
+    DaemonResponse::Container(id, Box::new(outcome))
 }
 
-async fn inspect_image(client: DaemonClient, id: ImageId, limit: Duration) -> DaemonAnswer {
-    let answer = timeout(limit, client.image(&id)).await;
-    // For a multi-platform image, the id in the daemon's answer differs from the requested id. Keep the requested id,
+async fn inspect_image(client: DaemonClient, id: ImageId, limit: Duration) -> DaemonResponse {
+    let response = timeout(limit, client.image(&id)).await;
+    // For a multi-platform image, the id in the daemon's response differs from the requested id. Keep the requested id,
     // because the container's fact refers to it.
-    let outcome = outcome(answer.ok(), |answer| Some(Image { id: id.clone(), ..convert::image(&answer)? }));
-    DaemonAnswer::Image(id, outcome)
+    let outcome = outcome(response.ok(), |response| Some(Image { id: id.clone(), ..convert::image(&response)? }));
+    DaemonResponse::Image(id, outcome)
 }
 
 /// The container as this host sees it. Removes the pid if the daemon is on another host, because that pid is not valid on
@@ -468,9 +468,9 @@ fn as_seen_here(outcome: InspectOutcome<Container>, is_local: bool) -> InspectOu
     }
 }
 
-fn outcome<A, T>(answer: Option<Result<A, Error>>, convert: impl FnOnce(A) -> Option<T>) -> InspectOutcome<T> {
-    match answer {
-        Some(Ok(answer)) => convert(answer).map_or(InspectOutcome::Failed, InspectOutcome::Found),
+fn outcome<A, T>(response: Option<Result<A, Error>>, convert: impl FnOnce(A) -> Option<T>) -> InspectOutcome<T> {
+    match response {
+        Some(Ok(response)) => convert(response).map_or(InspectOutcome::Failed, InspectOutcome::Found),
         Some(Err(Error::DockerResponseServerError { status_code: 404, message })) if says_gone(&message) => {
             InspectOutcome::Gone
         }

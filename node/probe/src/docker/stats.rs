@@ -9,7 +9,7 @@ use bollard::models::{ContainerBlkioStatEntry, ContainerCpuStats, ContainerStats
 use futures_util::StreamExt as _;
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
-use topology::model::gauges::{ContainerGauges, ContainerSample};
+use topology::model::metrics::{ContainerMetrics, ContainerSample};
 use topology::{ContainerId, Timestamp};
 
 use super::client::DaemonClient;
@@ -35,7 +35,7 @@ pub(super) struct DockerStatsStreams {
     sender: mpsc::Sender<(ContainerId, ContainerSample)>,
     samples: mpsc::Receiver<(ContainerId, ContainerSample)>,
     rows: BTreeMap<ContainerId, ContainerSample>,
-    /// Whether the last block of gauges had rows. If it had rows, the next block is sent even if it is empty, so that old
+    /// Whether the last block of metrics had rows. If it had rows, the next block is sent even if it is empty, so that old
     /// values disappear.
     has_shown: bool,
 }
@@ -87,7 +87,7 @@ impl DockerStatsStreams {
         while self.tasks.try_join_next().is_some() {}
     }
 
-    /// Whether a stream exists or the last block of gauges had rows.
+    /// Whether a stream exists or the last block of metrics had rows.
     pub(super) fn is_active(&self) -> bool {
         self.has_shown || !self.streams.is_empty()
     }
@@ -107,13 +107,13 @@ impl DockerStatsStreams {
         }
     }
 
-    /// A block of gauges with the newest samples; `None` if there are no samples and the last block was empty too.
-    pub(super) fn block(&mut self, at: Timestamp) -> Option<ContainerGauges> {
+    /// A block of metrics with the newest samples; `None` if there are no samples and the last block was empty too.
+    pub(super) fn block(&mut self, at: Timestamp) -> Option<ContainerMetrics> {
         let has_shown = std::mem::replace(&mut self.has_shown, !self.rows.is_empty());
         if !has_shown && self.rows.is_empty() {
             return None;
         }
-        Some(ContainerGauges::of_rows(at, self.rows.iter().map(|(id, row)| (id.prefix(), *row))))
+        Some(ContainerMetrics::of_rows(at, self.rows.iter().map(|(id, row)| (id.prefix(), *row))))
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 /// Time after which a silent connection is checked, and the interval of further checks.
 const CHECK_EVERY: Duration = Duration::from_secs(15);
 
-/// Time after which a connection ends if the other host no longer answers the kernel's packets.
+/// Time after which a connection ends if the other host no longer responds to the kernel's packets.
 const HOST_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// Connects to `host:port`. The host is a name, an IPv4 address, or an IPv6 address in brackets.

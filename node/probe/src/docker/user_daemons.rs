@@ -1,7 +1,7 @@
 //! Daemons that users run without root permissions: rootless podman and rootless Docker. Their sockets are in the runtime directory of
 //! the user, which exists while the user is logged in, or always if lingering is enabled for the user (loginctl(1)).
 //!
-//! A user can replace such a daemon with any other program, so its answers can be false, slow or long. This module limits what the
+//! A user can replace such a daemon with any other program, so its responses can be false, slow or long. This module limits what the
 //! daemon can add to the map. The process probe checks which processes belong to its containers. The hub ignores its facts about
 //! containers of other users.
 

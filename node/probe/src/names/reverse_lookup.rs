@@ -1,7 +1,7 @@
 //! Decides which reverse lookups are due, and stores their results. This module does no IO and reads no clock. `worker`
 //! sends the queries, and the time is always an argument.
 //!
-//! To spare the DNS servers, the rate of lookups is limited and each answer is cached. The pauses between lookups grow
+//! To spare the DNS servers, the rate of lookups is limited and each answer is cached. The backoffs between lookups grow
 //! while no server answers.
 
 use std::collections::{HashSet, VecDeque};
@@ -34,9 +34,9 @@ const FAILURE_KEPT: Duration = Duration::from_secs(5 * 60);
 /// be repeated.
 const CHECK_KEPT: Duration = Duration::from_secs(15);
 
-/// Limits for the pause of all lookups after a failure.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
+/// Limits for the backoff of all lookups after a failure.
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// Failures in a row after which the resolver counts as broken. Fewer failures may be caused by single addresses.
 const FAILURES_OF_ONE: u32 = 3;
@@ -84,7 +84,7 @@ impl ReverseLookups {
             line: VecDeque::new(),
             in_line: HashSet::new(),
             not_before: None,
-            backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
+            backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
             failures: 0,
             trouble: None,
             learned: 0,
@@ -267,26 +267,26 @@ mod tests {
     }
 
     #[test]
-    fn a_resolver_that_does_not_answer_gets_longer_pauses() {
+    fn a_resolver_that_does_not_answer_gets_longer_backoffs() {
         let mut now = Instant::now();
         let mut look_ups = with(now, 0..20);
-        let mut pauses = Vec::new();
+        let mut backoffs = Vec::new();
         for _ in 0..11 {
             let NextLookup::Ask(address) = look_ups.next(now) else { panic!("a lookup is due") };
             look_ups.answered(now, address, failed());
-            let NextLookup::Wait(until) = look_ups.next(now) else { panic!("no pause") };
-            pauses.push(((until - now).as_secs(), look_ups.trouble().is_some()));
+            let NextLookup::Wait(until) = look_ups.next(now) else { panic!("no backoff") };
+            backoffs.push(((until - now).as_secs(), look_ups.trouble().is_some()));
             now = until;
         }
         let want = [1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300];
         let want: Vec<_> = want.into_iter().enumerate().map(|(index, secs)| (secs, index >= 2)).collect();
-        assert_eq!(pauses, want);
+        assert_eq!(backoffs, want);
         let NextLookup::Ask(address) = look_ups.next(now) else { panic!("a lookup is due") };
         look_ups.answered(now, address, Ok(None));
         assert_eq!(
             (look_ups.next(now), look_ups.trouble()),
             (NextLookup::Wait(now + GAP), None),
-            "one answer ends the pauses"
+            "one answer ends the backoffs"
         );
     }
 

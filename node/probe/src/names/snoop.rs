@@ -1,5 +1,5 @@
 //! Reads DNS questions and answers from the network, within a CPU budget. When the budget is used up, reading pauses. If the
-//! socket's buffer is full before the pause ends, the kernel drops packets, and the status reports the loss.
+//! socket's buffer is full before the backoff ends, the kernel drops packets, and the status reports the loss.
 
 use std::io;
 use std::path::Path;
@@ -22,7 +22,7 @@ pub(super) const BUDGET: f64 = 0.02;
 /// Maximum CPU time saved up for a burst.
 const SAVED_MAX: Duration = Duration::from_millis(100);
 
-/// Pause after all packets were read, so that the packets that arrive during the pause cause only one wake-up. The first
+/// Backoff after all packets were read, so that the packets that arrive during the backoff cause only one wake-up. The first
 /// answer after a quiet time is read at once.
 const GAP: Duration = Duration::from_millis(100);
 
@@ -32,7 +32,7 @@ const BATCH: usize = 64;
 /// Interval at which the kernel is asked whether it has dropped packets.
 const DROPS_EVERY: Duration = Duration::from_secs(1);
 
-/// If the socket works for this time, the pause after its next failure is short again.
+/// If the socket works for this time, the backoff after its next failure is short again.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(5 * 60);
 
 /// Reads answers in the network namespace of process `door`. Never returns.
@@ -51,10 +51,10 @@ pub(super) async fn run(proc_root: &Path, door: u32, shared: &NameWorkerState) {
             }
             Err(error) => error,
         };
-        let pause = backoff.failed(Instant::now());
-        tracing::debug!(%error, retry = ?pause, "cannot read DNS answers");
+        let delay = backoff.failed(Instant::now());
+        tracing::debug!(%error, retry = ?delay, "cannot read DNS answers");
         shared.fails_to_snoop(error.to_string());
-        sleep(pause).await;
+        sleep(delay).await;
     }
 }
 
@@ -155,7 +155,7 @@ impl SnoopCpuBudget {
         Self { saved: SAVED_MAX.as_secs_f64(), at: now }
     }
 
-    /// Subtracts the CPU time `used` up to `now`. Returns the pause after which the savings are no longer negative.
+    /// Subtracts the CPU time `used` up to `now`. Returns the backoff after which the savings are no longer negative.
     fn spend(&mut self, now: Instant, used: Duration) -> Duration {
         let earned = now.saturating_duration_since(self.at).as_secs_f64() * BUDGET;
         self.saved = (self.saved + earned).min(SAVED_MAX.as_secs_f64()) - used.as_secs_f64();
@@ -211,11 +211,11 @@ mod tests {
     }
 
     #[test]
-    fn use_beyond_the_savings_causes_a_pause() {
+    fn use_beyond_the_savings_causes_a_backoff() {
         let ms = Duration::from_millis;
         let start = Instant::now();
         let cases: [(&[(u64, u64)], u64); 6] = [
-            // columns, in ms: time and duration of each use, expected pause after the last use
+            // columns, in ms: time and duration of each use, expected backoff after the last use
             (&[(0, 0)], 0),
             (&[(0, 100)], 0),
             (&[(0, 102)], 100),

@@ -32,7 +32,7 @@ const ATTEMPTS: usize = 2;
 /// Time after which `/etc/resolv.conf` is read again.
 const RESOLVER_KEPT: Duration = Duration::from_secs(30);
 
-/// Runs the worker thread until `stop`. A failed thread is started again after a pause.
+/// Runs the worker thread until `stop`. A failed thread is started again after a backoff.
 pub(super) async fn run_restarting(config: Config, shared: Arc<NameWorkerState>, stop: CancellationToken) {
     let work = move |shared: Arc<NameWorkerState>| {
         let config = config.clone();
@@ -58,10 +58,10 @@ async fn keep_at<F: Future<Output = ()>>(
             Err(error) => Some(format!("cannot start its thread: {error}")),
         };
         let Some(failure) = failure.filter(|_| !stop.is_cancelled()) else { return };
-        let pause = backoff.failed(now());
-        tracing::error!(failure, retry = ?pause, "the thread for DNS names failed");
+        let delay = backoff.failed(now());
+        tracing::error!(failure, retry = ?delay, "the thread for DNS names failed");
         shared.set_failure(Some(failure));
-        if stop.run_until_cancelled(sleep(pause)).await.is_none() {
+        if stop.run_until_cancelled(sleep(delay)).await.is_none() {
             return;
         }
     }
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_thread_that_panics_is_reported_and_restarted_after_growing_pauses() {
+    async fn a_thread_that_panics_is_reported_and_restarted_after_growing_backoffs() {
         let (shared, stop) = (Arc::new(NameWorkerState::new()), CancellationToken::new());
         let (started, mut starts) = mpsc::unbounded_channel();
         let work = move |shared: Arc<NameWorkerState>| {
@@ -238,13 +238,13 @@ mod tests {
         };
         let keeping = tokio::spawn(keep_at(work, Arc::clone(&shared), stop.clone()));
         starts.recv().await.expect("the work starts");
-        for pause in [1, 2, 4, 8].map(Duration::from_secs) {
+        for backoff in [1, 2, 4, 8].map(Duration::from_secs) {
             assert_eq!(failure(&shared).await, "the probe crashed and will be started again; see the log");
             assert!(!shared.known.is_poisoned(), "the next thread gets a clean state");
             let failed_at = tokio::time::Instant::now();
             starts.recv().await.expect("the work starts");
             let waited = failed_at.elapsed();
-            assert!((pause - TICK..=pause + TICK).contains(&waited), "{waited:?} for {pause:?}");
+            assert!((backoff - TICK..=backoff + TICK).contains(&waited), "{waited:?} for {backoff:?}");
         }
         stop.cancel();
         keeping.await.expect("it ends with `stop`");

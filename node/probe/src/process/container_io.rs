@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use topology::model::fact::Process;
-use topology::model::gauges::IoRates;
+use topology::model::metrics::IoRates;
 use topology::{ContainerId, Netns};
 
 use super::procfs::Procfs;
@@ -26,7 +26,7 @@ const IDLE_MEASUREMENTS: u32 = 6;
 const NET_DEV_BYTES_MAX: usize = 32 * 1024;
 
 /// Maximum number of processes whose disk IO is added. A container with more has a value only if its cgroup has one.
-const SUMMED_PROCESSES_MAX: usize = 256;
+const AGGREGATED_PROCESSES_MAX: usize = 256;
 
 /// The only program in the sandbox of a Kubernetes pod. The map hides sandboxes by default.
 const SANDBOX_PROGRAM: &str = "pause";
@@ -147,7 +147,7 @@ impl<'a> ProcessIoFiles<'a> {
     /// The disk IO of a container's processes. The kernel adds the counters of an ended process to those of its parent.
     fn disk(&mut self, id: &ContainerId) -> Option<IoCounters> {
         let members = self.members.get_or_init(|| Members::of(self.processes));
-        let processes = members.of_container.get(id).filter(|all| all.len() <= SUMMED_PROCESSES_MAX)?;
+        let processes = members.of_container.get(id).filter(|all| all.len() <= AGGREGATED_PROCESSES_MAX)?;
         let mut buffer = [0; 512];
         let read = |process: &&Process| {
             let bytes = self.procfs.read(process.id.pid, "io", &mut buffer).ok()?;

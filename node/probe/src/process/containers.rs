@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use topology::model::fact::Container;
-use topology::model::gauges::{ContainerGauges, ContainerSample};
+use topology::model::metrics::{ContainerMetrics, ContainerSample};
 use topology::{ContainerId, ProcessId, Timestamp};
 
 use super::container_io::{ContainerIo, ProcessIoFiles};
@@ -45,7 +45,7 @@ pub(super) struct CgroupContainers {
     boot_id: String,
     /// Whether containers were left out because of a limit.
     is_full: bool,
-    /// Whether somebody looks at the gauges.
+    /// Whether somebody looks at the metrics.
     pub(super) is_watched: bool,
 }
 
@@ -242,7 +242,7 @@ impl CgroupContainers {
         })
     }
 
-    /// Measures all containers. The gauges have a row for each container whose CPU time can be read. The set has the ids of
+    /// Measures all containers. The metrics have a row for each container whose CPU time can be read. The set has the ids of
     /// the containers without a row. This includes `expected` containers that have no known cgroup.
     pub(super) fn measure<'a>(
         &mut self,
@@ -251,7 +251,7 @@ impl CgroupContainers {
         capacity: HostCapacity,
         expected: impl Iterator<Item = &'a ContainerId>,
         files: &mut ProcessIoFiles<'_>,
-    ) -> (ContainerGauges, BTreeSet<ContainerId>) {
+    ) -> (ContainerMetrics, BTreeSet<ContainerId>) {
         let mut unmeasured: BTreeSet<ContainerId> = expected.cloned().collect();
         let mut rows = Vec::with_capacity(self.tracked.len());
         for (id, container) in &mut self.tracked {
@@ -272,7 +272,7 @@ impl CgroupContainers {
                 }
             }
         }
-        (ContainerGauges::of_rows(at, rows), unmeasured)
+        (ContainerMetrics::of_rows(at, rows), unmeasured)
     }
 }
 

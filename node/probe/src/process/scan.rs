@@ -1,4 +1,4 @@
-//! Scans a `/proc` tree again and again, and derives facts and gauges. Time is an argument, so tests can scan recorded
+//! Scans a `/proc` tree again and again, and derives facts and metrics. Time is an argument, so tests can scan recorded
 //! trees.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use topology::model::fact::{Fact, SourceState, SourceStatus};
-use topology::model::gauges::{ContainerGauges, ProcessGauges};
+use topology::model::metrics::{ContainerMetrics, ProcessMetrics};
 use topology::{ContainerId, FactKey, Netns, ProcessId, Timestamp};
 
 use super::container_io::ProcessIoFiles;
@@ -75,10 +75,10 @@ pub struct ProcessScanResult {
     /// All processes, and the containers found by cgroup names.
     pub facts: Option<BTreeMap<FactKey, Fact>>,
     /// The use of resources, from regular scans.
-    pub gauges: Option<(ProcessGauges, ContainerGauges)>,
+    pub metrics: Option<(ProcessMetrics, ContainerMetrics)>,
     /// All processes, for other probes.
     pub table: Option<Arc<ProcessTable>>,
-    /// Running containers without gauges, because they cannot be measured.
+    /// Running containers without metrics, because they cannot be measured.
     pub unmeasured: Option<UnmeasuredContainers>,
     /// The status of the probe.
     pub status: SourceStatus,
@@ -141,7 +141,7 @@ impl ProcessScanner {
         }
     }
 
-    /// Sets whether somebody looks at the gauges, which is the default. If not, only every fifth regular scan measures a
+    /// Sets whether somebody looks at the metrics, which is the default. If not, only every fifth regular scan measures a
     /// container. The other scans repeat its last values.
     pub fn set_watched(&mut self, is_watched: bool) {
         self.containers.is_watched = is_watched;
@@ -170,12 +170,12 @@ impl ProcessScanner {
         if changed || users_changed || runtime_changed || self.scans == 1 {
             changed |= self.assign_containers_and_users() | (self.scans == 1);
         }
-        let gauges = is_regular.then(|| self.measure(&mut procfs, now, elapsed.unwrap_or_default()));
+        let metrics = is_regular.then(|| self.measure(&mut procfs, now, elapsed.unwrap_or_default()));
         self.procfs = Some(procfs);
-        let unmeasured = gauges.as_ref().and_then(|(_, _, missing)| self.note_unmeasured(missing));
+        let unmeasured = metrics.as_ref().and_then(|(_, _, missing)| self.note_unmeasured(missing));
         ProcessScanResult {
             facts: changed.then(|| self.facts()),
-            gauges: gauges.map(|(processes, containers, _)| (processes, containers)),
+            metrics: metrics.map(|(processes, containers, _)| (processes, containers)),
             table: changed.then(|| Arc::new(self.table())),
             unmeasured,
             status: self.coverage().source(),
@@ -440,29 +440,29 @@ impl ProcessScanner {
         ProcessTable { rows: self.known.iter().map(|(pid, known)| (*pid, known.row())).collect() }
     }
 
-    /// Gauges of processes and containers since the last regular scan, and the containers that could not be measured.
+    /// Metrics of processes and containers since the last regular scan, and the containers that could not be measured.
     fn measure(
         &mut self,
         procfs: &mut Procfs,
         now: ClockReading,
         elapsed: Duration,
-    ) -> (ProcessGauges, ContainerGauges, BTreeSet<ContainerId>) {
+    ) -> (ProcessMetrics, ContainerMetrics, BTreeSet<ContainerId>) {
         self.last_regular_scan = Some(now.clock);
-        let mut gauges = ProcessGauges { at: now.at, ..ProcessGauges::default() };
+        let mut metrics = ProcessMetrics { at: now.at, ..ProcessMetrics::default() };
         for (pid, known) in &mut self.known {
             let before = known.cpu_ticks_before.replace(known.cpu_ticks).unwrap_or(known.cpu_ticks);
             let ticks = known.cpu_ticks.saturating_sub(before);
             let ms = ticks.saturating_mul(1000) / self.config.ticks_per_second.max(1);
-            gauges.pids.push(*pid);
-            gauges.cpu.push(rate(Duration::from_millis(ms), elapsed, self.kernel.cpus));
-            gauges.memory_kib.push(known.resident_pages.saturating_mul(self.config.page_bytes) / 1024);
-            gauges.open_files.push(known.open_files);
+            metrics.pids.push(*pid);
+            metrics.cpu.push(rate(Duration::from_millis(ms), elapsed, self.kernel.cpus));
+            metrics.memory_kib.push(known.resident_pages.saturating_mul(self.config.page_bytes) / 1024);
+            metrics.open_files.push(known.open_files);
         }
         let capacity = HostCapacity { cpus: self.kernel.cpus, memory_bytes: self.kernel.memory_bytes };
         let mut files = ProcessIoFiles::new(procfs, &self.known, self.host_netns);
         let (containers, missing) =
             self.containers.measure(now.clock, now.at, capacity, self.inits.values(), &mut files);
-        (gauges, containers, missing)
+        (metrics, containers, missing)
     }
 
     fn note_unmeasured(&mut self, missing: &BTreeSet<ContainerId>) -> Option<UnmeasuredContainers> {
@@ -495,7 +495,7 @@ impl ProcessScanner {
         let reason = format!("cannot read {}: {error}", self.config.proc_root.display());
         ProcessScanResult {
             facts: had_some.then(BTreeMap::new),
-            gauges: None,
+            metrics: None,
             table: had_some.then(Arc::default),
             unmeasured: None,
             status: SourceStatus { state: SourceState::Off, mode: String::new(), reason },

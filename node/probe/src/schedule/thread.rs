@@ -98,7 +98,7 @@ impl EarlyRoundTrigger {
     }
 
     /// Waits until `due` and ignores requests for rounds. Returns false if the probe has been stopped.
-    fn pause(&self, due: Instant) -> bool {
+    fn backoff(&self, due: Instant) -> bool {
         loop {
             match self.wait_until(due) {
                 RoundRequest::Quiet => return true,
@@ -128,7 +128,7 @@ impl EarlyRoundTrigger {
 }
 
 /// Runs the rounds of a probe in its own thread, as `schedule` says, until `stop` is cancelled or the hub is gone.
-/// `start` creates the probe. If a round panics, `start` is called again after a pause: see [`supervise`]. The returned
+/// `start` creates the probe. If a round panics, `start` is called again after a backoff: see [`supervise`]. The returned
 /// task ends when the thread ends. After `stop`, a waiting thread ends at once, and a working thread after its current
 /// round.
 ///
@@ -154,7 +154,7 @@ pub fn spawn<R: FnMut(ClockReading) -> RoundReport>(
         let started = std::thread::Builder::new().name(format!("scope-{}", schedule.name)).spawn(move || {
             let _dropped_at_the_end = ended;
             let work = || run(schedule, &of_thread, &trigger, &mut start());
-            supervise(schedule, &of_thread, |due| trigger.pause(due), work);
+            supervise(schedule, &of_thread, |due| trigger.backoff(due), work);
         });
         match started {
             Err(error) => {
@@ -184,13 +184,13 @@ pub fn spawn<R: FnMut(ClockReading) -> RoundReport>(
 pub fn supervise(
     schedule: ProbeSchedule,
     updates: &UpdateSender,
-    mut pause: impl FnMut(Instant) -> bool,
+    mut backoff: impl FnMut(Instant) -> bool,
     work: impl FnMut(),
 ) {
     restart_after_panic(work, |due| {
         let mut last_words =
             failure_updates(schedule, "the probe crashed and will be started again; see the log").into_iter();
-        last_words.all(|last| updates.blocking_send(last).is_ok()) && pause(due)
+        last_words.all(|last| updates.blocking_send(last).is_ok()) && backoff(due)
     });
 }
 
@@ -383,12 +383,12 @@ mod tests {
     }
 
     #[test]
-    fn only_a_stop_ends_a_pause_early() {
+    fn only_a_stop_ends_a_backoff_early() {
         let (nudge, start) = (EarlyRoundTrigger::default(), Instant::now());
         nudge.trigger_early_round();
-        assert!(nudge.pause(start + Duration::from_millis(20)) && start.elapsed() >= Duration::from_millis(20));
+        assert!(nudge.backoff(start + Duration::from_millis(20)) && start.elapsed() >= Duration::from_millis(20));
         nudge.stop();
-        assert!(!nudge.pause(start + LONG));
+        assert!(!nudge.backoff(start + LONG));
     }
 
     #[test]

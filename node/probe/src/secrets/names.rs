@@ -57,7 +57,7 @@ impl Meaning {
         }
         match last {
             b"url" | b"uri" if previous.ends_with(b"hook") => meaning, // The URL of a webhook is enough to use it.
-            b"id" if previous == b"secret" => meaning,                 // Vault's secret id is one half of a login.
+            b"id" if previous == b"secret" => meaning,                 // Vault's secret id is one half of a token.
             b"user" if previous == b"basicauth" => meaning, // Traefik's list of users contains hashes of their passwords.
             b"key" | b"token" => meaning.min(key_meaning),
             // The hash of a password is enough to guess the password. Keys and tokens are too long for this.

@@ -65,8 +65,8 @@ const FORMATS: [(Body, &[&str]); 43] = [
     (Alphanumeric, &["LTAI", "SCW", "EZAK", "bkua_", "phx_", "EAAC", "EAAM"]), // Alibaba, Scaleway, EasyPost, Facebook
     (Hex, &["SK", "dapi", "key-", "pul-", "shippo_live_"]),                  // Twilio, Databricks, Mailgun, Pulumi
     (Any, &["AGE-SECRET-KEY-1", "CFPAT-", "duffel_live_", "sha256~"]),       // age, Contentful, Duffel, OpenShift
-    (Any, &["v4.public."]), // PASETO, such as the logins of this program
-    (Any, &["eyJ"]),        // JSON Web Token (RFC 7519), and other JSON in base64, such as the logins of Docker
+    (Any, &["v4.public."]), // PASETO, such as the tokens of this program
+    (Any, &["eyJ"]),        // JSON Web Token (RFC 7519), and other JSON in base64, such as the tokens of Docker
     (Any, &["$1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$y$", "$apr1$", "$argon2"]), // hashes of passwords
     (Any, &["$$2a$$", "$$2b$$", "$$2y$$", "$$apr1$$"]), // hashes in a file of docker compose
     // Private keys in PEM, encoded as base64: `-----BEGIN PRIVATE KEY`, also with `RSA`, `EC`, `DSA`, `OPENSSH`, `ENCRYPTED`

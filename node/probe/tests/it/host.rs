@@ -6,7 +6,7 @@ use probe::host::{Config, HostProbe};
 use probe::schedule::{ClockReading, RoundReport, read_clocks};
 use probe::{ProbeUpdate, SourceId};
 use topology::model::fact::{Fact, Host, SourceState};
-use topology::model::gauges::{Gauges, HostGauges};
+use topology::model::metrics::{HostMetrics, MetricBlock};
 use topology::{FactKey, Netns, Timestamp};
 
 use crate::tree::{Tree, debian};
@@ -25,9 +25,9 @@ fn host(round: &RoundReport) -> Option<Host> {
     })
 }
 
-fn gauges(round: &RoundReport) -> Option<HostGauges> {
+fn metrics(round: &RoundReport) -> Option<HostMetrics> {
     round.updates.iter().find_map(|update| match update {
-        ProbeUpdate::Gauges(_, Gauges::Host(gauges)) => Some(gauges.clone()),
+        ProbeUpdate::MetricBlock(_, MetricBlock::Host(metrics)) => Some(metrics.clone()),
         _ => None,
     })
 }
@@ -50,7 +50,7 @@ fn a_recorded_host_is_published_once() {
     };
     assert_eq!(told, want);
     assert_eq!(round.status.state, SourceState::Ok);
-    let figures = gauges(&round).expect("gauges");
+    let figures = metrics(&round).expect("gauges");
     assert_eq!((figures.cpu, figures.memory_kib, figures.load1), (0, 1_500_000, 52));
     assert_eq!(host(&probe.round(now)), None, "nothing has changed");
 }
@@ -70,14 +70,14 @@ fn busy_time_is_measured_between_rounds() {
     // In 2 s two CPUs have 400 ticks. 100 of them were not idle.
     tree.edit("stat", "cpu  10000 200 5000 80000", "cpu  10060 200 5040 80300");
     let second = ClockReading { clock: first.clock + Duration::from_secs(2), ..first };
-    assert_eq!(gauges(&probe.round(second)).expect("gauges").cpu, 2500);
+    assert_eq!(metrics(&probe.round(second)).expect("gauges").cpu, 2500);
 }
 
 #[test]
 fn missing_files_give_a_reason_but_do_not_end_the_probe() {
     let empty = tempfile::tempdir().expect("a directory");
     let round = probe(empty.path(), None).round(read_clocks());
-    assert_eq!((round.status.state, gauges(&round)), (SourceState::Degraded, None));
+    assert_eq!((round.status.state, metrics(&round)), (SourceState::Degraded, None));
     assert!(round.status.reason.contains("cannot read CPU, memory and load"), "{}", round.status.reason);
     assert_eq!(host(&round).expect("a fact").cpus, 1);
 }
@@ -101,7 +101,7 @@ fn the_values_of_this_machine_are_plausible() {
     assert!(!host.name.is_empty() && !host.kernel.is_empty() && host.cpus >= 1, "{host:?}");
     assert!(host.memory_bytes > 64 << 20 && host.netns.is_some(), "{host:?}");
     assert!(host.booted_at > Timestamp(1_000_000_000_000) && host.booted_at < read_clocks().at, "{host:?}");
-    let figures = gauges(&round).expect("gauges");
+    let figures = metrics(&round).expect("gauges");
     assert!(figures.memory_kib > 0 && figures.memory_kib * 1024 < host.memory_bytes, "{figures:?}");
 }
 

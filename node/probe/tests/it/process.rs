@@ -146,10 +146,10 @@ fn containers_are_found_and_measured_by_their_cgroups() {
     ];
     assert_eq!(rows, want);
     assert_eq!(found[WEB].started_at, Some(Timestamp(1_795_339_800_000 + 200_000)));
-    let (_, gauges) = scanned.gauges.expect("gauges");
-    assert_eq!(gauges.containers, [id(WEB).prefix(), id(REDIS).prefix()]);
-    assert_eq!(gauges.memory_kib, [(20_971_520 - 10_485_760) / 1024, (33_554_432 - 2_097_152) / 1024]);
-    assert_eq!(gauges.memory_max_kib, [262_144, 8_000_000], "the host's memory where there is no limit");
+    let (_, metrics) = scanned.metrics.expect("gauges");
+    assert_eq!(metrics.containers, [id(WEB).prefix(), id(REDIS).prefix()]);
+    assert_eq!(metrics.memory_kib, [(20_971_520 - 10_485_760) / 1024, (33_554_432 - 2_097_152) / 1024]);
+    assert_eq!(metrics.memory_max_kib, [262_144, 8_000_000], "the host's memory where there is no limit");
     let unmeasured = scanned.unmeasured.expect("java's usage is not recorded");
     assert_eq!(*unmeasured, [id(JAVA)].into());
 }
@@ -175,9 +175,9 @@ fn without_a_memory_controller_the_cpu_is_still_measured() {
     let now = read_clocks();
     scan.scan_once(now, &none());
     tree.write(&format!("{of_web}/cpu.stat"), b"usage_usec 9000000000\n");
-    let (_, gauges) = scan.scan_once(later(now, BEAT), &none()).gauges.expect("gauges");
-    let row = gauges.containers.binary_search(&id(WEB).prefix()).expect("a row");
-    assert_eq!((gauges.cpu[row], gauges.memory_kib[row]), (10_000, 0));
+    let (_, metrics) = scan.scan_once(later(now, BEAT), &none()).metrics.expect("gauges");
+    let row = metrics.containers.binary_search(&id(WEB).prefix()).expect("a row");
+    assert_eq!((metrics.cpu[row], metrics.memory_kib[row]), (10_000, 0));
 }
 
 #[test]
@@ -189,8 +189,8 @@ fn without_viewers_every_fifth_scan_measures_a_container() {
         tree.write(&file, format!("usage_usec {used_ms}000\n").as_bytes());
         now = later(now, BEAT);
         scan.set_watched(is_watched);
-        let (_, gauges) = scan.scan_once(now, &none()).gauges.expect("gauges");
-        gauges.cpu[gauges.containers.binary_search(&id(WEB).prefix()).expect("a row")]
+        let (_, metrics) = scan.scan_once(now, &none()).metrics.expect("gauges");
+        metrics.cpu[metrics.containers.binary_search(&id(WEB).prefix()).expect("a row")]
     };
     let [_, first, rest @ ..] = [0, 400, 400, 4400, 4400, 4400, 4400].map(|used_ms| cpu(false, used_ms));
     assert!(first > 0, "a new container is measured twice");
@@ -226,9 +226,9 @@ impl IoLab {
         let file = format!("cgroup/unified/system.slice/docker-{WEB}.scope/io.stat");
         self.tree.write(&file, format!("8:0 rbytes={three} wbytes={four} rios=1 wios=1\n").as_bytes());
         self.now = later(self.now, BEAT);
-        let (_, gauges) = self.scan.scan_once(self.now, &none()).gauges.expect("gauges");
-        let row = |name| gauges.containers.binary_search(&id(name).prefix()).expect("a row");
-        [WEB, REDIS].map(|name| gauges.rates().map(|column| column[row(name)].bytes_per_second()))
+        let (_, metrics) = self.scan.scan_once(self.now, &none()).metrics.expect("gauges");
+        let row = |name| metrics.containers.binary_search(&id(name).prefix()).expect("a row");
+        [WEB, REDIS].map(|name| metrics.rates().map(|column| column[row(name)].bytes_per_second()))
     }
 }
 
@@ -286,8 +286,8 @@ fn a_container_that_moves_to_other_cgroups_is_measured_there() {
     let mut now = read_clocks();
     let mut measured = || {
         now = later(now, BEAT);
-        let (_, gauges) = scan.scan_once(now, &none()).gauges.expect("gauges");
-        gauges.containers.contains(&id(REDIS).prefix())
+        let (_, metrics) = scan.scan_once(now, &none()).metrics.expect("gauges");
+        metrics.containers.contains(&id(REDIS).prefix())
     };
     assert!(!measured(), "no cgroup has its CPU time");
     tree.write("3000/cgroup", &whole);
@@ -474,22 +474,22 @@ fn a_process_is_in_the_container_of_its_nearest_known_ancestor() {
 }
 
 #[test]
-fn gauges_are_rates_since_the_last_regular_scan() {
+fn metrics_are_rates_since_the_last_regular_scan() {
     let tree = Tree::of_debian();
     let mut scan = scan(tree.root());
     let now = read_clocks();
-    let (first, _) = scan.scan_once(now, &none()).gauges.expect("gauges");
-    let row = |gauges: &topology::model::gauges::ProcessGauges, pid: u32| {
-        let row = gauges.pids.binary_search(&pid).expect("a row");
-        (gauges.cpu[row], gauges.memory_kib[row], gauges.open_files[row])
+    let (first, _) = scan.scan_once(now, &none()).metrics.expect("gauges");
+    let row = |metrics: &topology::model::metrics::ProcessMetrics, pid: u32| {
+        let row = metrics.pids.binary_search(&pid).expect("a row");
+        (metrics.cpu[row], metrics.memory_kib[row], metrics.open_files[row])
     };
     assert_eq!((row(&first, 3000), row(&first, 15)), ((0, 10_400, 8), (0, 0, 0)));
     tree.edit("3000/stat", " 700 300 0 0 ", " 760 320 0 0 ");
     let early = scan.scan_once(later(now, BEAT / 10), &none());
-    assert!(early.gauges.is_none() && early.facts.is_none(), "an early scan without changes reports nothing");
+    assert!(early.metrics.is_none() && early.facts.is_none(), "an early scan without changes reports nothing");
     let scanned = scan.scan_once(later(now, BEAT), &none());
-    assert!(scanned.facts.is_none() && scanned.table.is_none(), "gauges are not facts");
-    let (second, _) = scanned.gauges.expect("gauges");
+    assert!(scanned.facts.is_none() && scanned.table.is_none(), "metrics are not facts");
+    let (second, _) = scanned.metrics.expect("gauges");
     assert_eq!(row(&second, 3000), (2000, 10_400, 8), "0.8 s in 2 s on two CPUs");
 }
 
@@ -612,8 +612,10 @@ async fn the_probe_reports_its_scans_and_scans_early_when_a_container_starts() {
     while said.len() < 4 {
         said.push(match hub.recv().await.expect("the probe runs") {
             ProbeUpdate::Facts(SourceId::Process, facts) => format!("{} facts", facts.len()),
-            ProbeUpdate::Gauges(_, topology::model::gauges::Gauges::Processes(_)) => "Processes".to_owned(),
-            ProbeUpdate::Gauges(_, topology::model::gauges::Gauges::Containers(_)) => "Containers".to_owned(),
+            ProbeUpdate::MetricBlock(_, topology::model::metrics::MetricBlock::Processes(_)) => "Processes".to_owned(),
+            ProbeUpdate::MetricBlock(_, topology::model::metrics::MetricBlock::Containers(_)) => {
+                "Containers".to_owned()
+            }
             ProbeUpdate::Status(SourceId::Process, source) => format!("{:?}", source.state),
             other => panic!("{other:?}"),
         });
@@ -724,14 +726,14 @@ fn a_scan_finds_this_process() {
     let booted_at = probe::host::HostResources::read(Path::new("/proc")).booted_at.0;
     let started_at = booted_at + us.id.start * 1000 / Config::new(PathBuf::new()).ticks_per_second;
     assert!(started_at.abs_diff(read_clocks().at.0) < 600_000, "started at {started_at}");
-    let (gauges, _) = first.gauges.expect("gauges");
-    let row = gauges.pids.binary_search(&us.id.pid).expect("a row");
-    assert!(gauges.memory_kib[row] > 500 && gauges.open_files[row] >= 3, "{} KiB", gauges.memory_kib[row]);
+    let (metrics, _) = first.metrics.expect("gauges");
+    let row = metrics.pids.binary_search(&us.id.pid).expect("a row");
+    assert!(metrics.memory_kib[row] > 500 && metrics.open_files[row] >= 3, "{} KiB", metrics.memory_kib[row]);
 
     let held: Vec<_> = (0..50).map(|_| std::fs::File::open("/dev/null").expect("opened")).collect();
     let counted = (1..=15).any(|beat| {
-        let (gauges, _) = scan.scan_once(later(now, BEAT * beat), &none()).gauges.expect("gauges");
-        gauges.open_files[gauges.pids.binary_search(&us.id.pid).expect("a row")] >= 53
+        let (metrics, _) = scan.scan_once(later(now, BEAT * beat), &none()).metrics.expect("gauges");
+        metrics.open_files[metrics.pids.binary_search(&us.id.pid).expect("a row")] >= 53
     });
     assert!(counted, "{} more open files", held.len());
 

@@ -65,9 +65,9 @@ pub(super) async fn start(
     let (container_id, exec_id) = (id.to_string(), format!("scope-{}", start.mark));
     let size = request.tty.then_some(request.size);
     let command = Command { client: container.client, container_id, exec_id, size };
-    let (reply, answer) = oneshot::channel();
+    let (reply, response) = oneshot::channel();
     sessions.spawn(command.run(sessions.clone(), start, process, slot, reply));
-    answer.await.unwrap_or_else(|_| Err(ControlError::Unavailable("this peer stops".to_owned())))
+    response.await.unwrap_or_else(|_| Err(ControlError::Unavailable("this peer stops".to_owned())))
 }
 
 /// Describes the command for containerd. This is the description of the container's main process, with other arguments. So the command
@@ -222,8 +222,8 @@ impl Command {
     /// Waits for the exit code.
     async fn wait(&self) -> Result<i32, RuntimeError> {
         let (container_id, exec_id) = self.ids();
-        let answer = self.client.with_limit(START_LIMIT).call(&WaitRequest { container_id, exec_id }).await?;
-        Ok(i32::try_from(answer.exit_status).unwrap_or(i32::MAX))
+        let response = self.client.with_limit(START_LIMIT).call(&WaitRequest { container_id, exec_id }).await?;
+        Ok(i32::try_from(response.exit_status).unwrap_or(i32::MAX))
     }
 
     /// Lets containerd forget the command, which has ended.

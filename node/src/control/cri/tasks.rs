@@ -11,10 +11,10 @@ use prost::Message;
 
 /// Implements [`RuntimeRequest`] for a message.
 macro_rules! request {
-    ($request:ident, $method:literal, $answer:ident) => {
+    ($request:ident, $method:literal, $response:ident) => {
         impl RuntimeRequest for $request {
             const METHOD: &'static str = concat!("/containerd.services.tasks.v1.Tasks/", $method);
-            type Answer = $answer;
+            type Response = $response;
         }
     };
 }

@@ -16,14 +16,14 @@ use serde_json::Value;
 use tokio::time::timeout;
 use ui::control::ControlError;
 
-/// Maximum size of an answer that is read at once. The longest ones are descriptions of containers.
-const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Maximum size of a response that is read at once. The longest ones are descriptions of containers.
+const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Longest error message that is passed on.
 const MESSAGE_BYTES_MAX: usize = 1024;
 
-/// Time limit of requests that the daemon answers at once.
-pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time limit of requests that the daemon responds at once.
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A client of one daemon.
 #[derive(Clone, Debug)]
@@ -39,13 +39,13 @@ pub(super) struct DockerRequest {
     /// Path and query. Their parts must be safe in a URL.
     path: String,
     body: Option<Value>,
-    /// Time limit for the start of the answer.
+    /// Time limit for the start of the response.
     limit: Duration,
 }
 
 impl DockerRequest {
     pub(super) fn new(method: Method, path: String) -> Self {
-        Self { method, path, body: None, limit: ANSWER_TIMEOUT }
+        Self { method, path, body: None, limit: RESPONSE_TIMEOUT }
     }
 
     pub(super) fn get(path: String) -> Self {
@@ -66,29 +66,29 @@ impl DockerRequest {
 }
 
 impl DockerClient {
-    /// Sends a request, and returns its answer if the daemon has done what was asked.
+    /// Sends a request, and returns its response if the daemon has done what was asked.
     pub(super) async fn send(&self, request: DockerRequest) -> Result<Response<Incoming>, ControlError> {
-        // With HTTP/1.0 the answer has no chunks. Docker would put each line of a log into its own chunk.
+        // With HTTP/1.0 the response has no chunks. Docker would put each line of a log into its own chunk.
         self.send_with(request, |http| *http.version_mut() = Version::HTTP_10).await
     }
 
-    /// Sends a request and reads the JSON of its answer.
+    /// Sends a request and reads the JSON of its response.
     pub(super) async fn json<T: DeserializeOwned>(&self, request: DockerRequest) -> Result<T, ControlError> {
-        let answer = self.send(request).await?.into_body();
-        let bytes = timeout(ANSWER_TIMEOUT, http1::read(answer, ANSWER_BYTES_MAX)).await;
-        let bytes = bytes.map_err(|_| self.silent(ANSWER_TIMEOUT))?.map_err(|error| self.failed(&error))?;
-        // The text of the error can quote the answer, which contains the arguments and variables of a container.
+        let response = self.send(request).await?.into_body();
+        let bytes = timeout(RESPONSE_TIMEOUT, http1::read(response, RESPONSE_BYTES_MAX)).await;
+        let bytes = bytes.map_err(|_| self.silent(RESPONSE_TIMEOUT))?.map_err(|error| self.failed(&error))?;
+        // The text of the error can quote the response, which contains the arguments and variables of a container.
         serde_json::from_slice(&bytes)
-            .map_err(|error| self.failed(&format_args!("its answer is invalid at column {}", error.column())))
+            .map_err(|error| self.failed(&format_args!("its response is invalid at column {}", error.column())))
     }
 
     /// Sends a request after which the connection carries the input and output of a program.
     pub(super) async fn upgrade(&self, request: DockerRequest) -> Result<TokioIo<Upgraded>, ControlError> {
-        let answer = self.send_with(request, |http| {
+        let response = self.send_with(request, |http| {
             http.headers_mut().insert(CONNECTION, "Upgrade".parse().expect("a valid header"));
             http.headers_mut().insert(UPGRADE, "tcp".parse().expect("a valid header"));
         });
-        let connection = hyper::upgrade::on(answer.await?).await;
+        let connection = hyper::upgrade::on(response.await?).await;
         Ok(TokioIo::new(connection.map_err(|error| self.failed(&error))?))
     }
 
@@ -103,17 +103,17 @@ impl DockerClient {
             Request::builder().method(method).uri(path).header(CONTENT_TYPE, "application/json").body(Full::new(body));
         let mut http = http.map_err(|error| self.failed(&error))?;
         prepare(&mut http);
-        let answer = timeout(limit, exchange(&self.endpoint, self.user, http)).await;
-        let answer = answer.map_err(|_| self.silent(limit))?.map_err(|error| self.failed(&error))?;
-        if answer.status().is_success() || answer.status() == StatusCode::SWITCHING_PROTOCOLS {
-            return Ok(answer);
+        let response = timeout(limit, exchange(&self.endpoint, self.user, http)).await;
+        let response = response.map_err(|_| self.silent(limit))?.map_err(|error| self.failed(&error))?;
+        if response.status().is_success() || response.status() == StatusCode::SWITCHING_PROTOCOLS {
+            return Ok(response);
         }
-        Err(refusal(answer.status(), message(answer).await))
+        Err(refusal(response.status(), message(response).await))
     }
 
     fn silent(&self, limit: Duration) -> ControlError {
         let (endpoint, seconds) = (&self.endpoint, limit.as_secs());
-        ControlError::Unavailable(format!("the Docker daemon at {endpoint} did not answer within {seconds} s"))
+        ControlError::Unavailable(format!("the Docker daemon at {endpoint} did not respond within {seconds} s"))
     }
 
     fn failed(&self, error: &dyn std::fmt::Display) -> ControlError {
@@ -132,9 +132,9 @@ fn refusal(status: StatusCode, message: String) -> ControlError {
 }
 
 /// The daemon's reason for an error. It can contain a part of a command line, so secrets are masked.
-async fn message(answer: Response<Incoming>) -> String {
-    let status = answer.status();
-    let message = timeout(ANSWER_TIMEOUT, error_message(answer.into_body())).await.unwrap_or_default();
+async fn message(response: Response<Incoming>) -> String {
+    let status = response.status();
+    let message = timeout(RESPONSE_TIMEOUT, error_message(response.into_body())).await.unwrap_or_default();
     if message.is_empty() {
         return format!("Docker refused it with status {status}");
     }

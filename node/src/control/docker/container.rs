@@ -6,7 +6,7 @@ use ui::control::{ContainerPhase, ContainerState, ControlError, HostAccess};
 use crate::control::host_reach::HostReach;
 use crate::control::processes::HostProcesses;
 
-/// A part of Docker's answer to an inspection.
+/// A part of Docker's response to an inspection.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct InspectedContainer {

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use topology::ContainerId;
 use ui::control::{ContainerPhase, ControlError, ControlFuture, Terminal, TerminalSession, TerminalSize};
 
-use super::client::{ANSWER_TIMEOUT, DockerClient, DockerRequest};
+use super::client::{DockerClient, DockerRequest, RESPONSE_TIMEOUT};
 use super::no_such_container;
 use super::terminal::{DETACH_KEYS, connect};
 use crate::control::processes::{ProcessSession, SESSION_VARIABLE, SessionStart};
@@ -28,14 +28,14 @@ use crate::control::sessions::{OpenSession, START_TIMEOUT, TerminalSessions};
 /// Time limit for Docker to report an exit code.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time limit for Docker's answers while a command starts. After it, this peer searches for the processes itself.
+/// Time limit for Docker's responses while a command starts. After it, this peer searches for the processes itself.
 const STUCK_AFTER: Duration = Duration::from_millis(200);
 
-/// First pause between two requests for the state of a command. The pause doubles each time.
-const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
+/// First backoff between two requests for the state of a command. The backoff doubles each time.
+const POLL_BACKOFF_MIN: Duration = Duration::from_millis(5);
 
-/// Longest pause between two requests for the state of a command.
-const POLL_PAUSE_MAX: Duration = Duration::from_millis(200);
+/// Longest backoff between two requests for the state of a command.
+const POLL_BACKOFF_MAX: Duration = Duration::from_millis(200);
 
 /// Starts a command.
 pub(super) async fn start(
@@ -59,10 +59,10 @@ pub(super) async fn start(
         let reason = "scope does not see the processes of this container, so it could not end the command";
         return Err(ControlError::NotPossible(reason.to_owned()));
     }
-    let (reply, answer) = oneshot::channel();
+    let (reply, response) = oneshot::channel();
     let command = Command { client, container: id, size: request.size, tty: request.tty, id: String::new() };
     sessions.spawn(command.run(sessions.clone(), request.command, slot, reply));
-    answer.await.unwrap_or_else(|_| Err(ControlError::Unavailable("this peer stops".to_owned())))
+    response.await.unwrap_or_else(|_| Err(ControlError::Unavailable("this peer stops".to_owned())))
 }
 
 /// A command in a container.
@@ -183,7 +183,7 @@ impl Command {
         let request = DockerRequest::post(format!("/containers/{}/exec", self.container)).body(body);
         let Created { id } = self.client.json(request).await?;
         let is_plain = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
-        if is_plain { Ok(id) } else { Err(ControlError::Failed("Docker's answer has no valid ID".to_owned())) }
+        if is_plain { Ok(id) } else { Err(ControlError::Failed("Docker's response has no valid ID".to_owned())) }
     }
 
     /// Starts the command and connects to its input and output.
@@ -204,7 +204,7 @@ impl Command {
 
     /// Finds the processes of the command. `None` if the command has ended and left no process behind.
     async fn session(&self, sessions: &TerminalSessions, start: &SessionStart) -> Option<ProcessSession> {
-        let mut backoff = Backoff::new(POLL_PAUSE_MIN, POLL_PAUSE_MAX);
+        let mut backoff = Backoff::new(POLL_BACKOFF_MIN, POLL_BACKOFF_MAX);
         loop {
             match self.inspect(STUCK_AFTER).await {
                 Ok(InspectedCommand { pid: leader @ 1.., .. }) => {
@@ -226,9 +226,9 @@ impl Command {
 
     /// Waits for the exit code. `None` if Docker does not know it.
     async fn exit_code(&self) -> Option<i32> {
-        let mut backoff = Backoff::new(POLL_PAUSE_MIN, POLL_PAUSE_MAX);
+        let mut backoff = Backoff::new(POLL_BACKOFF_MIN, POLL_BACKOFF_MAX);
         loop {
-            match self.inspect(ANSWER_TIMEOUT).await {
+            match self.inspect(RESPONSE_TIMEOUT).await {
                 Ok(InspectedCommand { running: false, exit_code, .. }) => return exit_code,
                 Err(ControlError::NotFound(_)) => return None,
                 Ok(_) | Err(_) => {} // After an error, Docker may be restarting.

@@ -54,7 +54,7 @@ pub(super) struct LogText {
     recent: VecDeque<u64>,
     hasher: RandomState,
     /// Whether Docker has sent a message of its own after [`Self::position`], for example an error. If it cannot read the rest of the
-    /// log, it repeats this error in each answer.
+    /// log, it repeats this error in each response.
     has_notice: bool,
     part: Part,
     /// The bytes of the current timestamp that have arrived.
@@ -109,7 +109,7 @@ impl LogText {
         &self.position
     }
 
-    /// Prepares for a new answer of Docker. The answer repeats the messages that have the time of [`Self::position`].
+    /// Prepares for a new response of Docker. The response repeats the messages that have the time of [`Self::position`].
     pub(super) fn resume(&mut self) {
         self.end_message();
         self.known = Some(self.position.clone());
@@ -392,11 +392,11 @@ mod tests {
     }
 
     #[test]
-    fn an_error_that_docker_repeats_in_each_answer_is_shown_once() {
+    fn an_error_that_docker_repeats_in_each_response_is_shown_once() {
         let error = || OutputPiece { channel: Stderr, bytes: "Error grabbing logs\n".into(), begins_frame: true };
         let mut log = LogText::new(false, false);
-        for answer in [&[(1, "a\n"), (2, "b\n")][..], &[(2, "b\n")], &[(2, "b\n")], &[(2, "b\n"), (3, "c\n")]] {
-            for (second, text) in answer {
+        for response in [&[(1, "a\n"), (2, "b\n")][..], &[(2, "b\n")], &[(2, "b\n")], &[(2, "b\n"), (3, "c\n")]] {
+            for (second, text) in response {
                 log.push(message(Stdout, *second, text));
             }
             log.push(error());

@@ -22,13 +22,13 @@ use super::log_text::{LogPosition, LogText};
 use super::no_such_container;
 
 /// After a stream has ended, the reader waits this long before it checks whether there are new logs.
-const RESUME_PAUSE: Duration = Duration::from_millis(500);
+const RESUME_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Longest wait before the check for new logs. The wait doubles while there are none. This saves work if Docker cannot read a part
 /// of the log, because it then reads the whole file again for each request.
-const RESUME_PAUSE_MAX: Duration = Duration::from_secs(8);
+const RESUME_BACKOFF_MAX: Duration = Duration::from_secs(8);
 
-/// Time limit for the start of an answer. After it, the reader assumes that the daemon waits for the first line of a followed log.
+/// Time limit for the start of a response. After it, the reader assumes that the daemon waits for the first line of a followed log.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
 
 /// Starts to read a log.
@@ -44,7 +44,7 @@ pub(super) async fn read(
     // continue at one.
     let has_times = options.follow || options.timestamps;
     let query = format!("timestamps={}&since={}&tail={lines}", u8::from(has_times), options.since.max(0));
-    let answer = request(&client, &id, options.follow, &query).await.map_err(|error| match error {
+    let response = request(&client, &id, options.follow, &query).await.map_err(|error| match error {
         ControlError::NotPossible(_) if !can_be_read(container.log_driver()) => {
             let driver = container.log_driver();
             ControlError::NotPossible(format!(
@@ -65,7 +65,7 @@ pub(super) async fn read(
         follow: options.follow,
         since,
         last_run: container.last_run(),
-        answer: Some(answer),
+        response: Some(response),
         decoder: OutputDecoder::new(is_tty),
         text: if has_times { LogText::new(is_tty, options.timestamps) } else { LogText::plain() },
         is_tty,
@@ -88,24 +88,24 @@ async fn request(
     id: &ContainerId,
     follow: bool,
     query: &str,
-) -> Result<LogAnswer, ControlError> {
+) -> Result<LogResponse, ControlError> {
     let path = format!("/containers/{id}/logs?stdout=1&stderr=1&follow={}&{query}", u8::from(follow));
     let request = DockerRequest::get(path);
     if !follow {
-        return Ok(LogAnswer::Arriving(client.send(request).await?.into_body()));
+        return Ok(LogResponse::Arriving(client.send(request).await?.into_body()));
     }
     let (client, request) = (client.clone(), request.limit(Duration::MAX));
-    let mut answer: ControlFuture<'static, Incoming> =
+    let mut response: ControlFuture<'static, Incoming> =
         Box::pin(async move { Ok(client.send(request).await?.into_body()) });
-    match timeout(SILENT_AFTER, &mut answer).await {
-        Ok(body) => Ok(LogAnswer::Arriving(body?)),
-        Err(_) => Ok(LogAnswer::Awaited(answer)),
+    match timeout(SILENT_AFTER, &mut response).await {
+        Ok(body) => Ok(LogResponse::Arriving(body?)),
+        Err(_) => Ok(LogResponse::Awaited(response)),
     }
 }
 
-/// The daemon's answer to a request for logs.
-enum LogAnswer {
-    /// It has not begun. Before version 5.3, podman answers a request for a followed log only when there is a line, which can take
+/// The daemon's response to a request for logs.
+enum LogResponse {
+    /// It has not begun. Before version 5.3, podman responds to a request for a followed log only when there is a line, which can take
     /// days.
     Awaited(ControlFuture<'static, Incoming>),
     Arriving(Incoming),
@@ -118,13 +118,13 @@ struct LogReader {
     /// Where to continue if no message has been read.
     since: Timestamp,
     is_tty: bool,
-    /// The last run of the container before the current answer began.
+    /// The last run of the container before the current response began.
     last_run: (String, String),
-    /// The current answer of Docker. `None` if it has ended.
-    answer: Option<LogAnswer>,
+    /// The current response of Docker. `None` if it has ended.
+    response: Option<LogResponse>,
     decoder: OutputDecoder,
     text: LogText,
-    /// Where the current answer began. `None` for the first answer.
+    /// Where the current response began. `None` for the first response.
     resumed: Option<LogPosition>,
     /// Number of responses in a row without anything new.
     empty_responses: u32,
@@ -136,11 +136,11 @@ impl LogReader {
             if let Some(output) = self.text.pop(false) {
                 return Ok(Some(output));
             }
-            let answer = match &mut self.answer {
-                Some(LogAnswer::Arriving(answer)) => answer,
-                Some(LogAnswer::Awaited(answer)) => {
-                    let answer = answer.await.map_err(io::Error::other)?;
-                    self.answer = Some(LogAnswer::Arriving(answer));
+            let response = match &mut self.response {
+                Some(LogResponse::Arriving(response)) => response,
+                Some(LogResponse::Awaited(response)) => {
+                    let response = response.await.map_err(io::Error::other)?;
+                    self.response = Some(LogResponse::Arriving(response));
                     continue;
                 }
                 None => {
@@ -154,14 +154,14 @@ impl LogReader {
                 }
             };
             // Docker sends each line separately. Lines that have already arrived are joined.
-            let frame = match answer.frame().now_or_never() {
+            let frame = match response.frame().now_or_never() {
                 Some(frame) => frame,
                 None if !self.text.is_empty() => return Ok(self.text.pop(true)),
-                None => answer.frame().await,
+                None => response.frame().await,
             };
             match frame.transpose().map_err(io::Error::other)? {
                 Some(frame) => self.push(frame.into_data().unwrap_or_default())?,
-                None => self.answer = None,
+                None => self.response = None,
             }
         }
     }
@@ -178,7 +178,7 @@ impl LogReader {
         let has_new = self.resumed.as_ref() != Some(self.text.position());
         self.empty_responses = if has_new { 0 } else { self.empty_responses.saturating_add(1) };
         loop {
-            sleep(backoff::delay(self.empty_responses.saturating_add(1), RESUME_PAUSE, RESUME_PAUSE_MAX)).await;
+            sleep(backoff::delay(self.empty_responses.saturating_add(1), RESUME_BACKOFF, RESUME_BACKOFF_MAX)).await;
             let container = match self.client.container(&self.id).await {
                 Ok(container) => container,
                 Err(ControlError::NotFound(_)) => return Ok(false),
@@ -190,7 +190,7 @@ impl LogReader {
             }
             let since = self.text.position().time.parse().unwrap_or(self.since);
             match request(&self.client, &self.id, true, &format!("timestamps=1&since={}", unix_time(since))).await {
-                Ok(answer) => self.answer = Some(answer),
+                Ok(response) => self.response = Some(response),
                 Err(ControlError::NotFound(_)) => return Ok(false),
                 Err(error) => return Err(io::Error::other(error)),
             }
@@ -219,7 +219,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_log_can_be_followed_although_the_daemon_answers_only_with_the_first_line() {
+    async fn a_log_can_be_followed_although_the_daemon_responds_only_with_the_first_line() {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("podman.sock");
         let listener = UnixListener::bind(&socket).unwrap();

@@ -1,6 +1,6 @@
 //! Tests of the controls of hosts that use a service. The peers are complete, but have no probes.
 
-use access::{Issuer, Level, Login, LoginId, LoginKey};
+use access::{AccessTokenId, Issuer, Role, TokenClaims, TokenKey};
 use gossip::identity::secret::OperatorKey;
 use gossip::identity::state_dir::StateDir;
 use http_body_util::{BodyExt as _, Full};
@@ -16,7 +16,7 @@ use topology::HostId;
 use super::*;
 use crate::{CONTROL_SOCKET, Config, ControlConfig};
 
-/// The answer of a host without probes to an action that it allows.
+/// The response of a host without probes to an action that it allows.
 const ALLOWED: &str = "this peer does not observe its host";
 
 struct RunningPeer {
@@ -32,7 +32,7 @@ impl RunningPeer {
         let (directory, stop) = (TempDir::new().unwrap(), CancellationToken::new());
         let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
         let control = ControlConfig {
-            limit: Level::Host,
+            limit: Role::Host,
             view_without_login: false,
             certificate: None,
             proxy_login: None,
@@ -85,14 +85,19 @@ async fn ask(stream: Box<dyn ByteStream>, request: &str, token: Option<&str>, bo
     (head.status, serde_json::from_slice(&body.collect().await.unwrap().to_bytes()).unwrap_or_default())
 }
 
-fn login_key(key: &OperatorKey) -> LoginKey {
-    LoginKey::new(key.seed(), Issuer::Operator { mesh: TENANT.operator_label() })
+fn token_key(key: &OperatorKey) -> TokenKey {
+    TokenKey::new(key.seed(), Issuer::Operator { mesh: TENANT.operator_label() })
 }
 
 fn lasting_token(key: &OperatorKey) -> String {
-    let login =
-        Login { id: LoginId(1), level: Level::Host, expires: jiff::Timestamp::MAX, hosts: vec![], request: None };
-    login_key(key).sign(&login)
+    let login = TokenClaims {
+        id: AccessTokenId(1),
+        role: Role::Host,
+        expires: jiff::Timestamp::MAX,
+        hosts: vec![],
+        request: None,
+    };
+    token_key(key).sign(&login)
 }
 
 #[tokio::test]
@@ -107,10 +112,10 @@ async fn an_operator_controls_only_the_hosts_with_the_same_key_and_learns_why_ot
         (Some(&other_key), Some("has another operator key")),
     ];
     for (key, refusal) in cases {
-        let public = key.map(|key| login_key(key).public());
+        let public = key.map(|key| token_key(key).public());
         let host = RunningPeer::start(service.membership(UplinkRole::Publisher, public), None).await;
-        let (status, answer) = viewer.ask(&host.stop_request(), None, Value::Null).await;
-        assert!(answer.to_string().contains(refusal.unwrap_or(ALLOWED)), "{answer}");
+        let (status, response) = viewer.ask(&host.stop_request(), None, Value::Null).await;
+        assert!(response.to_string().contains(refusal.unwrap_or(ALLOWED)), "{response}");
         assert_eq!(status == StatusCode::FORBIDDEN, refusal.is_some(), "{status}");
         let (_, buttons) = viewer.ask(&format!("GET /api/hosts/{}/actions", host.id), None, Value::Null).await;
         assert_eq!(buttons[0]["isAllowed"], refusal.is_none(), "{buttons}");
@@ -119,9 +124,9 @@ async fn an_operator_controls_only_the_hosts_with_the_same_key_and_learns_why_ot
 }
 
 #[tokio::test]
-async fn the_service_cannot_control_a_host_even_with_stolen_logins() {
+async fn the_service_cannot_control_a_host_even_with_stolen_tokens() {
     let (service, key) = (Service::start(3).await, OperatorKey::generate().unwrap());
-    let public = Some(login_key(&key).public());
+    let public = Some(token_key(&key).public());
     let host = RunningPeer::start(service.membership(UplinkRole::Publisher, public), None).await;
     let map = service.peer.open_map("service".to_owned(), ui::Access::default()).await.unwrap();
     let ask_host = async |request: &str, token: Option<&str>, body| {
@@ -133,9 +138,9 @@ async fn the_service_cannot_control_a_host_even_with_stolen_logins() {
     let logs = format!("GET /api/hosts/{}/containers/{}/logs", host.id, "a".repeat(64));
     for token in [None, Some(own_login["token"].as_str().unwrap()), Some(&lasting_token(&key))] {
         for request in [&host.stop_request(), &logs] {
-            let (status, answer) = ask_host(request, token, Value::Null).await;
-            assert_eq!(status, StatusCode::FORBIDDEN, "{request}: {answer}");
-            assert!(answer.to_string().contains("scope open"), "{answer}");
+            let (status, response) = ask_host(request, token, Value::Null).await;
+            assert_eq!(status, StatusCode::FORBIDDEN, "{request}: {response}");
+            assert!(response.to_string().contains("scope open"), "{response}");
         }
     }
     let (_, by_root) = host.ask(&host.stop_request(), None, Value::Null).await;
@@ -146,9 +151,9 @@ async fn the_service_cannot_control_a_host_even_with_stolen_logins() {
 async fn a_viewer_passes_no_lasting_token_on_to_a_host() {
     let (service, key) = (Service::start(3).await, OperatorKey::generate().unwrap());
     let viewer = RunningPeer::start(service.membership(UplinkRole::Viewer, None), Some(key.clone())).await;
-    let public = Some(login_key(&key).public());
+    let public = Some(token_key(&key).public());
     let host = RunningPeer::start(service.membership(UplinkRole::Publisher, public), None).await;
-    // The host would answer with the status 403.
-    let (status, answer) = viewer.ask(&host.stop_request(), Some(&lasting_token(&key)), Value::Null).await;
-    assert_eq!(status, StatusCode::UNAUTHORIZED, "{answer}");
+    // The host would respond with the status 403.
+    let (status, response) = viewer.ask(&host.stop_request(), Some(&lasting_token(&key)), Value::Null).await;
+    assert_eq!(status, StatusCode::UNAUTHORIZED, "{response}");
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use access::{Issuer, LoginKey, LoginVerifier};
+use access::{Issuer, TokenKey, TokenVerifier};
 use gossip::Identity;
 use gossip::identity::state_dir::StateDir;
 use probe::{ProbeUpdate, SourceId};
@@ -14,14 +14,14 @@ use topology::model::fact::{Fact, Process};
 use topology::{Cluster, HostId, ProcessId};
 
 use super::*;
-use crate::hub::{Hub, HubChannels, RevokedLoginSync};
+use crate::hub::{Hub, HubChannels, RevokedTokenSync};
 use crate::membership::Joiner;
 use crate::metrics::PeerMetrics;
 use crate::shared_identity::SharedIdentity;
 
 const NEW_PROCESS: ProcessId = ProcessId { pid: 99_999, start: 1 };
 
-/// The hub and the network of a peer. The test takes the place of its probes. A dropped peer says no goodbye.
+/// The hub and the network of a peer. The test takes the place of its probes. A dropped peer announces no leave.
 struct TestPeer {
     id: HostId,
     hub: HubChannels,
@@ -35,11 +35,11 @@ impl TestPeer {
         let (directory, stop) = (TempDir::new().unwrap(), CancellationToken::new());
         let state_dir = StateDir::create(&directory.path().join("state")).unwrap();
         let identity = SharedIdentity::new(Identity::open(state_dir.clone()).unwrap());
-        let verifier = LoginVerifier::new(&LoginKey::new(&[1; 32], Issuer::Host("a".into())), None, Vec::new());
-        let revoked_logins = RevokedLoginSync::new(ui::RevokedLogins::default(), Arc::new(verifier.unwrap()));
+        let verifier = TokenVerifier::new(&TokenKey::new(&[1; 32], Issuer::Host("a".into())), None, Vec::new());
+        let revoked_tokens = RevokedTokenSync::new(ui::RevokedTokens::default(), Arc::new(verifier.unwrap()));
         let keypair = identity.lock().keypair().clone();
         let joiner =
-            Joiner { keypair, has_new_key: false, agent: String::new(), state_dir, revoked_logins, stop: stop.clone() };
+            Joiner { keypair, has_new_key: false, agent: String::new(), state_dir, revoked_tokens, stop: stop.clone() };
         let membership = service.membership(role, None);
         let joined = joiner.join(membership.clone()).await.unwrap();
         let mesh = crate::mesh(&membership, "test", &identity.lock(), Vec::new());
@@ -66,7 +66,7 @@ impl TestPeer {
         eventually("the facts arrive", async || (facts(cluster)? == facts(&self.hub.map.cluster)?).then_some(())).await;
     }
 
-    async fn say_goodbye(self) {
+    async fn announce_leave(self) {
         self.stop.cancel();
         self.task.await.unwrap();
     }
@@ -130,7 +130,7 @@ async fn a_reopened_map_equals_one_that_stayed_open() {
     }
     let want = BTreeMap::from([(live.id.clone(), true), (killed.id.clone(), false)]);
     drop(killed);
-    stopped.say_goodbye().await;
+    stopped.announce_leave().await;
     let lives =
         || content(&map.cluster).into_iter().map(|(id, (is_live, ..))| (id, is_live)).collect::<BTreeMap<_, _>>();
     let has_two_hosts = || map.cluster.borrow().hosts().len() == 2;
@@ -141,14 +141,14 @@ async fn a_reopened_map_equals_one_that_stayed_open() {
 }
 
 #[tokio::test]
-async fn a_tenant_is_empty_after_a_goodbye_but_remembers_a_silent_host() {
+async fn a_tenant_is_empty_after_a_leave_message_but_remembers_a_silent_host() {
     let service = Service::start(3).await;
     assert!(service.peer.is_empty());
     let (map, _guard) = service.peer.request_map().await.unwrap();
     let (stopped, viewer) = (TestPeer::host(&service, 0).await, TestPeer::start(&service, UplinkRole::Viewer).await);
     stopped.is_shown_in(&viewer.hub.map.cluster).await;
     assert!(!service.peer.is_empty());
-    stopped.say_goodbye().await;
+    stopped.announce_leave().await;
     drop(viewer);
     eventually("the tenant is empty", async || service.peer.is_empty().then_some(())).await;
 

@@ -1,4 +1,4 @@
-//! PostgreSQL does not answer, or refuses the connection.
+//! PostgreSQL does not respond, or refuses the connection.
 
 use accounts::{Accounts, AccountsError, Database, Directory, ProcessList, TenantLimits};
 use testkit::servers::postgres::{PASSWORD, Postgres};

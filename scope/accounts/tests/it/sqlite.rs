@@ -42,7 +42,7 @@ async fn a_running_directory_notices_a_restore_that_as_many_changes_follow_as_it
     accounts.restore(&backup).await.unwrap();
     assert_eq!(accounts.token("acme").await.unwrap(), token);
     assert_eq!(accounts.revoke("acme", &link).await.unwrap(), Revoked::Invitation(login));
-    let is_restored = || directory.by_name("acme").is_some_and(|acme| acme.revoked_logins.len() == 1);
+    let is_restored = || directory.by_name("acme").is_some_and(|acme| acme.revoked_tokens.len() == 1);
     wait_until("the directory shows the backup", is_restored).await;
     assert_eq!([directory.by_name("apex"), directory.by_name("later")], [None, None]);
 }

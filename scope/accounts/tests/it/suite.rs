@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use access::{Level, LoginVerifier};
+use access::{Role, TokenVerifier};
 use accounts::{AccountsError, Database, INVITATIONS_MAX, ProcessList, Revoked, TOKENS_MAX, Tenant, TenantLimits};
 use gossip_net::service::ServiceUrl;
 use jiff::Timestamp;
@@ -78,7 +78,7 @@ async fn tenants_are_added_changed_and_removed(database: &Database) {
     let left: i64 = left.fetch_one(&mut by_hand(database, "SELECT 1").await).await.unwrap();
     assert_eq!(left, 0);
     let again = accounts.add("apex", limits).await.unwrap();
-    assert!(again.id != acme.id && again.login_key().public() != acme.login_key().public());
+    assert!(again.id != acme.id && again.token_key().public() != acme.token_key().public());
 }
 
 async fn service_tokens_are_rotated_and_limited(database: &Database) {
@@ -123,12 +123,12 @@ async fn invitations_are_revoked_limited_and_dropped(database: &Database) {
     let acme = accounts.add("acme", TenantLimits::default()).await.unwrap();
     let other = accounts.add("other", TenantLimits::default()).await.unwrap();
     let verify = |tenant: &Tenant, token: &str| {
-        LoginVerifier::new(&tenant.login_key(), None, Vec::new()).unwrap().verify(token, Timestamp::now())
+        TokenVerifier::new(&tenant.token_key(), None, Vec::new()).unwrap().verify(token, Timestamp::now())
     };
     accounts.invite("acme", in_hours(-1), "expired").await.unwrap();
     let (id, token) = accounts.invite("acme", in_hours(1), "Zoë's phone").await.unwrap();
-    let login = verify(&acme, &token).unwrap().login;
-    assert_eq!((login.id, login.level), (id, Level::View));
+    let login = verify(&acme, &token).unwrap().claims;
+    assert_eq!((login.id, login.role), (id, Role::View));
     assert!(verify(&other, &token).is_err());
     assert!(matches!(accounts.invite("acme", in_hours(1), "a\nb").await, Err(AccountsError::InvalidNote)));
 
@@ -136,7 +136,7 @@ async fn invitations_are_revoked_limited_and_dropped(database: &Database) {
         assert!(matches!(accounts.revoke("other", &text).await, Err(AccountsError::UnknownCredential(_))));
         assert_eq!(accounts.revoke("acme", &text).await.unwrap(), Revoked::Invitation(id));
     }
-    assert_eq!(accounts.list().await.unwrap()[0].revoked_logins, [(id, login.expires)]);
+    assert_eq!(accounts.list().await.unwrap()[0].revoked_tokens, [(id, login.expires)]);
     let invitations = accounts.report("acme").await.unwrap().invitations;
     let notes: Vec<_> = invitations.iter().map(|it| (it.note.as_str(), it.revoked.is_some())).collect();
     assert_eq!(notes, [("Zoë's phone", true)]);
@@ -199,7 +199,7 @@ async fn the_directory_follows_each_kind_of_change(database: &Database) {
     shows("the token is revoked", &|tenant| tenant.tokens[0].secret.is_none()).await;
     let (login, _) = accounts.invite("acme", in_hours(1), "").await.unwrap();
     accounts.revoke("acme", &login.to_string()).await.unwrap();
-    shows("the login is revoked", &|tenant| tenant.revoked_logins.len() == 1).await;
+    shows("the token is revoked", &|tenant| tenant.revoked_tokens.len() == 1).await;
 
     for (name, new_name) in [("first", "between"), ("acme", "first"), ("between", "acme")] {
         accounts.rename(name, new_name).await.unwrap();

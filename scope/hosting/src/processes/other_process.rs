@@ -1,4 +1,4 @@
-//! HTTP connections to another process of the service, and the checks of whether it answers.
+//! HTTP connections to another process of the service, and the checks of whether it responds.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -32,13 +32,13 @@ const IDLE_MAX: usize = 32;
 /// An unused connection is not used again after this time. The other process closes it after 75 s.
 const IDLE_FOR: Duration = Duration::from_secs(30);
 
-/// Maximum size of the answer to a check.
+/// Maximum size of the response to a check.
 const HEALTH_BYTES_MAX: usize = 1024;
 
 type Connection = SendRequest<Body>;
 
-/// Why a request got no answer.
-pub(crate) enum NoAnswer {
+/// Why a request got no response.
+pub(crate) enum NoResponse {
     /// The process is unreachable, so the next one owns its tenants.
     Gone,
     /// Only this request has failed.
@@ -58,7 +58,7 @@ pub(crate) struct OtherProcess {
 
 enum Reachability {
     NotChecked,
-    /// The token is cancelled when the process stops answering. This ends all requests and connections to it.
+    /// The token is cancelled when the process stops responding. This ends all requests and connections to it.
     Reachable(CancellationToken),
     Unreachable,
 }
@@ -72,7 +72,7 @@ enum SendError {
     Handshake(#[from] HandshakeError),
     #[error(transparent)]
     Http(#[from] hyper::Error),
-    #[error("no answer within {CHECK_DEADLINE:?}")]
+    #[error("no response within {CHECK_DEADLINE:?}")]
     Timeout,
 }
 
@@ -94,7 +94,7 @@ impl OtherProcess {
         matches!(*self.state.borrow(), Reachability::Reachable(_))
     }
 
-    /// A token that is cancelled when the process stops answering. `None` if it does not answer now.
+    /// A token that is cancelled when the process stops responding. `None` if it does not respond now.
     pub(crate) fn while_reachable(&self) -> Option<CancellationToken> {
         match &*self.state.borrow() {
             Reachability::Reachable(token) => Some(token.clone()),
@@ -103,22 +103,22 @@ impl OtherProcess {
     }
 
     /// Sends a request that may be sent twice.
-    pub(crate) async fn send(self: &Arc<Self>, request: impl Fn() -> Request) -> Result<Response, NoAnswer> {
-        let reachable = self.while_reachable().ok_or(NoAnswer::Gone)?;
+    pub(crate) async fn send(self: &Arc<Self>, request: impl Fn() -> Request) -> Result<Response, NoResponse> {
+        let reachable = self.while_reachable().ok_or(NoResponse::Gone)?;
         let exchange = self.exchange(self.take_idle(), request, &reachable);
-        match reachable.run_until_cancelled(exchange).await.ok_or(NoAnswer::Gone)? {
-            Ok((answer, sender)) => {
+        match reachable.run_until_cancelled(exchange).await.ok_or(NoResponse::Gone)? {
+            Ok((response, sender)) => {
                 tokio::spawn(self.clone().keep_idle(sender));
-                Ok(answer)
+                Ok(response)
             }
             Err(SendError::Connect(error)) if error.kind() == ErrorKind::ConnectionRefused => {
                 self.set_unreachable(&error.into());
-                Err(NoAnswer::Gone)
+                Err(NoResponse::Gone)
             }
             // A client can cause other failures, for example with too many requests. They must not affect other tenants.
             Err(error) => {
                 debug!(process = %self.address, %error, "forwarded request failed");
-                Err(NoAnswer::Failed)
+                Err(NoResponse::Failed)
             }
         }
     }
@@ -143,23 +143,23 @@ impl OtherProcess {
         }
     }
 
-    /// Any answer shows that the process is alive.
+    /// Any response shows that the process is alive.
     async fn check(
         &self,
         connection: Option<Connection>,
         reachable: &CancellationToken,
     ) -> Result<Connection, SendError> {
         let request = || Request::get(HEALTH).header(HOST, "localhost").body(Body::empty()).expect("a valid request");
-        let (answer, connection) = self.exchange(connection, request, reachable).await?;
-        // Only a connection whose answer was read can be used again.
-        _ = axum::body::to_bytes(answer.into_body(), HEALTH_BYTES_MAX).await;
+        let (response, connection) = self.exchange(connection, request, reachable).await?;
+        // Only a connection whose response was read can be used again.
+        _ = axum::body::to_bytes(response.into_body(), HEALTH_BYTES_MAX).await;
         Ok(connection)
     }
 
     fn set_reachable(&self, token: CancellationToken) {
         // A request has failed during the check if the token is cancelled. The next check decides.
         if !token.is_cancelled() && !self.is_reachable() {
-            info!(process = %self.address, "another process of the service answers");
+            info!(process = %self.address, "another process of the service responds");
             self.state.send_replace(Reachability::Reachable(token));
         }
     }
@@ -170,7 +170,7 @@ impl OtherProcess {
             Reachability::Reachable(token) => token.cancel(),
             Reachability::NotChecked => {}
         }
-        warn!(process = %self.address, %error, "another process of the service does not answer; the others take its tenants");
+        warn!(process = %self.address, %error, "another process of the service does not respond; the others take its tenants");
     }
 
     /// Sends the request on the `open` connection, or on a new one if that fails. `reachable` ends a new connection.
@@ -181,9 +181,9 @@ impl OtherProcess {
         reachable: &CancellationToken,
     ) -> Result<(Response, Connection), SendError> {
         if let Some(mut sender) = open
-            && let Ok(answer) = sender.send_request(request()).await
+            && let Ok(response) = sender.send_request(request()).await
         {
-            return Ok((answer.map(Body::new), sender));
+            return Ok((response.map(Body::new), sender));
         }
         let socket = TcpStream::connect(self.address).await?;
         socket.set_nodelay(true)?;
@@ -191,7 +191,7 @@ impl OtherProcess {
         Ok((sender.send_request(request()).await?.map(Body::new), sender))
     }
 
-    /// Keeps a connection for later requests, after its answer was read. An upgraded connection never gets ready.
+    /// Keeps a connection for later requests, after its response was read. An upgraded connection never gets ready.
     async fn keep_idle(self: Arc<Self>, mut sender: Connection) {
         if sender.ready().await.is_ok() {
             let mut idle = self.idle.lock();

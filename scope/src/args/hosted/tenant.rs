@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use access::Level;
+use access::Role;
 use accounts::{TenantLimits, check_name};
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Subcommand};
@@ -11,7 +11,7 @@ use node::service::ServiceUrl;
 use topology::model::units::parse_size;
 
 use super::database::DatabaseArgs;
-use crate::args::login::login_duration;
+use crate::args::login::token_duration;
 
 /// Largest value of a limit that counts something.
 const COUNT_MAX: u64 = 1_000_000;
@@ -189,12 +189,12 @@ pub(crate) struct InviteArgs {
     /// Name of the tenant
     pub(crate) name: String,
 
-    /// Level of the invitation. The only level is `view`: operators control hosts with `scope open`
-    #[arg(long, value_name = "LEVEL", default_value_t = Level::View, value_parser = only_view)]
-    level: Level,
+    /// Role of the invitation. The only role is `view`: operators control hosts with `scope open`
+    #[arg(long, alias = "level", value_name = "ROLE", default_value_t = Role::View, value_parser = only_view)]
+    role: Role,
 
     /// Time until the invitation ends, for example `12h` or `366d`
-    #[arg(long, value_name = "DURATION", default_value = "90d", value_parser = login_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "90d", value_parser = token_duration)]
     pub(crate) expires: Duration,
 
     /// Recipient of the invitation. `scope tenant show` prints this note
@@ -235,9 +235,9 @@ fn new_name(text: &str) -> Result<String, String> {
     check_name(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
 }
 
-fn only_view(text: &str) -> Result<Level, &'static str> {
-    text.parse().ok().filter(|level| *level == Level::View).ok_or(
-        "the only level is `view`, because the service can show hosts but cannot act on them; operators use `scope open \
+fn only_view(text: &str) -> Result<Role, &'static str> {
+    text.parse().ok().filter(|role| *role == Role::View).ok_or(
+        "the only role is `view`, because the service can show hosts but cannot act on them; operators use `scope open \
          --service-token-file FILE --key operator.key`",
     )
 }

@@ -2,27 +2,27 @@
 
 use std::path::{Path, PathBuf};
 
-use access::Level;
+use access::Role;
 use anyhow::{Context, Result};
 use clap::Args;
 use clap::builder::FalseyValueParser;
 use node::{ControlConfig, PemCertificate, ProxyLogin};
 
-use crate::args::level::level;
+use crate::args::role::role;
 
-/// Flags for controls and logins.
+/// Flags for controls and tokens.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Controls and logins")]
+#[command(next_help_heading = "Controls and tokens")]
 pub(crate) struct ControlArgs {
-    /// The most that anybody can do on this host, whatever their login allows
+    /// The most that anybody can do on this host, whatever their token allows
     ///
     /// Controls need a login: `scope login` creates a link for this host. `--controls view` switches all controls off.
-    #[arg(long, value_name = "LEVEL", env = "SCOPE_CONTROLS", default_value_t = Level::Exec, value_parser = level())]
-    pub(crate) controls: Level,
+    #[arg(long, value_name = "ROLE", env = "SCOPE_CONTROLS", default_value_t = Role::Exec, value_parser = role())]
+    pub(crate) controls: Role,
 
     /// Show the map to everyone who can reach the web page, although the mesh has a secret
     ///
-    /// With a secret, people need a login to see the map. Without a secret, they never do.
+    /// With a secret, people need a token to see the map. Without a secret, they never do.
     #[arg(long, env = "SCOPE_VIEW_WITHOUT_LOGIN", value_parser = FalseyValueParser::new())]
     pub(crate) view_without_login: bool,
 
@@ -39,14 +39,14 @@ pub(crate) struct ControlArgs {
 
     /// Header in which a reverse proxy names the user who has logged in there, for example X-Forwarded-User
     ///
-    /// People who come through the proxy then need no other login. Name the proxy with --trusted-proxy. The proxy must
+    /// People who come through the proxy then need no other token. Name the proxy with --trusted-proxy. The proxy must
     /// remove this header from the requests of its clients.
     #[arg(long, value_name = "NAME", env = "SCOPE_PROXY_USER_HEADER", requires = "trusted_proxy", value_parser = header_name)]
     pub(crate) proxy_user_header: Option<String>,
 
-    /// Level of the users who have logged in at the reverse proxy
-    #[arg(long, value_name = "LEVEL", env = "SCOPE_PROXY_LEVEL", default_value_t = Level::View, value_parser = level())]
-    pub(crate) proxy_level: Level,
+    /// Role of the users who have logged in at the reverse proxy
+    #[arg(long = "proxy-level", alias = "proxy-role", value_name = "ROLE", env = "SCOPE_PROXY_LEVEL", default_value_t = Role::View, value_parser = role())]
+    pub(crate) proxy_role: Role,
 }
 
 impl ControlArgs {
@@ -56,7 +56,7 @@ impl ControlArgs {
     /// If the certificate or its key cannot be read.
     pub(crate) fn config(&self) -> Result<ControlConfig> {
         let certificate = read_certificate(self.tls_cert.as_deref(), self.tls_key.as_deref())?;
-        let proxy_login = self.proxy_user_header.clone().map(|header| ProxyLogin { header, level: self.proxy_level });
+        let proxy_login = self.proxy_user_header.clone().map(|header| ProxyLogin { header, role: self.proxy_role });
         Ok(ControlConfig {
             limit: self.controls,
             view_without_login: self.view_without_login,

@@ -31,7 +31,7 @@ pub(crate) struct MeshArgs {
 
     /// Secret from `scope secret new`: only peers with the same secret can connect
     ///
-    /// People then need a login to see the map, unless --view-without-login is given. Other users of this host can read
+    /// People then need a token to see the map, unless --view-without-login is given. Other users of this host can read
     /// the command line, so --secret-file or $SCOPE_SECRET is safer.
     // clap does not parse the secret, because clap's error message for an invalid value contains the value.
     #[arg(long, value_name = "SECRET", env = "SCOPE_SECRET", hide_env_values = true, conflicts_with = "secret_file")]

@@ -8,21 +8,21 @@ use node::EmbedOrigin;
 
 use super::host_name;
 
-/// Flags that say under which names the web page answers, which sites may embed it, and which proxies are in front of it.
+/// Flags that say under which names the web page responds, which sites may embed it, and which proxies are in front of it.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Access to the web page")]
 pub(crate) struct AccessArgs {
     /// Another name under which people open the web page; can be given several times
     ///
-    /// The page always answers under IP addresses, `localhost`, the names of this machine, the names of the peers and
+    /// The page always responds under IP addresses, `localhost`, the names of this machine, the names of the peers and
     /// the DNS name of the mesh. It refuses other names, so that web pages on the Internet cannot read the map.
     #[arg(long, value_name = "NAME", env = "SCOPE_ALLOW_HOST", value_delimiter = ',', value_parser = host_name)]
     pub(crate) allow_host: Vec<String>,
 
     /// Site that may show the web page in a frame, for example `https://wiki.example.org`; can be given several times
     ///
-    /// Without this flag, browsers refuse to show the page in a frame. A page in a frame has no controls. It needs a login
-    /// like any other page: `scope login --level view` creates a link.
+    /// Without this flag, browsers refuse to show the page in a frame. A page in a frame has no controls. It needs a token
+    /// like any other page: `scope login --role view` creates a link.
     #[arg(long, value_name = "ORIGIN", env = "SCOPE_ALLOW_EMBED", value_delimiter = ',')]
     pub(crate) allow_embed: Vec<EmbedOrigin>,
 

@@ -1,7 +1,7 @@
 //! Opens a login link in the browser of this user.
 //!
 //! Other users of this machine can read command lines. So the command line of the browser does not contain the link. It
-//! contains the address of a small server, which redirects the browser to the link. The server answers only programs of
+//! contains the address of a small server, which redirects the browser to the link. The server responds only programs of
 //! this user.
 
 use std::io;
@@ -68,7 +68,7 @@ fn owner(table: &str, from: SocketAddrV4, to: SocketAddrV4) -> Option<u32> {
     rows.next()?.get(7)?.parse().ok()
 }
 
-/// Answers one request. If this fails, people can still create a new link.
+/// Responds to one request. If this fails, people can still create a new link.
 async fn redirect(mut stream: TcpStream, link: String) -> io::Result<()> {
     let mut request = Vec::new();
     while !request.windows(4).any(|end| end == b"\r\n\r\n") {
@@ -76,11 +76,11 @@ async fn redirect(mut stream: TcpStream, link: String) -> io::Result<()> {
             return Ok(());
         }
     }
-    let answer = format!(
+    let response = format!(
         "HTTP/1.1 303 See Other\r\nLocation: {link}\r\nCache-Control: no-store\r\nContent-Length: 0\r\n\
          Connection: close\r\n\r\n"
     );
-    stream.write_all(answer.as_bytes()).await?;
+    stream.write_all(response.as_bytes()).await?;
     stream.shutdown().await
 }
 
@@ -95,10 +95,11 @@ mod tests {
         tokio::spawn(redirect_all(listener, "http://localhost:4040/#login=abc".to_owned()));
         let mut stream = TcpStream::connect(address).await.expect("the server listens");
         stream.write_all(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await.expect("the server reads");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("an answer");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.expect("a response");
         assert!(
-            answer.starts_with("HTTP/1.1 303 ") && answer.contains("Location: http://localhost:4040/#login=abc\r\n")
+            response.starts_with("HTTP/1.1 303 ")
+                && response.contains("Location: http://localhost:4040/#login=abc\r\n")
         );
     }
 

@@ -3,12 +3,12 @@
 use std::io::{self, IsTerminal as _};
 use std::net::SocketAddr;
 
-use access::Level;
+use access::Role;
 use anyhow::Result;
 use api::client::LocalPeer;
 use node::probe::host::is_in_container;
 
-use crate::args::{LOGIN_DURATION, LaunchArgs};
+use crate::args::{LaunchArgs, TOKEN_DURATION};
 use crate::auth::login::login_links;
 use crate::client::local_peer;
 use crate::client::map_address::urls;
@@ -17,10 +17,10 @@ use crate::output::stdout::print_line;
 /// The people who can see the map, and the ways to log in.
 #[derive(Clone, Debug)]
 pub(super) struct PageAnnouncement {
-    /// Whether people see the map without a login.
+    /// Whether people see the map without a token.
     is_public: bool,
-    /// The most that a login allows on this host.
-    limit: Level,
+    /// The most that a token allows on this host.
+    limit: Role,
     /// The command that creates new links.
     login_command: String,
 }
@@ -52,16 +52,16 @@ impl PageAnnouncement {
     /// - This user has no access to the peer.
     pub(super) async fn print_logins(&self, peer: &LocalPeer, address: SocketAddr) -> Result<()> {
         let purpose = match (self.is_public, self.limit) {
-            (true, Level::View) => return Ok(()),
+            (true, Role::View) => return Ok(()),
             (true, _) => "control this host",
-            (false, Level::View) => "see the map",
+            (false, Role::View) => "see the map",
             (false, _) => "see the map and control this host",
         };
         let command = &self.login_command;
         if !io::stdout().is_terminal() || is_in_container() || !local_peer::is_accessible(peer) {
             return print_line(format_args!("To {purpose}, log in with a link from `{command}`."));
         }
-        let lines = login_links(peer, address, self.limit, LOGIN_DURATION).await?;
+        let lines = login_links(peer, address, self.limit, TOKEN_DURATION).await?;
         print_line(format_args!(
             "To {purpose}, log in with a link. Each works once, within 24 hours; `{command}` prints new ones:"
         ))?;

@@ -1,6 +1,6 @@
 //! What `scope launch` prints on a host of a hosted service.
 
-use access::Level;
+use access::Role;
 use anyhow::Result;
 use api::client::LocalPeer;
 
@@ -15,7 +15,7 @@ pub(super) struct ServiceAnnouncement {
     redacted: Option<String>,
     has_operator: bool,
     /// The most that an operator can do on this host.
-    limit: Level,
+    limit: Role,
 }
 
 impl ServiceAnnouncement {
@@ -34,10 +34,10 @@ impl ServiceAnnouncement {
             )?,
         }
         match (self.has_operator, self.limit) {
-            (_, Level::View) => print_line("Controls are switched off.")?,
+            (_, Role::View) => print_line("Controls are switched off.")?,
             (false, _) => print_line("No other machine can control this host; --operator allows it for your own key.")?,
             (true, limit) => print_line(format_args!(
-                "People with the operator key can control this host with `scope open`, up to the level {limit}."
+                "People with the operator key can control this host with `scope open`, up to the role {limit}."
             ))?,
         }
         ServiceConnection::after_first_attempt(peer).await?.print()

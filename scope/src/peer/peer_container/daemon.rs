@@ -33,7 +33,7 @@ const SOCKETS: [&str; 2] = ["/var/run/docker.sock", "/run/podman/podman.sock"];
 const TIMEOUT_SECONDS: u64 = 120;
 
 /// Time limit of the search for the container of a peer, for each socket. The socket can belong to another program,
-/// which may never answer.
+/// which may never respond.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Size of the pieces in which the image is sent, in bytes.
@@ -151,8 +151,8 @@ impl ContainerDaemon {
 
     /// Finds a container by its name or ID.
     pub(crate) async fn find(&self, container: &str) -> Result<Option<FoundContainer>> {
-        let answer = without_unknown(self.client.inspect_container(container, None::<InspectContainerOptions>).await);
-        let found = if_exists(answer).context("the container runtime does not describe its container")?;
+        let response = without_unknown(self.client.inspect_container(container, None::<InspectContainerOptions>).await);
+        let found = if_exists(response).context("the container runtime does not describe its container")?;
         Ok(found.map(|found| {
             let state = found.state.unwrap_or_default();
             FoundContainer {
@@ -183,7 +183,7 @@ impl ContainerDaemon {
         let body = body_try_stream(ReaderStream::with_capacity(reader, PIECE_BYTES));
         let created = self.client.create_image(Some(options), Some(body), None).try_collect::<Vec<_>>().await;
         match packing.await.context("the image cannot be packed")? {
-            // The daemon has closed the connection, and its answer says why.
+            // The daemon has closed the connection, and its response says why.
             Err(error) if error.kind() == ErrorKind::BrokenPipe && created.is_err() => {}
             packed => packed.context("cannot read the files of this program")?,
         }
@@ -237,11 +237,11 @@ impl ContainerDaemon {
     }
 }
 
-/// `None` if the daemon answers that the object does not exist.
-fn if_exists<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
-    match answer {
+/// `None` if the daemon responds that the object does not exist.
+fn if_exists<T>(response: Result<T, Error>) -> Result<Option<T>, Error> {
+    match response {
         Err(Error::DockerResponseServerError { status_code: 404, .. }) => Ok(None),
-        answer => answer.map(Some),
+        response => response.map(Some),
     }
 }
 

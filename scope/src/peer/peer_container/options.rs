@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use access::Level;
+use access::Role;
 use anyhow::{Context, Result};
 use bollard::models::{
     ContainerCreateBody, HostConfig, HostConfigCgroupnsModeEnum, Mount, MountType, RestartPolicy, RestartPolicyNameEnum,
@@ -98,12 +98,12 @@ impl ContainerOptions {
             } else {
                 RestartPolicyNameEnum::UNLESS_STOPPED
             },
-            is_privileged: launch.control.controls == Level::Host && !launch.no_probe,
+            is_privileged: launch.control.controls == Role::Host && !launch.no_probe,
             capabilities: capabilities(launch),
         })
     }
 
-    /// Whether the options contain the login of a proxy.
+    /// Whether the options contain the token of a proxy.
     pub(super) fn has_proxy_password(&self) -> bool {
         self.proxy_variables.iter().any(|variable| variable.contains('@'))
     }
@@ -179,7 +179,7 @@ fn capabilities(launch: &LaunchArgs) -> Vec<&'static str> {
     let mut needed = Vec::new();
     if !launch.no_probe {
         needed.extend(PROBE_CAPABILITIES);
-        if launch.control.controls >= Level::Exec {
+        if launch.control.controls >= Role::Exec {
             needed.push("KILL");
         }
         if !launch.no_ebpf && ebpf::needs_locked_memory() {

@@ -15,10 +15,10 @@ use tokio::time::timeout;
 /// Maximum time of one attempt to reach the peer.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The route that answers if the peer works.
+/// The route that responds if the peer works.
 const HEALTH_ROUTE: &str = "/healthz";
 
-/// The place where a peer answers.
+/// The place where a peer responds.
 #[derive(Clone, Debug)]
 pub(super) enum PeerEndpoint {
     /// The port of its web page. Every user can reach it.
@@ -28,8 +28,8 @@ pub(super) enum PeerEndpoint {
 }
 
 impl PeerEndpoint {
-    /// Whether a peer answers here, and soon.
-    pub(super) async fn answers(&self) -> bool {
+    /// Whether a peer responds here, and soon.
+    pub(super) async fn responds(&self) -> bool {
         let attempt = async {
             match self {
                 Self::Page(address) => is_serving(*address).await.unwrap_or(false),

@@ -30,7 +30,7 @@ pub(super) struct ContainerUpgrade<'a> {
 
 impl ContainerUpgrade<'_> {
     /// Completes or undoes an upgrade that was interrupted. Returns the container of the current peer, if there is one.
-    /// The new peer answers at `endpoint`.
+    /// The new peer responds at `endpoint`.
     ///
     /// A stopped container with the name [`SET_ASIDE`] is kept. Its peer runs again if the next new peer does not work.
     ///
@@ -40,7 +40,7 @@ impl ContainerUpgrade<'_> {
         let current = self.find(NAME).await?;
         let Some(old) = self.set_aside().await? else { return Ok(current) };
         if let Some(new) = current {
-            if new.is_running && endpoint.answers().await {
+            if new.is_running && endpoint.responds().await {
                 self.remove(&old, Some(self.image)).await?;
                 return Ok(Some(new));
             }

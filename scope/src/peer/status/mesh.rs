@@ -16,7 +16,7 @@ const ID_CHARS: usize = 6;
 /// The cells of a peer's line: host, id, address, state, missing versions, round trip time.
 type PeerTableRow = [String; 6];
 
-/// Formats the answer of `/api/peers`. Empty if the peer has no mesh.
+/// Formats the response of `/api/peers`. Empty if the peer has no mesh.
 pub(super) fn lines(report: &MeshReport) -> Vec<String> {
     let mesh = &report.mesh;
     if let Some(connection) = ServiceConnection::of(mesh) {

@@ -14,7 +14,7 @@ use crate::wait::wait_for;
 /// Timeout of one request, long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Maximum size of an answer, in bytes.
+/// Maximum size of a response, in bytes.
 const BODY_BYTES_MAX: u64 = 64 << 20;
 
 /// Longest wait for a change to appear on the map. Weave Scope's tests waited a minute too.
@@ -28,7 +28,7 @@ pub struct Api {
     /// URL of the web page, without a slash at its end.
     url: String,
     timeout: Duration,
-    /// Token of a login. On a connection without encryption, the peer refuses levels above `view`.
+    /// A token. On a connection without encryption, the peer refuses roles above `view`.
     token: Option<String>,
 }
 
@@ -47,7 +47,7 @@ impl Api {
         Self { agent, address, url, timeout: TIMEOUT, token: None }
     }
 
-    /// Adds a login to all requests, if there is one.
+    /// Adds a token to all requests, if there is one.
     pub fn with_token(self, token: Option<String>) -> Self {
         Self { token, ..self }
     }
@@ -66,12 +66,12 @@ impl Api {
         self.address
     }
 
-    /// The value of the header `Authorization`. `None` without a login.
+    /// The value of the header `Authorization`. `None` without a token.
     pub fn authorization(&self) -> Option<String> {
         self.token.as_ref().map(|token| format!("Bearer {token}"))
     }
 
-    /// Sends a request with an empty body, and reads the whole answer.
+    /// Sends a request with an empty body, and reads the whole response.
     pub fn send(&self, method: &str, path: &str) -> Result<Response<String>, String> {
         let mut request = Request::builder().method(method).uri(format!("{}{path}", self.url));
         if let Some(authorization) = self.authorization() {
@@ -86,7 +86,7 @@ impl Api {
 
     /// Sends a GET request; returns status and body.
     pub fn get(&self, path: &str) -> Result<(u16, String), String> {
-        self.send("GET", path).map(|answer| (answer.status().as_u16(), answer.into_body()))
+        self.send("GET", path).map(|response| (response.status().as_u16(), response.into_body()))
     }
 
     /// Sends a GET request; returns the JSON body. Any other status than 200 is an error.

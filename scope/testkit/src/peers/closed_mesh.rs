@@ -1,4 +1,4 @@
-//! A mesh with a secret. People need a login to see its map, and the operator key to control its hosts.
+//! A mesh with a secret. People need a token to see its map, and the operator key to control its hosts.
 
 use std::fs;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Several hosts with a peer on each, and the answers of `/api/peers`.
+//! Several hosts with a peer on each, and the responses of `/api/peers`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,8 +14,8 @@ use crate::wait::{ensure, wait_for};
 /// Longest wait for peers to find each other on a busy machine, in tests that do not measure this time.
 pub const MEET_BOUND: Duration = Duration::from_secs(30);
 
-/// Longest wait for the gauges of another host. A connection that hangs must time out first.
-const GAUGES_BOUND: Duration = Duration::from_secs(90);
+/// Longest wait for the metrics of another host. A connection that hangs must time out first.
+const METRICS_BOUND: Duration = Duration::from_secs(90);
 
 /// The peers of a mesh. `peers[i]` runs on `hosts[i]`.
 pub struct Mesh {
@@ -23,16 +23,16 @@ pub struct Mesh {
     pub hosts: Vec<Host>,
 }
 
-/// An entry of `/api/peers`: a peer of the mesh. The peer that answers is in the list too.
+/// An entry of `/api/peers`: a peer of the mesh. The peer that responds is in the list too.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     pub id: String,
     pub host: String,
     pub life: String,
-    /// Number of versions of this peer's facts that the answering peer has not received yet.
+    /// Number of versions of this peer's facts that the responding peer has not received yet.
     pub lag: u64,
     pub epoch: u64,
-    /// The version of this peer's facts that the answering peer has.
+    /// The version of this peer's facts that the responding peer has.
     pub version: u64,
     pub last_heard: Duration,
     pub is_self: bool,
@@ -95,19 +95,19 @@ impl Peer {
 }
 
 impl Api {
-    /// Looks at the map until the gauges of `host` have arrived. They need a direct connection for requests.
+    /// Looks at the map until the metrics of `host` have arrived. They need a direct connection for requests.
     #[track_caller]
-    pub fn wait_gauges(&self, host: &str) {
-        wait_for(&format!("the gauges of {host}"), GAUGES_BOUND, || {
+    pub fn wait_metrics(&self, host: &str) {
+        wait_for(&format!("the metrics of {host}"), METRICS_BOUND, || {
             self.view("processes?unconnected=show")?;
-            ensure(self.source_of(host, "process")?["cpuPercent"].is_number(), || "no gauges".to_owned())
+            ensure(self.source_of(host, "process")?["cpuPercent"].is_number(), || "no metrics".to_owned())
         });
     }
 
     /// All peers that this peer knows, including itself.
     pub fn members(&self) -> Result<Vec<Member>, String> {
-        let answer = self.json("/api/peers")?;
-        let peers = answer["peers"].as_array().ok_or("no list of peers")?;
+        let response = self.json("/api/peers")?;
+        let peers = response["peers"].as_array().ok_or("no list of peers")?;
         peers.iter().map(|peer| member(peer).ok_or_else(|| format!("not a peer: {peer}"))).collect()
     }
 
@@ -121,7 +121,7 @@ impl Api {
         }
     }
 
-    /// Waits until [`Api::member`] succeeds. The answers of `/api/peers` are up to a second old, so a new peer can be
+    /// Waits until [`Api::member`] succeeds. The responses of `/api/peers` are up to a second old, so a new peer can be
     /// missing at first.
     #[track_caller]
     pub fn wait_member(&self, host: &str) -> Member {

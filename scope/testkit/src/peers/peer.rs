@@ -14,7 +14,7 @@ use crate::wait::wait_for;
 /// State directory of the peers, in the host's own `/run`.
 pub const STATE_DIR: &str = "/run/scope";
 
-/// Longest wait for a peer to answer, on a busy machine.
+/// Longest wait for a peer to respond, on a busy machine.
 const BOUND: Duration = Duration::from_secs(20);
 
 /// The library that changes the clock. The dynamic linker replaces `$LIB` by the machine's library directory.
@@ -41,7 +41,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Starts a peer and waits until it answers on port 4040 of its host.
+    /// Starts a peer and waits until it responds on port 4040 of its host.
     #[track_caller]
     pub fn launch(host: &Host, arguments: &[&str]) -> Self {
         Self::launch_program(host, &program(), arguments)
@@ -87,7 +87,7 @@ impl Peer {
             if let Some(status) = self.process.status() {
                 panic!("the peer ended: {status}: {}", self.log.text());
             }
-            // The other routes may need a login.
+            // The other routes may need a token.
             api.json("/healthz").map(|_| ())
         });
     }
@@ -97,7 +97,7 @@ impl Peer {
         Api::at(self.namespaces.address()).with_token(self.token.clone())
     }
 
-    /// Uses a login for all later clients of the API. The peer must accept it without encryption, so its level must be `view`.
+    /// Uses a token for all later clients of the API. The peer must accept it without encryption, so its role must be `view`.
     pub fn log_in(&mut self, token: &str) {
         self.token = Some(token.to_owned());
     }

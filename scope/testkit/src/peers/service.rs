@@ -122,7 +122,7 @@ impl Service {
         Tenant { token: self.tenant(&["token", name]), invitation, api }
     }
 
-    /// A client of a tenant's API, without a login.
+    /// A client of a tenant's API, without a token.
     pub fn api(&self, tenant: &str) -> Api {
         self.api_at(self.front.address(), tenant)
     }

@@ -76,10 +76,10 @@ impl ServiceMachines {
 
     /// The index of the machine that owns the tenant of `api`.
     pub fn owner(&self, api: &Api) -> Result<usize, String> {
-        let answer = api.send("GET", "/api")?;
-        let owner = answer.headers().get("x-scope-process").and_then(|owner| owner.to_str().ok()?.parse().ok());
+        let response = api.send("GET", "/api")?;
+        let owner = response.headers().get("x-scope-process").and_then(|owner| owner.to_str().ok()?.parse().ok());
         let index = self.machines.iter().position(|machine| Some(process_address(machine)) == owner);
-        index.ok_or_else(|| format!("no owner in {answer:?}"))
+        index.ok_or_else(|| format!("no owner in {response:?}"))
     }
 
     /// Starts a process on each host, and waits until all maps show them. Returns the time from `since` until then.

@@ -83,8 +83,8 @@ impl TopologyWebSocket {
         }
     }
 
-    /// Runs `work` on another thread, and reads diffs meanwhile. Reading also answers the peer's pings. Without these
-    /// answers, the peer would close the connection.
+    /// Runs `work` on another thread, and reads diffs meanwhile. Reading also responds to the peer's pings. Without these
+    /// responds, the peer would close the connection.
     pub fn read_during<T: Send>(&mut self, work: impl FnOnce() -> T + Send) -> T {
         thread::scope(|scope| {
             let worker = scope.spawn(work);

@@ -16,7 +16,7 @@ use crate::logs::Log;
 use crate::process::Process;
 use crate::wait::{ensure, wait_for};
 
-/// Time limit for the start of containerd, and for each of its answers, on a busy machine.
+/// Time limit for the start of containerd, and for each of its responses, on a busy machine.
 const BOUND: Duration = Duration::from_secs(60);
 
 const SOCKET: &str = "/run/containerd/containerd.sock";
@@ -51,7 +51,7 @@ pub struct Containerd {
 }
 
 impl Containerd {
-    /// Starts containerd, waits until it answers and imports [`IMAGE`].
+    /// Starts containerd, waits until it responds and imports [`IMAGE`].
     #[track_caller]
     pub fn start(host: &Host) -> Self {
         assert!(Path::new("/usr/lib/cni/bridge").exists(), "missing: containernetworking-plugins: run `make setup`");
@@ -84,7 +84,7 @@ impl Containerd {
         daemon
     }
 
-    /// Starts containerd and waits until it answers. Tests call this after [`Containerd::kill`].
+    /// Starts containerd and waits until it responds. Tests call this after [`Containerd::kill`].
     #[track_caller]
     pub fn serve(&mut self) {
         assert!(self.process.is_none(), "a host has one containerd");
@@ -156,11 +156,11 @@ impl Containerd {
     }
 
     #[track_caller]
-    fn expect<R: RuntimeRequest>(&self, request: &R) -> R::Answer {
+    fn expect<R: RuntimeRequest>(&self, request: &R) -> R::Response {
         self.call(request).unwrap_or_else(|error| panic!("containerd: {}: {error}", R::METHOD))
     }
 
-    fn call<R: RuntimeRequest>(&self, request: &R) -> Result<R::Answer, RuntimeError> {
+    fn call<R: RuntimeRequest>(&self, request: &R) -> Result<R::Response, RuntimeError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         runtime
             .expect("the kernel can create an epoll instance")
@@ -177,10 +177,10 @@ pub struct Pod {
 
 /// Defines a request that only the tests need: `scope` itself does not create or remove pods and containers.
 macro_rules! request {
-    ($request:ident, $method:literal, $answer:ident) => {
+    ($request:ident, $method:literal, $response:ident) => {
         impl RuntimeRequest for $request {
             const METHOD: &'static str = concat!("/runtime.v1.RuntimeService/", $method);
-            type Answer = $answer;
+            type Response = $response;
         }
     };
 }

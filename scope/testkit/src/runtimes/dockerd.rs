@@ -11,7 +11,7 @@ use crate::logs::Log;
 use crate::process::Process;
 use crate::wait::wait_for;
 
-/// Longest wait for a daemon to answer, on a busy machine.
+/// Longest wait for a daemon to respond, on a busy machine.
 const BOUND: Duration = Duration::from_secs(60);
 
 /// Settings of the daemon, used instead of `/etc/docker/daemon.json`.
@@ -29,7 +29,7 @@ pub struct Dockerd {
 }
 
 impl Dockerd {
-    /// Starts a daemon with default settings, waits until it answers and imports [`IMAGE`].
+    /// Starts a daemon with default settings, waits until it responds and imports [`IMAGE`].
     pub fn start(host: &Host) -> Self {
         Self::start_with(host, "{}")
     }
@@ -45,7 +45,7 @@ impl Dockerd {
         daemon
     }
 
-    /// Starts the daemon and waits until it answers. Tests call this after [`Dockerd::kill`].
+    /// Starts the daemon and waits until it responds. Tests call this after [`Dockerd::kill`].
     pub fn serve(&mut self) {
         assert!(self.process.is_none(), "a host has one daemon");
         fs::write(self.namespaces.path(SETTINGS_FILE), self.settings).expect("a host's own /run is writable");

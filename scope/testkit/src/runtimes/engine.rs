@@ -22,7 +22,7 @@ impl Engine {
         Self { socket }
     }
 
-    /// Checks that the daemon answers.
+    /// Checks that the daemon responds.
     pub fn ping(&self) -> Result<(), String> {
         self.request("GET", "/_ping", &Value::Null).map(|_| ())
     }
@@ -32,7 +32,7 @@ impl Engine {
     pub fn create(&self, name: &str, image: &str, command: &[&str], network: &str) -> String {
         let body = json!({ "Image": image, "Cmd": command, "HostConfig": { "NetworkMode": network } });
         let created = self.expect("POST", &format!("/containers/create?name={name}"), &body);
-        created["Id"].as_str().expect("the answer contains an id").to_owned()
+        created["Id"].as_str().expect("the response contains an id").to_owned()
     }
 
     /// Starts a container and waits until its process runs.
@@ -57,7 +57,7 @@ impl Engine {
         self.request(method, path, body).unwrap_or_else(|why| panic!("docker: {method} {path}: {why}"))
     }
 
-    /// Sends a request. Returns the JSON of the answer, or null if the body is not JSON.
+    /// Sends a request. Returns the JSON of the response, or null if the body is not JSON.
     fn request(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
         let response = self.exchange(method, path, body).map_err(|error| error.to_string())?;
         let (head, body) = response.split_once("\r\n\r\n").ok_or("no end of the headers")?;
@@ -68,7 +68,7 @@ impl Engine {
         Ok(serde_json::from_str(body).unwrap_or(Value::Null))
     }
 
-    /// Sends a request and returns the raw answer. The request uses HTTP/1.0, because then the answer has no chunked
+    /// Sends a request and returns the raw response. The request uses HTTP/1.0, because then the response has no chunked
     /// encoding and ends with the connection.
     fn exchange(&self, method: &str, path: &str, body: &Value) -> std::io::Result<String> {
         let body = if body.is_null() { String::new() } else { body.to_string() };

@@ -10,7 +10,7 @@ use crate::logs::Log;
 use crate::process::Process;
 use crate::wait::wait_for;
 
-/// Longest wait for the API to answer, on a busy machine.
+/// Longest wait for the API to respond, on a busy machine.
 const BOUND: Duration = Duration::from_secs(60);
 
 /// Options of all commands. The settings of the machine are not used.
@@ -28,7 +28,7 @@ pub struct Podman {
 }
 
 impl Podman {
-    /// Starts the API of root's podman, waits until it answers and imports [`IMAGE`].
+    /// Starts the API of root's podman, waits until it responds and imports [`IMAGE`].
     #[track_caller]
     pub fn start(host: &Host) -> Self {
         let data = ["podman", "--root=/run/podman-data", "--runroot=/run/podman-run", "--tmpdir=/run/podman-tmp"];

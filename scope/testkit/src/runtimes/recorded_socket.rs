@@ -57,17 +57,17 @@ impl RecordedSocket {
         found.unwrap_or_else(|| panic!("no request {start}")).clone()
     }
 
-    /// Sends the bytes of a recorded request to the peer again. Returns the answer.
+    /// Sends the bytes of a recorded request to the peer again. Returns the response.
     #[track_caller]
     pub fn send_again(&self, request: &[u8]) -> String {
         let text = str::from_utf8(request).expect("requests are text");
-        // With this header the answer ends with the connection.
+        // With this header the response ends with the connection.
         let text = text.replacen("\r\n", "\r\nconnection: close\r\n", 1);
         let mut stream = UnixStream::connect(&self.peer).expect("the peer runs");
         stream.write_all(text.as_bytes()).expect("the peer reads");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("the peer answers");
-        answer
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("the peer responds");
+        response
     }
 }
 

@@ -78,7 +78,7 @@ impl Postgres {
         }
     }
 
-    /// Stops all processes of the server with SIGSTOP. Connections stay open, but get no answer.
+    /// Stops all processes of the server with SIGSTOP. Connections stay open, but get no response.
     pub fn freeze(&self) {
         self.signal_all(Signal::STOP);
     }

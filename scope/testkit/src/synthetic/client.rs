@@ -1,4 +1,4 @@
-//! An HTTP client that sends paths and headers exactly as they are given. It decompresses all answers and messages.
+//! An HTTP client that sends paths and headers exactly as they are given. It decompresses all responses and messages.
 
 use std::io::{Read, Write as _};
 use std::net::SocketAddr;
@@ -11,7 +11,7 @@ use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, HOST};
 use hyper::http::request::Builder;
 use hyper::upgrade::Upgraded;
-use hyper::{HeaderMap, Request, Response};
+use hyper::{HeaderMap, Request};
 use hyper_util::rt::TokioIo;
 use rpc::streams::ByteStream;
 use rustls::pki_types::CertificateDer;
@@ -34,8 +34,8 @@ pub struct Client {
     pub connections: usize,
 }
 
-/// The answer to a request.
-pub struct Answer {
+/// The response to a request.
+pub struct Response {
     pub status: u16,
     pub headers: HeaderMap,
     /// Empty for a stream.
@@ -49,7 +49,7 @@ pub enum MessageStream {
     Events { body: Incoming, gzip: Option<Box<flate2::write::GzDecoder<Vec<u8>>>>, unread: Vec<u8> },
 }
 
-/// A `GET` request with a login.
+/// A `GET` request with a token.
 pub fn get(path: &str, login: &str) -> Builder {
     Request::get(path).header(AUTHORIZATION, format!("Bearer {login}"))
 }
@@ -77,17 +77,17 @@ impl Client {
     }
 
     /// Sends a request without a body.
-    pub async fn send(&mut self, request: Builder) -> Answer {
+    pub async fn send(&mut self, request: Builder) -> Response {
         self.send_with_body(request, "").await
     }
 
-    pub async fn send_with_body(&mut self, request: Builder, body: &str) -> Answer {
+    pub async fn send_with_body(&mut self, request: Builder, body: &str) -> Response {
         let mut request = request.body(body.to_owned()).expect("a valid request");
         request.headers_mut().entry(HOST).or_insert(self.address.to_string().parse().expect("a valid header"));
         let mut sender = self.ready_sender().await;
-        let answer = exchange(&mut sender, request).await;
-        self.sender = answer.stream.is_none().then_some(sender);
-        answer
+        let response = exchange(&mut sender, request).await;
+        self.sender = response.stream.is_none().then_some(sender);
+        response
     }
 
     async fn ready_sender(&mut self) -> SendRequest<String> {
@@ -107,7 +107,7 @@ impl Client {
 }
 
 /// Sends one `GET` request over a stream to a host.
-pub async fn get_over(stream: impl ByteStream + 'static, path: &str) -> Answer {
+pub async fn get_over(stream: impl ByteStream + 'static, path: &str) -> Response {
     let request = Request::get(path).header(HOST, "localhost").body(String::new()).expect("a valid request");
     exchange(&mut start_http(stream).await, request).await
 }
@@ -126,41 +126,41 @@ async fn start_http(stream: impl ByteStream + 'static) -> SendRequest<String> {
     sender
 }
 
-async fn exchange(sender: &mut SendRequest<String>, request: Request<String>) -> Answer {
+async fn exchange(sender: &mut SendRequest<String>, request: Request<String>) -> Response {
     let what = format!("{} {}", request.method(), request.uri());
-    let answer = async {
+    let reply = async {
         let response = sender.send_request(request).await.unwrap_or_else(|error| panic!("{what}: {error:?}"));
-        Answer::read(response).await
+        Response::read(response).await
     };
-    in_time(&what, answer).await
+    in_time(&what, reply).await
 }
 
-impl Answer {
-    async fn read(response: Response<Incoming>) -> Self {
+impl Response {
+    async fn read(response: hyper::Response<Incoming>) -> Self {
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
-        let mut answer = Self { status, headers, body: String::new(), stream: None };
-        let is_gzip = answer.header(CONTENT_ENCODING.as_str()) == "gzip";
+        let mut reply = Self { status, headers, body: String::new(), stream: None };
+        let is_gzip = reply.header(CONTENT_ENCODING.as_str()) == "gzip";
         if status == 101 {
             let upgraded = TokioIo::new(hyper::upgrade::on(response).await.expect("the connection stays open"));
             let socket = WebSocketStream::from_raw_socket(upgraded, Role::Client, None).await;
-            answer.stream = Some(MessageStream::Socket(Box::new(socket)));
-        } else if answer.header(CONTENT_TYPE.as_str()) == "text/event-stream" {
+            reply.stream = Some(MessageStream::Socket(Box::new(socket)));
+        } else if reply.header(CONTENT_TYPE.as_str()) == "text/event-stream" {
             let gzip = is_gzip.then(|| Box::new(flate2::write::GzDecoder::new(Vec::new())));
-            answer.stream = Some(MessageStream::Events { body: response.into_body(), gzip, unread: Vec::new() });
+            reply.stream = Some(MessageStream::Events { body: response.into_body(), gzip, unread: Vec::new() });
         } else {
             let bytes = response.into_body().collect().await.expect("a complete body").to_bytes();
             let is_gzip = is_gzip && !bytes.is_empty();
-            answer.body = if is_gzip { text(flate2::read::GzDecoder::new(&*bytes)) } else { text(&*bytes) };
+            reply.body = if is_gzip { text(flate2::read::GzDecoder::new(&*bytes)) } else { text(&*bytes) };
         }
-        answer
+        reply
     }
 
-    /// The value of a header. Empty if the answer does not have it.
+    /// The value of a header. Empty if the response does not have it.
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
 
-    /// The document of a successful answer. Otherwise, the status and the text.
+    /// The document of a successful response. Otherwise, the status and the text.
     pub fn json(&self) -> Result<Value, String> {
         let document = serde_json::from_str(&self.body).ok().filter(|_| self.status == 200);
         document.ok_or_else(|| format!("{} {}", self.status, self.body))

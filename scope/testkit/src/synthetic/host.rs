@@ -16,8 +16,8 @@ use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::codec;
 use topology::model::fact::{Fact, Host};
-use topology::model::gauges::{GaugeSummary, Gauges, SAMPLES_MAX};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{MetricBlock, MetricSummary, SAMPLES_MAX};
 use topology::{HostId, Timestamp};
 
 use super::{PATIENCE, random};
@@ -25,20 +25,20 @@ use super::{PATIENCE, random};
 /// As on a real host.
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Interval of the gauges in the history, as on a real host.
-const GAUGE_INTERVAL_MS: u64 = 2000;
+/// Interval of the metrics in the history, as on a real host.
+const METRIC_INTERVAL_MS: u64 = 2000;
 
 /// The mesh also stores times before its start, so its clock does not start at zero.
 const TIME_AT_START: Time = Duration::from_secs(24 * 3600);
 
-/// The facts and gauges of a host.
+/// The facts and metrics of a host.
 pub struct HostContent {
-    /// The source of its gauges.
+    /// The source of its metrics.
     pub shape: SyntheticHost,
     pub facts: Vec<Fact>,
-    /// The name of its program. Its own answer to `/api` contains this name too.
+    /// The name of its program. Its own response to `/api` contains this name too.
     pub agent: String,
-    /// Its used memory. The value is only in its gauges, so the service has to ask the host for it.
+    /// Its used memory. The value is only in its metrics, so the service has to ask the host for it.
     pub memory_kib: u64,
 }
 
@@ -192,7 +192,7 @@ impl MeshDriver {
     }
 
     fn publish_summary(&mut self) {
-        let summary = GaugeSummary { at: wall_clock(), cpu: 1200, memory_kib: 4 << 20, load1: 150 };
+        let summary = MetricSummary { at: wall_clock(), cpu: 1200, memory_kib: 4 << 20, load1: 150 };
         self.publish(vec![FactChange::put(Fact::Summary(summary))]);
     }
 
@@ -208,7 +208,7 @@ impl MeshDriver {
     }
 }
 
-/// Answers the requests of the service and of viewers. The web server starts with the first request, because most hosts of a
+/// Responds to the requests of the service and of viewers. The web server starts with the first request, because most hosts of a
 /// measurement get none.
 async fn serve_requests(mut incoming: mpsc::Receiver<IncomingStream>, app: impl FnOnce() -> ui::App) {
     let Some(first) = incoming.recv().await else { return };
@@ -227,17 +227,17 @@ async fn serve_requests(mut incoming: mpsc::Receiver<IncomingStream>, app: impl 
     tokio::join!(pass_on, ui::serve(listeners, app(), stop)).1.expect("the web server needs no port");
 }
 
-/// The app of a host whose history of gauges is full.
+/// The app of a host whose history of metrics is full.
 fn new_app(peer: PeerId, name: String, shape: SyntheticHost, memory_kib: u64) -> ui::App {
     let (id, now) = (host_id(peer), wall_clock());
     let mut writer = ClusterWriter::default();
     writer.apply(&id, [FactChange::put(Fact::Host(Host { name: name.clone(), ..Host::default() }))]);
     for age in (0..SAMPLES_MAX as u64).rev() {
-        let mut blocks = shape.gauges(Timestamp(now.0 - age * GAUGE_INTERVAL_MS));
-        if let Some(Gauges::Host(host)) = blocks.first_mut() {
+        let mut blocks = shape.metrics(Timestamp(now.0 - age * METRIC_INTERVAL_MS));
+        if let Some(MetricBlock::Host(host)) = blocks.first_mut() {
             host.memory_kib = memory_kib;
         }
-        writer.add_gauges(&id, blocks);
+        writer.add_metrics(&id, blocks);
     }
     let about = ui::PeerAbout { id: id.to_string(), hostname: name, version: "0.1.0" };
     let (cluster, peers) = (watch::channel(writer.cluster()).1, watch::channel(Arc::default()).1);

@@ -8,7 +8,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use access::{Level, Login, LoginId, LoginKey};
+use access::{AccessTokenId, Role, TokenClaims, TokenKey};
 use accounts::{Accounts, Database, TenantLimits};
 use gossip_net::service::{Keypair, ServiceToken, ServiceUrl, UplinkConfig, UplinkRole};
 use hyper::http::request::Builder;
@@ -45,7 +45,7 @@ pub struct TestTenant {
     /// The token of an invitation.
     pub login: String,
     /// The key that signs invitations.
-    pub key: LoginKey,
+    pub key: TokenKey,
     address: SocketAddr,
     certificate: Option<String>,
 }
@@ -88,7 +88,7 @@ impl Service {
     }
 
     pub async fn add_tenant(&self, name: &str, limits: TenantLimits) -> TestTenant {
-        let key = self.accounts.add(name, limits).await.expect("a new name").login_key();
+        let key = self.accounts.add(name, limits).await.expect("a new name").token_key();
         let token = self.accounts.token(name).await.expect("a known name").for_service(self.url_at(self.address));
         let (login, certificate) = (key.sign(&view_login()), self.certificate.clone());
         TestTenant { name: name.to_owned(), token, login, key, address: self.address, certificate }
@@ -137,9 +137,10 @@ fn add_certificate(serve: &mut Command, directory: &Path) -> String {
 }
 
 /// The content of a new invitation.
-pub fn view_login() -> Login {
-    let (id, expires) = (LoginId(u64::from_le_bytes(random())), Timestamp::now() + SignedDuration::from_hours(24));
-    Login { id, level: Level::View, expires, hosts: Vec::new(), request: None }
+pub fn view_login() -> TokenClaims {
+    let (id, expires) =
+        (AccessTokenId(u64::from_le_bytes(random())), Timestamp::now() + SignedDuration::from_hours(24));
+    TokenClaims { id, role: Role::View, expires, hosts: Vec::new(), request: None }
 }
 
 impl TestTenant {

@@ -4,7 +4,7 @@
 //! ```text
 //! traffic serve PORT                       accepts connections, reads each to its end and closes it
 //! traffic hand-over PORT SECONDS           accepts connections and passes each to a child process after SECONDS
-//! traffic serve-udp PORT                   answers every datagram
+//! traffic serve-udp PORT                   responds to every datagram
 //! traffic connect TO RATE LIFE_MS SECONDS  opens RATE connections per second for SECONDS, closes each after LIFE_MS,
 //!                                          and then prints their number
 //! traffic burst TO COUNT                   opens COUNT connections, keeps the first one open and closes the others at once
@@ -76,7 +76,7 @@ fn run(arguments: &[String]) -> Outcome {
         ["once", to, seconds] => once(to.parse()?, Duration::from_secs(seconds.parse()?)),
         ["ask", to, "connected"] => ask(to.parse()?, true),
         ["ask", to, "unconnected"] => ask(to.parse()?, false),
-        ["answer", port] => answer(port.parse()?),
+        ["answer", port] => respond(port.parse()?),
         ["hold", count, ref servers @ ..] => hold(count.parse()?, servers),
         ["push", to, bytes] => push(to.parse()?, bytes.parse()?),
         ["storm", to, count] => storm(to.parse()?, count.parse()?),
@@ -233,7 +233,7 @@ fn ask(to: SocketAddr, connected: bool) -> Outcome {
 }
 
 /// Serves all connections on one thread. A thread per connection would use most of the machine's CPU time.
-fn answer(port: u16) -> Outcome {
+fn respond(port: u16) -> Outcome {
     let listener = TcpListener::bind((Ipv6Addr::UNSPECIFIED, port))?;
     let streams = Mutex::new(Vec::new());
     thread::scope(|scope| {
@@ -270,7 +270,7 @@ fn hold(count: usize, servers: &[&str]) -> Outcome {
     println!("holds {}", streams.len());
     loop {
         for stream in &mut streams {
-            // The read fails if the server has not answered yet.
+            // The read fails if the server has not responded yet.
             let _ = stream.read(&mut [0; 256]);
             stream.write_all(b".")?;
         }

@@ -81,7 +81,7 @@ pub(super) fn record(version: &Path) {
         });
         let usage = usage.collect();
         writer.apply(&own(), facts.into_iter().map(FactChange::put));
-        writer.add_gauges(&own(), SyntheticHost::new(0, 2).gauges(now));
+        writer.add_metrics(&own(), SyntheticHost::new(0, 2).metrics(now));
         recording.observe(now, &writer.cluster());
         relations.observe(now, &writer.cluster(), usage);
         recording.commit(now).and(relations.commit(now)).expect("the source code is writable");

@@ -1,4 +1,4 @@
-//! No answer to one tenant contains anything of another tenant.
+//! No response to one tenant contains anything of another tenant.
 
 mod attempt;
 mod routes;
@@ -60,11 +60,11 @@ async fn each_route_shows_only_the_own_tenant() {
     assert!(routes::WITH_MARKERS.iter().all(|route| routes.contains(route)), "{routes:?}");
     for (route, transport, asker) in combinations(&routes, &TRANSPORTS) {
         let honest = Attempt { transport, ..Attempt::honest(asker, route) };
-        let answer = honest.check(&mut client, &twins).await;
+        let response = honest.check(&mut client, &twins).await;
         // Without an upgrade, this route stands for a node that does not exist.
         let is_no_socket = route.ends_with("/ws") && transport != Transport::WebSocket;
         if routes::WITH_MARKERS.contains(&route) && !is_no_socket {
-            let (status, body) = (answer.status, answer.body);
+            let (status, body) = (response.status, response.body);
             assert!(body.contains(&twins[asker].marker()), "{honest:?} shows no marker: {status} {body:.600}");
         }
     }
@@ -87,9 +87,14 @@ async fn only_the_page_is_available_without_an_invitation_of_the_tenant() {
             [(Method::GET, Transport::Plain), (Method::GET, Transport::WebSocket), (Method::POST, Transport::Plain)]
         {
             let attempt = Attempt { method, transport, credentials, target: OTHER, ..Attempt::honest(asker, route) };
-            let answer = attempt.check(&mut client, &twins).await;
-            let shows_no_login = route == "/api/login" && answer.json().is_ok_and(|login| login["level"].is_null());
-            assert!(answer.status >= 400 || shows_no_login, "{attempt:?}: {} {:.600}", answer.status, answer.body);
+            let response = attempt.check(&mut client, &twins).await;
+            let shows_no_login = route == "/api/login" && response.json().is_ok_and(|login| login["level"].is_null());
+            assert!(
+                response.status >= 400 || shows_no_login,
+                "{attempt:?}: {} {:.600}",
+                response.status,
+                response.body
+            );
         }
     }
 }
@@ -102,9 +107,9 @@ async fn one_connection_can_alternate_between_tenants_whatever_their_etags() {
         let mut etag_of_other = "\"none\"".to_owned();
         for (own, other) in [(0, 1), (1, 0), (0, 1)].map(|(own, other)| (&twins[own], &twins[other])) {
             let request = own.tenant.get(&routes::path(route, ViewKind::Containers, own.first_peer()));
-            let answer = client.send(request.header("if-none-match", etag_of_other)).await;
-            assert_shows_only(&answer.body, own, other);
-            etag_of_other = answer.header("etag").to_owned();
+            let response = client.send(request.header("if-none-match", etag_of_other)).await;
+            assert_shows_only(&response.body, own, other);
+            etag_of_other = response.header("etag").to_owned();
         }
     }
     assert_eq!(client.connections, 1);
@@ -116,8 +121,8 @@ async fn a_search_finds_only_nodes_of_the_own_tenant() {
     let mut client = service.client();
     // The other tenant searches first, so that a shared cache would contain its result.
     for (asker, is_found) in [(&other, true), (&own, false)] {
-        let answer = client.send(asker.tenant.get(&format!("/api/search/containers?q=m{}", other.marker()))).await;
-        assert_eq!((answer.status, answer.body.contains("<container>")), (200, is_found), "{}", answer.body);
+        let response = client.send(asker.tenant.get(&format!("/api/search/containers?q=m{}", other.marker()))).await;
+        assert_eq!((response.status, response.body.contains("<container>")), (200, is_found), "{}", response.body);
     }
 }
 
@@ -189,15 +194,15 @@ async fn circuits_reach_only_hosts_of_the_own_tenant() {
 }
 
 #[tokio::test]
-async fn gauges_come_from_the_host_of_the_own_tenant() {
+async fn metrics_come_from_the_host_of_the_own_tenant() {
     let (service, twins) = start().await;
     for asker in [0, 1] {
         let details = Attempt { kind: ViewKind::Hosts, ..Attempt::honest(asker, "/api/topology/{t}/{*id}") };
-        let has_gauges = async || {
+        let has_metrics = async || {
             let body = details.check(&mut service.client(), &twins).await.body;
-            if body.contains(&twins[asker].marker_in_gauges()) { Ok(()) } else { Err(body) }
+            if body.contains(&twins[asker].marker_in_metrics()) { Ok(()) } else { Err(body) }
         };
-        wait_for("the gauges of the host", has_gauges).await;
+        wait_for("the metrics of the host", has_metrics).await;
     }
 }
 

@@ -122,8 +122,8 @@ async fn requests_above_the_limit_are_refused() {
     let (service, full, other) = start(TenantLimits { requests_per_second: 1, ..TenantLimits::default() }).await;
     let mut client = service.client();
     let is_refused = async || {
-        let answer = client.send(full.get("/api")).await;
-        if answer.status == 429 { Ok(answer.body) } else { Err(answer.status.to_string()) }
+        let response = client.send(full.get("/api")).await;
+        if response.status == 429 { Ok(response.body) } else { Err(response.status.to_string()) }
     };
     let refusal = wait_for("a refusal", is_refused).await;
     assert!(refusal.contains("requests a second, which is its limit"), "{refusal}");
@@ -144,11 +144,11 @@ async fn a_stranger_who_knows_the_address_of_the_websocket_keeps_out_neither_hos
     let path = format!("/mesh/{}/{}", attacked.token.tenant, attacked.token.id);
     let mut silent = Vec::new();
     let refusal = loop {
-        let answer = service.client().send(websocket(get(&path, "")).header("x-forwarded-for", "192.0.2.6")).await;
-        if answer.status != 101 {
-            break answer;
+        let response = service.client().send(websocket(get(&path, "")).header("x-forwarded-for", "192.0.2.6")).await;
+        if response.status != 101 {
+            break response;
         }
-        silent.push(answer);
+        silent.push(response);
         assert!(silent.len() < 600, "one address has no limit");
     };
     assert!(refusal.status == 503 && refusal.body.contains("from your address"), "{}", refusal.body);

@@ -1,6 +1,6 @@
 //! Forged, expired, revoked and swapped tokens get an error that names the cause.
 
-use access::{Issuer, Level, Login, LoginKey};
+use access::{Issuer, Role, TokenClaims, TokenKey};
 use accounts::TenantLimits;
 use gossip_net::service::{Keypair, ServiceToken, TokenId, TokenSecret, UplinkConfig, UplinkRole};
 use hyper::Request;
@@ -20,12 +20,12 @@ async fn start() -> (Service, TestTenant, TestTenant) {
 
 /// Whether both a plain request and a WebSocket of the tenant `shop` are refused with this reason.
 async fn is_refused(service: &Service, login: &str, reason: &str) -> Result<(), String> {
-    // The service delays its answers to a client whose logins keep failing.
+    // The service delays its responses to a client whose tokens keep failing.
     let [b, c, d] = random();
     for request in [get("/t/shop/api/topology", login), websocket(get("/t/shop/api/live", login))] {
-        let answer = service.client().send(request.header("x-forwarded-for", format!("10.{b}.{c}.{d}"))).await;
-        if answer.status != 401 || !answer.body.contains(reason) {
-            return Err(format!("{} {:.300}", answer.status, answer.body));
+        let response = service.client().send(request.header("x-forwarded-for", format!("10.{b}.{c}.{d}"))).await;
+        if response.status != 401 || !response.body.contains(reason) {
+            return Err(format!("{} {:.300}", response.status, response.body));
         }
     }
     Ok(())
@@ -49,18 +49,18 @@ async fn only_a_valid_invitation_of_the_tenant_is_accepted() {
         let parts = login.rsplit_once('.').zip(shop.login.rsplit_once('.')).expect("tokens have a footer");
         format!("{}.{}", parts.0.0, parts.1.1)
     };
-    let expired = Login { expires: Timestamp::now() - SignedDuration::from_secs(1), ..view_login() };
+    let expired = TokenClaims { expires: Timestamp::now() - SignedDuration::from_secs(1), ..view_login() };
     let mut cases = vec![
-        ("signed with another key", LoginKey::new(&random(), issuer).sign(&view_login()), "invitation is invalid"),
+        ("signed with another key", TokenKey::new(&random(), issuer).sign(&view_login()), "invitation is invalid"),
         ("cut off", shop.login[..shop.login.len() / 2].to_owned(), "invitation is invalid"),
         ("expired", shop.key.sign(&expired), "invitation expired at"),
         ("of another tenant", bank.login.clone(), "belongs to another tenant"),
         ("of another tenant, relabelled", with_footer_of_shop(&bank.login), "invitation is invalid"),
-        ("of an operator", LoginKey::new(&random(), operator).sign(&view_login()), "only an invitation"),
+        ("of an operator", TokenKey::new(&random(), operator).sign(&view_login()), "only an invitation"),
         ("a service token", shop.token.reveal(), "needs an invitation"),
     ];
-    for level in Level::ALL.into_iter().filter(|level| *level > Level::View) {
-        cases.push((level.name(), shop.key.sign(&Login { level, ..view_login() }), "with the level view"));
+    for role in Role::ALL.into_iter().filter(|role| *role > Role::View) {
+        cases.push((role.name(), shop.key.sign(&TokenClaims { role, ..view_login() }), "with the role view"));
     }
     for (case, login, reason) in cases {
         assert_eq!(is_refused(&service, &login, reason).await, Ok(()), "{case}");
@@ -75,8 +75,8 @@ async fn revoking_an_invitation_closes_its_streams_and_no_others() {
     let (service, mut shop, mut bank) = start().await;
     let of_colleague = shop.login.clone();
     shop.login = service.tenant_command(&["invite", "shop", "--token"]).await;
-    let id = service.client().send(shop.get("/api/login")).await.json().expect("a valid login")["id"].take();
-    bank.login = bank.key.sign(&Login { id: serde_json::from_value(id).expect("an ID"), ..view_login() });
+    let id = service.client().send(shop.get("/api/login")).await.json().expect("a valid token")["id"].take();
+    bank.login = bank.key.sign(&TokenClaims { id: serde_json::from_value(id).expect("an ID"), ..view_login() });
     let socket = shop.open_live("containers").await.expect("a stream");
     let events = service.client().send(shop.get("/api/live")).await.into_stream().expect("a stream");
     let others = [get("/t/shop/api/live", &of_colleague), bank.get("/api/live")];
@@ -100,7 +100,8 @@ async fn a_stream_ends_when_its_invitation_expires() {
     let (service, mut shop, _) = start().await;
     // On a slow machine, the invitation can expire before the stream opens.
     let stream = wait_for("a stream", async || {
-        shop.login = shop.key.sign(&Login { expires: Timestamp::now() + SignedDuration::from_secs(2), ..view_login() });
+        shop.login =
+            shop.key.sign(&TokenClaims { expires: Timestamp::now() + SignedDuration::from_secs(2), ..view_login() });
         shop.open_live("containers").await
     });
     until_closed(stream.await).await;
@@ -172,7 +173,7 @@ async fn tenants_that_swap_their_names_keep_their_hosts_and_invitations() {
             if about["hostname"] == tenant.name { Ok(()) } else { Err(about.to_string()) }
         };
         wait_for("the page shows the new name", shows_new_name).await;
-        let probes = service.client().send(tenant.get("/api/probes")).await.json().expect("an answer");
+        let probes = service.client().send(tenant.get("/api/probes")).await.json().expect("a response");
         assert_eq!(probes.as_array().map(Vec::len), Some(hosts));
     }
     assert_eq!(is_refused(&service, &first.login, "belongs to another tenant").await, Ok(()));

@@ -1,7 +1,7 @@
 //! The sections `networks:` of Compose files.
 //!
 //! Services that all talk to each other share an internal network. A service that also needs the world outside gets a second network,
-//! in which containers cannot reach each other. Two services with an edge never share such a network: Docker's DNS could answer with
+//! in which containers cannot reach each other. Two services with an edge never share such a network: Docker's DNS could respond with
 //! the address in the network that blocks them.
 
 use std::collections::{BTreeMap, BTreeSet};

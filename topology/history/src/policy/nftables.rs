@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use topology::cluster::sums::InternetAddresses;
+use topology::cluster::aggregates::InternetAddresses;
 use topology::model::fact::Protocol;
 
 use super::text::{PolicyText, counted, described, identifier};

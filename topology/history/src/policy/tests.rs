@@ -102,7 +102,7 @@ fn shop() -> (Cluster, Vec<SeenRelation>) {
 #[test]
 fn the_policies_of_a_shop_allow_what_was_seen() {
     let (cluster, relations) = shop();
-    let [compose, nftables] = policies(&cluster, relations, &["beta did not answer"]);
+    let [compose, nftables] = policies(&cluster, relations, &["beta did not respond"]);
     insta::assert_snapshot!("compose", compose);
     insta::assert_snapshot!("nftables", nftables);
 }

@@ -1,7 +1,7 @@
 //! Charts of the past, from the stored samples.
 
 use rusqlite::{Connection, OptionalExtension as _};
-use topology::model::gauges::GaugeHistory;
+use topology::model::metrics::MetricHistory;
 use topology::{ContainerId, HostId, MetricValue, Timestamp};
 
 use super::Recording;
@@ -110,18 +110,18 @@ fn choose_points(connection: &Connection, spans: &[Span]) -> rusqlite::Result<Ve
 }
 
 fn values(sample: &Sample, stay: Option<i64>, of: &Measured) -> Vec<MetricValue> {
-    let gauges = || {
-        let mut gauges = GaugeHistory::default();
-        sample.blocks(&Sample::default()).for_each(|block| gauges.push(block));
-        gauges
+    let metrics = || {
+        let mut metrics = MetricHistory::default();
+        sample.blocks(&Sample::default()).for_each(|block| metrics.push(block));
+        metrics
     };
     match of {
         Measured::Host => {
             let summary = stay.map_or_else(|| sample.own_summary(), |stay| sample.summary(stay));
             summary.map(MetricValue::of_host).unwrap_or_default()
         }
-        Measured::Container(id) => MetricValue::of_container(id, &gauges()),
-        Measured::Process(pid) => MetricValue::of_process(*pid, &gauges()),
+        Measured::Container(id) => MetricValue::of_container(id, &metrics()),
+        Measured::Process(pid) => MetricValue::of_process(*pid, &metrics()),
     }
 }
 

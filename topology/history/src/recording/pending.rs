@@ -16,7 +16,7 @@ pub(super) enum Row {
     Stay { number: i64, peer: HostId, name: String, since: Offset, until: Option<Offset> },
     Snapshot { offset: Offset, stay: i64, base: Offset, entries: Vec<u8> },
     Batch { offset: Offset, first: Offset, records: Vec<u8> },
-    Sample { offset: Offset, base: Offset, gauges: Vec<u8> },
+    Sample { offset: Offset, base: Offset, metrics: Vec<u8> },
     Minute { offset: Offset, changes: u32, levels: u8, moments: Vec<u8> },
 }
 
@@ -50,7 +50,7 @@ impl PendingRun {
                 Row::Stay { name, .. } => name.len(),
                 Row::Snapshot { entries: blob, .. }
                 | Row::Batch { records: blob, .. }
-                | Row::Sample { gauges: blob, .. }
+                | Row::Sample { metrics: blob, .. }
                 | Row::Minute { moments: blob, .. } => blob.len(),
             };
         self.rows.push(row);
@@ -112,8 +112,8 @@ impl Row {
             Self::Batch { offset, first, records } => {
                 insert("REPLACE INTO log VALUES (?, ?, ?)", params![start + offset, start + first, records])
             }
-            Self::Sample { offset, base, gauges } => {
-                insert("REPLACE INTO samples VALUES (?, ?, ?)", params![start + offset, start + base, gauges])
+            Self::Sample { offset, base, metrics } => {
+                insert("REPLACE INTO samples VALUES (?, ?, ?)", params![start + offset, start + base, metrics])
             }
             Self::Minute { offset, changes, levels, moments } => {
                 insert("REPLACE INTO minutes VALUES (?, ?, ?, ?)", params![start + offset, changes, levels, moments])

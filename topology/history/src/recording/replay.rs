@@ -7,7 +7,7 @@ use std::thread::available_parallelism;
 
 use rusqlite::Connection;
 use topology::cluster::ClusterWriter;
-use topology::model::gauges::GaugeHistory;
+use topology::model::metrics::MetricHistory;
 use topology::{Cluster, HostId, Threads, Timestamp};
 
 use super::host_source::HostSource;
@@ -29,7 +29,7 @@ static CORES: LazyLock<usize> = LazyLock::new(|| available_parallelism().map_or(
 pub struct Moment {
     /// The time that was asked for.
     pub at: Timestamp,
-    /// The hosts, including the unknown ones. The own host has its gauges of the last two minutes.
+    /// The hosts, including the unknown ones. The own host has its metrics of the last two minutes.
     pub cluster: Cluster,
     /// Whether this peer has recorded at that time. If not, all hosts are unknown.
     pub is_recorded: bool,
@@ -58,16 +58,16 @@ pub struct Replay {
     writer: ClusterWriter,
     /// The entries that `writer` has.
     hosts: BTreeMap<HostId, HostSource>,
-    /// The gauges that `writer` has.
-    gauges: Option<OwnGauges>,
+    /// The metrics that `writer` has.
+    metrics: Option<OwnMetrics>,
 }
 
-/// The gauges of the host that has recorded a moment.
+/// The metrics of the host that has recorded a moment.
 #[derive(Clone)]
-struct OwnGauges {
+struct OwnMetrics {
     host: HostId,
     samples: Vec<Based>,
-    history: Arc<GaugeHistory>,
+    history: Arc<MetricHistory>,
 }
 
 impl Replay {
@@ -77,7 +77,7 @@ impl Replay {
         let threads = Threads::start(THREADS_MAX.min(*CORES));
         let (reader, hosts) = Default::default();
         let writer = ClusterWriter::with_threads(threads.clone());
-        Self { recording, threads, generation: 0, reader, writer, hosts, gauges: None }
+        Self { recording, threads, generation: 0, reader, writer, hosts, metrics: None }
     }
 
     /// The threads of this replay. A move and the updates of its views are faster if they [run](Threads::run) there together.
@@ -91,31 +91,31 @@ impl Replay {
     /// # Errors
     /// If the file cannot be read.
     pub fn go_to(&mut self, at: Timestamp) -> Result<Moment, DatabaseError> {
-        let (Sources { recorded: mut hosts, unknown }, gauges) = {
+        let (Sources { recorded: mut hosts, unknown }, metrics) = {
             let recording = self.recording.clone();
             let mut store = recording.store();
             if std::mem::replace(&mut self.generation, store.database.generation()) != self.generation {
                 self.reader = SourceReader::default();
-                self.gauges.iter_mut().for_each(|gauges| gauges.samples.clear());
+                self.metrics.iter_mut().for_each(|metrics| metrics.samples.clear());
             }
             store.query(at, |connection, timeline| self.read(connection, &timeline, at))?
         };
-        let is_recorded = gauges.is_some();
-        let gauges = gauges.filter(|gauges| hosts.contains_key(&gauges.host));
+        let is_recorded = metrics.is_some();
+        let metrics = metrics.filter(|metrics| hosts.contains_key(&metrics.host));
         hosts.extend(unknown.iter().map(|(host, name)| (host.clone(), HostSource::unknown(name))));
         self.set_hosts(hosts);
-        self.set_gauges(gauges);
+        self.set_metrics(metrics);
         let unknown = unknown.into_iter().map(|(id, name)| UnknownHost { id, name }).collect();
         Ok(Moment { at, cluster: self.writer.cluster(), is_recorded, unknown })
     }
 
-    /// The gauges are `None` if the time is not recorded.
+    /// The metrics are `None` if the time is not recorded.
     fn read(
         &mut self,
         connection: &Connection,
         timeline: &Timeline,
         at: Timestamp,
-    ) -> rusqlite::Result<(Sources, Option<OwnGauges>)> {
+    ) -> rusqlite::Result<(Sources, Option<OwnMetrics>)> {
         let previous = |run: &Run| timeline.runs.iter().rfind(|other| other.start < run.start);
         let Some(run) = timeline.run_at(at) else {
             let near =
@@ -124,11 +124,11 @@ impl Replay {
         };
         let sources = self.reader.read(connection, (previous(run), run), run.position(at))?;
         let samples = samples::recent(connection, run.start, run.position(at))?;
-        let history = match self.gauges.as_ref().filter(|gauges| gauges.samples == samples && !samples.is_empty()) {
-            Some(gauges) => gauges.history.clone(),
+        let history = match self.metrics.as_ref().filter(|metrics| metrics.samples == samples && !samples.is_empty()) {
+            Some(metrics) => metrics.history.clone(),
             None => Arc::new(SampleReader::default().history(connection, &samples)?),
         };
-        Ok((sources, Some(OwnGauges { host: run.own.clone(), samples, history })))
+        Ok((sources, Some(OwnMetrics { host: run.own.clone(), samples, history })))
     }
 
     fn set_hosts(&mut self, hosts: BTreeMap<HostId, HostSource>) {
@@ -139,18 +139,18 @@ impl Replay {
         self.hosts = hosts;
     }
 
-    fn set_gauges(&mut self, gauges: Option<OwnGauges>) {
-        let old = std::mem::replace(&mut self.gauges, gauges);
-        if let (Some(old), Some(new)) = (&old, &self.gauges)
+    fn set_metrics(&mut self, metrics: Option<OwnMetrics>) {
+        let old = std::mem::replace(&mut self.metrics, metrics);
+        if let (Some(old), Some(new)) = (&old, &self.metrics)
             && Arc::ptr_eq(&old.history, &new.history)
         {
             return;
         }
         if let Some(old) = old {
-            self.writer.set_gauges(&old.host, Arc::default());
+            self.writer.set_metrics(&old.host, Arc::default());
         }
-        if let Some(new) = &self.gauges {
-            self.writer.set_gauges(&new.host, new.history.clone());
+        if let Some(new) = &self.metrics {
+            self.writer.set_metrics(&new.host, new.history.clone());
         }
     }
 }

@@ -1,16 +1,16 @@
-//! A sample has the newest gauges of the own host and the summaries of all other hosts. One is stored every 15 seconds.
+//! A sample has the newest metrics of the own host and the summaries of all other hosts. One is stored every 15 seconds.
 //!
 //! Every twentieth sample is a full one. The others are differences to the last full one, so any sample needs at most two rows.
 
 use rusqlite::{Connection, OptionalExtension as _};
 use topology::Timestamp;
 use topology::cluster::HostEntry;
-use topology::model::gauges::{
-    ByteRate, ContainerGauges, FlowGauges, GaugeHistory, GaugeSummary, Gauges, HostGauges, ProcessGauges,
+use topology::model::metrics::{
+    ByteRate, ContainerMetrics, FlowMetrics, HostMetrics, MetricBlock, MetricHistory, MetricSummary, ProcessMetrics,
 };
 
 use super::bytes::{self, Reader, Unpacker};
-use super::gauge_table::GaugeTable;
+use super::metric_table::MetricTable;
 use super::pending::{PendingRun, Row};
 use super::schema::{Based, Offset, Position};
 
@@ -30,20 +30,20 @@ const SAMPLE_BYTES_MAX: usize = 2 << 20;
 #[derive(Default)]
 pub(super) struct Sample {
     /// Has one row.
-    host: GaugeTable,
-    containers: GaugeTable,
-    processes: GaugeTable,
-    flows: GaugeTable,
+    host: MetricTable,
+    containers: MetricTable,
+    processes: MetricTable,
+    flows: MetricTable,
     /// The keys are the numbers of the stays. The times are by this peer's clock.
-    summaries: GaugeTable,
+    summaries: MetricTable,
 }
 
 impl Sample {
     /// `others` are the other hosts with the numbers of their stays.
     pub(super) fn of<'a>(own: Option<&HostEntry>, others: impl Iterator<Item = (i64, &'a HostEntry)>) -> Self {
-        let (containers, processes, flows) = own.map(|own| own.gauges.newest()).unwrap_or_default();
-        let summary = |host: &HostEntry| host.summary.map(|it| GaugeSummary { at: host.clock.ours(it.at), ..it });
-        let host = own.and_then(|own| own.gauges.host().next_back());
+        let (containers, processes, flows) = own.map(|own| own.metrics.newest()).unwrap_or_default();
+        let summary = |host: &HostEntry| host.summary.map(|it| MetricSummary { at: host.clock.ours(it.at), ..it });
+        let host = own.and_then(|own| own.metrics.host().next_back());
         Self {
             host: summary_table(host.map(|host| (0, host.summary())).into_iter()),
             containers: containers.map(container_table).unwrap_or_default(),
@@ -54,22 +54,22 @@ impl Sample {
     }
 
     /// The values of the own host itself.
-    pub(super) fn own_summary(&self) -> Option<GaugeSummary> {
+    pub(super) fn own_summary(&self) -> Option<MetricSummary> {
         summary_in(&self.host, 0)
     }
 
     /// The summary of another host, by the number of its stay.
-    pub(super) fn summary(&self, stay: i64) -> Option<GaugeSummary> {
+    pub(super) fn summary(&self, stay: i64) -> Option<MetricSummary> {
         summary_in(&self.summaries, stay.cast_unsigned())
     }
 
     /// The blocks of the own host, except those that were read at the same time as in `earlier`.
-    pub(super) fn blocks(&self, earlier: &Self) -> impl Iterator<Item = Gauges> {
+    pub(super) fn blocks(&self, earlier: &Self) -> impl Iterator<Item = MetricBlock> {
         let host = self.own_summary().filter(|_| self.host != earlier.host).map(|summary| {
-            let GaugeSummary { at, cpu, memory_kib, load1 } = summary;
-            Gauges::Host(HostGauges { at, cpu, memory_kib, load1, ..HostGauges::default() })
+            let MetricSummary { at, cpu, memory_kib, load1 } = summary;
+            MetricBlock::Host(HostMetrics { at, cpu, memory_kib, load1, ..HostMetrics::default() })
         });
-        let block = |table: &GaugeTable, earlier: &GaugeTable, convert: fn(&GaugeTable) -> Gauges| {
+        let block = |table: &MetricTable, earlier: &MetricTable, convert: fn(&MetricTable) -> MetricBlock| {
             (table.at != 0 && table.at != earlier.at).then(|| convert(table))
         };
         let containers = block(&self.containers, &earlier.containers, container_block);
@@ -77,7 +77,7 @@ impl Sample {
         [host, containers, processes, block(&self.flows, &earlier.flows, flow_block)].into_iter().flatten()
     }
 
-    fn tables(&self) -> [&GaugeTable; 5] {
+    fn tables(&self) -> [&MetricTable; 5] {
         [&self.host, &self.containers, &self.processes, &self.flows, &self.summaries]
     }
 
@@ -91,7 +91,7 @@ impl Sample {
         let plain = Unpacker::new(SAMPLE_BYTES_MAX).unpack(packed)?;
         let mut reader = Reader(&plain);
         let [host, containers, processes, flows, summaries] =
-            base.tables().map(|it| GaugeTable::decode(it, &mut reader));
+            base.tables().map(|it| MetricTable::decode(it, &mut reader));
         Some(Self { host: host?, containers: containers?, processes: processes?, flows: flows?, summaries: summaries? })
     }
 }
@@ -119,9 +119,9 @@ impl SampleWriter {
         // At the start of a run, the first sample lacks the blocks of the slower probes.
         let is_base = |(full, _): &&(Offset, Sample)| offset - full < FULL_INTERVAL_MS && *full >= SAMPLE_INTERVAL_MS;
         if let Some((base, full)) = self.full.as_ref().filter(is_base) {
-            run.push(Row::Sample { offset, base: *base, gauges: sample.encode(full) });
+            run.push(Row::Sample { offset, base: *base, metrics: sample.encode(full) });
         } else {
-            run.push(Row::Sample { offset, base: offset, gauges: sample.encode(&Sample::default()) });
+            run.push(Row::Sample { offset, base: offset, metrics: sample.encode(&Sample::default()) });
             self.full = Some((offset, sample));
         }
     }
@@ -160,9 +160,9 @@ impl SampleReader {
         self.full.as_ref().map_or(Ok(None), |(_, full)| read(sample.position, full))
     }
 
-    /// The gauges of the own host in some samples.
-    pub(super) fn history(&mut self, connection: &Connection, samples: &[Based]) -> rusqlite::Result<GaugeHistory> {
-        let (mut history, mut earlier) = (GaugeHistory::default(), Sample::default());
+    /// The metrics of the own host in some samples.
+    pub(super) fn history(&mut self, connection: &Connection, samples: &[Based]) -> rusqlite::Result<MetricHistory> {
+        let (mut history, mut earlier) = (MetricHistory::default(), Sample::default());
         for sample in samples {
             let Some(sample) = self.read(connection, *sample)? else { continue };
             sample.blocks(&earlier).for_each(|block| history.push(block));
@@ -172,29 +172,29 @@ impl SampleReader {
     }
 }
 
-fn summary_table(summaries: impl Iterator<Item = (u64, GaugeSummary)>) -> GaugeTable {
+fn summary_table(summaries: impl Iterator<Item = (u64, MetricSummary)>) -> MetricTable {
     let (keys, rows): (Vec<_>, Vec<_>) =
         summaries.map(|(key, it)| (key, [it.at.0, it.cpu.into(), it.memory_kib, it.load1.into()])).unzip();
-    GaugeTable::new(0, &keys, &[0, 1, 2, 3].map(|column| rows.iter().map(|row| row[column]).collect()))
+    MetricTable::new(0, &keys, &[0, 1, 2, 3].map(|column| rows.iter().map(|row| row[column]).collect()))
 }
 
-fn summary_in(table: &GaugeTable, key: u64) -> Option<GaugeSummary> {
+fn summary_in(table: &MetricTable, key: u64) -> Option<MetricSummary> {
     let row = table.keys.binary_search(&key).ok()?;
     let [at, cpu, memory_kib, load1] = [0, 1, 2, 3].map(|column| table.value(column, Some(row)));
-    Some(GaugeSummary { at: Timestamp(at), cpu: cpu as u32, memory_kib, load1: load1 as u32 })
+    Some(MetricSummary { at: Timestamp(at), cpu: cpu as u32, memory_kib, load1: load1 as u32 })
 }
 
-fn container_table(block: &ContainerGauges) -> GaugeTable {
-    let ContainerGauges { at, containers, cpu, memory_kib, memory_max_kib, .. } = block;
+fn container_table(block: &ContainerMetrics) -> MetricTable {
+    let ContainerMetrics { at, containers, cpu, memory_kib, memory_max_kib, .. } = block;
     let [received, sent, read, written] = block.rates().map(|column| column.iter().map(|rate| rate.0.into()).collect());
     let columns = [widen(cpu), memory_kib.clone(), memory_max_kib.clone(), received, sent, read, written];
-    GaugeTable::new(at.0, containers, &columns)
+    MetricTable::new(at.0, containers, &columns)
 }
 
 /// Tables of older versions have no columns with rates.
-fn container_block(table: &GaugeTable) -> Gauges {
+fn container_block(table: &MetricTable) -> MetricBlock {
     let rates = |column| table.column(column).iter().map(|code| ByteRate(*code as u16)).collect();
-    Gauges::Containers(ContainerGauges {
+    MetricBlock::Containers(ContainerMetrics {
         at: Timestamp(table.at),
         containers: table.keys.clone(),
         cpu: narrow(table.column(0)),
@@ -207,13 +207,13 @@ fn container_block(table: &GaugeTable) -> Gauges {
     })
 }
 
-fn process_table(block: &ProcessGauges) -> GaugeTable {
-    let ProcessGauges { at, pids, cpu, memory_kib, open_files } = block;
-    GaugeTable::new(at.0, &widen(pids), &[widen(cpu), memory_kib.clone(), widen(open_files)])
+fn process_table(block: &ProcessMetrics) -> MetricTable {
+    let ProcessMetrics { at, pids, cpu, memory_kib, open_files } = block;
+    MetricTable::new(at.0, &widen(pids), &[widen(cpu), memory_kib.clone(), widen(open_files)])
 }
 
-fn process_block(table: &GaugeTable) -> Gauges {
-    Gauges::Processes(ProcessGauges {
+fn process_block(table: &MetricTable) -> MetricBlock {
+    MetricBlock::Processes(ProcessMetrics {
         at: Timestamp(table.at),
         pids: narrow(&table.keys),
         cpu: narrow(table.column(0)),
@@ -227,24 +227,25 @@ fn counter_column(counter: usize) -> usize {
     if counter == 0 { 4 } else { 7 + counter }
 }
 
-fn flow_table(block: &FlowGauges) -> GaugeTable {
+fn flow_table(block: &FlowMetrics) -> MetricTable {
     let mut columns = [&block.open, &block.ended, &block.opened, &block.rtt, &block.idle].map(|it| widen(it)).to_vec();
     columns.extend([block.sent.clone(), block.received.clone()]);
     block.counters().values().enumerate().for_each(|(at, values)| columns.insert(counter_column(at), widen(values)));
-    GaugeTable::new(block.at.0, &widen(&block.serials), &columns)
+    MetricTable::new(block.at.0, &widen(&block.serials), &columns)
 }
 
-fn flow_block(table: &GaugeTable) -> Gauges {
+fn flow_block(table: &MetricTable) -> MetricBlock {
     let [open, ended, opened, rtt, idle] = [0, 1, 2, 3, 5].map(|column| narrow(table.column(column)));
     let (at, serials) = (Timestamp(table.at), narrow(&table.keys));
     let (sent, received) = (table.column(6).into(), table.column(7).into());
-    let mut block = FlowGauges { at, serials, open, ended, opened, sent, received, rtt, idle, ..FlowGauges::default() };
+    let mut block =
+        FlowMetrics { at, serials, open, ended, opened, sent, received, rtt, idle, ..FlowMetrics::default() };
     block
         .counters_mut()
         .values()
         .enumerate()
         .for_each(|(at, values)| *values = narrow(table.column(counter_column(at))));
-    Gauges::Flows(block)
+    MetricBlock::Flows(block)
 }
 
 fn widen(column: &[u32]) -> Vec<u64> {
@@ -261,16 +262,16 @@ mod tests {
 
     #[test]
     fn a_sample_of_an_older_version_has_containers_without_rates() {
-        let old = Sample { containers: GaugeTable::new(9, &[1], &[vec![2], vec![3], vec![4]]), ..Sample::default() };
+        let old = Sample { containers: MetricTable::new(9, &[1], &[vec![2], vec![3], vec![4]]), ..Sample::default() };
         let read = Sample::decode(&old.encode(&Sample::default()), &Sample::default()).expect("readable");
-        let want = ContainerGauges {
+        let want = ContainerMetrics {
             at: Timestamp(9),
             containers: vec![1],
             cpu: vec![2],
             memory_kib: vec![3],
             memory_max_kib: vec![4],
-            ..ContainerGauges::default()
+            ..ContainerMetrics::default()
         };
-        assert_eq!(read.blocks(&Sample::default()).collect::<Vec<_>>(), [Gauges::Containers(want)]);
+        assert_eq!(read.blocks(&Sample::default()).collect::<Vec<_>>(), [MetricBlock::Containers(want)]);
     }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use topology::Cluster;
-use topology::cluster::sums::OTHER_ADDRESSES;
+use topology::cluster::aggregates::OTHER_ADDRESSES;
 use topology::model::fact::{Container, Listener, Process};
 use topology::model::graph::HostGraph;
 use topology::model::workload::{Workload, WorkloadKind};

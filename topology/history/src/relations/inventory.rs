@@ -1,7 +1,7 @@
 //! The containers and ports that this host is known to have. A difference between them and the facts is a change.
 //!
 //! The inventory is in the file. So a peer that starts again finds what has changed while it did not run. Its facts arrive source by
-//! source, so something counts as gone only if its source answers.
+//! source, so something counts as gone only if its source responds.
 
 mod container_changes;
 mod known_container;

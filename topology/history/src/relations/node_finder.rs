@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use foldhash::HashMap;
 use topology::cluster::HostEntry;
 use topology::view::{client_id, server_id};
-use topology::{Cluster, HostId, NodeId, Party, ViewKind};
+use topology::{Cluster, Endpoint, HostId, NodeId, ViewKind};
 
 use super::{End, EndKind};
 
@@ -28,12 +28,12 @@ pub struct NodeFinder {
     cluster: Cluster,
     kind: ViewKind,
     /// Several peers can have the same host name, for example after a peer has lost its key.
-    hosts: HashMap<String, Vec<(HostId, OnceLock<PartiesByEnd>)>>,
-    /// The parties outside the cluster that have an edge, by address.
-    outside: OnceLock<HashMap<IpAddr, Party>>,
+    hosts: HashMap<String, Vec<(HostId, OnceLock<EndpointsByEnd>)>>,
+    /// The endpoints outside the cluster that have an edge, by address.
+    outside: OnceLock<HashMap<IpAddr, Endpoint>>,
 }
 
-type PartiesByEnd = HashMap<End, Vec<Party>>;
+type EndpointsByEnd = HashMap<End, Vec<Endpoint>>;
 
 impl NodeFinder {
     /// A finder for the nodes in views of this kind.
@@ -50,14 +50,14 @@ impl NodeFinder {
     /// `addresses` are needed only for an end outside the cluster.
     #[must_use]
     pub fn nodes(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<NodeId> {
-        let mut parties: Vec<Party> = match end.kind {
-            EndKind::Outside => self.outside_parties(end, role, addresses),
-            _ => self.parties(end).map(|(_, party)| party.clone()).collect(),
+        let mut endpoints: Vec<Endpoint> = match end.kind {
+            EndKind::Outside => self.outside_endpoints(end, role, addresses),
+            _ => self.endpoints(end).map(|(_, endpoint)| endpoint.clone()).collect(),
         };
-        parties.sort_by_key(|party| !is_running(party));
+        endpoints.sort_by_key(|endpoint| !is_running(endpoint));
         let id = if role == Role::Client { client_id } else { server_id };
         let mut nodes = Vec::new();
-        for node in parties.iter().filter_map(|party| id(self.kind, party)) {
+        for node in endpoints.iter().filter_map(|endpoint| id(self.kind, endpoint)) {
             if nodes.len() < NODES_MAX && !nodes.contains(&node) {
                 nodes.push(node);
             }
@@ -68,56 +68,60 @@ impl NodeFinder {
     /// See [`End::runs`].
     #[must_use]
     pub fn runs(&self, end: &End) -> bool {
-        end.kind == EndKind::Outside || self.parties(end).any(|(host, party)| host.life.is_live() && is_running(party))
+        end.kind == EndKind::Outside
+            || self.endpoints(end).any(|(host, endpoint)| host.life.is_live() && is_running(endpoint))
     }
 
-    fn parties<'a>(&'a self, end: &'a End) -> impl Iterator<Item = (&'a HostEntry, &'a Party)> {
+    fn endpoints<'a>(&'a self, end: &'a End) -> impl Iterator<Item = (&'a HostEntry, &'a Endpoint)> {
         let hosts = self.hosts.get(&end.host).into_iter().flatten();
-        hosts.filter_map(|(id, parties)| Some((self.cluster.host(id)?, parties))).flat_map(move |(host, parties)| {
-            let parties = parties.get_or_init(|| parties_by_end(host)).get(end);
-            parties.into_iter().flatten().map(move |party| (host, party))
-        })
+        hosts.filter_map(|(id, endpoints)| Some((self.cluster.host(id)?, endpoints))).flat_map(
+            move |(host, endpoints)| {
+                let endpoints = endpoints.get_or_init(|| endpoints_by_end(host)).get(end);
+                endpoints.into_iter().flatten().map(move |endpoint| (host, endpoint))
+            },
+        )
     }
 
-    fn outside_parties(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<Party> {
+    fn outside_endpoints(&self, end: &End, role: Role, addresses: &[IpAddr]) -> Vec<Endpoint> {
         let (internet, with_edge) = (self.cluster.internet(), self.outside.get_or_init(|| self.outside_with_edge()));
-        let party = |address: &IpAddr| {
+        let endpoint = |address: &IpAddr| {
             let service = internet.service(*address, &[&end.name]).filter(|_| role == Role::Server);
-            let public = || internet.contains(*address, &[]).then_some(Party::Internet);
-            service.map(Party::Service).or_else(|| with_edge.get(address).cloned()).or_else(public)
+            let public = || internet.contains(*address, &[]).then_some(Endpoint::Internet);
+            service.map(Endpoint::Service).or_else(|| with_edge.get(address).cloned()).or_else(public)
         };
         let named = end.name.parse().ok();
         if addresses.is_empty() && named.is_none() {
             let service = internet.service(std::net::Ipv4Addr::UNSPECIFIED.into(), &[&end.name]);
-            return vec![service.map_or(Party::Internet, Party::Service)];
+            return vec![service.map_or(Endpoint::Internet, Endpoint::Service)];
         }
-        addresses.iter().chain(&named).filter_map(party).collect()
+        addresses.iter().chain(&named).filter_map(endpoint).collect()
     }
 
-    fn outside_with_edge(&self) -> HashMap<IpAddr, Party> {
+    fn outside_with_edge(&self) -> HashMap<IpAddr, Endpoint> {
         let edges = self.cluster.hosts().flat_map(|(_, host)| host.edges.iter());
         // A known service depends on the DNS name, which can differ between two clients of one address.
-        let unknown = edges.filter(|edge| matches!(edge.remote_party(), Party::Unknown { .. } | Party::Internet));
-        unknown.map(|edge| (edge.remote.to_canonical(), edge.remote_party().clone())).collect()
+        let unknown =
+            edges.filter(|edge| matches!(edge.remote_endpoint(), Endpoint::Unknown { .. } | Endpoint::Internet));
+        unknown.map(|edge| (edge.remote.to_canonical(), edge.remote_endpoint().clone())).collect()
     }
 }
 
-fn parties_by_end(host: &HostEntry) -> PartiesByEnd {
-    let (graph, mut parties) = (&host.graph, PartiesByEnd::default());
-    let mut add = |end, party| parties.entry(end).or_default().push(party);
-    add(End::of_host(graph.name()), Party::Host(graph.peer.clone()));
+fn endpoints_by_end(host: &HostEntry) -> EndpointsByEnd {
+    let (graph, mut endpoints) = (&host.graph, EndpointsByEnd::default());
+    let mut add = |end, endpoint| endpoints.entry(end).or_default().push(endpoint);
+    add(End::of_host(graph.name()), Endpoint::Host(graph.peer.clone()));
     for container in graph.containers.values() {
-        let party = Party::Container { peer: graph.peer.clone(), container: container.clone() };
-        add(End::of_container(graph.name(), container), party);
+        let endpoint = Endpoint::Container { peer: graph.peer.clone(), container: container.clone() };
+        add(End::of_container(graph.name(), container), endpoint);
     }
     for process in graph.processes.values() {
         let container = graph.container_of(process).cloned();
-        let party = Party::Process { peer: graph.peer.clone(), process: process.clone(), container };
-        add(End::of_process(graph, process), party);
+        let endpoint = Endpoint::Process { peer: graph.peer.clone(), process: process.clone(), container };
+        add(End::of_process(graph, process), endpoint);
     }
-    parties
+    endpoints
 }
 
-fn is_running(party: &Party) -> bool {
-    !matches!(party, Party::Container { container, .. } if !container.state.is_running())
+fn is_running(endpoint: &Endpoint) -> bool {
+    !matches!(endpoint, Endpoint::Container { container, .. } if !container.state.is_running())
 }

@@ -7,15 +7,15 @@
 //! ```
 //!
 //! Usage arrives a few seconds after its connections, and their processes can have ended by then. So the observer follows
-//! the edges of its host, and keeps the parties of each flow for a while ([`known_flows`]).
+//! the edges of its host, and keeps the endpoints of each flow for a while ([`known_flows`]).
 //!
 //! The facts that explain a flow can also arrive after its usage: a DNS name, a new container, or all other hosts after a
 //! start. A false relation is worse than a missing one. So usage with an uncertain end waits for a limited time ([`ends`]).
 
 mod clients;
+mod endpoint_names;
 mod ends;
 mod known_flows;
-mod party_names;
 mod recent_ends;
 mod shares;
 #[cfg(test)]

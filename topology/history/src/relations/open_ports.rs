@@ -112,7 +112,7 @@ fn listening_port<'a>(graph: &'a HostGraph, listener: &Listener) -> FoundPort<'a
     FoundPort { row, process, container, is_in_host_network, is_owner_known }
 }
 
-/// Whether more than the id of the container is known. Its cgroup shows only the id until its runtime answers.
+/// Whether more than the id of the container is known. Its cgroup shows only the id until its runtime responds.
 pub(super) fn is_described(container: &Container) -> bool {
     !container.image.is_empty() || !container.name.is_empty()
 }

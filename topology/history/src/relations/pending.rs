@@ -1,7 +1,7 @@
 //! Stores the provisional sightings of usage that has not reached the table yet.
 //!
 //! Usage is held by the tracker, and can then wait in the observer. Each transaction replaces the list of its sightings, so
-//! a connection is either in this list or in a row. The next start adds the list to the rows. Questions never read it.
+//! a connection is either in this list or in a row. The next start adds the list to the rows. Queries never read it.
 
 use std::io::Read;
 

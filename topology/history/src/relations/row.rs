@@ -28,7 +28,7 @@ impl RowKey {
         if self.is_incoming { &self.relation.client } else { &self.relation.server }
     }
 
-    /// The relation as answers show it. `serials` are the hours of the question.
+    /// The relation as responses show it. `serials` are the hours of the query.
     pub(super) fn seen(&self, usage: &Usage, serials: &[u32]) -> SeenRelation {
         SeenRelation {
             key: self.relation.clone(),
@@ -46,7 +46,7 @@ impl RowKey {
     }
 }
 
-/// How important a relation is. The class decides which rows a full file deletes, and which rows a full answer omits. The file
+/// How important a relation is. The class decides which rows a full file deletes, and which rows a full response omits. The file
 /// contains the numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Class {

@@ -24,7 +24,7 @@ use crate::database::{Database, DatabaseError};
 /// Maximum time between two folds of the journal.
 const FOLD_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
-/// For this time after a limit has been reached, answers say so.
+/// For this time after a limit has been reached, responses say so.
 const LOSS_REPORT_DURATION: Duration = Duration::from_secs(3600);
 
 #[derive(Debug)]

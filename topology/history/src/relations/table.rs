@@ -1,4 +1,4 @@
-//! The public side of the table: it takes observations, and answers questions.
+//! The public side of the table: it takes observations, and responds to queries.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,15 +10,15 @@ use topology::model::usage::FlowUsage;
 use topology::{Cluster, HostId, Timestamp};
 
 use super::observer::{Observer, Sighting};
-use super::questions::Questions;
+use super::queries::Queries;
 use super::row::{Class, Row};
 use super::schema::{SCHEMA, deleted_until};
 use super::state::State;
 use super::watch::hour_of;
-use super::{Change, HostAnswer, MissingRelation, OpenPort, RecentChanges, SeenRelation, UnusedContainer};
+use super::{Change, HostResponse, MissingRelation, OpenPort, RecentChanges, SeenRelation, UnusedContainer};
 use crate::database::{BYTES_MIN, Database, DatabaseError};
 
-/// Maximum number of rows in the answer of one host.
+/// Maximum number of rows in the response of one host.
 pub const ROWS_MAX: usize = 2000;
 
 /// Maximum number of sightings that wait until the file has been read, and the host has a name.
@@ -45,9 +45,9 @@ pub struct RelationsStatus {
 
 /// The relations, containers and ports of one host, in an SQLite file.
 ///
-/// All functions except [`Self::new`] can wait for the disk. Questions also see what has not been committed. They return at most
-/// `rows_max` rows, and never more than [`ROWS_MAX`]. They fail if the file cannot be read. If it only cannot be written, the answer
-/// has a [`HostAnswer::problem`].
+/// All functions except [`Self::new`] can wait for the disk. Queries also see what has not been committed. They return at most
+/// `rows_max` rows, and never more than [`ROWS_MAX`]. They fail if the file cannot be read. If it only cannot be written, the response
+/// has a [`HostResponse::problem`].
 #[derive(Debug)]
 pub struct Relations {
     own: HostId,
@@ -117,7 +117,7 @@ impl Relations {
         }
     }
 
-    /// Notes that the usage of the last [`Self::observe`] was incomplete. Answers that depend on this time get a problem.
+    /// Notes that the usage of the last [`Self::observe`] was incomplete. Responses that depend on this time get a problem.
     pub fn note_loss(&self) {
         self.lock().state.iter_mut().for_each(State::note_loss);
     }
@@ -139,7 +139,7 @@ impl Relations {
     #[must_use]
     pub fn status(&self) -> RelationsStatus {
         let mut table = self.lock();
-        let known_since = table.read(0, |questions| Ok(questions.known_since(deleted_until(questions.file, false)?)));
+        let known_since = table.read(0, |queries| Ok(queries.known_since(deleted_until(queries.file, false)?)));
         let (known_since, problem) = match known_since {
             Ok(known_since) => (known_since, table.problem()),
             Err(error) => (None, Some(error.to_string())),
@@ -153,8 +153,8 @@ impl Relations {
         since: Timestamp,
         until: Timestamp,
         rows_max: usize,
-    ) -> Result<HostAnswer<Change>, DatabaseError> {
-        self.ask(rows_max, |questions| questions.changes(since, until))
+    ) -> Result<HostResponse<Change>, DatabaseError> {
+        self.ask(rows_max, |queries| queries.changes(since, until))
     }
 
     /// The relations to servers outside the cluster that have begun in a period, the newest first.
@@ -163,8 +163,8 @@ impl Relations {
         since: Timestamp,
         until: Timestamp,
         rows_max: usize,
-    ) -> Result<HostAnswer<Change>, DatabaseError> {
-        self.ask(rows_max, |questions| questions.new_outside(since, until))
+    ) -> Result<HostResponse<Change>, DatabaseError> {
+        self.ask(rows_max, |queries| queries.new_outside(since, until))
     }
 
     /// The relations that were seen in 90 % of the watched hours of the last week, and are silent now although both ends run. The
@@ -174,8 +174,8 @@ impl Relations {
         now: Timestamp,
         cluster: &Cluster,
         rows_max: usize,
-    ) -> Result<HostAnswer<MissingRelation>, DatabaseError> {
-        self.ask(rows_max, |questions| questions.missing(now, cluster))
+    ) -> Result<HostResponse<MissingRelation>, DatabaseError> {
+        self.ask(rows_max, |queries| queries.missing(now, cluster))
     }
 
     /// The ports that are open now, with their clients since a time. The ports that are reachable from furthest away come first.
@@ -184,19 +184,19 @@ impl Relations {
         since: Timestamp,
         cluster: &Cluster,
         rows_max: usize,
-    ) -> Result<HostAnswer<OpenPort>, DatabaseError> {
-        self.ask(rows_max, |questions| questions.ports(since, cluster.host(&self.own)))
+    ) -> Result<HostResponse<OpenPort>, DatabaseError> {
+        self.ask(rows_max, |queries| queries.ports(since, cluster.host(&self.own)))
     }
 
-    /// The containers whose stable name has run since a time without an incoming connection, the largest first. The answer is empty
+    /// The containers whose stable name has run since a time without an incoming connection, the largest first. The response is empty
     /// unless this peer has watched for 90 % of the period.
     pub fn unused(
         &self,
         since: Timestamp,
         cluster: &Cluster,
         rows_max: usize,
-    ) -> Result<HostAnswer<UnusedContainer>, DatabaseError> {
-        self.ask(rows_max, |questions| Ok(questions.unused(since, cluster.host(&self.own))))
+    ) -> Result<HostResponse<UnusedContainer>, DatabaseError> {
+        self.ask(rows_max, |queries| Ok(queries.unused(since, cluster.host(&self.own))))
     }
 
     /// The relations that were used since a time. Regular ones come first, and clients from outside the cluster last.
@@ -205,8 +205,8 @@ impl Relations {
         since: Timestamp,
         now: Timestamp,
         rows_max: usize,
-    ) -> Result<HostAnswer<SeenRelation>, DatabaseError> {
-        self.ask(rows_max, |questions| questions.relations(since, now))
+    ) -> Result<HostResponse<SeenRelation>, DatabaseError> {
+        self.ask(rows_max, |queries| queries.relations(since, now))
     }
 
     /// The changes after the position that an earlier call has returned, from memory. With `None`, the result has only the current
@@ -219,22 +219,22 @@ impl Relations {
     fn ask<T>(
         &self,
         rows_max: usize,
-        question: impl FnOnce(&Questions<'_>) -> rusqlite::Result<HostAnswer<T>>,
-    ) -> Result<HostAnswer<T>, DatabaseError> {
+        query: impl FnOnce(&Queries<'_>) -> rusqlite::Result<HostResponse<T>>,
+    ) -> Result<HostResponse<T>, DatabaseError> {
         let mut table = self.lock();
         table.load()?;
         let now = table.now;
         table.advance(now, Vec::new());
         table.look_up()?;
         if table.state.as_ref().is_some_and(|state| state.cache.has_unsaved_rows()) {
-            // A failure becomes the problem of the answer.
+            // A failure becomes the problem of the response.
             let _ = table.save();
         }
-        let answer = table.read(rows_max.min(ROWS_MAX), question)?;
-        Ok(HostAnswer { problem: table.problem().or(answer.problem), ..answer })
+        let response = table.read(rows_max.min(ROWS_MAX), query)?;
+        Ok(HostResponse { problem: table.problem().or(response.problem), ..response })
     }
 
-    /// A panic in one question must not end the history.
+    /// A panic in one query must not end the history.
     fn lock(&self) -> MutexGuard<'_, Table> {
         self.table.lock()
     }
@@ -308,11 +308,11 @@ impl Table {
     fn read<T>(
         &mut self,
         rows_max: usize,
-        question: impl FnOnce(&Questions<'_>) -> rusqlite::Result<T>,
+        query: impl FnOnce(&Queries<'_>) -> rusqlite::Result<T>,
     ) -> Result<T, DatabaseError> {
         self.load()?;
         let state = self.state.as_ref().expect("it has just been loaded");
-        self.database.read(|file| question(&Questions { file, state, rows_max }))
+        self.database.read(|file| query(&Queries { file, state, rows_max }))
     }
 
     fn problem(&self) -> Option<String> {

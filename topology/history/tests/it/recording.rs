@@ -15,8 +15,8 @@ use history::recording::{Moment, Recording, Replay};
 use tempfile::TempDir;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Container, Fact, Host};
-use topology::model::gauges::GaugeSummary;
 use topology::model::graph::{FactChange, HostGraph};
+use topology::model::metrics::MetricSummary;
 use topology::{Cluster, ContainerId, FactKey, HostId, HostLiveness, Timestamp};
 
 /// A whole minute.
@@ -143,8 +143,8 @@ fn describe(moment: &Moment) -> String {
     hosts.collect::<Vec<_>>().join(" ")
 }
 
-/// Everything that is recorded of a host, except its gauges.
-type RecordedHost = (Vec<Fact>, Option<GaugeSummary>, HostLiveness, i64);
+/// Everything that is recorded of a host, except its metrics.
+type RecordedHost = (Vec<Fact>, Option<MetricSummary>, HostLiveness, i64);
 
 /// The hosts that are not unknown.
 fn recorded_hosts(cluster: &Cluster) -> BTreeMap<HostId, RecordedHost> {

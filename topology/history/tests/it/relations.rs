@@ -6,4 +6,4 @@ mod floods;
 mod peer;
 mod pending;
 mod ports;
-mod questions;
+mod queries;

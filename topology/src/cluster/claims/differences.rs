@@ -12,15 +12,15 @@ use crate::model::fact::Protocol;
 #[derive(Debug, Default)]
 pub(crate) struct ClaimDifferences {
     /// Whether the host's namespace, networks or addresses changed. If so, every address of the host can lead to
-    /// another party.
+    /// another endpoint.
     pub(crate) host: bool,
-    /// Whether anything changed besides the parties behind addresses and ports, for example because a container started.
+    /// Whether anything changed besides the endpoints behind addresses and ports, for example because a container started.
     pub(crate) layout: bool,
-    /// Addresses that were added or removed, or that lead to another party now.
+    /// Addresses that were added or removed, or that lead to another endpoint now.
     pub(crate) addresses: HashSet<IpAddr>,
     /// Ports of namespaces where listeners or accepted connections changed.
     pub(crate) doors: HashSet<NamespacePort>,
-    /// Published ports that lead to another place or party now.
+    /// Published ports that lead to another place or endpoint now.
     pub(crate) published: HashSet<(Protocol, u16)>,
     /// Ports that clients connected to, if the connections ended at one of `doors`.
     came_by: HashSet<(Protocol, u16)>,

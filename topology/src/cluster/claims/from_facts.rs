@@ -8,8 +8,8 @@ use foldhash::HashSet;
 
 use super::listening_processes::ListeningProcesses;
 use super::{
-    AcceptedFlow, AddressClaims, AddressConfidence, AddressTarget, ListenerClaim, Party, TranslatedPort, of_container,
-    party, process, published_ports,
+    AcceptedFlow, AddressClaims, AddressConfidence, AddressTarget, Endpoint, ListenerClaim, TranslatedPort, endpoint,
+    of_container, process, published_ports,
 };
 use crate::model::address::{self, IpNetwork};
 use crate::model::fact::{Direction, Flow, FlowOwner, InterfaceAddress, Listener, LocalBridge, Namespace};
@@ -117,24 +117,24 @@ impl AddressClaims {
             if Some(netns) == self.netns || container.id.is_service() || shared.contains(&netns) {
                 continue;
             }
-            let party = || of_container(&graph.peer, container);
-            let tenant = self.namespace_owners.entry(netns).or_insert_with(party);
+            let endpoint = || of_container(&graph.peer, container);
+            let tenant = self.namespace_owners.entry(netns).or_insert_with(endpoint);
             if tenant.container().is_none_or(|it| it.id != container.id) {
                 shared.insert(netns);
                 self.namespace_owners.remove(&netns);
             }
         }
         if let Some(netns) = self.netns {
-            self.namespace_owners.insert(netns, Party::Host(graph.peer.clone()));
+            self.namespace_owners.insert(netns, Endpoint::Host(graph.peer.clone()));
         }
     }
 
     fn take_containers(&mut self, graph: &HostGraph) {
         for container in graph.containers.values().filter(|it| it.state.is_running() && !it.is_in_host_network()) {
             let netns = container.init_pid.and_then(|pid| graph.process(pid)).and_then(|process| process.netns);
-            let party = of_container(&graph.peer, container);
-            let is_alone = netns.is_none_or(|netns| self.namespace_owners.get(&netns) == Some(&party));
-            let home = AddressTarget { party: is_alone.then_some(party), netns };
+            let endpoint = of_container(&graph.peer, container);
+            let is_alone = netns.is_none_or(|netns| self.namespace_owners.get(&netns) == Some(&endpoint));
+            let home = AddressTarget { endpoint: is_alone.then_some(endpoint), netns };
             for address in container.networks.values().flatten().map(IpAddr::to_canonical) {
                 let is_taken = self.namespace_addresses.insert(address, home.clone()).is_some();
                 if is_taken {
@@ -151,7 +151,7 @@ impl AddressClaims {
     /// Reads published ports from the command lines of docker-proxies. Ports that Docker reported take precedence, because
     /// they come first in the list.
     fn take_proxies(&mut self, graph: &HostGraph) {
-        for process in graph.processes.values().filter(|it| party::is_docker_proxy(it, graph.host.netns)) {
+        for process in graph.processes.values().filter(|it| endpoint::is_docker_proxy(it, graph.host.netns)) {
             self.proxies.insert(process.id);
             if let Some((outside, to)) = published_ports::of_proxy(process) {
                 self.published.push(outside, to);
@@ -184,10 +184,11 @@ impl AddressClaims {
             let is_plain = tenant.is_some() || address::is_private(address);
             self.address_confidence
                 .insert(address, if is_plain { AddressConfidence::NamespaceOnly } else { AddressConfidence::Doubtful });
-            self.namespace_addresses.insert(address, AddressTarget { party: tenant.cloned(), netns: Some(netns) });
+            self.namespace_addresses.insert(address, AddressTarget { endpoint: tenant.cloned(), netns: Some(netns) });
             return;
         };
-        let is_that_container = home.party.as_ref().is_some_and(|party| tenant.is_none_or(|tenant| tenant == party));
+        let is_that_container =
+            home.endpoint.as_ref().is_some_and(|endpoint| tenant.is_none_or(|tenant| tenant == endpoint));
         match home.netns {
             Some(known) if known == netns => {}
             None if is_that_container => home.netns = Some(netns),
@@ -198,14 +199,14 @@ impl AddressClaims {
 
     fn take_listener(&mut self, graph: &HostGraph, listener: &Listener) {
         let key = listener.key;
-        let party = match listener.owners.iter().find_map(|id| process(graph, *id)) {
-            Some(party) => party,
+        let endpoint = match listener.owners.iter().find_map(|id| process(graph, *id)) {
+            Some(endpoint) => endpoint,
             None => match self.namespace_owners.get(&key.netns) {
-                Some(party) => party.clone(),
+                Some(endpoint) => endpoint.clone(),
                 None => return,
             },
         };
-        let offer = ListenerClaim { address: key.address.to_canonical(), v6_only: listener.v6_only, party };
+        let offer = ListenerClaim { address: key.address.to_canonical(), v6_only: listener.v6_only, endpoint };
         self.offers.push((key.netns, key.protocol, key.port), offer);
     }
 
@@ -224,13 +225,13 @@ impl AddressClaims {
 
     fn take_accepted(&mut self, graph: &HostGraph, flow: &Flow, listening: &ListeningProcesses) {
         let key = flow.key;
-        if let Some(party) = self.owner(graph, flow) {
+        if let Some(endpoint) = self.owner(graph, flow) {
             let door = (flow.netns, key.protocol, key.port);
             for port in [Some(key.port), flow.via.map(|via| via.port())].into_iter().flatten() {
                 self.accepted_ports.push((key.protocol, port), door);
             }
-            let holder = listening.holder(graph, door, &party);
-            let accepted = AcceptedFlow { remote: key.remote.to_canonical(), via: flow.via, party, holder };
+            let holder = listening.holder(graph, door, &endpoint);
+            let accepted = AcceptedFlow { remote: key.remote.to_canonical(), via: flow.via, endpoint, holder };
             self.accepted.push(door, accepted);
         }
         if let Some(via) = flow.via {

@@ -3,19 +3,19 @@
 
 use foldhash::HashSet;
 
-use super::{NamespacePort, Party};
+use super::{Endpoint, NamespacePort};
 use crate::model::graph::HostGraph;
 use crate::model::id::ProcessId;
 
 /// Maximum number of generations from a listening process to its workers. The limit also ends a cycle of parents.
 const GENERATIONS_MAX: usize = 8;
 
-/// How the party that has accepted connections is related to the listeners of their port.
+/// How the endpoint that has accepted connections is related to the listeners of their port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Holder {
     /// A listening process, or a descendant of one.
     Server,
-    /// Another party.
+    /// Another endpoint.
     Other,
     /// No known process listens on the port.
     Unknown,
@@ -43,11 +43,11 @@ impl ListeningProcesses {
         listening
     }
 
-    pub(super) fn holder(&self, graph: &HostGraph, port: NamespacePort, party: &Party) -> Holder {
+    pub(super) fn holder(&self, graph: &HostGraph, port: NamespacePort, endpoint: &Endpoint) -> Holder {
         if !self.ports.contains(&port) {
             return Holder::Unknown;
         }
-        let Party::Process { process, .. } = party else { return Holder::Other };
+        let Endpoint::Process { process, .. } = endpoint else { return Holder::Other };
         let mut lineage = std::iter::successors(Some(process), |it| graph.process(it.parent)).take(GENERATIONS_MAX);
         if lineage.any(|it| self.processes.contains(&(port, it.id))) { Holder::Server } else { Holder::Other }
     }

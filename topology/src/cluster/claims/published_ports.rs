@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::Party;
+use super::Endpoint;
 use crate::model::fact::{Container, Flow, Process, Protocol};
 use crate::model::id::Netns;
 
@@ -62,11 +62,11 @@ pub(super) struct TranslatedPort {
     pub(super) netns: Netns,
     pub(super) port: u16,
     /// Owner of the namespace.
-    pub(super) tenant: Option<Party>,
+    pub(super) tenant: Option<Endpoint>,
 }
 
 impl TranslatedPort {
-    pub(super) fn of(flow: &Flow, via: SocketAddr, tenant: Option<Party>) -> Self {
+    pub(super) fn of(flow: &Flow, via: SocketAddr, tenant: Option<Endpoint>) -> Self {
         let [address, remote] = [via.ip(), flow.key.remote].map(|address| address.to_canonical());
         Self { address, remote, netns: flow.netns, port: flow.key.port, tenant }
     }

@@ -1,5 +1,5 @@
 //! Dependencies between hosts. To resolve the flows of a host, the claims of other hosts are searched, and these lookups are
-//! recorded. If a port has another server now, the flows to this port are resolved again. If an address has another party, all
+//! recorded. If a port has another server now, the flows to this port are resolved again. If an address has another endpoint, all
 //! flows of the hosts that looked it up are resolved again.
 
 use std::collections::BTreeSet;

@@ -98,7 +98,7 @@ impl Deref for NextEdge<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::claims::Party;
+    use crate::cluster::claims::Endpoint;
     use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, Protocol};
     use crate::model::id::{Netns, Timestamp};
 
@@ -106,7 +106,7 @@ mod tests {
         let (owner, remote) = (FlowOwner::Netns(Netns(1)), [192, 0, 2, 1].into());
         let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Tcp, remote, port: 80 };
         let flow = Flow::new(key, serial, Netns(1), Timestamp(0));
-        NextEdge::Single(Arc::new(Edge::of(&flow, Party::Internet, Party::Internet, (None, 80))))
+        NextEdge::Single(Arc::new(Edge::of(&flow, Endpoint::Internet, Endpoint::Internet, (None, 80))))
     }
 
     #[test]

@@ -1,11 +1,11 @@
-//! Addresses and ports that change their owner. A flow can outlive the party at its remote end: a client keeps idle
+//! Addresses and ports that change their owner. A flow can outlive the endpoint at its remote end: a client keeps idle
 //! connections, or the flow fades. Such a flow must not lead to the next owner of the address.
 //!
-//! A flow *may be older* than its remote party in two cases. Neither compares the clocks of two hosts.
-//! - The remote party is a container of the same host, and it started after the flow.
+//! A flow *may be older* than its remote endpoint in two cases. Neither compares the clocks of two hosts.
+//! - The remote endpoint is a container of the same host, and it started after the flow.
 //! - The flow has the mark [`Flow::remote_has_left`]. Each host watches the edges of its own flows, and marks a flow when the
-//!   remote party disappears or is replaced ([`RemoteWatch`]). The next connection removes the mark. The mark is also
-//!   removed if the same party returns, because a peer that restarts publishes its facts one after the other. The mark is a
+//!   remote endpoint disappears or is replaced ([`RemoteWatch`]). The next connection removes the mark. The mark is also
+//!   removed if the same endpoint returns, because a peer that restarts publishes its facts one after the other. The mark is a
 //!   part of the fact, so all peers draw the same map, even those that start later.
 //!
 //! Both cases are only suspicions. For example, a client can connect to the next owner before its host learns of the change.
@@ -19,13 +19,13 @@ use std::sync::Arc;
 use foldhash::{HashMap, HashSet};
 
 use super::{Edge, EdgeList};
-use crate::cluster::claims::{AddressClaims, Party};
+use crate::cluster::claims::{AddressClaims, Endpoint};
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Direction, Flow, Protocol};
 use crate::model::id::HostId;
 
-/// Whether the connections of a flow of `host` may be older than the party that has the remote address now.
-pub(super) fn may_be_older(flow: &Flow, host: &HostId, remote: &Party) -> bool {
+/// Whether the connections of a flow of `host` may be older than the endpoint that has the remote address now.
+pub(super) fn may_be_older(flow: &Flow, host: &HostId, remote: &Endpoint) -> bool {
     // The next datagram of a socket reaches the next owner.
     let is_sending = flow.open && (flow.key.protocol, flow.key.direction) == (Protocol::Udp, Direction::Outgoing);
     let Some(remote_host) = remote.peer().filter(|_| !is_sending) else { return false };
@@ -36,8 +36,8 @@ pub(super) fn may_be_older(flow: &Flow, host: &HostId, remote: &Party) -> bool {
 /// Decides which flows of one host have the mark [`Flow::remote_has_left`].
 #[derive(Debug, Default)]
 pub struct RemoteWatch {
-    /// The parties that have left, by the serial number of the flow. An entry ends with its flow.
-    left: HashMap<u32, Party>,
+    /// The endpoints that have left, by the serial number of the flow. An entry ends with its flow.
+    left: HashMap<u32, Endpoint>,
 }
 
 impl RemoteWatch {
@@ -47,7 +47,7 @@ impl RemoteWatch {
         let entries = before.host(host).zip(now.host(host));
         let Some((old, new)) = entries.filter(|(old, new)| !Arc::ptr_eq(&old.edges, &new.edges)) else { return marks };
         for edge in new.edges.iter().chain(new.confirming_edges.iter()) {
-            if self.left.get(&edge.serial).is_some_and(|left| has_returned(left, edge.remote_party())) {
+            if self.left.get(&edge.serial).is_some_and(|left| has_returned(left, edge.remote_endpoint())) {
                 marks.insert(edge.serial, false);
             }
         }
@@ -55,22 +55,22 @@ impl RemoteWatch {
             let serials: HashSet<u32> = new.graph.flows.values().map(|flow| flow.serial).collect();
             self.left.retain(|serial, _| serials.contains(serial) && !marks.contains_key(serial));
         }
-        for (serial, party) in parties_that_left(&old.edges, new, now) {
+        for (serial, endpoint) in endpoints_that_left(&old.edges, new, now) {
             if *marks.entry(serial).or_insert(true) {
-                self.left.insert(serial, party.clone());
+                self.left.insert(serial, endpoint.clone());
             }
         }
         marks
     }
 }
 
-/// The remote parties of the edges `before` that are no longer those of the host's flows, with the serial numbers of the flows.
-fn parties_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Cluster) -> Vec<(u32, &'a Party)> {
+/// The remote endpoints of the edges `before` that are no longer those of the host's flows, with the serial numbers of the flows.
+fn endpoints_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Cluster) -> Vec<(u32, &'a Endpoint)> {
     let before: HashMap<u32, &Edge> = before.iter().map(|edge| (edge.serial, edge)).collect();
     let mut edges = host.edges.iter().peekable();
     let left = |flow: &Flow| {
         let new = edges.next_if(|edge| edge.is_of(flow));
-        let old = before.get(&flow.serial).copied()?.remote_party();
+        let old = before.get(&flow.serial).copied()?.remote_endpoint();
         if flow.remote_has_left || old.peer().is_none() {
             return None;
         }
@@ -79,7 +79,7 @@ fn parties_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Clust
             None => host.claims.owner(&host.graph, flow).is_some(),
             Some(new) => {
                 let server_host = || cluster.host(new.server.peer()?);
-                !includes(old, new.remote_party())
+                !includes(old, new.remote_endpoint())
                     && !server_host().is_some_and(|it| is_handed_over(flow, old, new, &host.claims, it))
             }
         };
@@ -88,36 +88,37 @@ fn parties_that_left<'a>(before: &'a EdgeList, host: &HostEntry, cluster: &Clust
     host.graph.flows.values().filter_map(left).collect()
 }
 
-/// Whether `new` is the party that has `left`, and has not restarted. A container keeps its id when it restarts.
-fn has_returned(left: &Party, new: &Party) -> bool {
-    let started_at = |party: &Party| party.container().and_then(|container| container.started_at);
-    includes(left, new) && (!matches!(left, Party::Container { .. }) || started_at(left) == started_at(new))
+/// Whether `new` is the endpoint that has `left`, and has not restarted. A container keeps its id when it restarts.
+fn has_returned(left: &Endpoint, new: &Endpoint) -> bool {
+    let started_at = |endpoint: &Endpoint| endpoint.container().and_then(|container| container.started_at);
+    includes(left, new) && (!matches!(left, Endpoint::Container { .. }) || started_at(left) == started_at(new))
 }
 
-/// Whether `new` is the same party as `old`, or a part of it.
-fn includes(old: &Party, new: &Party) -> bool {
+/// Whether `new` is the same endpoint as `old`, or a part of it.
+fn includes(old: &Endpoint, new: &Endpoint) -> bool {
     old.peer() == new.peer()
         && match (old, new) {
-            (Party::Process { process: old, .. }, Party::Process { process: new, .. }) => old.id == new.id,
-            (Party::Container { .. }, _) => is_in_same_container(old, new),
-            (old, _) => matches!(old, Party::Host(_)),
+            (Endpoint::Process { process: old, .. }, Endpoint::Process { process: new, .. }) => old.id == new.id,
+            (Endpoint::Container { .. }, _) => is_in_same_container(old, new),
+            (old, _) => matches!(old, Endpoint::Host(_)),
         }
 }
 
-fn is_in_same_container(a: &Party, b: &Party) -> bool {
+fn is_in_same_container(a: &Endpoint, b: &Endpoint) -> bool {
     a.container().zip(b.container()).is_some_and(|(a, b)| a.id == b.id)
 }
 
 /// Whether the new server of an outgoing flow has its connections, for example as another worker. A mark would change
 /// nothing then, and would only cause messages. `server` is the server's host.
-fn is_handed_over(flow: &Flow, old: &Party, new: &Edge, own: &AddressClaims, server: &HostEntry) -> bool {
+fn is_handed_over(flow: &Flow, old: &Endpoint, new: &Edge, own: &AddressClaims, server: &HostEntry) -> bool {
     let from = |remote: IpAddr| {
         is_in_same_container(old, &new.server)
             || (remote.is_loopback() && new.remote.to_canonical().is_loopback())
             || own.may_be_from(flow, &new.client, remote)
     };
     // The flows of an ended process pass to an ancestor, which need not serve the port.
-    let has_ended = matches!(old, Party::Process { process, .. } if !server.graph.processes.contains_key(&process.id));
+    let has_ended =
+        matches!(old, Endpoint::Process { process, .. } if !server.graph.processes.contains_key(&process.id));
     let has_accepted = if has_ended { AddressClaims::has_server_accepted } else { AddressClaims::has_accepted };
     new.seen_from == Direction::Outgoing
         && old.peer() == new.server.peer()

@@ -10,11 +10,11 @@
 //! server report matches each client on that host whose masquerade address is unknown or equal to this address.
 //!
 //! The server's end can know the server more precisely than the client's end does, for example as a process instead of
-//! a host. Then the relation has the more precise party. A report that matches several relations confirms all of them.
+//! a host. Then the relation has the more precise endpoint. A report that matches several relations confirms all of them.
 //! The metrics of this report are a sum over these relations. If many reports on both ends match, not every pair is
 //! joined (see [`report_matcher`]).
 
-mod party_numbering;
+mod endpoint_numbering;
 mod report;
 mod report_matcher;
 
@@ -22,20 +22,20 @@ use std::net::IpAddr;
 
 use foldhash::HashMap;
 
-use crate::cluster::claims::Party;
+use crate::cluster::claims::Endpoint;
 use crate::model::fact::Protocol;
-use party_numbering::RelationKey;
+use endpoint_numbering::RelationKey;
 pub use report::FlowRef;
 pub(crate) use report::HostEdges;
 use report::{FlowReport, FlowReports, ServerReport};
 
-/// A relation between two parties, joined from the reports of all hosts.
+/// A relation between two endpoints, joined from the reports of all hosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relation {
-    /// The party that opens the connections, as precisely as either end knows it.
-    pub client: Party,
-    /// The party that accepts the connections, as precisely as either end knows it.
-    pub server: Party,
+    /// The endpoint that opens the connections, as precisely as either end knows it.
+    pub client: Endpoint,
+    /// The endpoint that accepts the connections, as precisely as either end knows it.
+    pub server: Endpoint,
     /// Protocol of the connections.
     pub protocol: Protocol,
     /// Port of the server as reported by the client's host. If only the server's host reports, this is the port that
@@ -105,7 +105,7 @@ struct RelationBuilder {
 }
 
 impl RelationBuilder {
-    fn entry(&mut self, bond: RelationKey, report: &FlowReport<'_>, server: &Party) -> &mut Relation {
+    fn entry(&mut self, bond: RelationKey, report: &FlowReport<'_>, server: &Endpoint) -> &mut Relation {
         let next = self.relations.len();
         let index = *self.by_bond.entry(bond).or_insert(next);
         if index == next {
@@ -132,8 +132,8 @@ impl RelationBuilder {
         };
         let is_alone = heard.iter().all(|heard| report.server_as(heard).0.ident == first);
         for heard in heard {
-            let (end, party) = report.server_as(heard);
-            let relation = self.entry(RelationKey { server: end.ident, ..bond }, report, party);
+            let (end, endpoint) = report.server_as(heard);
+            let relation = self.entry(RelationKey { server: end.ident, ..bond }, report, endpoint);
             let told = if is_alone { &mut relation.client_flows } else { &mut relation.shared_client_flows };
             if told.last() != Some(&flow) {
                 told.push(flow.clone());

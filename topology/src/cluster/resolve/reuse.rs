@@ -2,7 +2,7 @@
 //!
 //! A flow keeps its edge if none of these has changed:
 //! - the flow itself, its owner, and the DNS names of its remote address
-//! - the parties behind its remote address and port, on its own host or on another one
+//! - the endpoints behind its remote address and port, on its own host or on another one
 //! - the addresses and networks of its own host, and the addresses that this host has looked up on others. After such a change,
 //!   all flows of the host are resolved again.
 //!
@@ -84,7 +84,7 @@ impl<'a> ReusableEdges<'a> {
         let edge = self.old_edge_of(flow).filter(|_| !self.has_new_remote(flow))?;
         let has_same_owner = match flow.key.owner {
             FlowOwner::Process(id) => !self.changed_processes.contains(&id),
-            FlowOwner::Netns(_) => self.claims.owner(self.graph, flow).as_ref() == Some(edge.local_party()),
+            FlowOwner::Netns(_) => self.claims.owner(self.graph, flow).as_ref() == Some(edge.local_endpoint()),
         };
         has_same_owner.then_some(edge)
     }
@@ -100,7 +100,7 @@ impl<'a> ReusableEdges<'a> {
         }
     }
 
-    /// Whether the remote address of a flow can lead to another party now.
+    /// Whether the remote address of a flow can lead to another endpoint now.
     fn has_new_remote(&self, flow: &Flow) -> bool {
         let (OutdatedEdges { own, targets, .. }, (protocol, remote, port)) = (self.outdated, target(flow));
         let has_new_names = || {

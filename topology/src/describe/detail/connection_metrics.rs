@@ -21,9 +21,9 @@ use utoipa::ToSchema;
 use crate::cluster::resolve::{FlowRef, Relation};
 use crate::cluster::{Cluster, HostEntry};
 use crate::model::fact::{Direction, Evidence, Flow, ProbeStatus, Protocol};
-use crate::model::gauges::{Counters, KnownCounters};
 use crate::model::id::{HostId, Timestamp};
 use crate::model::liveness::{HostLiveness, StaleSince};
+use crate::model::metrics::{Counters, KnownCounters};
 use crate::model::rfc3339;
 pub(super) use relation_parts::{RelationPart, RelationParts};
 use shared_flows::{BothEndsMetrics, SharedFlowGroups};
@@ -70,7 +70,7 @@ impl ConnectionMetrics {
         if !entry.life.is_live() {
             return Self::default();
         }
-        let Some(told) = entry.gauges.flow(flow.serial) else {
+        let Some(told) = entry.metrics.flow(flow.serial) else {
             let open = (!flow.open).then_some(0);
             return Self { open, recent: open, ..Self::default() };
         };
@@ -149,7 +149,7 @@ impl HostFlow<'_> {
     fn is_complete(&self) -> bool {
         let Self { entry, flow, .. } = self;
         let has_lost =
-            || entry.gauges.host().next_back().and_then(|block| block.lost(ProbeStatus::EBPF)).unwrap_or(0) > 0;
+            || entry.metrics.host().next_back().and_then(|block| block.lost(ProbeStatus::EBPF)).unwrap_or(0) > 0;
         let is_counted = flow.key.protocol == Protocol::Tcp && entry.graph.status.counts_every_end();
         is_counted && entry.life.is_live() && !has_lost()
     }
@@ -168,9 +168,9 @@ pub(crate) fn first_seen(entry: &HostEntry, flow: &Flow) -> Option<Timestamp> {
 }
 
 /// Time when a connection of a flow was last seen, by this peer's clock. While a connection is open, this is the time
-/// of the newest gauges.
+/// of the newest metrics.
 pub(crate) fn last_seen(entry: &HostEntry, flow: &Flow) -> Option<Timestamp> {
-    let told = entry.gauges.flow(flow.serial)?;
+    let told = entry.metrics.flow(flow.serial)?;
     let at = Timestamp(told.at.0.saturating_sub(1000 * u64::from(told.idle)));
     Some(entry.clock.ours(at))
 }

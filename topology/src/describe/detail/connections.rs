@@ -8,12 +8,12 @@ use std::net::IpAddr;
 use super::connection_metrics::{ConnectionMetrics, FlowIndex, RelationParts, TrafficAggregate};
 use super::{ConnectionRow, ConnectionTable, TableCell, TableColumn, column};
 use crate::cluster::Cluster;
+use crate::cluster::aggregates::{self, FetchedAddresses};
 use crate::cluster::resolve::Relation;
-use crate::cluster::sums::{self, FetchedAddresses};
 use crate::describe::summary;
 use crate::model::fact::Protocol;
-use crate::model::gauges::COUNTERS;
 use crate::model::id::HostId;
+use crate::model::metrics::COUNTERS;
 use crate::view::node::NodeId;
 use crate::view::{View, ViewKind, part};
 
@@ -61,12 +61,12 @@ struct Row {
 #[derive(Default)]
 struct Rows {
     rows: BTreeMap<ConnectionRowKey, Row>,
-    /// Number of addresses in sums that have no row of their own.
+    /// Number of addresses in aggregates that have no row of their own.
     unlisted: usize,
-    summing_hosts: BTreeSet<HostId>,
+    aggregating_hosts: BTreeSet<HostId>,
 }
 
-/// The tables of a node's connections, from the reports of all hosts. Also returns the hosts that report sums among them.
+/// The tables of a node's connections, from the reports of all hosts. Also returns the hosts that report aggregates among them.
 pub(super) fn of(
     cluster: &Cluster,
     kind: ViewKind,
@@ -88,12 +88,12 @@ pub(super) fn of(
             outbound.take(&server, by_address, relation, &tellers, fetched);
         }
     }
-    let summing_hosts = &inbound.summing_hosts | &outbound.summing_hosts;
+    let aggregating_hosts = &inbound.aggregating_hosts | &outbound.aggregating_hosts;
     let tables = [
         inbound.table("incoming-connections", "Inbound", id, drawn, ConnectionMetrics::mirrored),
         outbound.table("outgoing-connections", "Outbound", id, drawn, |figures| figures),
     ];
-    (tables.into_iter().filter(|table| !table.connections.is_empty()).collect(), summing_hosts)
+    (tables.into_iter().filter(|table| !table.connections.is_empty()).collect(), aggregating_hosts)
 }
 
 impl Rows {
@@ -108,7 +108,7 @@ impl Rows {
         let mut divided = RelationParts::default();
         divided.take(relation, tellers, fetched);
         self.unlisted = self.unlisted.saturating_add(divided.unlisted);
-        self.summing_hosts.extend(divided.summing_hosts);
+        self.aggregating_hosts.extend(divided.aggregating_hosts);
         for part in &divided.parts {
             let address = by_address.then_some(part.remote);
             let row = self.rows.entry((other.clone(), relation.port, relation.protocol, address)).or_default();
@@ -172,7 +172,7 @@ fn cells(
     ];
     let counters = COUNTERS.zip(figures.counters, |name, count| (name.id, count.map(|count| count.to_string())));
     let texts = [
-        ("remote", address.filter(|address| !sums::is_sum(*address)).map(|address| address.to_string())),
+        ("remote", address.filter(|address| !aggregates::is_aggregate(*address)).map(|address| address.to_string())),
         ("name", row.name.clone()),
         ("confirmed", Some(ends.to_owned())),
         ("first_seen", traffic.first_seen.map(|at| at.to_string())),

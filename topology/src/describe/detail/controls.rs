@@ -11,7 +11,7 @@ use crate::view::node::{Node, NodeId, NodeSubject};
 /// Runtimes whose containers can be controlled.
 const RUNTIMES: [&str; 2] = ["docker", "podman"];
 
-/// A control of a node. `POST /api/control/{probe_id}/{node_id}/{id}` carries it out, if the caller's login allows it.
+/// A control of a node. `POST /api/control/{probe_id}/{node_id}/{id}` carries it out, if the caller's token allows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[serde(bound(deserialize = "'de: 'static"))]
@@ -34,7 +34,7 @@ pub struct Control {
     pub human: &'static str,
     /// Class of an icon in the font Font Awesome.
     pub icon: &'static str,
-    /// Question that people have to confirm. Empty if there is none.
+    /// Query that people have to confirm. Empty if there is none.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub confirmation: &'static str,
     /// Place in the list of controls.

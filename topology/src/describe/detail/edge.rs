@@ -11,14 +11,14 @@ use super::connection_metrics::{ConnectionTraffic, FlowIndex, RelationPart, Rela
 use super::connections::ROWS_MAX;
 use super::is_zero;
 use crate::cluster::Cluster;
-use crate::cluster::claims::Party;
+use crate::cluster::aggregates::{self, FetchedAddresses};
+use crate::cluster::claims::Endpoint;
 use crate::cluster::resolve::Relation;
-use crate::cluster::sums::{self, FetchedAddresses};
 use crate::describe::summary;
 use crate::model::fact::Direction;
-use crate::model::gauges::{COUNTERS, CounterName};
 use crate::model::graph::HostGraph;
 use crate::model::id::HostId;
+use crate::model::metrics::{COUNTERS, CounterName};
 use crate::view::node::NodeId;
 use crate::view::{View, ViewKind, part};
 
@@ -39,12 +39,12 @@ pub struct EdgeDetail {
     /// The relations that the edge consists of, ordered by the labels of their ends. At most 1,000.
     pub relations: Vec<RelationDetail>,
     /// Number of relations that were left out. These are the relations with the fewest connections, and the
-    /// addresses in the rest of a sum.
+    /// addresses in the rest of an aggregate.
     #[serde(skip_serializing_if = "is_zero")]
     pub more: usize,
-    /// The live hosts that report [sums](crate::cluster::sums) among its relations. They know the single addresses.
+    /// The live hosts that report [aggregates](crate::cluster::aggregates) among its relations. They know the single addresses.
     #[serde(skip)]
-    pub summing_hosts: BTreeSet<HostId>,
+    pub aggregating_hosts: BTreeSet<HostId>,
 }
 
 /// A node at an end of an edge.
@@ -84,7 +84,7 @@ pub struct RelationDetail {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub masquerade: Option<IpAddr>,
-    /// DNS name of `address`. For a sum, the text `other addresses`.
+    /// DNS name of `address`. For an aggregate, the text `other addresses`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Metrics of the connections.
@@ -94,12 +94,12 @@ pub struct RelationDetail {
     pub told_by: Vec<String>,
 }
 
-/// The party at one end of a relation.
+/// The endpoint at one end of a relation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 pub struct RelationEnd {
     /// Name that people see.
     pub label: String,
-    /// Name of the party's host, if the party is in the cluster.
+    /// Name of the endpoint's host, if the endpoint is in the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     /// Its node.
@@ -137,7 +137,7 @@ impl EdgeDetail {
             total.take(relation, &tellers);
             divided.take(relation, &tellers, fetched);
         }
-        let RelationParts { parts, unlisted, summing_hosts } = divided;
+        let RelationParts { parts, unlisted, aggregating_hosts } = divided;
         let more = parts.len().saturating_sub(ROWS_MAX).saturating_add(unlisted);
         let relations = links(&parts, cluster, kind, &tellers);
         Some(Self {
@@ -148,7 +148,7 @@ impl EdgeDetail {
             traffic: total.traffic(),
             relations,
             more,
-            summing_hosts,
+            aggregating_hosts,
         })
     }
 }
@@ -205,7 +205,7 @@ impl RelationDetail {
             port: relation.port,
             client: RelationEnd::of(&relation.client, NodeId::InternetIn, cluster, kind),
             server: RelationEnd::of(&relation.server, NodeId::InternetOut, cluster, kind),
-            address: Some(part.remote).filter(|remote| !sums::is_sum(*remote)),
+            address: Some(part.remote).filter(|remote| !aggregates::is_aggregate(*remote)),
             via: flows().find_map(|flow| flow.via),
             masquerade: flows()
                 .filter(|flow| flow.key.direction == Direction::Outgoing)
@@ -222,25 +222,25 @@ impl RelationDetail {
 }
 
 impl RelationEnd {
-    fn of(party: &Party, internet: NodeId, cluster: &Cluster, kind: ViewKind) -> Self {
+    fn of(endpoint: &Endpoint, internet: NodeId, cluster: &Cluster, kind: ViewKind) -> Self {
         let name = |peer: &HostId| cluster.host(peer).map_or(peer.as_str(), |entry| entry.graph.name()).to_owned();
-        let (label, peer, node, kind) = match party {
-            Party::Process { peer, process, .. } => {
+        let (label, peer, node, kind) = match endpoint {
+            Endpoint::Process { peer, process, .. } => {
                 let pid = process.id.pid;
                 let name = &process.name;
                 let label = if name.is_empty() { pid.to_string() } else { format!("{name} ({pid})") };
                 (label, Some(peer), NodeId::Process(peer.clone(), pid), ViewKind::Processes)
             }
-            Party::Container { peer, container } => {
+            Endpoint::Container { peer, container } => {
                 let label = summary::container_label(container).to_owned();
                 (label, Some(peer), NodeId::Container(container.id.clone()), ViewKind::Containers)
             }
-            Party::Host(peer) => (name(peer), Some(peer), NodeId::Host(peer.clone()), ViewKind::Hosts),
-            Party::Service(service) => (service.name.to_string(), None, NodeId::Service(service.name.clone()), kind),
-            Party::Unknown { network, prefix } => {
+            Endpoint::Host(peer) => (name(peer), Some(peer), NodeId::Host(peer.clone()), ViewKind::Hosts),
+            Endpoint::Service(service) => (service.name.to_string(), None, NodeId::Service(service.name.clone()), kind),
+            Endpoint::Unknown { network, prefix } => {
                 (format!("{network}/{prefix}"), None, NodeId::Unknown(*network, *prefix), kind)
             }
-            Party::Internet => ("The Internet".to_owned(), None, internet, kind),
+            Endpoint::Internet => ("The Internet".to_owned(), None, internet, kind),
         };
         Self { label, host: peer.map(name), node, topology: kind.id() }
     }

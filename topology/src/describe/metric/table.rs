@@ -1,10 +1,10 @@
-//! The table of the metrics of nodes. A new metric needs a column in the gauges and a row here. The counters of edges are in
-//! [`COUNTERS`](crate::model::gauges::COUNTERS).
+//! The table of the metrics of nodes. A new metric needs a column in a block and a row here. The counters of edges are in
+//! [`COUNTERS`](crate::model::metrics::COUNTERS).
 
 use Column::{Container, Host, Process};
 use Values::{Large, Rates, Small};
 
-use crate::model::gauges::{ByteRate, ContainerGauges, GaugeSummary, ProcessGauges};
+use crate::model::metrics::{ByteRate, ContainerMetrics, MetricSummary, ProcessMetrics};
 
 /// All metrics. The columns are the ID, the label, the priority, the unit, the maximum and the source.
 #[rustfmt::skip]
@@ -68,9 +68,9 @@ pub(super) enum Max {
 
 /// Where the values of a metric are.
 pub(super) enum Column {
-    Host(fn(&GaugeSummary) -> u64),
-    Container(Values<ContainerGauges>),
-    Process(Values<ProcessGauges>),
+    Host(fn(&MetricSummary) -> u64),
+    Container(Values<ContainerMetrics>),
+    Process(Values<ProcessMetrics>),
 }
 
 /// A column of a block.

@@ -11,7 +11,7 @@ use foldhash::HashMap;
 
 use super::Group;
 use crate::cluster::Cluster;
-use crate::cluster::claims::Party;
+use crate::cluster::claims::Endpoint;
 use crate::model::fact::InterfaceAddress;
 use crate::model::workload::labels;
 use crate::view::node::NodeId;
@@ -54,7 +54,7 @@ fn connected(networks: &[Group<'_>], cluster: &Cluster) -> Vec<(usize, usize)> {
     if addresses.is_empty() {
         return Vec::new();
     }
-    let node = |party: &Party| Some(NodeId::Container(party.container()?.id.clone()));
+    let node = |endpoint: &Endpoint| Some(NodeId::Container(endpoint.container()?.id.clone()));
     let relations = cluster.relations();
     let between_hosts = relations.iter().filter(|it| it.is_confirmed() && it.client.peer() != it.server.peer());
     let pairs = between_hosts.filter_map(|relation| {

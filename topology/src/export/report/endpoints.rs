@@ -10,14 +10,14 @@ use foldhash::HashMap;
 
 use super::{ReportNode, host_id};
 use crate::cluster::resolve::FlowRef;
-use crate::cluster::{Cluster, HostEntry, sums};
+use crate::cluster::{Cluster, HostEntry, aggregates};
 use crate::describe::detail::connection_metrics::{self, ConnectionMetrics};
 use crate::describe::metadata;
 use crate::model::fact::{Direction, Flow, FlowKey, FlowOwner, Listener};
-use crate::model::gauges::COUNTERS;
 use crate::model::id::{HostId, Timestamp};
 use crate::model::key::FactKey;
 use crate::model::liveness::HostLiveness;
+use crate::model::metrics::COUNTERS;
 
 const TOPOLOGY: &str = "endpoint";
 
@@ -84,7 +84,7 @@ fn flow_id(peer: &HostId, key: FlowKey) -> String {
 }
 
 fn address_text(address: IpAddr) -> String {
-    if sums::is_sum(address) { sums::OTHER_ADDRESSES.to_owned() } else { address.to_string() }
+    if aggregates::is_aggregate(address) { aggregates::OTHER_ADDRESSES.to_owned() } else { address.to_string() }
 }
 
 fn listener_rows(peer: &HostId, listener: &Listener) -> Vec<(String, String)> {

@@ -1,7 +1,7 @@
 //! Reads CBOR (RFC 8949) for serde. Unlike the CBOR libraries, it knows the codes of our [`dictionary`]. It also compares the name
 //! of a field without a check for valid UTF-8.
 //!
-//! It reads the types that facts and gauges contain. Floats, tags and integers below `i64::MIN` are valid only in values that are
+//! It reads the types that facts and metrics contain. Floats, tags and integers below `i64::MIN` are valid only in values that are
 //! skipped. Strings must declare their length. The tests of [`codec`](super) compare the results with those of `ciborium`.
 
 use std::fmt;
@@ -11,7 +11,7 @@ use serde::forward_to_deserialize_any;
 
 use super::dictionary;
 
-/// Maximum nesting of maps, arrays and tags. Our own facts need six levels.
+/// Maximum nesting of maps, arrays and tags. Our own facts need six roles.
 const DEPTH_MAX: usize = 16;
 
 // The major types (section 3.1).
@@ -433,9 +433,9 @@ mod tests {
         for hex in ["", "ff", "a101", "bf01ff", "c1"] {
             assert!(read::<IgnoredAny>(hex).is_none(), "{hex}");
         }
-        for level in ["81", "c1", "a100"] {
-            let nested = |depth| read::<IgnoredAny>(&(level.repeat(depth) + "00")).is_some();
-            assert_eq!([DEPTH_MAX, DEPTH_MAX + 1, 100_000].map(nested), [true, false, false], "{level}");
+        for role in ["81", "c1", "a100"] {
+            let nested = |depth| read::<IgnoredAny>(&(role.repeat(depth) + "00")).is_some();
+            assert_eq!([DEPTH_MAX, DEPTH_MAX + 1, 100_000].map(nested), [true, false, false], "{role}");
         }
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use topology::cluster::HostEntry;
 use topology::{ClockOffset, Cluster, HostId};
 
-use super::table::{TableRoute, answer_bytes_max};
+use super::table::{TableRoute, response_bytes_max};
 use super::{TableError, Tables};
 use crate::connection::{PeerConnection, RpcError};
 use crate::quoted;
@@ -30,31 +30,31 @@ pub struct AskedHost {
     pub clock: ClockOffset,
 }
 
-/// Why a host gave no answer. People see the text beside the name of the host.
+/// Why a host gave no response. People see the text beside the name of the host.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages explain the variants")]
-pub enum NoAnswer {
+pub enum NoResponse {
     #[error("the mesh has lost contact with it")]
     Lost,
-    #[error("it did not answer within {} s", .0.as_secs())]
+    #[error("it did not respond within {} s", .0.as_secs())]
     TimedOut(Duration),
     #[error("it was not asked in time, because this peer was waiting for other hosts")]
     NotAsked,
     #[error("it runs an older version of scope, which keeps no history")]
     OlderVersion,
-    #[error("its answer is incomplete, malformed or too large")]
+    #[error("its response is incomplete, malformed or too large")]
     Malformed,
     #[error("{0}")]
     Failed(String),
 }
 
-impl From<TableError> for NoAnswer {
+impl From<TableError> for NoResponse {
     fn from(error: TableError) -> Self {
         Self::Failed(error.to_string())
     }
 }
 
-impl From<RpcError> for NoAnswer {
+impl From<RpcError> for NoResponse {
     fn from(error: RpcError) -> Self {
         Self::Failed(error.to_string())
     }
@@ -66,55 +66,55 @@ impl AskedHost {
         Self { id: id.clone(), name: entry.graph.name().to_owned(), clock: entry.clock }
     }
 
-    /// Waits for `turn`, and asks the host for an answer with at most `rows_max` rows. Returns as soon as the mesh loses the host. The own
+    /// Waits for `turn`, and asks the host for a response with at most `rows_max` rows. Returns as soon as the mesh loses the host. The own
     /// host needs no connection, and so no turn.
     pub async fn ask<'a, T: DeserializeOwned>(
         &self,
         tables: &Tables,
-        turn: impl Future<Output = Result<SemaphorePermit<'a>, NoAnswer>>,
+        permit: impl Future<Output = Result<SemaphorePermit<'a>, NoResponse>>,
         (route, query): (TableRoute, &str),
         rows_max: usize,
-    ) -> Result<T, NoAnswer> {
+    ) -> Result<T, NoResponse> {
         let path = format!("/api/hosts/{}/history/{}?{query}", self.id, route.name());
         let is_lost = |cluster: &Cluster| !cluster.host(&self.id).is_some_and(|entry| entry.life.is_live());
         if is_lost(&tables.rpc.cluster.borrow()) {
-            return Err(NoAnswer::Lost);
+            return Err(NoResponse::Lost);
         }
         let is_own = self.id.as_str() == tables.rpc.own;
-        let answer = async {
+        let response = async {
             if is_own {
                 return read_own(tables, route, &path).await;
             }
             let mut cluster = tables.rpc.cluster.clone();
             tokio::select! {
-                true = async { cluster.wait_for(is_lost).await.is_ok() } => Err(NoAnswer::Lost),
-                answer = self.fetch(tables, &path, answer_bytes_max(rows_max)) => answer,
+                true = async { cluster.wait_for(is_lost).await.is_ok() } => Err(NoResponse::Lost),
+                response = self.fetch(tables, &path, response_bytes_max(rows_max)) => response,
             }
         };
-        let _turn = if is_own { None } else { Some(turn.await?) };
-        let bytes = timeout(HOST_DEADLINE, answer).await.map_err(|_| NoAnswer::TimedOut(HOST_DEADLINE))??;
-        serde_json::from_slice(&bytes).map_err(|_| NoAnswer::Malformed)
+        let _permit = if is_own { None } else { Some(permit.await?) };
+        let bytes = timeout(HOST_DEADLINE, response).await.map_err(|_| NoResponse::TimedOut(HOST_DEADLINE))??;
+        serde_json::from_slice(&bytes).map_err(|_| NoResponse::Malformed)
     }
 
-    async fn fetch(&self, tables: &Tables, path: &str, bytes_max: usize) -> Result<Bytes, NoAnswer> {
+    async fn fetch(&self, tables: &Tables, path: &str, bytes_max: usize) -> Result<Bytes, NoResponse> {
         // The box keeps the futures of the waiting hosts small.
-        let answer =
+        let response =
             Box::pin(async { PeerConnection::open_for_poll(&tables.rpc, &self.id).await?.get(path).await }).await?;
-        let status = answer.status();
-        let body = to_bytes(answer.into_body(), bytes_max).await.map_err(|_| NoAnswer::Malformed)?;
+        let status = response.status();
+        let body = to_bytes(response.into_body(), bytes_max).await.map_err(|_| NoResponse::Malformed)?;
         match status {
             StatusCode::OK => Ok(body),
-            StatusCode::NOT_FOUND => Err(NoAnswer::OlderVersion),
-            _ => Err(NoAnswer::Failed(match serde_json::from_slice(&body) {
+            StatusCode::NOT_FOUND => Err(NoResponse::OlderVersion),
+            _ => Err(NoResponse::Failed(match serde_json::from_slice(&body) {
                 Ok(api::Error { message, .. }) => quoted(&message),
-                Err(_) => format!("it answered with the status {status}"),
+                Err(_) => format!("it responded with the status {status}"),
             })),
         }
     }
 }
 
-async fn read_own(tables: &Tables, route: TableRoute, path: &str) -> Result<Bytes, NoAnswer> {
+async fn read_own(tables: &Tables, route: TableRoute, path: &str) -> Result<Bytes, NoResponse> {
     let query = path.parse::<Uri>().ok().and_then(|uri| Query::try_from_uri(&uri).ok());
-    let Query(query) = query.ok_or(NoAnswer::Malformed)?;
+    let Query(query) = query.ok_or(NoResponse::Malformed)?;
     Ok(route.read(tables, &query).await?.into())
 }

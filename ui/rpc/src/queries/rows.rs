@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 
 use super::ask::AskedHost;
 
-/// A row in the answer of a host.
+/// A row in the response of a host.
 pub trait Row: Serialize + DeserializeOwned + Send + Sync {
     /// Converts the times to our clock, and gives the row's own end the name that `host` has now. So a host cannot speak for another
     /// one, and a host that was renamed keeps its history.

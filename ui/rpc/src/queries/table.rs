@@ -1,68 +1,70 @@
-//! Answers questions from the table of this host. Other peers and this peer get the same bytes.
+//! Responds to queries from the table of this host. Other peers and this peer get the same bytes.
 
 use history::database::DatabaseError;
-use history::relations::{HostAnswer, ROWS_MAX, RecentChanges, Relations};
+use history::relations::{HostResponse, ROWS_MAX, RecentChanges, Relations};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
 use topology::Timestamp;
 
-use super::question::{Question, number};
+use super::query::{HistoryQuery, number};
 use super::{Query, TableError, Tables};
 use crate::clocks::now;
 
-/// Average size that the rows of an answer may have. A usual row has 500 bytes.
+/// Average size that the rows of a response may have. A usual row has 500 bytes.
 const ROW_BYTES: usize = 2 * 1024;
 
-/// Size of an answer without its rows, at most.
+/// Size of a response without its rows, at most.
 const FRAME_BYTES_MAX: usize = 8 * 1024;
 
-/// Maximum number of changes in the answer to a poll.
+/// Maximum number of changes in the response to a poll.
 pub const BATCH_CHANGES_MAX: usize = 512;
 
 /// The routes of a host for its table, below `/api/hosts/{host}/history/`.
 #[derive(Clone, Copy, Debug)]
 pub enum TableRoute {
-    /// Answers a [`Question`] with a [`HostAnswer`].
-    Answer,
-    /// Answers with [`RecentChanges`].
+    /// Responds to a [`HistoryQuery`] with a [`HostResponse`].
+    Response,
+    /// Responds with [`RecentChanges`].
     Events,
 }
 
-/// Maximum size of an answer with this many rows.
-pub(super) fn answer_bytes_max(rows_max: usize) -> usize {
+/// Maximum size of a response with this many rows.
+pub(super) fn response_bytes_max(rows_max: usize) -> usize {
     FRAME_BYTES_MAX + rows_max * ROW_BYTES
 }
 
 impl TableRoute {
     pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Answer => "answer",
+            Self::Response => "answer",
             Self::Events => "events",
         }
     }
 
-    /// The answer of this host, as JSON.
+    /// The response of this host, as JSON.
     pub async fn read(self, tables: &Tables, query: &Query) -> Result<Vec<u8>, TableError> {
         match self {
-            Self::Answer => read_answer(tables, query).await,
+            Self::Response => read_response(tables, query).await,
             Self::Events => read_events(tables, query).await,
         }
     }
 }
 
-async fn read_answer(tables: &Tables, query: &Query) -> Result<Vec<u8>, TableError> {
-    let question = Question::parse(query)?;
+async fn read_response(tables: &Tables, query: &Query) -> Result<Vec<u8>, TableError> {
+    let history_query = HistoryQuery::parse(query)?;
     let rows = number(query, "rows")?.and_then(|rows| usize::try_from(rows).ok()).unwrap_or(ROWS_MAX).min(ROWS_MAX);
     let cluster = tables.rpc.cluster.borrow().clone();
     // SQLite stores signed numbers.
     let end = |until: Option<Timestamp>| until.unwrap_or(Timestamp(i64::MAX.unsigned_abs()));
-    let read = move |table: &Relations| match question {
-        Question::Changes { since, until } => table.changes(since, end(until), rows).map(|it| encode(it, rows)),
-        Question::NewOutside { since, until } => table.new_outside(since, end(until), rows).map(|it| encode(it, rows)),
-        Question::Missing => table.missing(now(), &cluster, rows).map(|it| encode(it, rows)),
-        Question::Ports { since } => table.ports(since, &cluster, rows).map(|it| encode(it, rows)),
-        Question::Unused { since } => table.unused(since, &cluster, rows).map(|it| encode(it, rows)),
-        Question::Relations { since } => table.relations(since, now(), rows).map(|it| encode(it, rows)),
+    let read = move |table: &Relations| match history_query {
+        HistoryQuery::Changes { since, until } => table.changes(since, end(until), rows).map(|it| encode(it, rows)),
+        HistoryQuery::NewOutside { since, until } => {
+            table.new_outside(since, end(until), rows).map(|it| encode(it, rows))
+        }
+        HistoryQuery::Missing => table.missing(now(), &cluster, rows).map(|it| encode(it, rows)),
+        HistoryQuery::Ports { since } => table.ports(since, &cluster, rows).map(|it| encode(it, rows)),
+        HistoryQuery::Unused { since } => table.unused(since, &cluster, rows).map(|it| encode(it, rows)),
+        HistoryQuery::Relations { since } => table.relations(since, now(), rows).map(|it| encode(it, rows)),
     };
     with_table(tables, read).await
 }
@@ -79,23 +81,23 @@ async fn with_table(
     read: impl FnOnce(&Relations) -> Result<Vec<u8>, DatabaseError> + Send + 'static,
 ) -> Result<Vec<u8>, TableError> {
     let table = tables.own.clone().ok_or(TableError::NoTable)?;
-    let turn = tables.readers.clone().acquire_owned().await.expect("the semaphore is never closed");
+    let permit = tables.readers.clone().acquire_owned().await.expect("the semaphore is never closed");
     // The thread keeps the turn, because it continues if the client leaves.
     let read = spawn_blocking(move || {
-        let _turn = turn;
+        let _permit = permit;
         read(&table).map_err(|error| error.to_string())
     });
     read.await.unwrap_or_else(|error| Err(error.to_string())).map_err(TableError::Unreadable)
 }
 
-/// Leaves out the rows that would exceed [`answer_bytes_max`].
-fn encode<R: Serialize>(mut answer: HostAnswer<R>, rows_max: usize) -> Vec<u8> {
-    let kept = fitting(answer.rows.iter(), rows_max);
-    answer.omitted += answer.rows.drain(kept..).count() as u64;
-    to_json(&answer)
+/// Leaves out the rows that would exceed [`response_bytes_max`].
+fn encode<R: Serialize>(mut response: HostResponse<R>, rows_max: usize) -> Vec<u8> {
+    let kept = fitting(response.rows.iter(), rows_max);
+    response.omitted += response.rows.drain(kept..).count() as u64;
+    to_json(&response)
 }
 
-/// Leaves out the changes before `since`, and the oldest ones if the answer would be too large.
+/// Leaves out the changes before `since`, and the oldest ones if the response would be too large.
 fn encode_recent(mut recent: RecentChanges, since: Timestamp) -> Vec<u8> {
     if recent.changes.iter().any(|change| change.at < since) {
         // The lost changes are even older.
@@ -107,7 +109,7 @@ fn encode_recent(mut recent: RecentChanges, since: Timestamp) -> Vec<u8> {
     to_json(&recent)
 }
 
-/// How many of the first rows fit into an answer.
+/// How many of the first rows fit into a response.
 fn fitting<R: Serialize>(rows: impl Iterator<Item = R>, rows_max: usize) -> usize {
     let mut bytes = 0;
     let fits = |row: &R| {
@@ -126,11 +128,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_omits_the_rows_that_would_make_its_answer_too_large() {
+    fn a_host_omits_the_rows_that_would_make_its_response_too_large() {
         let rows = vec!["x".repeat(3 * ROW_BYTES); 10];
-        let bytes = encode(HostAnswer { known_since: Timestamp(0), rows, omitted: 1, problem: None }, 10);
-        let answer: HostAnswer<String> = serde_json::from_slice(&bytes).expect("an answer");
-        assert_eq!((answer.rows.len(), answer.omitted), (3, 8));
-        assert!(bytes.len() <= answer_bytes_max(10));
+        let bytes = encode(HostResponse { known_since: Timestamp(0), rows, omitted: 1, problem: None }, 10);
+        let response: HostResponse<String> = serde_json::from_slice(&bytes).expect("a response");
+        assert_eq!((response.rows.len(), response.omitted), (3, 8));
+        assert!(bytes.len() <= response_bytes_max(10));
     }
 }

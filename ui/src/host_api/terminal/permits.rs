@@ -7,7 +7,7 @@ use crate::control::SESSIONS_MAX;
 use crate::host_api::error::HostApiError;
 use crate::http::error::ApiError;
 
-/// Maximum number of sessions with the same login, so that one person leaves permits for others.
+/// Maximum number of sessions with the same token, so that one person leaves permits for others.
 pub(crate) const SESSIONS_PER_CALLER_MAX: usize = 12;
 
 /// The number of sessions of each caller.
@@ -24,9 +24,9 @@ impl TerminalPermits {
         let caller = caller.to_owned();
         self.0.acquire(caller.clone(), (), |holders| {
             if holders.total() >= SESSIONS_MAX {
-                Err(too_many(SESSIONS_MAX, "all logins together").into())
+                Err(too_many(SESSIONS_MAX, "all tokens together").into())
             } else if holders.of(&caller) >= SESSIONS_PER_CALLER_MAX {
-                Err(too_many(SESSIONS_PER_CALLER_MAX, "one login").into())
+                Err(too_many(SESSIONS_PER_CALLER_MAX, "one token").into())
             } else {
                 Ok(())
             }
@@ -46,7 +46,7 @@ mod tests {
         let second = take_all("b");
         assert_eq!((first.len(), second.len()), (SESSIONS_PER_CALLER_MAX, SESSIONS_MAX - SESSIONS_PER_CALLER_MAX));
         let error = permits.take("b", "db1").expect_err("full").to_string();
-        assert_eq!(error, "db1 has 16 open terminals, which is the limit for all logins together; close one");
+        assert_eq!(error, "db1 has 16 open terminals, which is the limit for all tokens together; close one");
         drop((first, second));
         assert_eq!(permits.0.total(), 0);
     }

@@ -21,14 +21,14 @@ use super::messages::{Framing, SessionEnd};
 use super::permits::TerminalPermit;
 use super::{IDLE_MAX, TerminalOptions};
 use crate::auth::audit::AuditedAction;
-use crate::auth::login_end::LoginEnd;
+use crate::auth::token_end::TokenEnd;
 use crate::control::{
     HostAccess, Output, OutputChannel, OutputStream, Terminal, TerminalRequest, TerminalSession as ProgramSession,
     TerminalSize,
 };
 use crate::host_api::HostApi;
 use crate::http::client::Client;
-use crate::http::websocket::{self, Socket, say_goodbye};
+use crate::http::websocket::{self, Socket, close};
 
 /// Maximum size of a message from a client.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
@@ -73,7 +73,7 @@ pub(super) struct TerminalSession {
     pub(super) options: TerminalOptions,
     pub(super) permit: TerminalPermit,
     pub(super) action: AuditedAction,
-    pub(super) login_end: LoginEnd,
+    pub(super) token_end: TokenEnd,
 }
 
 /// The progress of the client.
@@ -93,12 +93,12 @@ struct ClientProgress {
 impl TerminalSession {
     /// Runs the program until it ends or the client leaves.
     pub(super) async fn run(self, upgraded: Upgraded) {
-        let Self { api, client, wanted, host_access, options, permit, action, login_end } = self;
+        let Self { api, client, wanted, host_access, options, permit, action, token_end } = self;
         let (mut to_client, mut from_client) = websocket::open(upgraded, MESSAGE_BYTES_MAX).await.split();
         // In all cases, the program is killed before the client learns about the end.
         let end = tokio::select! {
             end = converse(&api, wanted, host_access, &options, &mut to_client, &mut from_client) => end,
-            reason = login_end.reached() => SessionEnd::Failed(reason.to_string()),
+            reason = token_end.reached() => SessionEnd::Failed(reason.to_string()),
             () = options.end.cancelled() => SessionEnd::Left("the client has closed the pipe"),
             () = api.server.stop.cancelled() => SessionEnd::Failed("the peer is shutting down".to_owned()),
         };
@@ -116,7 +116,7 @@ impl TerminalSession {
             {
                 return;
             }
-            say_goodbye(&mut socket, CloseCode::Normal, "the session has ended").await;
+            close(&mut socket, CloseCode::Normal, "the session has ended").await;
         };
         // The session no longer counts as a terminal. Until its client has left, it counts as a WebSocket like those of the map.
         let permit = api.server.sockets.take(client);

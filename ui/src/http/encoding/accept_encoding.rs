@@ -1,4 +1,4 @@
-//! Reads the header `Accept-Encoding` (RFC 9110, section 12.5.3), for answers that are compressed in advance.
+//! Reads the header `Accept-Encoding` (RFC 9110, section 12.5.3), for responses that are compressed in advance.
 
 use axum::http::HeaderMap;
 use axum::http::header::ACCEPT_ENCODING;

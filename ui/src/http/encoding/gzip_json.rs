@@ -1,4 +1,4 @@
-//! A large JSON answer for one client that waits for it. Several threads compress it while it is serialized, at the fastest level.
+//! A large JSON response for one client that waits for it. Several threads compress it while it is serialized, at the fastest level.
 //!
 //! Each thread writes DEFLATE blocks (RFC 1951) that end at a byte and refer to no earlier text. So they can be joined to one stream
 //! of gzip (RFC 1952). The program `pigz` does the same with its option `--independent`.

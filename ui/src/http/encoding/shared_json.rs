@@ -50,7 +50,7 @@ impl SharedJson {
     }
 }
 
-/// The memory that an answer keeps until the client has read it. An extension of responses.
+/// The memory that a response keeps until the client has read it. An extension of responses.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StoredBytes(pub(crate) usize);
 

@@ -4,11 +4,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::body::to_bytes;
 use rpc::connection::PeerConnection;
-use rpc::gauges::{LINGER, SEARCH_WAIT};
+use rpc::metrics::{LINGER, SEARCH_WAIT};
 use serde_json::{Value, json};
 use topology::model::fact::{Container, ContainerState, Fact, Host};
-use topology::model::gauges::{ContainerGauges, GaugeSummary, TOP_ROWS};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{ContainerMetrics, MetricSummary, TOP_ROWS};
 use topology::{ContainerId, Timestamp};
 
 use super::*;
@@ -54,13 +54,13 @@ fn container_id(number: u32) -> ContainerId {
 /// The host `b`. Its container 1 has just become busy.
 fn b() -> Network {
     let b = Peer::start("b", Network::Refusing);
-    let containers = ContainerGauges {
+    let containers = ContainerMetrics {
         containers: (0..CONTAINERS).map(u64::from).collect(),
         cpu: (0..CONTAINERS).map(|number| if number == 1 { 9000 } else { number }).collect(),
         memory_kib: (0..CONTAINERS).map(u64::from).collect(),
-        ..ContainerGauges::default()
+        ..ContainerMetrics::default()
     };
-    b.write(|writer| writer.add_gauges(&host("b"), [block(9000), Gauges::Containers(containers)]));
+    b.write(|writer| writer.add_metrics(&host("b"), [block(9000), MetricBlock::Containers(containers)]));
     b.network()
 }
 
@@ -68,14 +68,14 @@ impl Mesh {
     /// All summaries are quiet and 20 s old. The viewer learns of `b` when the other hosts have all streams.
     async fn start(idle_hosts: usize, b: Network) -> Self {
         let idle = Peer::start("idle", Network::Refusing);
-        idle.write(|writer| writer.add_gauges(&host("idle"), [block(0)]));
+        idle.write(|writer| writer.add_metrics(&host("idle"), [block(0)]));
         let opened = Arc::new(AtomicUsize::new(0));
         let viewer = Peer::start("a", Hosts { b, others: idle.network(), opened: opened.clone() });
-        let summary = GaugeSummary { at: Timestamp(now().0 - 20_000), ..GaugeSummary::default() };
+        let summary = MetricSummary { at: Timestamp(now().0 - 20_000), ..MetricSummary::default() };
         let facts = || [Fact::Host(Host::default()), Fact::Summary(summary)].map(FactChange::put);
         viewer
             .write(|writer| (0..idle_hosts).for_each(|number| writer.apply(&host(&format!("idle{number}")), facts())));
-        fetch_for_answer(&viewer.features.map.gauges, &[]).await;
+        fetch_for_response(&viewer.features.map.metrics, &[]).await;
         let running = |number| Container { state: ContainerState::Running, ..Container::new(container_id(number)) };
         let containers = (0..CONTAINERS).map(|number| FactChange::put(Fact::Container(running(number))));
         viewer.write(|writer| writer.apply(&host("b"), containers.chain(facts())));
@@ -85,8 +85,8 @@ impl Mesh {
     async fn get(&self, path: &str) -> Value {
         let viewer = host("a");
         let mut connection = PeerConnection::open(&self.client.features.rpc, &viewer).await.expect("a connection");
-        let answer = connection.get(path).await.expect("an answer");
-        serde_json::from_slice(&to_bytes(answer.into_body(), usize::MAX).await.expect("a body")).expect("JSON")
+        let response = connection.get(path).await.expect("a response");
+        serde_json::from_slice(&to_bytes(response.into_body(), usize::MAX).await.expect("a body")).expect("JSON")
     }
 
     /// Number of streams that were opened since the last call.
@@ -95,7 +95,7 @@ impl Mesh {
     }
 
     fn streams(&self) -> usize {
-        self.viewer.features.server.cluster.borrow().hosts().filter(|(_, entry)| entry.has_gauges()).count()
+        self.viewer.features.server.cluster.borrow().hosts().filter(|(_, entry)| entry.has_metrics()).count()
     }
 }
 
@@ -112,12 +112,12 @@ async fn a_search_finds_a_busy_container_on_one_of_a_thousand_quiet_hosts_and_th
     assert_eq!(mesh.get(HOT).await, json!({ "matches": matches, "hidden": CONTAINERS - 1 }));
     assert_eq!((mesh.take_opened(), started.elapsed().as_secs()), (1000 - HOSTS_MAX, 2), "the hosts take turns");
     mesh.get(HOT).await;
-    assert_eq!((mesh.take_opened(), mesh.streams()), (0, HOSTS_MAX), "searches share the answers");
+    assert_eq!((mesh.take_opened(), mesh.streams()), (0, HOSTS_MAX), "searches share the responses");
 
     sleep(LINGER + Duration::from_secs(2)).await;
     assert!(mesh.take_opened() <= 1000 - HOSTS_MAX, "each host is asked once in 30 s");
     sleep(LINGER * 4).await;
-    assert_eq!((mesh.take_opened(), mesh.viewer.gauges_of_b().is_top()), (0, false));
+    assert_eq!((mesh.take_opened(), mesh.viewer.metrics_of_b().is_top()), (0, false));
 }
 
 #[tokio::test(start_paused = true)]
@@ -135,15 +135,15 @@ async fn a_search_says_if_nodes_outside_the_top_entries_could_match() {
     ];
     for (search, is_complete) in cases {
         for route in ["topology/containers", "topology/containers/edges", "search/containers-by-image"] {
-            let answer = mesh.get(&format!("/api/{route}?q={search}")).await;
-            assert_eq!(answer.get("incomplete"), (!is_complete).then_some(&cut), "{route}, {search}: {answer}");
+            let response = mesh.get(&format!("/api/{route}?q={search}")).await;
+            assert_eq!(response.get("incomplete"), (!is_complete).then_some(&cut), "{route}, {search}: {response}");
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_search_waits_only_briefly_for_a_host_that_fails_and_says_so() {
-    for b in [Network::Refusing, Network::Dropping, Network::Answer(vec![0; 20_000])] {
+    for b in [Network::Refusing, Network::Dropping, Network::Response(vec![0; 20_000])] {
         let (mesh, started) = (Mesh::start(HOSTS_MAX, b).await, Instant::now());
         assert_eq!(mesh.get(HOT).await["incomplete"], "the result may be incomplete: 1 host sent no metrics");
         assert!(started.elapsed() < SEARCH_WAIT);
@@ -157,7 +157,7 @@ async fn a_host_is_asked_to_dial_back_for_its_top_entries_only_in_a_small_cluste
         mesh.viewer.write(|writer| writer.apply(&host(HIDDEN), []));
         mesh.get(HOT).await;
         let is_top =
-            mesh.viewer.features.server.cluster.borrow().host(&host(HIDDEN)).map(|entry| entry.gauges.is_top());
+            mesh.viewer.features.server.cluster.borrow().host(&host(HIDDEN)).map(|entry| entry.metrics.is_top());
         assert_eq!(is_top, Some(want), "{idle_hosts} idle hosts");
     }
 }
@@ -171,7 +171,7 @@ async fn a_live_view_of_containers_has_the_top_entries_of_all_hosts() {
         let _subscription =
             viewer.features.map.live.follow(key, Client::LOCAL_SOCKET, None).expect("a free permit").await;
         sleep(LINGER * 2).await;
-        let cpu = viewer.gauges_of_b().container(&container_id(1), |block| &block.cpu).next_back();
+        let cpu = viewer.metrics_of_b().container(&container_id(1), |block| &block.cpu).next_back();
         assert_eq!(cpu.map(|(_, cpu)| cpu), want, "{kind:?}");
     }
 }
@@ -197,8 +197,8 @@ async fn the_hosts_on_a_screen_get_the_streams_and_a_closer_view_wins() {
         assert_eq!((mesh.streams(), !mesh.viewer.cpu_of_b().is_empty()), (HOSTS_MAX, has_stream), "{path}");
     }
     sleep(LINGER / 2).await;
-    let answer = mesh.get(&whole_map).await;
-    assert_eq!(answer["summaryHosts"], HOSTS_MAX + 1);
-    assert!(answer["summaryAgeSeconds"].as_u64() >= Some(20), "{answer}");
+    let response = mesh.get(&whole_map).await;
+    assert_eq!(response["summaryHosts"], HOSTS_MAX + 1);
+    assert!(response["summaryAgeSeconds"].as_u64() >= Some(20), "{response}");
     mesh.viewer.wait(|| mesh.viewer.cpu_of_b().is_empty()).await;
 }

@@ -82,7 +82,7 @@ impl EventLog {
         }
     }
 
-    /// Notes why a host is silent, or with `None` that it answers. Adds an event if it was the other way before.
+    /// Notes why a host is silent, or with `None` that it responds. Adds an event if it was the other way before.
     pub(super) fn set_silence(&mut self, host: &AskedHost, reason: Option<&str>) {
         if reason.is_some() == self.silent.contains_key(&host.id) {
             return;

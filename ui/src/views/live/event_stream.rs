@@ -31,7 +31,7 @@ enum Encoding {
     Plain,
 }
 
-/// Sends parts of the answer. This never fails for another reason than a client that has left.
+/// Sends parts of the response. This never fails for another reason than a client that has left.
 type EventSender = mpsc::Sender<Result<Bytes, Infallible>>;
 
 impl Encoding {
@@ -60,7 +60,7 @@ impl Encoding {
 }
 
 impl ViewSubscriber {
-    /// Answers a request with events, until the client disconnects, its login or the view ends, the peer shuts down, or another
+    /// Responds to a request with events, until the client disconnects, its token or the view ends, the peer shuts down, or another
     /// client needs the permit. Also returns the task that sends the events.
     pub(crate) fn event_stream(self, request: &HeaderMap) -> (Response, impl Future<Output = ()> + Send + use<>) {
         let encoding = Encoding::accepted(request);

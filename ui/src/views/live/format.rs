@@ -80,6 +80,6 @@ pub(super) fn messages(key: &LiveViewKey) -> Box<dyn ViewMessages> {
 /// The hosts that have other metrics in `new` than in `old`.
 pub(super) fn newly_measured<'a>(old: &'a Cluster, new: &'a Cluster) -> impl Iterator<Item = &'a HostId> {
     let differ =
-        |old: &HostEntry, new: &HostEntry| !Arc::ptr_eq(&old.gauges, &new.gauges) || old.summary != new.summary;
+        |old: &HostEntry, new: &HostEntry| !Arc::ptr_eq(&old.metrics, &new.metrics) || old.summary != new.summary;
     new.hosts().filter(move |(peer, new)| old.host(peer).is_none_or(|old| differ(old, new))).map(|(peer, _)| peer)
 }

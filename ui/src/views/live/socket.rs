@@ -1,5 +1,5 @@
 //! Sends the messages of a live view to one WebSocket. The server ignores the content of messages from the client. They only
-//! show that the client still answers.
+//! show that the client still responds.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use tracing::debug;
 
 use super::LiveMessage;
 use super::subscriber::ViewSubscriber;
-use crate::http::websocket::{self, Socket, say_goodbye};
+use crate::http::websocket::{self, Socket, close};
 
 /// Maximum size of a message from a client. Clients only need to send pongs and close frames, which are shorter.
 pub(crate) const INCOMING_BYTES_MAX: usize = 4096;
@@ -38,7 +38,7 @@ const TOO_SLOW: &str = "the client took too long to read";
 const CLOSE_DEADLINE: Duration = Duration::from_millis(250);
 
 impl ViewSubscriber {
-    /// Sends messages until the client disconnects, its login or the view ends, the peer shuts down, or another client needs the
+    /// Sends messages until the client disconnects, its token or the view ends, the peer shuts down, or another client needs the
     /// permit.
     pub(crate) async fn serve_socket(mut self, upgraded: Upgraded) {
         let mut socket = websocket::open(upgraded, INCOMING_BYTES_MAX).await;
@@ -48,7 +48,7 @@ impl ViewSubscriber {
         };
         debug!(view = self.key.kind.id(), reason, "WebSocket closed");
         // The client may be gone already.
-        drop(timeout(CLOSE_DEADLINE, say_goodbye(&mut socket, CloseCode::Away, reason)).await);
+        drop(timeout(CLOSE_DEADLINE, close(&mut socket, CloseCode::Away, reason)).await);
     }
 
     async fn pass_on(&mut self, socket: &mut Socket) -> &'static str {

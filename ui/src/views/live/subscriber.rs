@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{LiveMessage, LiveViewKey, LiveViews, StatePosition, ViewSubscription};
-use crate::auth::login_end::LoginEnd;
+use crate::auth::token_end::TokenEnd;
 use crate::http::client::Client;
 use crate::http::fair_limit::Permit;
 
@@ -19,7 +19,7 @@ pub(crate) struct ViewSubscriber {
     pub(crate) stop: CancellationToken,
     /// The client that subscribed.
     pub(crate) client: Client,
-    pub(crate) login_end: LoginEnd,
+    pub(crate) token_end: TokenEnd,
     /// The permit of this connection in the limit of [`SOCKETS_MAX`](super::SOCKETS_MAX) (see `FairLimit`).
     pub(crate) permit: Permit,
     /// Ends the playback that the view follows. `None` for a view of the present.
@@ -29,12 +29,12 @@ pub(crate) struct ViewSubscriber {
 impl ViewSubscriber {
     /// Waits until the subscription has to end although the client is still there. Returns the reason.
     pub(super) fn end(&self) -> impl Future<Output = &'static str> + Send + use<> {
-        let (stop, lost, login_end) = (self.stop.clone(), self.permit.lost(), self.login_end.clone());
+        let (stop, lost, token_end) = (self.stop.clone(), self.permit.lost(), self.token_end.clone());
         async move {
             tokio::select! {
                 () = stop.cancelled() => "the peer is shutting down",
                 () = lost => "another client needs the connection",
-                _ = login_end.reached() => "the login has ended",
+                _ = token_end.reached() => "the token has ended",
             }
         }
     }

@@ -5,8 +5,8 @@ use serde_json::Value;
 use tokio::time::{Instant, advance};
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{Fact, Host, Process};
-use topology::model::gauges::{Gauges, ProcessGauges};
 use topology::model::graph::FactChange;
+use topology::model::metrics::{MetricBlock, ProcessMetrics};
 use topology::{FactKey, HostId, ProcessId, Timestamp};
 
 use super::view_task::BACKLOG_MAX;
@@ -84,14 +84,14 @@ impl Scene {
     /// Publishes new metrics. `rows` contains the pid and the CPU usage of each process, in hundredths of a percent.
     fn measure(&mut self, rows: &[(u32, u32)]) {
         let at = Timestamp(self.writer.cluster().version() * 1000);
-        let block = Gauges::Processes(ProcessGauges {
+        let block = MetricBlock::Processes(ProcessMetrics {
             at,
             pids: rows.iter().map(|(pid, _)| *pid).collect(),
             cpu: rows.iter().map(|(_, cpu)| *cpu).collect(),
             memory_kib: vec![1; rows.len()],
             open_files: vec![1; rows.len()],
         });
-        self.writer.add_gauges(&peer(), [block]);
+        self.writer.add_metrics(&peer(), [block]);
         self.cluster.send_replace(self.writer.cluster());
     }
 

@@ -44,8 +44,8 @@ pub(super) struct LiveViewTask {
     messages: Box<dyn ViewMessages>,
     /// Version of the cluster that the view shows.
     shown: Option<u64>,
-    /// Number of hosts that have gauges in that cluster.
-    hosts_with_gauges: usize,
+    /// Number of hosts that have metrics in that cluster.
+    hosts_with_metrics: usize,
     /// Snapshot for new subscribers. Cleared when the view changes and at each metrics interval.
     reset: Option<LiveMessage>,
     /// Until this time, changes are collected instead of sent. `None` if the next change is sent at once.
@@ -78,7 +78,7 @@ impl LiveViewTask {
             beat,
             messages: format::messages(&key),
             shown: None,
-            hosts_with_gauges: 0,
+            hosts_with_metrics: 0,
             reset: None,
             quiet_until: None,
             unused_until: None,
@@ -125,7 +125,7 @@ impl LiveViewTask {
         }
     }
 
-    /// Answers a new subscriber with what it lacks, and a receiver for all later messages.
+    /// Responds to a new subscriber with what it lacks, and a receiver for all later messages.
     fn add_subscriber(&mut self, ask: SubscribeRequest) {
         if self.unused_until.take().is_some() {
             self.follow(MessageTrigger::MetricsInterval);
@@ -140,8 +140,8 @@ impl LiveViewTask {
         if ask.since.is_none() {
             self.reset = Some(reset.clone());
         }
-        // If the subscriber has left in the meantime, its receiver is dropped with the answer.
-        drop(ask.answer.send(ViewSubscription { reset, diffs: self.diffs.subscribe() }));
+        // If the subscriber has left in the meantime, its receiver is dropped with the response.
+        drop(ask.response.send(ViewSubscription { reset, diffs: self.diffs.subscribe() }));
     }
 
     /// Removes the task from the list if it has neither subscribers nor new requests. Returns whether it was removed.
@@ -175,9 +175,10 @@ impl LiveViewTask {
         if self.shown.replace(cluster.version()) != Some(cluster.version()) {
             self.metrics.view_updated(self.key.kind);
         }
-        let hosts_with_gauges = cluster.hosts().filter(|(_, entry)| entry.has_gauges()).count();
-        let has_first_gauges = std::mem::replace(&mut self.hosts_with_gauges, hosts_with_gauges) < hosts_with_gauges;
-        self.messages.update(&cluster, if has_first_gauges { MessageTrigger::MetricsInterval } else { made })
+        let hosts_with_metrics = cluster.hosts().filter(|(_, entry)| entry.has_metrics()).count();
+        let has_first_metrics =
+            std::mem::replace(&mut self.hosts_with_metrics, hosts_with_metrics) < hosts_with_metrics;
+        self.messages.update(&cluster, if has_first_metrics { MessageTrigger::MetricsInterval } else { made })
     }
 }
 

@@ -7,13 +7,13 @@ use super::*;
 #[tokio::test]
 async fn an_exported_file_shows_its_period_and_has_no_present() {
     let (served, stores) = recorded().await;
-    let answer = served.get(&format!("/api/history/export?from={}&to={}", at(5), at(25))).await;
-    assert_eq!(answer.header("content-disposition"), "attachment; filename=\"scope-20250615T151025Z.sqlite\"");
-    assert_eq!(answer.header("content-length"), answer.body.len().to_string());
+    let response = served.get(&format!("/api/history/export?from={}&to={}", at(5), at(25))).await;
+    assert_eq!(response.header("content-disposition"), "attachment; filename=\"scope-20250615T151025Z.sqlite\"");
+    assert_eq!(response.header("content-length"), response.body.len().to_string());
     assert!(!stores.directory.path().join("export.tmp").exists());
 
     let path = stores.directory.path().join("incident");
-    fs::write(&path, answer.body).expect("a writable directory");
+    fs::write(&path, response.body).expect("a writable directory");
     let recording = Some(Arc::new(Recording::open_export(&path).expect("an export")));
     let shown = serve(History { recording, is_file: true, ..History::default() }).await;
     let about = shown.get("/api").await.json();

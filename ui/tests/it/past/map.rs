@@ -127,8 +127,8 @@ async fn steps_back_show_the_right_moments_between_other_requests() {
 async fn other_requests_after_a_step_back_use_the_same_replay() {
     let (served, _stores) = recorded().await;
     let replay_at = async |second| {
-        let answer = served.get(&format!("/api/report?timestamp={}", at(second))).await;
-        answer.header("etag").split('-').nth(1).expect("the number of the replay").to_owned()
+        let response = served.get(&format!("/api/report?timestamp={}", at(second))).await;
+        response.header("etag").split('-').nth(1).expect("the number of the replay").to_owned()
     };
     let first = replay_at(35).await;
     // This step also looks at the change at 20 s, which is far from the next request.
@@ -142,10 +142,10 @@ async fn a_map_is_compressed_once_if_the_client_accepts_gzip() {
     let path = format!("/api/history/map?timestamp={}", at(5));
     let plain = served.get(&path).await.json();
     for (accept, want) in [("gzip, br", "gzip"), ("gzip;q=0", ""), ("gzip; Q=0", ""), ("identity", "")] {
-        let answer = served.ask("GET", &path, &[("accept-encoding", accept)]).await;
-        assert_eq!(answer.header("content-encoding"), want, "{accept}");
-        assert!(answer.header("vary").eq_ignore_ascii_case("accept-encoding"), "{accept}");
-        let body = &answer.body[..];
+        let response = served.ask("GET", &path, &[("accept-encoding", accept)]).await;
+        assert_eq!(response.header("content-encoding"), want, "{accept}");
+        assert!(response.header("vary").eq_ignore_ascii_case("accept-encoding"), "{accept}");
+        let body = &response.body[..];
         let message: serde_json::Result<Value> =
             if want.is_empty() { serde_json::from_slice(body) } else { serde_json::from_reader(GzDecoder::new(body)) };
         assert_eq!(message.expect("JSON")["nodes"].as_array().map(Vec::len), plain["nodes"].as_array().map(Vec::len));

@@ -1,7 +1,7 @@
 //! `/api/history/metrics`.
 
 use topology::model::clock_offset::ClockOffset;
-use topology::model::gauges::{Gauges, ProcessGauges};
+use topology::model::metrics::{MetricBlock, ProcessMetrics};
 
 use super::*;
 use crate::hosts::{HostOptions, TestHost, TestMesh};
@@ -24,7 +24,7 @@ async fn the_metrics_of_a_node_come_from_its_host_with_converted_times() {
     let (mesh, stores) = (TestMesh::default(), Stores::new("peer-a"));
     let mut owner = host("peer-a", &mesh, stores.history()).await;
     for second in (45..=120).step_by(15) {
-        owner.served.measure(Gauges::Processes(ProcessGauges {
+        owner.served.measure(MetricBlock::Processes(ProcessMetrics {
             at: at(second),
             pids: vec![3],
             cpu: vec![100],
@@ -33,29 +33,29 @@ async fn the_metrics_of_a_node_come_from_its_host_with_converted_times() {
         }));
         stores.record(second, &owner.served);
     }
-    let answer = shown_by_b(&mesh).await;
-    let metrics = answer["metrics"].as_array().unwrap_or_else(|| panic!("{answer}"));
+    let response = shown_by_b(&mesh).await;
+    let metrics = response["metrics"].as_array().unwrap_or_else(|| panic!("{response}"));
     let cpu = metrics.iter().find(|series| series["id"] == "process_cpu_usage_percent").expect("the CPU usage");
     assert_eq!(
         cpu["samples"],
         json!([0, 15, 30].map(|second| json!({ "date": at(second).to_string(), "value": 1.0 })))
     );
-    assert_eq!(answer["problem"], Value::Null);
+    assert_eq!(response["problem"], Value::Null);
 }
 
 #[tokio::test]
 async fn the_period_of_a_removed_container_starts_when_it_was_created() {
     let (served, _stores) = recorded().await;
-    let answer = served.get(&format!("{}?timestamp={}", container_path("/api/history/metrics", 'e'), at(15))).await;
-    assert_eq!(answer.json()["from"], at(10).to_string());
+    let response = served.get(&format!("{}?timestamp={}", container_path("/api/history/metrics", 'e'), at(15))).await;
+    assert_eq!(response.json()["from"], at(10).to_string());
 }
 
 #[tokio::test]
-async fn if_the_host_has_no_answer_the_reason_is_named() {
+async fn if_the_host_has_no_response_the_reason_is_named() {
     let mesh = TestMesh::default();
     let unreachable = shown_by_b(&mesh).await;
     assert!(unreachable["problem"].is_string() && unreachable["metrics"].is_array(), "{unreachable}");
     let _owner = host("peer-a", &mesh, History::default()).await;
-    let answer = shown_by_b(&mesh).await;
-    assert!(answer["problem"].as_str().is_some_and(|problem| problem.contains("--history 0")), "{answer}");
+    let response = shown_by_b(&mesh).await;
+    assert!(response["problem"].as_str().is_some_and(|problem| problem.contains("--history 0")), "{response}");
 }

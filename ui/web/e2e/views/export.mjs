@@ -118,7 +118,7 @@ async function checkFailure(page) {
   await page.route("**/api/report", (route) => route.abort());
   await openMenu(page);
   await page.getByRole("button", { name: "Save everything as JSON" }).click();
-  await page.getByText("The file was not saved. The peer does not answer.").waitFor();
+  await page.getByText("The file was not saved. The peer does not respond.").waitFor();
 }
 
 async function checkLayer(page) {

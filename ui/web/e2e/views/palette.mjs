@@ -48,7 +48,7 @@ async function usePalette(page) {
   await details(page, "web").getByRole("button", { name: "Logs" }).waitFor();
   assert.ok(await button.evaluate((element) => element === document.activeElement), "the focus returns");
 
-  // This login may read logs, but may not stop containers.
+  // This token may read logs, but may not stop containers.
   await page.keyboard.press("Control+k");
   await page.keyboard.type("web");
   await option("Logs: web").waitFor();

@@ -1,4 +1,4 @@
-/** A wall screen and a frame need only a view link, show no controls, and leave the login of the browser alone. */
+/** A wall screen and a frame need only a view link, show no controls, and leave the token of the browser alone. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -32,7 +32,7 @@ async function createLinks(page) {
   const link = page.getByLabel("Link for a wall screen");
   assert.equal(await link.inputValue(), `${PAGE_URL}#/containers?screen=kiosk`);
   await page.getByLabel("View link or token").fill(LOGS_LINK);
-  await page.getByText("This login allows more than viewing").waitFor();
+  await page.getByText("This token allows more than viewing").waitFor();
   assert.doesNotMatch(await link.inputValue(), /token/);
   await page.getByLabel("View link or token").fill(VIEW_LINK);
   const kiosk = await link.inputValue();
@@ -43,7 +43,7 @@ async function createLinks(page) {
   return { link: kiosk, html };
 }
 
-/** The key starts the kiosk mode with the login of the browser, which would allow logs. */
+/** The key starts the kiosk mode with the token of the browser, which would allow logs. */
 async function checkOwnKiosk(page) {
   await clickNode(page, "web");
   await logsButton(page).waitFor();
@@ -102,7 +102,7 @@ async function checkFrame(page, html) {
   await page.mouse.wheel(0, 120);
   await page.waitForFunction(() => scrollY > 0);
 
-  // A frame accepts no stronger login, whatever its address says.
+  // A frame accepts no stronger token, whatever its address says.
   await page.setContent(`<iframe src="${LOGS_LINK}"></iframe>`);
   await page.frameLocator("iframe").getByText("This screen needs a view link").waitFor();
 }

@@ -1,12 +1,12 @@
 <script lang="ts">
   import type { ChangeMark } from "../model/change-marks";
   import type { Session } from "../session";
-  import Answer from "./Answer.svelte";
-  import type { Change } from "./answers";
+  import QueryResponse from "./QueryResponse.svelte";
+  import type { Change } from "./responses";
   import type { Inquiry } from "./inquiry.svelte";
   import MapThen from "./MapThen.svelte";
   import MarkIcon from "./MarkIcon.svelte";
-  import type { Period } from "./questions";
+  import type { Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
   import { endKey, relationKey } from "./rows";
@@ -37,7 +37,7 @@
   }
 </script>
 
-<Answer
+<QueryResponse
   {session}
   {inquiry}
   {period}
@@ -72,7 +72,7 @@
       {#if session.hasPast}<MapThen {session} {atMs} {nowMs} />{/if}
     {/snippet}
   </Rows>
-</Answer>
+</QueryResponse>
 
 <style>
   @container (width >= 760px) {

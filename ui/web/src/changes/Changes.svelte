@@ -2,10 +2,10 @@
   import { untrack } from "svelte";
   import type { Session } from "../session";
   import Outdated from "../kit/Outdated.svelte";
-  import { parseChanges, parseMissing } from "./answers";
+  import { parseChanges, parseMissing } from "./responses";
   import { Inquiry } from "./inquiry.svelte";
   import { marksOf } from "./on-map";
-  import { choiceOf, PERIOD_MS, QUESTIONS, questionUrl } from "./questions";
+  import { choiceOf, PERIOD_MS, QUERIES, queryUrl } from "./queries";
 
   interface Props {
     session: Session;
@@ -17,25 +17,25 @@
   }
   let { session, nowMs, covered, onclose }: Props = $props();
 
-  // This component asks the questions whose answers are on the map. It exists also while the panel is closed.
+  // This component sends the queries whose responses are on the map. It exists also while the panel is closed.
   const { topologyId } = $derived(session.state.view);
   const { tab, period } = $derived(choiceOf(session.state.view));
 
-  /** Nobody looks for a missing edge. So this is the only question that the page asks while the panel is closed. */
+  /** Nobody looks for a missing edge. So this is the only query that the page asks while the panel is closed. */
   const missing = new Inquiry(
     () =>
       !session.isPast || session.changesOpen
-        ? questionUrl(document.baseURI, "missing", "7d", { topology: topologyId })
+        ? queryUrl(document.baseURI, "missing", "7d", { topology: topologyId })
         : "",
-    () => QUESTIONS.missing.everyMs,
+    () => QUERIES.missing.everyMs,
     parseMissing,
   );
   const changes = new Inquiry(
     () =>
       session.changesOpen && (tab === "changes" || tab === "outside")
-        ? questionUrl(document.baseURI, tab, period, { topology: topologyId })
+        ? queryUrl(document.baseURI, tab, period, { topology: topologyId })
         : "",
-    () => QUESTIONS[tab].everyMs,
+    () => QUERIES[tab].everyMs,
     parseChanges,
   );
 

@@ -5,13 +5,13 @@
   import { viewStrings } from "../views/strings";
   import IconButton from "../kit/IconButton.svelte";
   import SegmentedControl from "../kit/SegmentedControl.svelte";
-  import type { Change, MissingRelation } from "./answers";
+  import type { Change, MissingRelation } from "./responses";
   import ChangeList from "./ChangeList.svelte";
   import DestinationList from "./DestinationList.svelte";
   import type { Inquiry } from "./inquiry.svelte";
   import MissingList from "./MissingList.svelte";
   import PortTable from "./PortTable.svelte";
-  import { QUESTIONS, TABS, type Period, type Tab } from "./questions";
+  import { QUERIES, TABS, type Period, type Tab } from "./queries";
   import { changeStrings } from "./strings";
   import UnusedList from "./UnusedList.svelte";
 
@@ -19,7 +19,7 @@
     session: Session;
     tab: Tab;
     period: Period;
-    /** The question of the first or the second tab. */
+    /** The query of the first or the second tab. */
     changes: Inquiry<Change>;
     missing: Inquiry<MissingRelation>;
     /** The current time by the peer's clock. */
@@ -31,7 +31,7 @@
   let { session, tab, period, changes, missing, nowMs, covered, onclose }: Props = $props();
 
   const periods = $derived(
-    QUESTIONS[tab].periods.map((value) => ({ value, label: changeStrings.periods[value] })),
+    QUERIES[tab].periods.map((value) => ({ value, label: changeStrings.periods[value] })),
   );
   const missingCount = $derived(missing.report?.rows.length ?? 0);
 
@@ -115,7 +115,7 @@
 </section>
 
 <style>
-  /* The height does not depend on the rows, so that the map does not move when an answer arrives. */
+  /* The height does not depend on the rows, so that the map does not move when a response arrives. */
   section {
     block-size: min(40vh, 420px);
     max-block-size: 100%;

@@ -1,10 +1,10 @@
 <script lang="ts">
   import type { Session } from "../session";
-  import Answer from "./Answer.svelte";
-  import type { Change } from "./answers";
+  import QueryResponse from "./QueryResponse.svelte";
+  import type { Change } from "./responses";
   import type { Inquiry } from "./inquiry.svelte";
   import MapThen from "./MapThen.svelte";
-  import type { Period } from "./questions";
+  import type { Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
   import { byCaller, relationKey } from "./rows";
@@ -29,7 +29,7 @@
   );
 </script>
 
-<Answer
+<QueryResponse
   {session}
   {inquiry}
   {period}
@@ -69,7 +69,7 @@
       {#if session.hasPast}<MapThen {session} {atMs} {nowMs} />{/if}
     {/snippet}
   </Rows>
-</Answer>
+</QueryResponse>
 
 <style>
   th :global(button) {

@@ -1,11 +1,11 @@
 <script lang="ts">
   import type { Session } from "../session";
-  import Answer from "./Answer.svelte";
-  import type { MissingRelation } from "./answers";
+  import QueryResponse from "./QueryResponse.svelte";
+  import type { MissingRelation } from "./responses";
   import type { Inquiry } from "./inquiry.svelte";
   import MapThen from "./MapThen.svelte";
   import MarkIcon from "./MarkIcon.svelte";
-  import type { Period } from "./questions";
+  import type { Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
   import { relationKey } from "./rows";
@@ -31,7 +31,7 @@
   }
 </script>
 
-<Answer
+<QueryResponse
   {session}
   {inquiry}
   {period}
@@ -67,4 +67,4 @@
       {#if session.hasPast}<MapThen {session} atMs={row.lastSeenMs} {nowMs} />{/if}
     {/snippet}
   </Rows>
-</Answer>
+</QueryResponse>

@@ -2,11 +2,11 @@
   import Section from "../kit/Section.svelte";
   import { panelWidth } from "../panels/width";
   import type { Session } from "../session";
-  import { parseChanges } from "./answers";
+  import { parseChanges } from "./responses";
   import { Inquiry } from "./inquiry.svelte";
   import { notesOf } from "./notes";
   import Notes from "./Notes.svelte";
-  import { QUESTIONS, questionUrl } from "./questions";
+  import { QUERIES, queryUrl } from "./queries";
   import { byCaller } from "./rows";
   import { changeStrings } from "./strings";
 
@@ -23,11 +23,11 @@
 
   /** Maximum number of destinations in the details. The panel has all. */
   const SHOWN_MAX = 8;
-  const PERIOD = QUESTIONS.outside.defaultPeriod;
+  const PERIOD = QUERIES.outside.defaultPeriod;
   const EVERY_MS = 60_000;
 
   const inquiry = new Inquiry(
-    () => questionUrl(document.baseURI, "outside", PERIOD, { topology: "containers", host }),
+    () => queryUrl(document.baseURI, "outside", PERIOD, { topology: "containers", host }),
     () => EVERY_MS,
     parseChanges,
   );

@@ -7,10 +7,10 @@
   import { tableStrings } from "../table/strings";
   import Icon from "../kit/Icon.svelte";
   import SortHead from "../kit/SortHead.svelte";
-  import Answer from "./Answer.svelte";
-  import { parsePorts, type OpenPort } from "./answers";
+  import QueryResponse from "./QueryResponse.svelte";
+  import { parsePorts, type OpenPort } from "./responses";
   import { Inquiry } from "./inquiry.svelte";
-  import { QUESTIONS, questionUrl, type Period } from "./questions";
+  import { QUERIES, queryUrl, type Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
   import { DEFAULT_PORT_SORT, endKey, needlessPorts, sortPorts } from "./rows";
@@ -35,8 +35,8 @@
   const USERS_SHOWN = 3;
 
   const inquiry = new Inquiry(
-    () => questionUrl(document.baseURI, "ports", period, { topology: session.state.view.topologyId }),
-    () => QUESTIONS.ports.everyMs,
+    () => queryUrl(document.baseURI, "ports", period, { topology: session.state.view.topologyId }),
+    () => QUERIES.ports.everyMs,
     parsePorts,
   );
   let sort = $state.raw(DEFAULT_PORT_SORT);
@@ -76,7 +76,7 @@
   >
 {/snippet}
 
-<Answer
+<QueryResponse
   {session}
   {inquiry}
   {period}
@@ -125,7 +125,7 @@
       <td class="minor tight">{users[0] ? changeStrings.ago(users[0].lastSeenMs, nowMs) : ""}</td>
     {/snippet}
   </Rows>
-</Answer>
+</QueryResponse>
 
 <style>
   .needless {

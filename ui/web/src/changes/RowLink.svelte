@@ -2,7 +2,7 @@
   import { untrack } from "svelte";
   import { sameCard } from "../model/url";
   import type { Session } from "../session";
-  import type { RowNodes } from "./answers";
+  import type { RowNodes } from "./responses";
   import { cardOf } from "./on-map";
 
   interface Props {

@@ -17,7 +17,7 @@
   }
   let { label, head, rows, keyOf, cells }: Props = $props();
 
-  /** Number of rows that appear at once. An answer can have thousands, and their ages change all the time. */
+  /** Number of rows that appear at once. A response can have thousands, and their ages change all the time. */
   const PAGE_ROWS = 100;
 
   let limit = $state(PAGE_ROWS);

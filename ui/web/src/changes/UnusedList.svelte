@@ -3,11 +3,11 @@
   import { formatBytes } from "../model/format";
   import type { Session } from "../session";
   import Icon from "../kit/Icon.svelte";
-  import Answer from "./Answer.svelte";
-  import { parseUnused } from "./answers";
+  import QueryResponse from "./QueryResponse.svelte";
+  import { parseUnused } from "./responses";
   import { Inquiry } from "./inquiry.svelte";
   import { isShorter } from "./notes";
-  import { QUESTIONS, questionUrl, type Period } from "./questions";
+  import { QUERIES, queryUrl, type Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
   import { memoryOf, nodesOfUnused, splitUnused } from "./rows";
@@ -24,8 +24,8 @@
   const { columns } = changeStrings;
 
   const inquiry = new Inquiry(
-    () => questionUrl(document.baseURI, "unused", period, { topology: session.state.view.topologyId }),
-    () => QUESTIONS.unused.everyMs,
+    () => queryUrl(document.baseURI, "unused", period, { topology: session.state.view.topologyId }),
+    () => QUERIES.unused.everyMs,
     parseUnused,
   );
   const { report } = $derived(inquiry);
@@ -34,7 +34,7 @@
   const largest = $derived(rows.reduce((most, { memoryBytes }) => Math.max(most, memoryBytes ?? 0), 1));
   const { onlyUnused } = $derived(session.state.view);
 
-  /** The ids as one text, so that an answer with the same nodes causes no new layout. `null` while the page waits for an answer. */
+  /** The ids as one text, so that a response with the same nodes causes no new layout. `null` while the page waits for a response. */
   const ids = $derived(report && JSON.stringify(rows.flatMap((row) => nodesOfUnused(row).subject).sort()));
   $effect(() => {
     if (ids === null) return;
@@ -46,7 +46,7 @@
     atMs === null ? changeStrings.notSeen : changeStrings.ago(atMs, nowMs);
 </script>
 
-<Answer
+<QueryResponse
   {session}
   {inquiry}
   {period}
@@ -106,7 +106,7 @@
       </Rows>
     {/if}
   {/each}
-</Answer>
+</QueryResponse>
 
 <style>
   h3 {

@@ -1,14 +1,14 @@
-/** Asks the peer one question again and again. */
+/** Asks the peer one query again and again. */
 import { untrack } from "svelte";
 import { get, messageOf, poll } from "../net/api";
-import type { Report } from "./answers";
+import type { Report } from "./responses";
 
 /** The peer waits up to 20 seconds for the other hosts. */
 const TIMEOUT_MS = 30_000;
 
 /** Create this while a component starts. The requests end with the component. */
 export class Inquiry<Row> {
-  /** The newest answer. `null` until the first one arrives. A failed request does not remove it. */
+  /** The newest response. `null` until the first one arrives. A failed request does not remove it. */
   report = $state.raw<Report<Row> | null>(null);
   /** `null` if the last request has worked. Otherwise the peer's explanation, which can be empty. */
   failure = $state<string | null>(null);
@@ -27,10 +27,10 @@ export class Inquiry<Row> {
       const asked = address;
       if (asked === "") return undefined;
       return poll(untrack(everyMs), async (signal) => {
-        const answer = await get(asked, signal, "", TIMEOUT_MS);
+        const response = await get(asked, signal, "", TIMEOUT_MS);
         if (signal.aborted) return;
-        if (answer.type === "ok") this.report = parse(answer.body);
-        this.failure = answer.type === "ok" ? null : messageOf("body" in answer ? answer.body : null);
+        if (response.type === "ok") this.report = parse(response.body);
+        this.failure = response.type === "ok" ? null : messageOf("body" in response ? response.body : null);
       });
     });
   }

@@ -1,6 +1,6 @@
-/** Says why an answer may be incomplete. */
-import type { HostProblem, Report } from "./answers";
-import { PERIOD_MS, type Period } from "./questions";
+/** Says why a response may be incomplete. */
+import type { HostProblem, Report } from "./responses";
+import { PERIOD_MS, type Period } from "./queries";
 import { changeStrings } from "./strings";
 
 export interface Note {

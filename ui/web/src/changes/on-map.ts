@@ -3,7 +3,7 @@ import { edgeKey } from "../layout/geometry";
 import type { ChangeMark, ChangeMarks } from "../model/change-marks";
 import type { NodeSummary } from "../model/protocol";
 import type { Card } from "../model/url";
-import type { Change, MissingRelation, RowNodes } from "./answers";
+import type { Change, MissingRelation, RowNodes } from "./responses";
 
 export interface ShownMap {
   topologyId: string;

@@ -1,4 +1,4 @@
-/** Groups, sorts and judges the rows of the answers. */
+/** Groups, sorts and judges the rows of the responses. */
 import { sortRows, type Sort } from "../model/sort";
 import {
   REACHES,
@@ -9,9 +9,9 @@ import {
   type Report,
   type RowNodes,
   type UnusedContainer,
-} from "./answers";
+} from "./responses";
 import { isShorter } from "./notes";
-import type { Period } from "./questions";
+import type { Period } from "./queries";
 
 export type Destination = Change & { relation: Relation };
 
@@ -37,7 +37,7 @@ export function byCaller(changes: readonly Change[]): Caller[] {
   return [...callers.values()];
 }
 
-/** Whether a port is published to other machines, although none of them has used it. Clients that the answer omits could have. */
+/** Whether a port is published to other machines, although none of them has used it. Clients that the response omits could have. */
 export function isNeedlesslyPublished({ published, reachable, users, moreUsers, owner }: OpenPort): boolean {
   const isLocal = users.every(({ client }) => client.kind !== "outside" && client.host === owner.host);
   return published.length > 0 && reachable === "network" && moreUsers === 0 && isLocal;
@@ -77,7 +77,7 @@ export function splitUnused(
   };
 }
 
-/** The nodes of an unused container. The answer names all replicas of its service, but the row is about one of them. */
+/** The nodes of an unused container. The response names all replicas of its service, but the row is about one of them. */
 export function nodesOfUnused({ id, nodes }: UnusedContainer): RowNodes {
   const own = nodes.subject.filter((node) => node.startsWith(`${id};`));
   return own.length > 0 ? { ...nodes, subject: own } : nodes;
@@ -96,7 +96,7 @@ export function relationKey({ client, server, protocol, port }: Relation): strin
 }
 
 /**
- * Gives each row a unique key, so that a row keeps the focus when a new answer arrives. New rows are at the top, so equal rows are
+ * Gives each row a unique key, so that a row keeps the focus when a new response arrives. New rows are at the top, so equal rows are
  * counted from the bottom.
  */
 export function keyed<Row>(rows: readonly Row[], keyOf: (row: Row) => string): { key: string; row: Row }[] {

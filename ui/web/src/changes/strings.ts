@@ -1,7 +1,7 @@
 /** The texts of the panel "Changes". */
 import { formatAge, formatBytes, plural, sentence } from "../model/format";
-import type { OpenPort, Relation } from "./answers";
-import type { Period, Tab } from "./questions";
+import type { OpenPort, Relation } from "./responses";
+import type { Period, Tab } from "./queries";
 
 const PERIODS: Readonly<Record<Period, string>> = {
   "10m": "10 minutes",
@@ -37,13 +37,13 @@ export const changeStrings = {
 
   loading: "Asking all hosts…",
   failed: (reason: string, hasRows: boolean): string =>
-    `The peer did not answer the question.${because(reason)}${hasRows ? " This is its last answer." : ""}`,
+    `The peer did not respond to the query.${because(reason)}${hasRows ? " This is its last response." : ""}`,
   retry: "Ask again",
   silent: (hosts: readonly string[], reason: string): string =>
-    `${hosts.join(", ")} did not answer, so ${hosts.length === 1 ? "its" : "their"} rows are missing.${because(reason)}`,
+    `${hosts.join(", ")} did not respond, so ${hosts.length === 1 ? "its" : "their"} rows are missing.${because(reason)}`,
   incomplete: (hosts: readonly string[], reason: string): string =>
     `The history of ${hosts.join(", ")} is incomplete.${because(reason)}`,
-  omitted: (rows: number): string => `${plural(rows, "more row", "more rows")} did not fit into the answer.`,
+  omitted: (rows: number): string => `${plural(rows, "more row", "more rows")} did not fit into the response.`,
   shortHistory: (sinceMs: number, nowMs: number, hosts: number, period: Period): string =>
     `The history${hosts > 1 ? " of at least one host" : ""} began only ${ago(sinceMs, nowMs)}, so it does not cover ${last(period)}.`,
   inPast: "The map shows the past. This list is about the present.",

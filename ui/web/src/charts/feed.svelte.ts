@@ -53,8 +53,8 @@ export class Feed {
 
   private async load(request: Request, needsStored: boolean, signal: AbortSignal): Promise<void> {
     const { rangeMs, moment, options } = request;
-    const answer = await get(detailUrl(document.baseURI, this.card, optionsAt(options, moment)), signal);
-    const current = answer.type === "ok" ? parseDetail(answer.body) : null;
+    const response = await get(detailUrl(document.baseURI, this.card, optionsAt(options, moment)), signal);
+    const current = response.type === "ok" ? parseDetail(response.body) : null;
     const node = current ?? this.node;
     // The peer finds a node that is gone only by a time at which it existed.
     const seenMs = current ? undefined : node?.metrics[0]?.samples.at(-1)?.atMs;
@@ -66,7 +66,7 @@ export class Feed {
     // With stored samples the page asks less often, so the last recent sample can be older.
     this.gapMs = moment === "" && !stored ? RECENT_GAP_MS : STORED_GAP_MS;
     this.isLoaded = true;
-    if (answer.type === "missing") this.note = moment === "" ? chartStrings.gone : chartStrings.absent;
+    if (response.type === "missing") this.note = moment === "" ? chartStrings.gone : chartStrings.absent;
     else if (!current) this.note = chartStrings.unreachable;
     else if (current.stack && rangeMs > RECENT_MS) this.note = chartStrings.notStored;
     else if (stored?.firstMs === null && stored.problem === "" && moment === "")

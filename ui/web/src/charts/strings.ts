@@ -19,7 +19,7 @@ export const chartStrings = {
   noSamples: "No samples in this period.",
   gone: "This node no longer exists.",
   absent: "This node did not exist at this time.",
-  unreachable: "The peer does not answer. The page tries again.",
+  unreachable: "The peer does not respond. The page tries again.",
   noneStored: "The history has no samples of this node, so these are the last two minutes.",
   notStored: "A group has only the samples of the last two minutes.",
 } as const;

@@ -1,4 +1,4 @@
-/** Commands that also work without access to the map: the settings of this browser, the login and the help. */
+/** Commands that also work without access to the map: the settings of this browser, the token and the help. */
 import type { Preference } from "../preference.svelte";
 import { strings } from "../strings";
 import { viewStrings } from "../views/strings";
@@ -29,7 +29,7 @@ export function pageCommands({ session, account }: CommandContext, keyboard: Key
     {
       id: "login",
       title: account.isLoggedIn ? texts.showLogin : strings.loginButton,
-      words: "login account",
+      words: "token account",
       isDisabled: account.status === null || account.isShutOut || session.screen !== "",
       run: () => openPopover("account"),
     },

@@ -52,7 +52,7 @@ export const commandStrings = {
     motion: { title: "Reduce motion", words: "animations accessibility" },
     keys: { title: "Single-key shortcuts", words: "keyboard accessibility" },
   },
-  showLogin: "Show this login",
+  showLogin: "Show this token",
 
   palette: "Commands",
   paletteField: "Command or node",

@@ -1,5 +1,5 @@
 /** Commands that choose what the page shows: the mode, the topology, the search and the panels. */
-import { TABS } from "../changes/questions";
+import { TABS } from "../changes/queries";
 import { afterChoosing, chosenValues, optionChoices } from "../model/options";
 import { MODES, type Panel } from "../model/url";
 import { closePanel, hasFocus } from "../panels/close";

@@ -46,5 +46,5 @@ export const actionStrings = {
     signal: "The signal was sent.",
   },
   actionFailed: (label: string, reason: string): string =>
-    `${label} failed: ${reason === "" ? "the peer does not answer" : reason}`,
+    `${label} failed: ${reason === "" ? "the peer does not respond" : reason}`,
 } as const;

@@ -10,7 +10,7 @@ import { actionStrings } from "./action-strings";
 export interface Job {
   change: Change;
   /**
-   * `slow`: the host has answered, but still works on the change. The user can start other changes, for example kill a container
+   * `slow`: the host has responded, but still works on the change. The user can start other changes, for example kill a container
    * that does not stop.
    */
   status: "running" | "slow" | "done" | "failed";
@@ -29,7 +29,7 @@ const DONE_MS = 10_000;
 /** After this time a host gives up a slow change. The host does not report this to the page. */
 const SLOW_MS = 600_000;
 
-/** HTTP status of the answer if a change needs longer than 15 seconds. */
+/** HTTP status of the response if a change needs longer than 15 seconds. */
 const ACCEPTED = 202;
 
 export class Jobs {

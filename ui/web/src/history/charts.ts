@@ -67,8 +67,8 @@ export async function loadCharts(
     ...(moment && { to: moment }),
     ...(seenAt && { timestamp: seenAt }),
   };
-  const answer = await get(pathUrl(document.baseURI, path, parameters), signal);
-  return parseCharts(answer.type === "ok" ? answer.body : { problem: historyStrings.chartsFailed });
+  const response = await get(pathUrl(document.baseURI, path, parameters), signal);
+  return parseCharts(response.type === "ok" ? response.body : { problem: historyStrings.chartsFailed });
 }
 
 export function parseCharts(raw: unknown): Charts {

@@ -1,4 +1,4 @@
-/** Turns the answers of `GET api/history/map` into whole maps. docs/api.md describes the answers. */
+/** Turns the responses of `GET api/history/map` into whole maps. docs/api.md describes the responses. */
 import type { StatsByEdge } from "../model/edges";
 import { LiveNodes } from "../model/live";
 import { fields, list, shownText, text, withId, type Fields } from "../model/parse";
@@ -28,14 +28,14 @@ const parseUnknownHost = withId("id", (f: Fields<"UnknownHost">, id): UnknownHos
   name: shownText(f.name) || id,
 }));
 
-/** Follows one marker. Each answer has only the difference from the answer before it. */
+/** Follows one marker. Each response has only the difference from the response before it. */
 export class MomentReader {
-  /** The position of the last answer, for the next request. Empty before the first answer. */
+  /** The position of the last response, for the next request. Empty before the first response. */
   position = "";
   private readonly stream = new LiveNodes();
   private nodes: Moment["nodes"] = new Map();
 
-  /** Returns `null` if the answer has no time. */
+  /** Returns `null` if the response has no time. */
   *apply(raw: unknown): Steps<Moment | null> {
     const f = fields<"PastMap">(raw);
     const time = text(f?.timestamp);

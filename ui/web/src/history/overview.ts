@@ -4,7 +4,7 @@ import type { Span } from "./axis";
 import { MINUTE_MS } from "./times";
 
 export interface Overview {
-  /** The period with data. It ends with the time of the answer, or with the end of a file. */
+  /** The period with data. It ends with the time of the response, or with the end of a file. */
   reach: Span;
   bytes: number;
   bytesMax: number;
@@ -15,7 +15,7 @@ export interface Overview {
   gaps: Span[];
 }
 
-/** Returns `null` if the answer has no time. */
+/** Returns `null` if the response has no time. */
 export function parseOverview(raw: unknown, isFile: boolean): Overview | null {
   const f = fields<"Overview">(raw);
   const toMs = timestamp(f?.[isFile ? "to" : "now"]);

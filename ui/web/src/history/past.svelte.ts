@@ -8,7 +8,7 @@ import { sentence } from "../model/format";
 import { fields } from "../model/parse";
 import { INITIAL } from "../model/state";
 import type { Card, View } from "../model/url";
-import { get, messageOf, pathUrl, type Answer, type Options } from "../net/api";
+import { get, messageOf, pathUrl, type ApiResponse, type Options } from "../net/api";
 import type { Session } from "../session";
 import { compare, type Comparison } from "./compare";
 import { MomentReader, type Moment } from "./moment";
@@ -177,8 +177,8 @@ export class Past {
       const [cursor, time] = [this.cursorOf(marker), this.markers[marker]];
       if (time === "") continue;
       const isCurrent = cursor.time === time && (step !== undefined || !cursor.lacksMetrics);
-      const answer = isCurrent ? null : await this.read(cursor, time, {});
-      if (!cursor.moment) return this.fail(answer);
+      const response = isCurrent ? null : await this.read(cursor, time, {});
+      if (!cursor.moment) return this.fail(response);
       moments.push(cursor.moment);
     }
     const [earlier, later] = moments.sort((a, b) => a.atMs - b.atMs);
@@ -193,11 +193,11 @@ export class Past {
   private async takeStep({ marker, direction, continues }: Step): Promise<void> {
     const [cursor, from] = [this.cursorOf(marker), this.markers[marker]];
     if (from === "") return;
-    const answer = await this.read(cursor, from, { move: direction, only: "structure" });
+    const response = await this.read(cursor, from, { move: direction, only: "structure" });
     // The user may have moved the marker meanwhile.
-    if (answer.type !== "ok" || !cursor.moment || this.markers[marker] !== from) return;
+    if (response.type !== "ok" || !cursor.moment || this.markers[marker] !== from) return;
     const { steps } = this;
-    if (fields<"PastMap">(answer.body)?.atEnd === true) this.end = direction;
+    if (fields<"PastMap">(response.body)?.atEnd === true) this.end = direction;
     else if (continues) this.slide({ [marker]: cursor.time });
     else this.jump({ [marker]: cursor.time });
     this.steps = steps;
@@ -208,27 +208,27 @@ export class Past {
     cursor: Cursor,
     time: string,
     more: { move?: Direction; only?: "structure" },
-  ): Promise<Answer> {
+  ): Promise<ApiResponse> {
     const { position } = cursor.reader;
     const url = this.url({ timestamp: time, ...more, ...(position && { since: position }) });
-    const answer = await get(url, this.off.signal);
+    const response = await get(url, this.off.signal);
     cursor.moment =
-      answer.type === "ok" ? await this.session.jobs.run(cursor.reader.apply(answer.body)) : null;
+      response.type === "ok" ? await this.session.jobs.run(cursor.reader.apply(response.body)) : null;
     cursor.lacksMetrics = more.only !== undefined;
     cursor.time = cursor.moment ? (more.move ? cursor.moment.time : time) : "";
-    return answer;
+    return response;
   }
 
   /** Empties the map, because its nodes are from another time than the page says. */
-  private fail(answer: Answer | null): void {
+  private fail(response: ApiResponse | null): void {
     if (this.markers.at === "") return;
-    const reason = answer?.type === "failed" ? sentence(messageOf(answer.body)) : "";
+    const reason = response?.type === "failed" ? sentence(messageOf(response.body)) : "";
     this.steps = [];
     this.show(INITIAL, Date.parse(this.markers.at));
     this.describe(
       [],
       null,
-      reason || (answer?.type === "missing" ? historyStrings.noTopology : historyStrings.noAnswer),
+      reason || (response?.type === "missing" ? historyStrings.noTopology : historyStrings.noResponse),
     );
     this.retryTimer = setTimeout(() => void this.load(), RETRY_MS);
   }

@@ -42,7 +42,7 @@ export const historyStrings = {
   exportFailed: (reason: string): string => `The export failed. ${reason}`.trim(),
 
   failedTitle: "This moment cannot be shown",
-  noAnswer: "The peer does not answer. The page tries again.",
+  noResponse: "The peer does not respond. The page tries again.",
   noTopology: "This peer does not know this topology.",
   unrecordedTitle: "This moment is not recorded",
   unrecordedText:

@@ -15,7 +15,7 @@ const BARS_MAX = 360;
 export class Timeline {
   isOpen = $state(false);
   frame = $state.raw(FIRST_FRAME);
-  /** `null` until the peer has answered. */
+  /** `null` until the peer has responded. */
   overview = $state.raw<Overview | null>(null);
   /** While the user drags a marker, the period stays as it was. */
   held = $state.raw<Span | null>(null);
@@ -47,9 +47,9 @@ export class Timeline {
       to: rfc3339(Math.ceil(span.toMs / stepMs) * stepMs),
       step: String(stepMs / 1000),
     });
-    const answer = await get(url, signal);
-    if (answer.type !== "ok" || frame !== this.frame) return;
-    this.overview = parseOverview(answer.body, Boolean(this.session.state.peer?.fileEnd)) ?? this.overview;
+    const response = await get(url, signal);
+    if (response.type !== "ok" || frame !== this.frame) return;
+    this.overview = parseOverview(response.body, Boolean(this.session.state.peer?.fileEnd)) ?? this.overview;
   }
 
   private estimatedEndMs(): number {

@@ -18,7 +18,7 @@
   }
   let { session, map, theme }: Props = $props();
 
-  /** Decides how soon a new container gets its tags. The peer answers briefly if nothing has changed. */
+  /** Decides how soon a new container gets its tags. The peer responds briefly if nothing has changed. */
   const INTERVAL_MS = 5000;
 
   const watch = new SharingWatch(() => session.moment, INTERVAL_MS);

@@ -1,4 +1,4 @@
-/** What containers share: the answer of `api/sharing`. */
+/** What containers share: the response of `api/sharing`. */
 import { fields, list, shownText, wholeNumber, withId, type Fields } from "../model/parse";
 
 export type GroupKind = "network" | "namespace" | "volume";
@@ -26,19 +26,19 @@ export interface Group {
 export interface Sharing {
   /** The groups with at least two members, sorted by kind, name and host. */
   groups: Group[];
-  /** What the peer has left out, because the answer would be too large. */
+  /** What the peer has left out, because the response would be too large. */
   omitted: number;
 }
 
 export function parseSharing(raw: unknown): Sharing {
-  const answer = fields<"Sharing">(raw) ?? {};
+  const response = fields<"Sharing">(raw) ?? {};
   return {
     groups: [
-      ...parseGroups(answer.networks, "network"),
-      ...parseGroups(answer.namespaces, "namespace"),
-      ...parseGroups(answer.volumes, "volume"),
+      ...parseGroups(response.networks, "network"),
+      ...parseGroups(response.namespaces, "namespace"),
+      ...parseGroups(response.volumes, "volume"),
     ],
-    omitted: wholeNumber(answer.omitted),
+    omitted: wholeNumber(response.omitted),
   };
 }
 

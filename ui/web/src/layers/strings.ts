@@ -22,7 +22,7 @@ export const layerStrings = {
 
   loading: "Loading…",
   failed: (reason: string): string =>
-    `The peer did not answer${reason === "" ? "" : `: ${reason}`}. The page tries again.`,
+    `The peer did not respond${reason === "" ? "" : `: ${reason}`}. The page tries again.`,
   comparing: "Layers are off while the map compares two moments.",
   empty: {
     "": "",

@@ -2,12 +2,12 @@
 import { get, messageOf, optionsAt, PAST_INTERVAL_MS, pathUrl, poll } from "../net/api";
 import { parseSharing, type Sharing } from "./sharing";
 
-/** The newest answer to any request. With its ETag, the details of the next container need no new body. */
+/** The newest response to any request. With its ETag, the details of the next container need no new body. */
 let newest: { url: string; etag: string; sharing: Sharing } | undefined;
 
 /** Create this while a component starts. The requests end with the component. */
 export class SharingWatch {
-  /** `null` until the first answer for the moment arrives. A failed request does not remove it. */
+  /** `null` until the first response for the moment arrives. A failed request does not remove it. */
   sharing = $state.raw<Sharing | null>(null);
   /** `null` if the last request has worked. Otherwise the peer's explanation, which can be empty. */
   failure = $state<string | null>(null);
@@ -25,11 +25,11 @@ export class SharingWatch {
 
   private async ask(url: string, signal: AbortSignal): Promise<void> {
     let known = newest?.url === url ? newest : undefined;
-    const answer = await get(url, signal, known?.etag);
+    const response = await get(url, signal, known?.etag);
     if (signal.aborted) return;
-    if (answer.type === "ok") known = newest = { url, etag: answer.etag, sharing: parseSharing(answer.body) };
-    const hasWorked = answer.type === "ok" || answer.type === "same";
+    if (response.type === "ok") known = newest = { url, etag: response.etag, sharing: parseSharing(response.body) };
+    const hasWorked = response.type === "ok" || response.type === "same";
     if (hasWorked && known) this.sharing = known.sharing;
-    this.failure = hasWorked ? null : messageOf("body" in answer ? answer.body : null);
+    this.failure = hasWorked ? null : messageOf("body" in response ? response.body : null);
   }
 }

@@ -82,7 +82,7 @@ export function isPaneAction(id: Action["id"]): id is PaneAction {
   return PANE_ACTIONS.some((known) => known === id);
 }
 
-/** Parses the answer of `…/actions`. Actions that this page does not know are left out. */
+/** Parses the response of `…/actions`. Actions that this page does not know are left out. */
 export function parseActions(raw: unknown): Action[] {
   const parse = withId("id", (f: Fields<"Action">, id): Action | null => {
     const known = [...PANE_ACTIONS, ...CHANGES].find((action) => action === id);

@@ -6,7 +6,7 @@
  */
 export class HeldOrder {
   private places = new Map<string, number>();
-  private question = "";
+  private query = "";
 
   /**
    * Returns `sorted` if the order may change. Otherwise returns the rows in their last order, with new rows at the end. A new
@@ -16,10 +16,10 @@ export class HeldOrder {
     sorted: readonly Row[],
     id: (row: Row) => string,
     isHeld: boolean,
-    question = "",
+    query = "",
   ): readonly Row[] {
-    const isSame = question === this.question;
-    this.question = question;
+    const isSame = query === this.query;
+    this.query = query;
     const rows = isHeld && isSame ? this.inLastOrder(sorted, id) : sorted;
     this.places = new Map(rows.map((row, i) => [id(row), i]));
     return rows;

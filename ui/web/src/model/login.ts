@@ -1,29 +1,29 @@
-/** Logins: what this browser may do, and the links that log it in. No requests and no storage here. */
+/** Tokens: what this browser may do, and the links that log it in. No requests and no storage here. */
 import { fields, record, text, timestamp, wholeNumber } from "./parse";
 
-/** What a login allows. Each level includes the levels before it. */
+/** What a token allows. Each role includes the roles before it. */
 export const LEVELS = ["view", "logs", "lifecycle", "exec", "host"] as const;
 export type Level = (typeof LEVELS)[number];
 
-/** The answer of `GET api/login`. */
+/** The response of `GET api/login`. */
 export interface LoginStatus {
   /** `null` if this browser may not even see the map. */
   level: Level | null;
-  /** ID of the login. Empty if nobody is logged in. */
+  /** ID of the token. Empty if nobody is logged in. */
   id: string;
   expiresMs: number | null;
   /**
-   * Whether the peer accepts logins of all levels on this connection. If not, it accepts only logins with the level
+   * Whether the peer accepts tokens of all roles on this connection. If not, it accepts only tokens with the role
    * `view`.
    */
   isSecure: boolean;
   /** Port for HTTPS. 0 if the peer does not tell it. */
   httpsPort: number;
-  /** Whether a service hosts this page. A service only shows the map, and its logins are invitations. */
+  /** Whether a service hosts this page. A service only shows the map, and its tokens are invitations. */
   isHosted: boolean;
 }
 
-/** A login in the hash of the URL. */
+/** A token in the hash of the URL. */
 export type LoginLink =
   /** A code that the peer exchanges once for a token. */
   { code: string } | { token: string };
@@ -37,7 +37,7 @@ export function includes(level: Level | null, needed: Level): boolean {
   return level !== null && LEVELS.indexOf(level) >= LEVELS.indexOf(needed);
 }
 
-/** Parses `GET api/login`. Returns `null` if the answer is not an object. */
+/** Parses `GET api/login`. Returns `null` if the response is not an object. */
 export function parseLoginStatus(raw: unknown): LoginStatus | null {
   const f = fields<"LoginStatus">(raw);
   return (
@@ -53,7 +53,7 @@ export function parseLoginStatus(raw: unknown): LoginStatus | null {
 }
 
 /**
- * Finds a login in a text: the hash of a login link, a whole link, or the code or token itself. Returns `null` if there is
+ * Finds a token in a text: the hash of a login link, a whole link, or the code or token itself. Returns `null` if there is
  * none.
  */
 export function parseLoginLink(raw: string): LoginLink | null {
@@ -69,14 +69,14 @@ export function withToken(hash: string, token: string): string {
   return token === "" ? hash : `${hash || "#/"}${hash.includes("?") ? "&" : "?"}token=${token}`;
 }
 
-/** The view in a hash with a login. Empty if the hash has only the login. */
+/** The view in a hash with a token. Empty if the hash has only the token. */
 export function withoutLogin(hash: string): string {
   return hash.startsWith("#/")
     ? hash.replace(/(?<=[?&])(login|token)=[^&]*&?/g, "").replace(/[?&]$/, "")
     : "";
 }
 
-/** The level in a token. Anyone can read it, because tokens are signed and not encrypted. `null` if it cannot be read. */
+/** The role in a token. Anyone can read it, because tokens are signed and not encrypted. `null` if it cannot be read. */
 export function levelOfToken(token: string): Level | null {
   const [, , payload = ""] = token.split(".");
   try {
@@ -88,7 +88,7 @@ export function levelOfToken(token: string): Level | null {
   }
 }
 
-/** Whether a login may be sent over this connection: it is encrypted, or it does not leave the machine. */
+/** Whether a token may be sent over this connection: it is encrypted, or it does not leave the machine. */
 export function isPrivate(page: string): boolean {
   return page.startsWith("https:") || isLocal(page);
 }

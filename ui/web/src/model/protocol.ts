@@ -155,7 +155,7 @@ export interface Peer {
   hasHistory: boolean;
   /** The last moment of the file that `scope show` has opened. Empty for other peers. */
   fileEnd: string;
-  /** Whether the peer answers questions about the history, such as `api/changes`. */
+  /** Whether the peer responds to queries about the history, such as `api/changes`. */
   hasChanges: boolean;
   /** The sites that may show the page in a frame. */
   embedOrigins: string[];

@@ -1,7 +1,7 @@
 /** What the peer says about searches. It evaluates them itself. docs/usage.md describes their language. */
 import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
 
-/** The answer of `GET api/search/{t}`. */
+/** The response of `GET api/search/{t}`. */
 export interface SearchResult {
   /** The search that has this result. */
   query: string;

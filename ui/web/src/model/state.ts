@@ -48,10 +48,10 @@ export interface State {
   nodes: ReadonlyMap<string, NodeSummary>;
   /**
    * The options by which the peer selected {@link nodes}. After the user changes `view.options`, these are the previous
-   * options until the peer answers.
+   * options until the peer responds.
    */
   options: View["options"];
-  /** The past moment to which {@link nodes} belong, by the peer's clock. `null` for live nodes. It follows `view.at` when the peer answers. */
+  /** The past moment to which {@link nodes} belong, by the peer's clock. `null` for live nodes. It follows `view.at` when the peer responds. */
   pastMs: number | null;
   /** Whether the current topology has received its first message. */
   loaded: boolean;

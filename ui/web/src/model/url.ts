@@ -71,7 +71,7 @@ export interface View {
   query: string;
   /** Whether the map leaves out the nodes that the search does not find. */
   onlyFound: boolean;
-  /** Id of the metric that the fill levels of the nodes show. Empty for none. */
+  /** Id of the metric that the fill roles of the nodes show. Empty for none. */
   metricId: string;
   lines: LineMode;
   /** By what the nodes are grouped into boxes. */
@@ -85,7 +85,7 @@ export interface View {
   /** The moment with which `at` is compared. It can be earlier or later. Empty for none. */
   compare: string;
   panel: Panel;
-  /** The tab of the panel "Changes", and its period: see `changes/questions.ts`. Empty for the default. */
+  /** The tab of the panel "Changes", and its period: see `changes/queries.ts`. Empty for the default. */
   tab: string;
   period: string;
   /** Whether the map leaves out the nodes that this panel does not list as unused. Never set together with `onlyFound`. */
@@ -162,7 +162,7 @@ const RESERVED: ReadonlySet<string> = new Set([
   PANEL,
   TAB,
   PERIOD,
-  // A login in the hash is no part of the view.
+  // A token in the hash is no part of the view.
   "login",
   "token",
   ...TABLE_PARAMS,

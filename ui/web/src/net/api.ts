@@ -76,14 +76,14 @@ export function pathUrl(page: string, path: string, parameters: Options = {}): s
   return url.href;
 }
 
-export type Answer =
+export type ApiResponse =
   | { type: "ok"; body: unknown; etag: string }
   /** The body has not changed since the response with the given ETag. */
   | { type: "same" }
   | { type: "missing" }
-  /** The peer answers only after a login. */
+  /** The peer responds only after a token. */
   | { type: "denied" }
-  /** The peer answered with an error or with invalid JSON. `body` is its explanation, or `null` if there is none. */
+  /** The peer responded with an error or with invalid JSON. `body` is its explanation, or `null` if there is none. */
   | { type: "failed"; body: unknown }
   | { type: "unreachable" };
 
@@ -99,7 +99,7 @@ export async function get(
   signal: AbortSignal,
   etag = "",
   timeoutMs = TIMEOUT_MS,
-): Promise<Answer> {
+): Promise<ApiResponse> {
   try {
     const response = await fetch(url, {
       signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
@@ -137,11 +137,11 @@ export async function request(
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
     if (!response.ok) return { ok: false, status: response.status, message: await errorOf(response) };
-    const answer = await response.text();
+    const reply = await response.text();
     return {
       ok: true,
       status: response.status,
-      body: answer === "" ? null : (JSON.parse(answer) as unknown),
+      body: reply === "" ? null : (JSON.parse(reply) as unknown),
     };
   } catch {
     return { ok: false, status: 0, message: "" };

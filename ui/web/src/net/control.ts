@@ -1,6 +1,6 @@
 /**
  * Addresses of the controls of a host. The peer that serves the page forwards these requests to the peer on that host, which
- * checks the login and acts.
+ * checks the token and acts.
  */
 import type { Change, Target } from "../model/control";
 

@@ -22,7 +22,7 @@ export const isFramed = window.self !== window.top;
 /** The token of this wall screen or frame. Empty if it has none. */
 export const screenToken = screenTokenIn(location.hash);
 
-/** A frame never uses the login of the browser, which may allow controls. */
+/** A frame never uses the token of the browser, which may allow controls. */
 const usesStorage = !isFramed && screenToken === "";
 
 let token = usesStorage ? read() : screenToken;
@@ -35,13 +35,13 @@ window.addEventListener("storage", (event) => {
   for (const listener of listeners) listener();
 });
 
-/** The token in the hash of a wall screen or frame. Empty unless its level is `view`, because everybody at a screen can read its address. */
+/** The token in the hash of a wall screen or frame. Empty unless its role is `view`, because everybody at a screen can read its address. */
 export function screenTokenIn(hash: string): string {
   const link = isFramed || screenOf(parseHash(hash)) !== "" ? parseLoginLink(hash) : null;
   return link && "token" in link && levelOfToken(link.token) === "view" ? link.token : "";
 }
 
-/** Empty without a login. */
+/** Empty without a token. */
 export function currentToken(): string {
   return token;
 }
@@ -54,7 +54,7 @@ export function setToken(next: string): void {
     if (next === "") localStorage.removeItem(KEY);
     else localStorage.setItem(KEY, next);
   } catch {
-    // The browser may block the storage. Then the login ends when the page is closed.
+    // The browser may block the storage. Then the token ends when the page is closed.
   }
 }
 
@@ -65,7 +65,7 @@ export function onTokenChange(listener: () => void): () => void {
 }
 
 /**
- * The header that carries a token, by default that of this browser. Empty without a login. The header is not
+ * The header that carries a token, by default that of this browser. Empty without a token. The header is not
  * `Authorization`, because browsers use that header for the password of a reverse proxy.
  */
 export function authorization(of = token): Record<string, string> {
@@ -81,7 +81,7 @@ export function socketProtocols(protocol: string): string[] {
 }
 
 /**
- * Like {@link socketProtocols}, for WebSockets that need a protocol only to send the token. Without a login, no protocol is
+ * Like {@link socketProtocols}, for WebSockets that need a protocol only to send the token. Without a token, no protocol is
  * offered. Older peers would not select any of the offered protocols, and then the browser would close the connection.
  */
 export function optionalProtocols(): string[] {

@@ -65,7 +65,7 @@
         <p class="notice caution"><Icon name="warn" size={14} /><span>{problem}</span></p>
       {/each}
       {#if mesh.open}<p class="minor">{panelStrings.peersOpen}</p>{/if}
-      {#if unwatched.answer.total > 0 && !session.isPast && session.screen === ""}
+      {#if unwatched.response.total > 0 && !session.isPast && session.screen === ""}
         <p class="minor">
           {unwatchedStrings.sentence(unwatched.count)}
           <button type="button" class="link" popovertarget="unwatched">{unwatchedStrings.show}</button>

@@ -17,7 +17,7 @@
   }
   let { card, name, moment }: Props = $props();
 
-  /** `null` until the answer arrives. Empty if the peer did not answer. */
+  /** `null` until the response arrives. Empty if the peer did not respond. */
   let json = $state.raw<string | null>(null);
 
   $effect(() => {
@@ -33,11 +33,11 @@
   async function load(asked: Card, signal: AbortSignal): Promise<void> {
     const page = document.baseURI;
     const options = optionsAt({}, moment);
-    const answer = await get(
+    const response = await get(
       "source" in asked ? edgeUrl(page, asked, options) : detailUrl(page, asked, options),
       signal,
     );
-    if (!signal.aborted) json = answer.type === "ok" ? JSON.stringify(answer.body, null, 2) : "";
+    if (!signal.aborted) json = response.type === "ok" ? JSON.stringify(response.body, null, 2) : "";
   }
 </script>
 

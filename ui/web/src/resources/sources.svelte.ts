@@ -1,6 +1,6 @@
 /**
  * Loads what the resources view shows. One stream has all hosts. Containers and processes come from the details of a host, so the page
- * gets them only for the hosts on the screen, and all values of a host are from one answer.
+ * gets them only for the hosts on the screen, and all values of a host are from one response.
  */
 import { untrack } from "svelte";
 import { SvelteMap } from "svelte/reactivity";
@@ -18,7 +18,7 @@ const PAUSE_MIN_MS = 2000;
 const REST_MS = 120;
 
 export class Sources {
-  /** `null` until the first answer. */
+  /** `null` until the first response. */
   hosts = $state.raw<ReadonlyMap<string, NodeSummary> | null>(null);
   /** Whether the peer could not send the hosts of a past moment. */
   hasFailed = $state(false);
@@ -54,8 +54,8 @@ export class Sources {
 
   private async fetchPastHosts(timestamp: string, signal: AbortSignal): Promise<void> {
     const url = pathUrl(document.baseURI, "api/history/map", { topology: "hosts", timestamp });
-    const answer = await get(url, signal);
-    const past = answer.type === "ok" && (await this.session.jobs.run(new MomentReader().apply(answer.body)));
+    const response = await get(url, signal);
+    const past = response.type === "ok" && (await this.session.jobs.run(new MomentReader().apply(response.body)));
     if (signal.aborted) return;
     this.hasFailed = !past;
     if (past) this.hosts = past.nodes;
@@ -79,9 +79,9 @@ export class Sources {
     const isKnown = (id: string): number => Number(this.details.has(id));
     for (const id of [...ids].sort((a, b) => isKnown(a) - isKnown(b))) {
       const url = detailUrl(document.baseURI, { topologyId: "hosts", id }, optionsAt({}, moment));
-      const answer = await get(url, signal);
+      const response = await get(url, signal);
       if (signal.aborted) return;
-      this.details.set(id, answer.type === "ok" ? parseDetail(answer.body) : null);
+      this.details.set(id, response.type === "ok" ? parseDetail(response.body) : null);
     }
   }
 }

@@ -64,7 +64,7 @@
     if (version !== firstVersion) location.reload();
   });
 
-  // The browser does not try again to load a script. A login can be refused for a while, for example until the host has set its clock.
+  // The browser does not try again to load a script. A token can be refused for a while, for example until the host has set its clock.
   let hasMissedScript = $state(false);
   const isBroken = $derived(hasMissedScript || (account.isShutOut && screenToken !== ""));
   $effect(() => {

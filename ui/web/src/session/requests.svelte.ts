@@ -30,7 +30,7 @@ import type { Store } from "./store.svelte";
 /** These requests are most of the work of an idle page. Nodes and edges have their own stream. */
 const TOPOLOGIES_INTERVAL_MS = 10_000;
 const DETAILS_INTERVAL_MS = 2000;
-/** The map, its metrics and the time change the result of a search. The peer answers briefly if it is the same. */
+/** The map, its metrics and the time change the result of a search. The peer responds briefly if it is the same. */
 const SEARCH_INTERVAL_MS = 2000;
 /** Decides how soon the footer counts a silent host. The map shows it at once. */
 const PEER_INTERVAL_MS = 10_000;
@@ -53,7 +53,7 @@ export class Requests {
   private hasOpened = $state(false);
   /** Whether the map is live, but only without a WebSocket. Then a proxy blocks them, and logs and terminals do not work. */
   socketsBlocked = $state(false);
-  /** Whether the peer answers, but has never sent the map. */
+  /** Whether the peer responds, but has never sent the map. */
   readonly isRefused = $derived.by(
     () => !this.hasOpened && this.store.state.link.status === "lost" && this.store.topologies.length > 0,
   );
@@ -67,7 +67,7 @@ export class Requests {
 
   /**
    * Starts all requests and event listeners, and returns a function that stops them. Calls `ondenied` if the peer no
-   * longer accepts the login.
+   * longer accepts the token.
    */
   start(ondenied: () => void): () => void {
     const view = parseHash(location.hash);
@@ -116,14 +116,14 @@ export class Requests {
     this.stream?.retryNow();
   }
 
-  /** The fields that a search can contain. Empty if the peer does not answer. */
+  /** The fields that a search can contain. Empty if the peer does not respond. */
   async searchFields(signal: AbortSignal): Promise<SearchField[]> {
     const { topologyId, options } = this.store.state.view;
-    const answer = await get(
+    const response = await get(
       searchFieldsUrl(document.baseURI, topologyId, optionsAt(options, this.store.moment)),
       signal,
     );
-    return answer.type === "ok" ? parseSearchFields(answer.body) : [];
+    return response.type === "ok" ? parseSearchFields(response.body) : [];
   }
 
   private poll(liveIntervalMs: number, ask: (signal: AbortSignal) => Promise<void>): () => void {
@@ -131,15 +131,15 @@ export class Requests {
   }
 
   private async fetchPeer(signal: AbortSignal): Promise<void> {
-    const answer = await get(pathUrl(document.baseURI, "api"), signal);
-    const peer = answer.type === "ok" ? parsePeer(answer.body) : null;
+    const response = await get(pathUrl(document.baseURI, "api"), signal);
+    const peer = response.type === "ok" ? parsePeer(response.body) : null;
     if (peer) this.store.dispatch({ type: "peer", peer, atMs: Date.now() });
   }
 
   private async fetchMesh(signal: AbortSignal): Promise<void> {
-    const answer = await get(pathUrl(document.baseURI, "api/peers"), signal);
-    if (answer.type !== "ok") return;
-    const mesh = parseMesh(answer.body);
+    const response = await get(pathUrl(document.baseURI, "api/peers"), signal);
+    if (response.type !== "ok") return;
+    const mesh = parseMesh(response.body);
     if (mesh) this.store.dispatch({ type: "mesh", mesh });
   }
 
@@ -200,14 +200,14 @@ export class Requests {
     const { query } = this.store.state.view;
     let etag = "";
     return this.poll(SEARCH_INTERVAL_MS, async (signal) => {
-      const answer = await get(url, signal, etag);
+      const response = await get(url, signal, etag);
       if (signal.aborted) return;
-      if (answer.type === "ok") {
-        etag = answer.etag;
-        this.store.dispatch({ type: "found", result: parseResult(answer.body, query) });
+      if (response.type === "ok") {
+        etag = response.etag;
+        this.store.dispatch({ type: "found", result: parseResult(response.body, query) });
       }
-      if (answer.type === "failed")
-        this.store.dispatch({ type: "searchRefused", problem: parseProblem(answer.body, query) });
+      if (response.type === "failed")
+        this.store.dispatch({ type: "searchRefused", problem: parseProblem(response.body, query) });
     });
   }
 
@@ -215,15 +215,15 @@ export class Requests {
     const { view } = this.store.state;
     const options = optionsAt(card.topologyId === view.topologyId ? view.options : {}, moment);
     const isEdge = "source" in card;
-    const answer = await get(
+    const response = await get(
       isEdge ? edgeUrl(document.baseURI, card, options) : detailUrl(document.baseURI, card, options),
       signal,
     );
-    if (answer.type !== "ok" && answer.type !== "missing") {
+    if (response.type !== "ok" && response.type !== "missing") {
       if (moment !== "" && !signal.aborted) this.store.dispatch({ type: "detailOutdated", card });
       return;
     }
-    const body = answer.type === "ok" ? answer.body : null;
+    const body = response.type === "ok" ? response.body : null;
     const action: Action = isEdge
       ? { type: "edge", card, edge: parseEdge(body) }
       : { type: "detail", card, node: parseDetail(body) };

@@ -1,11 +1,11 @@
-/** Addresses that show a view on a wall screen or in a frame. They contain no login, except one that the user has pasted. */
+/** Addresses that show a view on a wall screen or in a frame. They contain no token, except one that the user has pasted. */
 import { levelOfToken, parseLoginLink, withToken } from "../model/login";
 import { formatHash, type Screen, type View } from "../model/url";
 import { escapeXml } from "./xml";
 
 export type Pasted =
   | { kind: "added"; token: string }
-  /** `code`: a link that works only once. `strong`: a login above `view`. */
+  /** `code`: a link that works only once. `strong`: a token above `view`. */
   | { kind: "code" | "strong" | "unreadable" };
 
 export function parsePasted(text: string): Pasted {

@@ -27,8 +27,8 @@ export const shareStrings = {
   saved: (name: string): string => `Saved ${name}.`,
   notSaved: (reason: string): string => `The file was not saved. ${reason}`,
   noNodes: "The map has no nodes.",
-  unreachable: "The peer does not answer. Try again when the page is connected.",
-  refused: (status: number): string => `The peer answered with status ${status}.`,
+  unreachable: "The peer does not respond. Try again when the page is connected.",
+  refused: (status: number): string => `The peer responded with status ${status}.`,
   pngReduced:
     "The map is too large for readable names in a PNG. Save it as SVG, or hide nodes with the search.",
   mermaidTooLarge:
@@ -71,12 +71,12 @@ export const shareStrings = {
   frameTitle: (title: string): string => `scope: ${title}`,
   viewLink: "View link or token",
   viewLinkHow:
-    "Your own login is never included. If the page needs one, paste the output of `scope login --level view --token --expires 90d`.",
-  invitationHow: "Your own login is never included. Paste an invitation to add it to the link.",
+    "Your own token is never included. If the page needs one, paste the output of `scope login --role view --token --expires 90d`.",
+  invitationHow: "Your own token is never included. Paste an invitation to add it to the link.",
   pasted: {
-    added: "Everyone who gets this text can see the whole map, until the login expires.",
+    added: "Everyone who gets this text can see the whole map, until the token expires.",
     code: "This link works only once. Add `--token` to `scope login` to get one that lasts.",
-    strong: "This login allows more than viewing, so it is not included. Create one with `--level view`.",
+    strong: "This token allows more than viewing, so it is not included. Create one with `--role view`.",
     unreadable: "This is not a view link.",
   },
   copy: "Copy",

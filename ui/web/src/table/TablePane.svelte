@@ -71,8 +71,8 @@
     void trafficOf;
     const now = untrack(() => context);
     const { topologyId, query } = session.state.view;
-    const question = [topologyId, query].join("\u0000");
-    return steady.apply(sorted(matching, order, available, now), ({ id }) => id, order, question);
+    const asked = [topologyId, query].join("\u0000");
+    return steady.apply(sorted(matching, order, available, now), ({ id }) => id, order, asked);
   });
   const first = $derived(Math.max(0, Math.floor(scrollTop / ROW_PX) - SPARE_ROWS));
   const last = $derived(Math.min(rows.length, Math.ceil((scrollTop + height) / ROW_PX) + SPARE_ROWS));

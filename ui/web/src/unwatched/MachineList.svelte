@@ -5,11 +5,11 @@
   import { unwatchedStrings } from "./strings";
   import { unwatched } from "./watch.svelte";
 
-  const { answer, listed, dismissed, count } = $derived(unwatched);
+  const { response, listed, dismissed, count } = $derived(unwatched);
 
   const status = $derived.by(() => {
     if (!unwatched.isKnown) return unwatchedStrings.unknown;
-    return answer.total === 0 ? unwatchedStrings.none : unwatchedStrings.sentence(count);
+    return response.total === 0 ? unwatchedStrings.none : unwatchedStrings.sentence(count);
   });
 
   let heading = $state<HTMLElement>();
@@ -49,12 +49,12 @@
   {status}
 </p>
 {#if count > 0}
-  {#if answer.command === ""}
-    <p>{unwatchedStrings.howToAddUnknown} {answer.hint}</p>
+  {#if response.command === ""}
+    <p>{unwatchedStrings.howToAddUnknown} {response.hint}</p>
   {:else}
-    <p>{unwatchedStrings.howToAdd} {answer.hint}</p>
+    <p>{unwatchedStrings.howToAdd} {response.hint}</p>
     <p class="command">
-      <code>{answer.command}</code><CopyButton text={answer.command} what={unwatchedStrings.theCommand} />
+      <code>{response.command}</code><CopyButton text={response.command} what={unwatchedStrings.theCommand} />
     </p>
   {/if}
   {@render rows(listed, false)}

@@ -1,4 +1,4 @@
-/** The machines that talk to the cluster but run no peer: the answer of `api/unwatched`. */
+/** The machines that talk to the cluster but run no peer: the response of `api/unwatched`. */
 import { fields, list, quantity, shownText, wholeNumber, withId, type Fields } from "../model/parse";
 
 export interface Machine {
@@ -25,14 +25,14 @@ export interface Unwatched {
 }
 
 export function parseUnwatched(raw: unknown): Unwatched {
-  const answer = fields<"UnwatchedResponse">(raw) ?? {};
-  const byAddress = new Map(list(answer.machines, parseMachine).map((one) => [one.address, one]));
+  const response = fields<"UnwatchedResponse">(raw) ?? {};
+  const byAddress = new Map(list(response.machines, parseMachine).map((one) => [one.address, one]));
   return {
-    total: Math.max(byAddress.size, wholeNumber(answer.total)),
+    total: Math.max(byAddress.size, wholeNumber(response.total)),
     machines: [...byAddress.values()],
     // People paste the command into a shell, so it must have no hidden characters.
-    command: shownText(answer.command),
-    hint: shownText(answer.hint),
+    command: shownText(response.command),
+    hint: shownText(response.hint),
   };
 }
 

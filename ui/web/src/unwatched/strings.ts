@@ -24,7 +24,7 @@ export const unwatchedStrings = {
       : count === 1
         ? "1 machine of your networks talks to these hosts but is not watched."
         : `${formatNumber(count)} machines of your networks talk to these hosts but are not watched.`,
-  unknown: "The peer has not answered yet.",
+  unknown: "The peer has not responded yet.",
   none: "All machines of your networks that talk to these hosts are watched.",
   show: "Show the list",
   howToAdd: "To add a machine, install scope on it and run this command.",

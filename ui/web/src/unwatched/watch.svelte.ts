@@ -13,24 +13,24 @@ const KEY = `scope.dismissed${new URL(".", document.baseURI).pathname.slice(0, -
 const DISMISSED_MAX = 1000;
 
 export class UnwatchedMachines {
-  answer = $state.raw<Unwatched>(parseUnwatched(null));
+  response = $state.raw<Unwatched>(parseUnwatched(null));
   private addresses = $state.raw(stored());
-  readonly listed = $derived(this.answer.machines.filter(({ address }) => !this.addresses.includes(address)));
+  readonly listed = $derived(this.response.machines.filter(({ address }) => !this.addresses.includes(address)));
   readonly dismissed = $derived(
-    this.answer.machines.filter(({ address }) => this.addresses.includes(address)),
+    this.response.machines.filter(({ address }) => this.addresses.includes(address)),
   );
   /** Number of machines that are not dismissed. It includes those that the peer does not list. */
-  readonly count = $derived(this.answer.total - this.dismissed.length);
+  readonly count = $derived(this.response.total - this.dismissed.length);
 
-  /** Whether the peer has answered. Until then, the page must not say that all machines are watched. */
+  /** Whether the peer has responded. Until then, the page must not say that all machines are watched. */
   isKnown = $state(false);
 
   /** Asks the peer while the page is visible. Returns a function that stops this. */
   start(): () => void {
     return poll(INTERVAL_MS, async (signal) => {
-      const answer = await get(pathUrl(document.baseURI, "api/unwatched"), signal);
-      if (answer.type !== "ok") return;
-      this.answer = parseUnwatched(answer.body);
+      const response = await get(pathUrl(document.baseURI, "api/unwatched"), signal);
+      if (response.type !== "ok") return;
+      this.response = parseUnwatched(response.body);
       this.isKnown = true;
     });
   }

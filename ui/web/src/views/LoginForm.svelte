@@ -37,7 +37,7 @@
 {:else}
   <p><Prose text={how} /></p>
   <form onsubmit={submit}>
-    <!-- A password field, so that the login is not visible on a shared screen and the browser does not suggest it again. -->
+    <!-- A password field, so that the token is not visible on a shared screen and the browser does not suggest it again. -->
     <input
       class="field"
       type="password"

@@ -26,8 +26,8 @@
   async function reportScreen(signal: AbortSignal): Promise<void> {
     const hosts = await session.jobs.run(largestHosts(nodesOnScreen()));
     const query = new URLSearchParams({ hosts: hosts.join() }).toString();
-    const answer = await get(pathUrl(document.baseURI, `api/screen?${query}`), signal);
-    summaries = answer.type === "ok" ? parseSummaries(answer.body) : undefined;
+    const response = await get(pathUrl(document.baseURI, `api/screen?${query}`), signal);
+    summaries = response.type === "ok" ? parseSummaries(response.body) : undefined;
   }
 </script>
 

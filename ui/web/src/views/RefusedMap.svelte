@@ -1,4 +1,4 @@
-<!-- Says why a peer may answer without sending the map. -->
+<!-- Says why a peer may respond without sending the map. -->
 <script lang="ts">
   import Prose from "../kit/Prose.svelte";
   import { viewStrings } from "./strings";

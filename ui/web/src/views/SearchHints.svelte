@@ -50,7 +50,7 @@
   $effect(() => {
     const off = new AbortController();
     void session.requests.searchFields(off.signal).then((known) => {
-      // An aborted request has no fields. The suggestions would disappear until the next answer.
+      // An aborted request has no fields. The suggestions would disappear until the next response.
       if (!off.signal.aborted) fields = known;
     });
     return () => off.abort();

@@ -18,8 +18,8 @@ export class SteadyRows {
   };
 
   /** The rows in the order to show. `sorted` has the current order, and `question` is what the user wants to see. */
-  apply<Row>(sorted: readonly Row[], id: (row: Row) => string, sort: Sort, question = ""): readonly Row[] {
-    const whole = [sort.columnId, sort.descending, question].join("\u0000");
+  apply<Row>(sorted: readonly Row[], id: (row: Row) => string, sort: Sort, query = ""): readonly Row[] {
+    const whole = [sort.columnId, sort.descending, query].join("\u0000");
     return this.order.apply(sorted, id, this.isPointed || this.isFocused, whole);
   }
 }

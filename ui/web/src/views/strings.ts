@@ -41,7 +41,7 @@ export const viewStrings = {
     exec: "may open terminals in containers",
     host: "may do everything, also on the hosts",
   },
-  loginId: "Login ID",
+  loginId: "Token ID",
   loginExpires: "Valid until",
   loginMay: "This browser",
   loginMayNothing: "may not see the map",
@@ -49,7 +49,7 @@ export const viewStrings = {
   loginHow:
     "To control containers, run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
   loginHowView: "Run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
-  loginShutOut: "This mesh shows its map only after a login",
+  loginShutOut: "This mesh shows its map only after a token",
   loginPaste: "Login link",
   invitationHow: "Ask the people who run this service for an invitation. Open its link, or paste it here.",
   invitationShutOut: "You need an invitation to see this map",
@@ -59,14 +59,14 @@ export const viewStrings = {
     "This service only shows the map. Operators control hosts with `scope open` on their own machine.",
   logout: "Log out",
   loginHttps:
-    "This connection is not encrypted. Everybody in the network could read your login. Use the encrypted page:",
+    "This connection is not encrypted. Everybody in the network could read your token. Use the encrypted page:",
   loginHttpsNote:
     "The browser warns about the certificate, because the peer has created it itself. Compare its fingerprint with the one that `sudo scope login` prints.",
   refusedMap:
-    "The peer answers, but it does not send the map. If a reverse proxy is in between, it must pass on the header `Host`, " +
+    "The peer responds, but it does not send the map. If a reverse proxy is in between, it must pass on the header `Host`, " +
     "and WebSockets or event streams. An HTTPS proxy in a container or on another machine must be named with `--trusted-proxy`.",
   refusedHostedMap:
-    "The service answers, but it does not send the map. Too many browsers may show this map, or a proxy blocks WebSockets and event streams.",
+    "The service responds, but it does not send the map. Too many browsers may show this map, or a proxy blocks WebSockets and event streams.",
   noHostTitle: "No host is connected",
   noHostHow: "Run this command on each host: `sudo scope launch --service-token=…`",
   noHostToken: "The people who run this service can give you the token.",

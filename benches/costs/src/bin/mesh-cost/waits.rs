@@ -106,7 +106,7 @@ fn new_edges(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         map.read_during(|| thread::sleep(PAUSE));
         let started = Instant::now();
         client.close_input();
-        map.wait_until("the edge", BOUND, |view| has_edge(view, "", &format!("answer {port}"))) - started
+        map.wait_until("the edge", BOUND, |view| has_edge(view, "", &format!("response {port}"))) - started
     };
     pairs.iter_mut().zip(&ports).map(sample).collect()
 }
@@ -120,7 +120,7 @@ fn new_processes(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         let started = Instant::now();
         let script = format!("exec /run/applets/{TRAFFIC} hold 1 {address} >/dev/null 2>&1");
         let _client = Process::applet(&mesh.hosts[1], &["sh", "-c", &script]);
-        map.wait_until("the edge", BOUND, |view| has_edge(view, "hold 1", &format!("answer {port}"))) - started
+        map.wait_until("the edge", BOUND, |view| has_edge(view, "hold 1", &format!("response {port}"))) - started
     };
     (10_000..10_000 + samples).map(sample).collect()
 }
@@ -139,7 +139,7 @@ fn lasting_clients(mesh: &Mesh, samples: u64) -> Vec<Duration> {
         map.read_during(|| thread::sleep(2 * PAUSE));
         let started = Instant::now();
         shell.signal(Signal::USR1);
-        map.wait_until("the edge", BOUND, |view| has_edge(view, "hold 1", &format!("answer {port}"))) - started
+        map.wait_until("the edge", BOUND, |view| has_edge(view, "hold 1", &format!("response {port}"))) - started
     };
     (11_000..11_000 + samples).map(sample).collect()
 }

@@ -81,11 +81,11 @@ fn sources(api: &Api) -> BTreeMap<String, ReportedCosts> {
 }
 
 fn mean(reports: &[BTreeMap<String, ReportedCosts>]) -> BTreeMap<String, f64> {
-    let mut sums: BTreeMap<String, f64> = BTreeMap::new();
+    let mut aggregates: BTreeMap<String, f64> = BTreeMap::new();
     for (name, told) in reports.iter().flatten() {
-        *sums.entry(name.clone()).or_default() += told.cpu_percent / reports.len() as f64;
+        *aggregates.entry(name.clone()).or_default() += told.cpu_percent / reports.len() as f64;
     }
-    sums
+    aggregates
 }
 
 /// Load average of the last minute.

@@ -61,7 +61,7 @@ fn look(watch: &mut TopologyWebSocket, duration: Duration) {
 }
 
 /// Starts a container. Returns two times in seconds: from the call of Docker's API to the diff that adds the container, and
-/// from the return of that call to the diff. The second can be negative, because Docker sends the event before it answers.
+/// from the return of that call to the diff. The second can be negative, because Docker sends the event before it responds.
 fn start_seen(engine: &Engine, watch: &mut TopologyWebSocket, number: u64) -> (f64, f64) {
     let id = engine.create(&format!("start{number}"), IMAGE, &["sleep", "100000"], "bridge");
     let node = format!("{id};<container>");

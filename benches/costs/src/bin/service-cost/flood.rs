@@ -34,17 +34,17 @@ pub(crate) async fn measure(service: &Service, quiet: &ConnectedTenant) {
         let (mut client, loud, counters) = (service.client(), loud.clone(), counters.clone());
         requests.spawn(async move {
             loop {
-                let answer = client.send(loud.tenant.get("/api/topology/processes")).await;
-                counters[usize::from(answer.status != 200)].fetch_add(1, Ordering::Relaxed);
+                let response = client.send(loud.tenant.get("/api/topology/processes")).await;
+                counters[usize::from(response.status != 200)].fetch_add(1, Ordering::Relaxed);
             }
         });
     }
     let during_flood = latency(service, quiet).await;
-    let [answered, refused] =
+    let [responded, refused] =
         counters.each_ref().map(|it| it.load(Ordering::Relaxed) as f64 / started.elapsed().as_secs_f64());
     requests.shutdown().await;
     row("the same, while another tenant floods with requests and facts", &during_flood, "");
-    row("requests of that tenant", &format!("{answered:.0}/s answered, {refused:.0}/s refused"), "");
+    row("requests of that tenant", &format!("{responded:.0}/s responded, {refused:.0}/s refused"), "");
 }
 
 async fn latency(service: &Service, quiet: &ConnectedTenant) -> String {
@@ -52,9 +52,9 @@ async fn latency(service: &Service, quiet: &ConnectedTenant) -> String {
     let mut times = Vec::new();
     for _ in 0..=SAMPLES {
         let started = Instant::now();
-        let answer = client.send(quiet.tenant.get("/api/topology/containers")).await;
+        let response = client.send(quiet.tenant.get("/api/topology/containers")).await;
         times.push(started.elapsed());
-        assert_eq!(answer.status, 200, "{}", answer.body);
+        assert_eq!(response.status, 200, "{}", response.body);
         sleep(PAUSE).await;
     }
     // The first request opens the connection and the map.

@@ -20,7 +20,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(LINK_IDLE_MAX.as_secs() * 3 / 
 pub(in crate::service) struct Silence;
 
 /// A socket that fails instead of waiting, once it has received nothing for [`SILENCE_MAX`]. Writes fail too, because Yamux
-/// stops reading while it cannot write the answer to a ping.
+/// stops reading while it cannot write the response to a ping.
 pub(in crate::service) struct SilenceLimit<S> {
     socket: S,
     deadline: Pin<Box<Sleep>>,

@@ -31,7 +31,7 @@ pub(super) enum Failure {
         "the proxy has not connected to the service ({0}). Check that the service runs and that the proxy can reach it"
     )]
     ProxyFailed(String),
-    #[error("{0} got no answer within {seconds} s. Check the network and the load of the service", seconds = STEP_MAX.as_secs())]
+    #[error("{0} got no response within {seconds} s. Check the network and the load of the service", seconds = STEP_MAX.as_secs())]
     Timeout(&'static str),
 
     #[error("the server does not use TLS, but the token says https. Correct the service's --url, and use a new token")]
@@ -54,7 +54,7 @@ pub(super) enum Failure {
     Tls(String),
 
     #[error(
-        "the server has sent no HTTP answer ({0}). Check that the service runs. If it uses TLS, its --url and the token must \
+        "the server has sent no HTTP response ({0}). Check that the service runs. If it uses TLS, its --url and the token must \
          say https"
     )]
     NoHttp(String),
@@ -63,11 +63,11 @@ pub(super) enum Failure {
     Refused { status: StatusCode, text: String },
     #[error("the server redirects to {0:?}. Set the service's --url to its final address, and use a new token")]
     Redirected(String),
-    #[error("a reverse proxy or load balancer answers {0}. Check that the service behind it runs")]
+    #[error("a reverse proxy or load balancer responds with {0}. Check that the service behind it runs")]
     GatewayFailed(StatusCode),
     #[error(
-        "the server answers {0} instead of opening a WebSocket. Check that the URL leads to `scope serve`. A reverse proxy \
-         must pass /mesh/ with the headers Upgrade and Connection, and without a login"
+        "the server responds with {0} instead of opening a WebSocket. Check that the URL leads to `scope serve`. A reverse proxy \
+         must pass /mesh/ with the headers Upgrade and Connection, and without a token"
     )]
     NoUpgrade(StatusCode),
 

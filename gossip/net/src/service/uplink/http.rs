@@ -22,7 +22,7 @@ use crate::service::handshake::printable;
 use crate::service::{REFUSAL_HEADER, ServiceToken, ServiceUrl};
 
 /// Maximum size of the text of a refusal.
-const ANSWER_BYTES_MAX: usize = 32 * 1024;
+const RESPONSE_BYTES_MAX: usize = 32 * 1024;
 
 /// Smaller differences between the clocks are not reported. The `Date` header has whole seconds, and can be seconds old.
 const CLOCK_OFFSET_SECONDS_MIN: i64 = 60;
@@ -38,10 +38,10 @@ pub(super) async fn tunnel(
     if let Some(authorization) = &proxy.authorization {
         request = request.header(PROXY_AUTHORIZATION, authorization);
     }
-    let answer = send(socket, request).await.map_err(Failure::ProxyFailed)?;
-    match answer.status() {
-        status if status.is_success() => take_socket(answer).await.map_err(Failure::ProxyFailed),
-        // tinyproxy answers a wrong password with 401.
+    let response = send(socket, request).await.map_err(Failure::ProxyFailed)?;
+    match response.status() {
+        status if status.is_success() => take_socket(response).await.map_err(Failure::ProxyFailed),
+        // tinyproxy responds to a wrong password with 401.
         StatusCode::PROXY_AUTHENTICATION_REQUIRED | StatusCode::UNAUTHORIZED => Err(Failure::ProxyLogin),
         status if status.is_client_error() => Err(Failure::ProxyForbids(status)),
         status => Err(Failure::ProxyFailed(status.to_string())),
@@ -60,14 +60,14 @@ pub(super) async fn upgrade(
         .header(UPGRADE, "websocket")
         .header(SEC_WEBSOCKET_VERSION, "13")
         .header(SEC_WEBSOCKET_KEY, &key);
-    let answer = send(socket, request).await.map_err(Failure::NoHttp)?;
+    let response = send(socket, request).await.map_err(Failure::NoHttp)?;
     let is_accepted =
-        answer.headers().get(SEC_WEBSOCKET_ACCEPT).is_some_and(|it| *it == derive_accept_key(key.as_bytes()));
-    if answer.status() != StatusCode::SWITCHING_PROTOCOLS || !is_accepted {
-        return Err(refusal(answer).await);
+        response.headers().get(SEC_WEBSOCKET_ACCEPT).is_some_and(|it| *it == derive_accept_key(key.as_bytes()));
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS || !is_accepted {
+        return Err(refusal(response).await);
     }
-    let clock_ahead = clock_ahead(answer.headers(), Timestamp::now());
-    Ok((take_socket(answer).await.map_err(Failure::NoHttp)?, clock_ahead))
+    let clock_ahead = clock_ahead(response.headers(), Timestamp::now());
+    Ok((take_socket(response).await.map_err(Failure::NoHttp)?, clock_ahead))
 }
 
 /// Sends a request without a body.
@@ -77,19 +77,19 @@ async fn send(socket: impl Transport, request: Builder) -> Result<Response<Incom
     http1::send(socket, request).await.map_err(|error| error.to_string())
 }
 
-async fn take_socket(answer: Response<Incoming>) -> Result<TokioIo<Upgraded>, String> {
-    hyper::upgrade::on(answer).await.map(TokioIo::new).map_err(|error| error.to_string())
+async fn take_socket(response: Response<Incoming>) -> Result<TokioIo<Upgraded>, String> {
+    hyper::upgrade::on(response).await.map(TokioIo::new).map_err(|error| error.to_string())
 }
 
-/// Explains an answer that opens no WebSocket.
-async fn refusal(answer: Response<Incoming>) -> Failure {
-    let status = answer.status();
-    if answer.headers().contains_key(REFUSAL_HEADER) {
-        let body = http1::read(answer.into_body(), ANSWER_BYTES_MAX).await;
+/// Explains a response that opens no WebSocket.
+async fn refusal(response: Response<Incoming>) -> Failure {
+    let status = response.status();
+    if response.headers().contains_key(REFUSAL_HEADER) {
+        let body = http1::read(response.into_body(), RESPONSE_BYTES_MAX).await;
         let text = body.map(|body| printable(&body)).ok().filter(|text| !text.is_empty());
-        return Failure::Refused { status, text: text.unwrap_or_else(|| format!("it answers {status}")) };
+        return Failure::Refused { status, text: text.unwrap_or_else(|| format!("it responds with {status}")) };
     }
-    match answer.headers().get(LOCATION) {
+    match response.headers().get(LOCATION) {
         Some(location) if status.is_redirection() => Failure::Redirected(printable(location.as_bytes())),
         _ if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => Failure::GatewayFailed(status),
         _ => Failure::NoUpgrade(status),

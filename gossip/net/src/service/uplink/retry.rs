@@ -1,4 +1,4 @@
-//! The pauses between attempts to connect, and which failures are logged.
+//! The backoffs between attempts to connect, and which failures are logged.
 
 use std::time::Duration;
 
@@ -8,21 +8,21 @@ use tokio::time::Instant;
 
 use super::failure::Failure;
 
-/// The first pause of an outage.
-const PAUSE_MIN: Duration = Duration::from_millis(200);
+/// The first backoff of an outage.
+const BACKOFF_MIN: Duration = Duration::from_millis(200);
 
-/// Maximum pause in the first half minute of an outage. If a process of the service dies, another one takes over within
+/// Maximum backoff in the first half minute of an outage. If a process of the service dies, another one takes over within
 /// seconds, and the map should be live again soon after that.
-const EARLY_PAUSE_MAX: Duration = Duration::from_secs(1);
+const EARLY_BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-/// After the first half minute, the maximum pause is the duration of the outage divided by this number.
-const OUTAGE_PER_PAUSE: u32 = 30;
+/// After the first half minute, the maximum backoff is the duration of the outage divided by this number.
+const OUTAGE_PER_BACKOFF: u32 = 30;
 
-/// Maximum pause in a long outage. Also the pause after a limit of the service was reached.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// Maximum backoff in a long outage. Also the backoff after a limit of the service was reached.
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
-/// Pause after a failure that lasts until a person acts.
-const REFUSED_PAUSE: Duration = Duration::from_secs(30);
+/// Backoff after a failure that lasts until a person acts.
+const REFUSED_BACKOFF: Duration = Duration::from_secs(30);
 
 /// A connection that lasts this long ends an outage.
 const STABLE_AFTER: Duration = Duration::from_secs(5);
@@ -43,21 +43,21 @@ impl Retries {
         Retries { since: now, attempts: 0, logged: Vec::new() }
     }
 
-    /// The pause after the end of a connection.
+    /// The backoff after the end of a connection.
     pub(super) fn after_connection(&mut self, connected_at: Instant, now: Instant) -> Duration {
         if now - connected_at >= STABLE_AFTER {
             *self = Retries::new(now);
         }
-        with_jitter(self.next_pause(now))
+        with_jitter(self.next_backoff(now))
     }
 
-    /// The pause after a failed attempt.
+    /// The backoff after a failed attempt.
     pub(super) fn after_failure(&mut self, failure: &Failure, now: Instant) -> Duration {
         with_jitter(match failure {
-            Failure::Refused { status: StatusCode::TOO_MANY_REQUESTS, .. } | Failure::NotAdmitted(_) => PAUSE_MAX,
-            Failure::Refused { status, .. } if status.is_client_error() => REFUSED_PAUSE,
-            Failure::ProxyLogin | Failure::WrongSecret | Failure::SameKey { .. } => REFUSED_PAUSE,
-            _ => self.next_pause(now),
+            Failure::Refused { status: StatusCode::TOO_MANY_REQUESTS, .. } | Failure::NotAdmitted(_) => BACKOFF_MAX,
+            Failure::Refused { status, .. } if status.is_client_error() => REFUSED_BACKOFF,
+            Failure::ProxyLogin | Failure::WrongSecret | Failure::SameKey { .. } => REFUSED_BACKOFF,
+            _ => self.next_backoff(now),
         })
     }
 
@@ -74,16 +74,16 @@ impl Retries {
         is_new
     }
 
-    fn next_pause(&mut self, now: Instant) -> Duration {
+    fn next_backoff(&mut self, now: Instant) -> Duration {
         self.attempts = self.attempts.saturating_add(1);
-        let max = ((now - self.since) / OUTAGE_PER_PAUSE).clamp(EARLY_PAUSE_MAX, PAUSE_MAX);
-        backoff::delay(self.attempts, PAUSE_MIN, max)
+        let max = ((now - self.since) / OUTAGE_PER_BACKOFF).clamp(EARLY_BACKOFF_MAX, BACKOFF_MAX);
+        backoff::delay(self.attempts, BACKOFF_MIN, max)
     }
 }
 
-/// Shortens a pause by up to a half, so that the hosts of a service do not all connect at the same moment.
-fn with_jitter(pause: Duration) -> Duration {
-    pause.mul_f64(1.0 - rand::random::<f64>() / 2.0)
+/// Shortens a backoff by up to a half, so that the hosts of a service do not all connect at the same moment.
+fn with_jitter(backoff: Duration) -> Duration {
+    backoff.mul_f64(1.0 - rand::random::<f64>() / 2.0)
 }
 
 #[cfg(test)]
@@ -95,13 +95,13 @@ mod tests {
     }
 
     #[test]
-    fn pauses_are_short_at_first_and_long_after_a_refusal() {
+    fn backoffs_are_short_at_first_and_long_after_a_refusal() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let is_about = |pause: Duration, ms: u128| (ms / 2 - 1..=ms).contains(&pause.as_millis());
+        let is_about = |backoff: Duration, ms: u128| (ms / 2 - 1..=ms).contains(&backoff.as_millis());
         let mut retries = Retries::new(start);
         let unavailable = refused(StatusCode::SERVICE_UNAVAILABLE);
-        // Columns: seconds since the start; the failure; the pause in ms before the jitter.
+        // Columns: seconds since the start; the failure; the backoff in ms before the jitter.
         let cases = [
             (0, &unavailable, 200),
             (0, &unavailable, 400),
@@ -114,8 +114,8 @@ mod tests {
             (3600, &Failure::WrongSecret, 30_000),
         ];
         for (seconds, failure, want) in cases {
-            let pause = retries.after_failure(failure, at(seconds));
-            assert!(is_about(pause, want), "{pause:?} after {failure:?} at {seconds} s");
+            let backoff = retries.after_failure(failure, at(seconds));
+            assert!(is_about(backoff, want), "{backoff:?} after {failure:?} at {seconds} s");
         }
         assert!(is_about(retries.after_connection(at(3700), at(3701)), 10_000), "a short connection ends no outage");
         assert!(is_about(retries.after_connection(at(3800), at(3900)), 200));

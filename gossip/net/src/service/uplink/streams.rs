@@ -13,7 +13,7 @@ use crate::service::links::{Connection, Links};
 use crate::service::opener::in_time;
 use crate::service::session::SessionStream;
 use crate::service::socket::Side;
-use crate::service::stream::{StreamKind, answer, ask, encrypt_circuit};
+use crate::service::stream::{StreamKind, ask, encrypt_circuit, respond};
 use crate::service::{IncomingStream, OpenError, ServiceStream, TenantId, UplinkRole};
 
 /// Opens and accepts the streams of an uplink.
@@ -59,7 +59,7 @@ impl UplinkStreams {
         let kind = if byte == [StreamKind::Circuit as u8] { StreamKind::Circuit } else { StreamKind::Request };
         let room = self.incoming.try_reserve().map_err(|_| OpenError::Busy);
         let permits = room.and_then(|room| Ok((room, service.limits.take(kind)?)));
-        answer(&mut stream, permits.as_ref().err()).await;
+        respond(&mut stream, permits.as_ref().err()).await;
         let (room, permit) = permits?;
         let (peer, stream) = match kind {
             StreamKind::Request => (service.peer, ServiceStream::new(Box::new(stream), vec![permit])),

@@ -33,7 +33,7 @@ pub(super) enum TcpError {
     Name(LookupError),
     #[error("the connection was refused")]
     Refused,
-    #[error("the connection got no answer within {} s", CONNECT_MAX.as_secs())]
+    #[error("the connection got no response within {} s", CONNECT_MAX.as_secs())]
     Timeout,
     #[error("{0}")]
     Other(String),
@@ -44,7 +44,7 @@ pub(super) fn ip_address(host: &str) -> Option<IpAddr> {
     host.trim_start_matches('[').trim_end_matches(']').parse().ok()
 }
 
-/// Connects to the first address of `host` that answers. The order is random, so a server that accepts connections but does
+/// Connects to the first address of `host` that responds. The order is random, so a server that accepts connections but does
 /// not work gets only some attempts.
 pub(super) async fn connect(host: &str, port: u16) -> Result<(TcpStream, SocketAddr), TcpError> {
     if let Some(ip) = ip_address(host) {
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn addresses_that_refuse_or_do_not_answer_are_passed_over() {
+    async fn addresses_that_refuse_or_do_not_respond_are_passed_over() {
         let bound = || {
             let socket = TcpSocket::new_v4().unwrap();
             socket.bind(([127, 0, 0, 1], 0).into()).unwrap();

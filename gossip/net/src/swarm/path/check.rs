@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
+use super::mtu_probe::{AnsweredProbe, connect_and_test, first_that_passes};
 use super::report::PacketLoss;
-use super::size_test::{AnsweredTest, connect_and_test, first_that_passes};
 use super::socket::connect;
 use super::table::LimitedPath;
 use crate::swarm::dial::DialError;
@@ -20,7 +20,7 @@ pub(super) const ROUNDS_TO_CONFIRM: usize = 3;
 /// Time for which the large packets can still arrive after the small ones. In a local network, TCP sends them four times.
 const PATIENCE: Duration = Duration::from_millis(1500);
 
-/// The result of a check in which the other peer has answered.
+/// The result of a check in which the other peer has responded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     LargePacketsArrive,
@@ -31,7 +31,7 @@ pub(super) enum Verdict {
 /// they arrive, and about six seconds if they do not.
 ///
 /// # Errors
-/// If no peer answers, or if even small packets are lost.
+/// If no peer responds, or if even small packets are lost.
 pub async fn check_path(address: SocketAddr) -> Result<Option<PacketLoss>, DialError> {
     let socket = in_time(async { first_that_passes(connect(address, None).await?, address).await }).await?;
     let Some(segment_bytes_max) = socket.segment_bytes_max() else { return Ok(None) };
@@ -53,10 +53,10 @@ pub(super) async fn check(path: LimitedPath, rounds: usize) -> Result<Verdict, D
     Ok(Verdict::LargePacketsLost)
 }
 
-/// Starts a size test without a limit, and then one with the limit. If the network or the peer fails meanwhile, the second test
+/// Starts a path MTU probe without a limit, and then one with the limit. If the network or the peer fails meanwhile, the second test
 /// fails too, and there is no verdict.
 async fn round(LimitedPath { address, segment_bytes_max }: LimitedPath) -> Result<Verdict, DialError> {
-    let large = in_time(async { AnsweredTest::start(connect(address, None).await?).await }).await?;
+    let large = in_time(async { AnsweredProbe::start(connect(address, None).await?).await }).await?;
     let small = async {
         in_time(connect_and_test(address, Some(segment_bytes_max))).await?;
         sleep(PATIENCE).await;

@@ -37,7 +37,7 @@ impl fmt::Display for PacketLoss {
         let verb = match self.hosts.len() {
             1 => "answers".to_owned(),
             ..=NAMED_MAX => "answer".to_owned(),
-            count => format!("and {} more answer", count - NAMED_MAX),
+            count => format!("and {} more response", count - NAMED_MAX),
         };
         write!(
             f,
@@ -60,9 +60,9 @@ mod tests {
         let paths =
             [path("10.0.0.9:1", 1200), path("[fd00::1]:1", 512), path("10.0.0.2:1", 1200), path("10.0.0.3:1", 512)];
         let cases = [
-            (1, "10.0.0.9 answers, but large packets are lost", "1240 bytes"),
-            (2, "10.0.0.9, fd00::1 answer, but", "572 bytes"),
-            (4, "10.0.0.2, 10.0.0.3, 10.0.0.9 and 1 more answer, but", "552 bytes"),
+            (1, "10.0.0.9 responds, but large packets are lost", "1240 bytes"),
+            (2, "10.0.0.9, fd00::1 respond, but", "572 bytes"),
+            (4, "10.0.0.2, 10.0.0.3, 10.0.0.9 and 1 more respond, but", "552 bytes"),
         ];
         for (count, start, size) in cases {
             let message = PacketLoss::of(&paths[..count]).unwrap().to_string();

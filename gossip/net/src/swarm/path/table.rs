@@ -14,7 +14,7 @@ const ACCEPTED_MAX: usize = 32;
 /// A path is forgotten after this number of checks in a row without a verdict. Its host is probably gone.
 const FAILED_CHECKS_MAX: u8 = 3;
 
-/// A path on which a connection with a limit has passed the size test.
+/// A path on which a connection with a limit has passed the path MTU probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LimitedPath {
     /// Where the other peer listens.

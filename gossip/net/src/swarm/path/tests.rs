@@ -1,9 +1,9 @@
-//! Tests of the size test and the check over loopback. The listeners act as if the network lost packets.
+//! Tests of the path MTU probe and the check over loopback. The listeners act as if the network lost packets.
 
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-use super::size_test::{Header, connect_and_test};
+use super::mtu_probe::{Header, connect_and_test};
 use super::*;
 use crate::swarm::DialError;
 
@@ -21,8 +21,8 @@ async fn listener<F: Future<Output = io::Result<()>> + Send + 'static>(
     address
 }
 
-/// Answers a size test. The padding is lost unless `arrives` accepts its length.
-async fn answer_if(mut socket: MeshSocket, arrives: impl FnOnce(u16) -> bool) -> io::Result<()> {
+/// Responds to a path MTU probe. The padding is lost unless `arrives` accepts its length.
+async fn response_if(mut socket: MeshSocket, arrives: impl FnOnce(u16) -> bool) -> io::Result<()> {
     let header = Header::read(&mut socket).await?;
     header.write(&socket).await?;
     if arrives(header.padding_bytes) {
@@ -34,7 +34,7 @@ async fn answer_if(mut socket: MeshSocket, arrives: impl FnOnce(u16) -> bool) ->
 #[tokio::test]
 async fn both_sides_apply_the_limit_and_then_exchange_data() {
     let address = listener(|_, mut socket| async move {
-        size_test::answer(&mut socket).await?;
+        mtu_probe::respond(&mut socket).await?;
         let mut bytes = vec![0; 100_000];
         socket.read_exact(&mut bytes).await?;
         bytes.extend(socket.full_segment_bytes()?.to_le_bytes());
@@ -52,7 +52,7 @@ async fn both_sides_apply_the_limit_and_then_exchange_data() {
 
 #[tokio::test]
 async fn a_path_that_loses_large_packets_is_reported_with_a_size_that_arrives() {
-    let address = listener(|_, socket| answer_if(socket, |bytes| bytes < 700)).await;
+    let address = listener(|_, socket| response_if(socket, |bytes| bytes < 700)).await;
     let loss = check_path(address).await.unwrap().unwrap();
     assert!(loss.hosts == [address.ip()] && loss.packet_bytes < 700, "{loss:?}");
 }
@@ -60,22 +60,22 @@ async fn a_path_that_loses_large_packets_is_reported_with_a_size_that_arrives() 
 #[tokio::test]
 async fn large_packets_that_are_lost_only_sometimes_are_not_reported() {
     // The dial and the first round of the check need four connections.
-    let address = listener(|number, socket| answer_if(socket, move |bytes| bytes <= 1200 || number > 3)).await;
+    let address = listener(|number, socket| response_if(socket, move |bytes| bytes <= 1200 || number > 3)).await;
     assert_eq!(check_path(address).await, Ok(None));
 }
 
 #[tokio::test]
 async fn a_peer_that_hangs_is_not_reported() {
-    let address = listener(|_, socket| answer_if(socket, |_| false)).await;
+    let address = listener(|_, socket| response_if(socket, |_| false)).await;
     let path = LimitedPath { address, segment_bytes_max: 1200 };
     assert_eq!(check::check(path, 1).await, Err(DialError::Timeout));
 }
 
 #[tokio::test]
-async fn other_answers_show_that_the_program_is_not_a_scope() {
-    for answer in [&b"HTTP/1.1 400 Bad Request\r\n"[..], b"size test 1\n\xff\xff\0\0"] {
+async fn other_responses_show_that_the_program_is_not_a_scope() {
+    for response in [&b"HTTP/1.1 400 Bad Request\r\n"[..], b"size test 1\n\xff\xff\0\0"] {
         let address = listener(move |_, mut socket| async move {
-            socket.write_all(answer).await?;
+            socket.write_all(response).await?;
             socket.read_to_end(&mut Vec::new()).await.map(drop)
         })
         .await;

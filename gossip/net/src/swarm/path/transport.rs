@@ -13,7 +13,7 @@ use super::{MeshSocket, Paths};
 use crate::swarm::address::{multiaddr, socket_address};
 use crate::swarm::setup::HANDSHAKE_MAX;
 
-/// Dials and accepts TCP connections, and does their size test.
+/// Dials and accepts TCP connections, and does their path MTU probe.
 pub(in crate::swarm) struct PathTransport {
     listeners: tcp::tokio::Transport,
     paths: Paths,
@@ -49,7 +49,7 @@ impl Transport for PathTransport {
         Pin::new(&mut self.listeners).poll(cx).map(|event| {
             let paths = self.paths.clone();
             with_remote_zone(event)
-                .map_upgrade(|accepted| in_time(async move { paths.answer(accepted.await?.0.into()).await }).boxed())
+                .map_upgrade(|accepted| in_time(async move { paths.respond(accepted.await?.0.into()).await }).boxed())
         })
     }
 }

@@ -1,14 +1,14 @@
 //! The connections of `scope doctor`. They show whether two hosts could be neighbours, but neither learns of the other as a peer.
 //!
-//! After the [handshake](super::handshake), the side that has dialled asks questions, one after the other. Numbers are big-endian.
+//! After the [handshake](super::handshake), the side that has dialled asks queries, one after the other. Numbers are big-endian.
 //!
-//! | question | answer |
+//! | query | response |
 //! | --- | --- |
 //! | 1 | the time, in milliseconds since 1970 (8 bytes) |
 //! | 2, a port (2 bytes) | the IP address of the asking host (16 bytes), and the id of the peer at this port there, or zeros (32 bytes) |
 //!
-//! The second question is that of libp2p's AutoNAT, with the same protection: a peer dials only the IP address from which the
-//! question came. So the asking side cannot scan other hosts. The answer does not say why a dial failed, but its delay shows
+//! The second query is that of libp2p's AutoNAT, with the same protection: a peer dials only the IP address from which the
+//! query came. So the asking side cannot scan other hosts. The response does not say why a dial failed, but its delay shows
 //! whether a firewall drops the packets.
 
 use std::io;
@@ -30,7 +30,7 @@ use gossip::identity::secret::ClusterSecret;
 const ASK_TIME: u8 = 1;
 const ASK_DIAL: u8 = 2;
 
-/// The answer to [`ASK_DIAL`] if no peer was reached.
+/// The response to [`ASK_DIAL`] if no peer was reached.
 const NOBODY: [u8; 32] = [0; 32];
 
 /// A connection for checks is closed after this time, or after its first [`ASK_DIAL`].
@@ -48,9 +48,9 @@ pub struct PeerCheck {
 pub struct RemoteTime {
     /// Our time when we asked, since 1970.
     pub asked_at: Duration,
-    /// The time in the answer, since 1970.
-    pub answer: Duration,
-    /// Time between question and answer.
+    /// The time in the response, since 1970.
+    pub response: Duration,
+    /// Time between query and response.
     pub round_trip: Duration,
 }
 
@@ -71,7 +71,7 @@ impl PeerCheck {
         Ok(PeerCheck { connection: handshake::initiate(noise, socket, address, Purpose::Check).await?, local })
     }
 
-    /// The peer that has answered.
+    /// The peer that has responded.
     #[must_use]
     pub fn peer(&self) -> PeerId {
         self.connection.peer
@@ -87,13 +87,13 @@ impl PeerCheck {
     /// Reads the clock of the peer.
     ///
     /// # Errors
-    /// If the connection breaks, or no answer arrives in time.
+    /// If the connection breaks, or no response arrives in time.
     pub async fn time(&mut self) -> Result<RemoteTime, DialError> {
         let (asked_at, start) = (since_1970(), Instant::now());
-        let answer = in_time(async { self.ask(&[ASK_TIME]).await.map_err(broken) }).await?;
+        let response = in_time(async { self.ask(&[ASK_TIME]).await.map_err(broken) }).await?;
         Ok(RemoteTime {
             asked_at,
-            answer: Duration::from_millis(u64::from_be_bytes(answer)),
+            response: Duration::from_millis(u64::from_be_bytes(response)),
             round_trip: start.elapsed(),
         })
     }
@@ -102,26 +102,26 @@ impl PeerCheck {
     /// there. Behind an address translation, this can be the peer of another host.
     ///
     /// # Errors
-    /// If the connection breaks, or no answer arrives in time.
+    /// If the connection breaks, or no response arrives in time.
     pub async fn dial_back(mut self, port: u16) -> Result<(IpAddr, Option<PeerId>), DialError> {
         let [high, low] = port.to_be_bytes();
-        let answer = async {
+        let response = async {
             let host = Ipv6Addr::from(self.ask::<16>(&[ASK_DIAL, high, low]).await?).to_canonical();
             let reached = receive(&mut self.connection).await?;
             Ok((host, (reached != NOBODY).then(|| PeerId::from_bytes(reached))))
         };
-        timeout(CHECK_MAX, answer).await.map_err(|_| DialError::Timeout)?.map_err(broken)
+        timeout(CHECK_MAX, response).await.map_err(|_| DialError::Timeout)?.map_err(broken)
     }
 
-    async fn ask<const BYTES: usize>(&mut self, question: &[u8]) -> io::Result<[u8; BYTES]> {
-        send(&mut self.connection, question).await?;
+    async fn ask<const BYTES: usize>(&mut self, query: &[u8]) -> io::Result<[u8; BYTES]> {
+        send(&mut self.connection, query).await?;
         receive(&mut self.connection).await
     }
 }
 
-/// Answers the questions on a connection for checks, until it ends.
-pub(super) async fn answer(noise: noise::Config, mut connection: AuthenticatedConnection) {
-    let answers = async {
+/// Responds to the queries on a connection for checks, until it ends.
+pub(super) async fn respond(noise: noise::Config, mut connection: AuthenticatedConnection) {
+    let responses = async {
         loop {
             match receive(&mut connection).await? {
                 [ASK_TIME] => {
@@ -144,7 +144,7 @@ pub(super) async fn answer(noise: noise::Config, mut connection: AuthenticatedCo
         }
     };
     // The asking side reports all failures.
-    let _ = timeout(CHECK_MAX, answers).await;
+    let _ = timeout(CHECK_MAX, responses).await;
 }
 
 async fn send(connection: &mut AuthenticatedConnection, bytes: &[u8]) -> io::Result<()> {

@@ -15,7 +15,7 @@ use super::IncomingRequestStream;
 use super::handshake::AuthenticatedConnection;
 use super::limits::{ConnectionLimits, STREAMS_PER_CONNECTION_MAX};
 use super::received::{MonitoredSocket, ReceivedData};
-use super::stream::{RequestStream, answer};
+use super::stream::{RequestStream, respond};
 use crate::swarm::dial::DialError;
 use gossip::PeerId;
 
@@ -62,8 +62,8 @@ impl StreamOpener {
     /// Opens a stream, and waits until the other side has accepted it.
     pub(super) async fn open(&self) -> Result<RequestStream, StreamRefusal> {
         let closed = || StreamRefusal::Broken(DialError::Dropped);
-        let (answer, stream) = oneshot::channel();
-        self.calls.send(StreamCall(answer)).await.map_err(|_| closed())?;
+        let (response, stream) = oneshot::channel();
+        self.calls.send(StreamCall(response)).await.map_err(|_| closed())?;
         let stream = stream.await.map_err(|_| closed())??;
         timeout(ACCEPT_MAX, stream.until_accepted()).await.unwrap_or(Err(StreamRefusal::Broken(DialError::Timeout)))
     }
@@ -84,9 +84,9 @@ impl StreamOpener {
 /// Refuses all calls for streams, because the peer could not be dialled.
 pub(super) async fn refuse_calls(mut calls: mpsc::Receiver<StreamCall>, reason: &DialError) {
     calls.close();
-    while let Some(StreamCall(answer)) = calls.recv().await {
+    while let Some(StreamCall(response)) = calls.recv().await {
         // Fails only if the caller no longer waits.
-        let _ = answer.send(Err(StreamRefusal::Unreachable(reason.clone())));
+        let _ = response.send(Err(StreamRefusal::Unreachable(reason.clone())));
     }
 }
 
@@ -178,7 +178,7 @@ impl ConnectionTask {
     }
 
     /// Opens a stream.
-    async fn open(&mut self, StreamCall(answer): StreamCall) -> Result<(), ConnectionError> {
+    async fn open(&mut self, StreamCall(response): StreamCall) -> Result<(), ConnectionError> {
         let stream = match self.limits.take(self.address.ip()) {
             // Yamux has no reason to wait here, because there are only a few streams.
             Some(permit) => {
@@ -189,7 +189,7 @@ impl ConnectionTask {
         };
         self.used_at = Instant::now();
         // Fails only if the caller no longer waits. The stream is then dropped.
-        let _ = answer.send(stream);
+        let _ = response.send(stream);
         Ok(())
     }
 
@@ -198,10 +198,10 @@ impl ConnectionTask {
         let ConnectionRole::Acceptor(incoming) = &self.role else { return };
         let (Some(permit), Ok(room)) = (self.limits.take(self.address.ip()), incoming.try_reserve()) else {
             debug!(peer = %self.peer, "request refused: too many are open");
-            return answer(&mut stream, false);
+            return respond(&mut stream, false);
         };
         self.used_at = Instant::now();
-        answer(&mut stream, true);
+        respond(&mut stream, true);
         let stream = RequestStream::new(stream, self.received.clone()).with_permit(permit);
         room.send(IncomingRequestStream { peer: self.peer, address: self.address, stream });
     }

@@ -12,7 +12,7 @@ use tracing::debug;
 use super::handshake::AuthenticatedConnection;
 use gossip::PeerId;
 
-/// Maximum number of peers whose last answer is remembered. If there are more, all answers are forgotten.
+/// Maximum number of peers whose last response is remembered. If there are more, all responses are forgotten.
 const REMEMBERED_MAX: usize = 4096;
 
 /// Asks another peer to dial this one.
@@ -20,7 +20,7 @@ const REMEMBERED_MAX: usize = 4096;
 pub struct DialBackCall {
     /// Each call has a new number.
     pub number: u64,
-    /// Whether the peer has not answered the previous call. It probably cannot reach this peer, so the call is not urgent.
+    /// Whether the peer has not responded to the previous call. It probably cannot reach this peer, so the call is not urgent.
     pub is_repeated: bool,
 }
 
@@ -39,8 +39,8 @@ struct State {
     last_number: u64,
     /// Takes the connection for each entry of [`DialBacks::calls`].
     waiting: HashMap<PeerId, oneshot::Sender<AuthenticatedConnection>>,
-    /// Whether a peer has answered its last call. A peer that was dialled successfully afterwards has no entry.
-    has_answered: HashMap<PeerId, bool>,
+    /// Whether a peer has responded to its last call. A peer that was dialled successfully afterwards has no entry.
+    has_responded: HashMap<PeerId, bool>,
 }
 
 /// Withdraws a call when it is dropped.
@@ -62,12 +62,12 @@ impl DialBacks {
 
     /// Whether the last connection to a peer was one that the peer has dialled.
     pub(super) fn has_dialled_back(&self, peer: PeerId) -> bool {
-        self.state().has_answered.get(&peer) == Some(&true)
+        self.state().has_responded.get(&peer) == Some(&true)
     }
 
     /// Notes that this peer has dialled another one successfully.
     pub(super) fn forget(&self, peer: PeerId) {
-        self.state().has_answered.remove(&peer);
+        self.state().has_responded.remove(&peer);
     }
 
     /// Calls a peer, and waits for its connection without a time limit. Dropping the future withdraws the call.
@@ -80,24 +80,24 @@ impl DialBacks {
         }
     }
 
-    /// Takes a connection with which a peer answers a call. Closes it if no call waits.
-    pub(super) fn answer(&self, connection: AuthenticatedConnection) {
+    /// Takes a connection with which a peer responds to a call. Closes it if no call waits.
+    pub(super) fn respond(&self, connection: AuthenticatedConnection) {
         let (peer, mut state) = (connection.peer, self.state());
         let Some(waiting) = state.waiting.remove(&peer) else {
             return debug!(%peer, "connection for requests closed: no request waits for it");
         };
-        state.has_answered.insert(peer, true);
+        state.has_responded.insert(peer, true);
         // Fails only if the caller no longer waits.
         let _ = waiting.send(connection);
     }
 
     fn open_call(&self, peer: PeerId, sender: oneshot::Sender<AuthenticatedConnection>) -> OpenCall<'_> {
         let mut state = self.state();
-        if state.has_answered.len() >= REMEMBERED_MAX {
-            state.has_answered.clear();
+        if state.has_responded.len() >= REMEMBERED_MAX {
+            state.has_responded.clear();
         }
         state.last_number += 1;
-        let is_repeated = state.has_answered.insert(peer, false) == Some(false);
+        let is_repeated = state.has_responded.insert(peer, false) == Some(false);
         let call = DialBackCall { number: state.last_number, is_repeated };
         state.waiting.insert(peer, sender);
         self.calls.send_modify(|calls| _ = calls.insert(peer, call));

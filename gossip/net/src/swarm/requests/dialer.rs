@@ -15,7 +15,7 @@ use crate::swarm::dial::DialError;
 use crate::swarm::path::{MeshSocket, Paths};
 use gossip::PeerId;
 
-/// Time after which the next address is dialled, although the previous one has not answered yet. The value is from Happy
+/// Time after which the next address is dialled, although the previous one has not responded yet. The value is from Happy
 /// Eyeballs (RFC 8305).
 const HEAD_START: Duration = Duration::from_millis(250);
 
@@ -96,7 +96,7 @@ impl RequestDialer {
     }
 }
 
-/// Ranks an error. An answer from the wrong peer ranks lowest, because it says little about the wanted peer.
+/// Ranks an error. A response from the wrong peer ranks lowest, because it says little about the wanted peer.
 fn ranked(reason: DialError) -> (bool, DialError) {
     (!matches!(reason, DialError::WrongPeer { .. }), reason)
 }

@@ -1,5 +1,5 @@
 //! The start of a connection for requests. The side that has dialled sends [`PREFACE`] and one byte for the [`Purpose`]. The
-//! other side answers with the preface. Then both do the same Noise handshake as for a link.
+//! other side responds with the preface. Then both do the same Noise handshake as for a link.
 
 use std::io;
 use std::net::SocketAddr;

@@ -148,14 +148,14 @@ impl RequestOpener {
         }
     }
 
-    /// The peers that should dial this one. The caller must pass each new call to its peer, which answers with
+    /// The peers that should dial this one. The caller must pass each new call to its peer, which responds with
     /// [`RequestOpener::dial_back`]. While no such receiver exists, no peer is called.
     #[must_use]
     pub fn dial_back_calls(&self) -> watch::Receiver<DialBackCalls> {
         self.0.dial_backs.subscribe()
     }
 
-    /// Answers the call of another peer: dials it, so that it can open streams to this peer. Needs at most nine seconds.
+    /// Responds to the call of another peer: dials it, so that it can open streams to this peer. Needs at most nine seconds.
     ///
     /// # Errors
     /// The error of the attempt that got furthest.
@@ -171,9 +171,9 @@ impl RequestOpener {
         let _ = self.0.to_serve.try_send(connection);
     }
 
-    /// Takes a connection with which another peer answers a call.
+    /// Takes a connection with which another peer responds to a call.
     pub(super) fn take_dialled_back(&self, connection: AuthenticatedConnection) {
-        self.0.dial_backs.answer(connection);
+        self.0.dial_backs.respond(connection);
     }
 }
 
@@ -256,7 +256,7 @@ impl OpenerState {
     }
 
     /// Dials a peer, and returns the first connection. If a request allows it, also asks the peer to dial back. This happens when the
-    /// dial fails or gets no answer, or at once if the peer had to dial back the last time.
+    /// dial fails or gets no response, or at once if the peer had to dial back the last time.
     async fn connect(
         &self,
         peer: PeerId,

@@ -30,7 +30,7 @@ const BUSY: u8 = 2;
 /// After this side has shut down writing, a dropped stream is not detected. If the other side drops the stream, this
 /// side reads a normal end instead of an error. If this side drops the stream, the other side gets no
 /// error, and its writes may wait until the connection ends. So a side that has read the end of the data should finish its
-/// own answer soon, and not wait for an error.
+/// own response soon, and not wait for an error.
 ///
 /// Up to 256 KiB of data wait to be read. After that, the writer on the other side waits.
 #[derive(Debug)]
@@ -58,8 +58,8 @@ impl RequestStream {
         let broken = |_| StreamRefusal::Broken(DialError::Dropped);
         // Yamux announces a stream to the other side with the first frame, even if that is empty.
         self.stream.write(&[]).await.map_err(broken)?;
-        let mut answer = [0];
-        let mut buffer = ReadBuf::new(&mut answer);
+        let mut response = [0];
+        let mut buffer = ReadBuf::new(&mut response);
         poll_fn(|cx| Pin::new(&mut self).poll_read(cx, &mut buffer)).await.map_err(broken)?;
         match buffer.filled() {
             [ACCEPTED] => Ok(self),
@@ -69,10 +69,10 @@ impl RequestStream {
     }
 }
 
-/// Answers a stream that the other side has opened. The first write on a stream never waits.
-pub(super) fn answer(stream: &mut yamux::Stream, is_accepted: bool) {
-    let answer = if is_accepted { ACCEPTED } else { BUSY };
-    let _ = stream.write(&[answer]).now_or_never();
+/// Responds to a stream that the other side has opened. The first write on a stream never waits.
+pub(super) fn respond(stream: &mut yamux::Stream, is_accepted: bool) {
+    let response = if is_accepted { ACCEPTED } else { BUSY };
+    let _ = stream.write(&[response]).now_or_never();
 }
 
 impl Drop for RequestStream {

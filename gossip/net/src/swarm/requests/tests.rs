@@ -94,23 +94,23 @@ async fn streams_beyond_the_limit_are_refused() {
         socket.write_all(&frame(WINDOW_UPDATE, OPENS, 2 * number + 1, 0, b"")).await.unwrap();
         socket.flush().await.unwrap();
     }
-    let mut answers = Vec::new();
-    while answers.len() < 1000 {
+    let mut responses = Vec::new();
+    while responses.len() < 1000 {
         let mut header = [0; 12];
         within(socket.read_exact(&mut header)).await.unwrap();
         if let [_, DATA, .., 0, 0, 0, 1] = header {
-            let mut answer = [0];
-            within(socket.read_exact(&mut answer)).await.unwrap();
-            answers.extend(answer);
+            let mut response = [0];
+            within(socket.read_exact(&mut response)).await.unwrap();
+            responses.extend(response);
         }
     }
-    let accepted = answers.iter().filter(|answer| **answer == stream::ACCEPTED).count();
+    let accepted = responses.iter().filter(|response| **response == stream::ACCEPTED).count();
     assert_eq!(accepted, limits::STREAMS_PER_CONNECTION_MAX);
     assert_eq!(honest.incoming_requests.len(), accepted);
 }
 
-/// A peer that accepts connections for requests, and then sends `answer` instead of speaking Yamux.
-async fn rogue_listener(answer: Vec<u8>) -> (PeerId, SocketAddr) {
+/// A peer that accepts connections for requests, and then sends `response` instead of speaking Yamux.
+async fn rogue_listener(response: Vec<u8>) -> (PeerId, SocketAddr) {
     let keypair = Keypair::generate_ed25519();
     let noise = setup::noise(&keypair, None).unwrap();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -119,7 +119,7 @@ async fn rogue_listener(answer: Vec<u8>) -> (PeerId, SocketAddr) {
         let mut open = Vec::new();
         while let Ok((socket, from)) = listener.accept().await {
             let (mut connection, _) = handshake::respond(noise.clone(), socket.into(), from).await.unwrap();
-            connection.socket.write_all(&answer).await.unwrap();
+            connection.socket.write_all(&response).await.unwrap();
             connection.socket.flush().await.unwrap();
             open.push(connection);
         }
@@ -128,7 +128,7 @@ async fn rogue_listener(answer: Vec<u8>) -> (PeerId, SocketAddr) {
 }
 
 #[tokio::test]
-async fn a_peer_that_answers_nonsense_is_unreachable() {
+async fn a_peer_that_responds_with_nonsense_is_unreachable() {
     let honest = honest().await;
     let streams_to_us: Vec<u8> = (1..=32).flat_map(|number| frame(DATA, OPENS, 2 * number, 0, b"")).collect();
     let cases = [
@@ -136,8 +136,8 @@ async fn a_peer_that_answers_nonsense_is_unreachable() {
         (Vec::new(), DialError::Timeout),
         (streams_to_us, DialError::Timeout),
     ];
-    for (answer, want) in cases {
-        let (peer, address) = rogue_listener(answer).await;
+    for (response, want) in cases {
+        let (peer, address) = rogue_listener(response).await;
         let error = within(honest.requests.open(peer, vec![address])).await.unwrap_err();
         assert_eq!(error, RequestStreamError::Unreachable { addresses: vec![address], reason: want });
     }

@@ -1,6 +1,6 @@
 //! Yamux with a smaller limit on memory. libp2p's own adapter for Yamux allows a receive window of 1 GiB for each
 //! connection, and this limit cannot be configured. A neighbour can make the window grow to this size by delaying its
-//! answers to Yamux's pings. If we then read slowly, the neighbour can fill the window and use up our memory.
+//! responses to Yamux's pings. If we then read slowly, the neighbour can fill the window and use up our memory.
 
 use std::collections::VecDeque;
 use std::iter;

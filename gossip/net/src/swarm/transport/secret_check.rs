@@ -1,7 +1,7 @@
 //! The Noise handshake of a link, changed so that both sides learn whether their secrets differ.
 //!
 //! With different secrets, the side that has dialled cannot decrypt the second message. libp2p then closes the connection. But a
-//! peer also closes it if the dial took too long, or if another address answered first. The listener could not tell these cases
+//! peer also closes it if the dial took too long, or if another address responded first. The listener could not tell these cases
 //! apart. So the side that has dialled sends an invalid third message before it closes the connection.
 
 use std::io::{self, ErrorKind};

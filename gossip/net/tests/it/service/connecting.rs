@@ -126,18 +126,18 @@ async fn a_revoked_or_forged_token_is_named() {
 }
 
 #[tokio::test]
-async fn the_answer_of_a_reverse_proxy_is_explained() {
+async fn the_response_of_a_reverse_proxy_is_explained() {
     let cases = [
-        (200, "answers 200 OK instead of opening a WebSocket"),
+        (200, "responses 200 OK instead of opening a WebSocket"),
         (403, "must pass /mesh/ with the headers Upgrade and Connection"),
         (301, "redirects to \"https://new.example/\""),
-        (502, "load balancer answers 502 Bad Gateway"),
+        (502, "load balancer responds with 502 Bad Gateway"),
     ];
     for (status, want) in cases {
-        let answer = move |_, _| {
+        let response = move |_, _| {
             Response::builder().status(status).header(LOCATION, "https://new.example/").body("".into()).unwrap()
         };
-        let url = format!("http://{}", http_server(None, answer).await);
+        let url = format!("http://{}", http_server(None, response).await);
         assert_contains(&why_not(config(&url, Publisher)).await, want);
     }
 }

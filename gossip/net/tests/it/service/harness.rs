@@ -14,9 +14,9 @@ use gossip_net::service::{
 };
 use gossip_net::swarm::{LinkDownReason, NetworkCommand, NetworkEvent};
 use http_body_util::Full;
+use hyper::Request;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, UPGRADE};
-use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -24,7 +24,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-pub(super) type Answer = Response<Full<Bytes>>;
+pub(super) type Response = hyper::Response<Full<Bytes>>;
 
 /// Fails the test if `work` never ends.
 pub(super) async fn soon<T>(work: impl Future<Output = T>) -> T {
@@ -34,14 +34,14 @@ pub(super) async fn soon<T>(work: impl Future<Output = T>) -> T {
 /// Starts an HTTP server on a free port.
 pub(super) async fn http_server(
     tls: Option<TlsAcceptor>,
-    answer: impl Fn(Request<Incoming>, SocketAddr) -> Answer + Clone + Send + 'static,
+    response: impl Fn(Request<Incoming>, SocketAddr) -> Response + Clone + Send + 'static,
 ) -> SocketAddr {
     async fn serve(
         socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-        answer: impl Fn(Request<Incoming>) -> Answer,
+        response: impl Fn(Request<Incoming>) -> Response,
     ) {
         let service =
-            hyper::service::service_fn(move |request| std::future::ready(Ok::<_, Infallible>(answer(request))));
+            hyper::service::service_fn(move |request| std::future::ready(Ok::<_, Infallible>(response(request))));
         let _ = hyper::server::conn::http1::Builder::new()
             .serve_connection(TokioIo::new(socket), service)
             .with_upgrades()
@@ -52,14 +52,14 @@ pub(super) async fn http_server(
     tokio::spawn(async move {
         while let Ok((socket, remote)) = listener.accept().await {
             socket.set_nodelay(true).unwrap();
-            let (tls, answer) = (tls.clone(), answer.clone());
-            let answer = move |request| answer(request, remote);
+            let (tls, response) = (tls.clone(), response.clone());
+            let response = move |request| response(request, remote);
             tokio::spawn(async move {
                 match tls {
-                    None => serve(socket, answer).await,
+                    None => serve(socket, response).await,
                     Some(tls) => {
                         let Ok(socket) = tls.accept(socket).await else { return };
-                        serve(socket, answer).await;
+                        serve(socket, response).await;
                     }
                 }
             });
@@ -117,7 +117,7 @@ impl Service {
         let (network, front) = Front::start(config);
         let id = id(&front.keypair);
         let (front, current) = watch::channel(front);
-        let address = http_server(tls, move |request, remote| current.borrow().clone().answer(request, remote)).await;
+        let address = http_server(tls, move |request, remote| current.borrow().clone().respond(request, remote)).await;
         Service { url: format!("{scheme}://localhost:{}", address.port()), id, network, front }
     }
 
@@ -159,11 +159,11 @@ impl Front {
         (network, front)
     }
 
-    fn answer(self, request: Request<Incoming>, remote: SocketAddr) -> Answer {
+    fn respond(self, request: Request<Incoming>, remote: SocketAddr) -> Response {
         let is_asked = |token: &ServiceToken| request.uri() == format!("/mesh/{}/{}", token.tenant, token.id).as_str();
         let Some(token) = [1, 2].map(|number| token("http://unused", number)).into_iter().find(is_asked) else {
             let text = "the token was \x1b[2Jrevoked\n";
-            return Response::builder().status(403).header(REFUSAL_HEADER, "1").body(text.into()).unwrap();
+            return hyper::Response::builder().status(403).header(REFUSAL_HEADER, "1").body(text.into()).unwrap();
         };
         let accept = websocket_accept(request.headers()).unwrap();
         tokio::spawn(self.stop.run_until_cancelled_owned(async move {
@@ -172,8 +172,9 @@ impl Front {
                 self.acceptor.serve(connection, remote).await;
             }
         }));
-        let answer = Response::builder().status(101).header(CONNECTION, "upgrade").header(UPGRADE, "websocket");
-        answer.header(SEC_WEBSOCKET_ACCEPT, accept).body(Full::default()).unwrap()
+        let response =
+            hyper::Response::builder().status(101).header(CONNECTION, "upgrade").header(UPGRADE, "websocket");
+        response.header(SEC_WEBSOCKET_ACCEPT, accept).body(Full::default()).unwrap()
     }
 }
 

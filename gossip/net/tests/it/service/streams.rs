@@ -23,24 +23,24 @@ async fn open(opener: &StreamOpener, host: &mut Peer) -> (ServiceStream, Service
     (opener.open(host.id).await.unwrap(), next(&mut host.uplink.incoming).await.stream)
 }
 
-/// Sends more than a receive window and shuts down. The other end answers after that.
-async fn assert_carries_request_and_answer(mut near: ServiceStream, mut far: ServiceStream) {
+/// Sends more than a receive window and shuts down. The other end responds after that.
+async fn assert_carries_request_and_response(mut near: ServiceStream, mut far: ServiceStream) {
     let request = pattern(600_000);
     let ask = async {
         near.write_all(&request).await.unwrap();
         near.shutdown().await.unwrap();
-        let mut answer = String::new();
-        near.read_to_string(&mut answer).await.unwrap();
-        assert_eq!(answer, "done");
+        let mut response = String::new();
+        near.read_to_string(&mut response).await.unwrap();
+        assert_eq!(response, "done");
     };
-    let answer = async {
+    let response = async {
         let mut got = Vec::new();
         far.read_to_end(&mut got).await.unwrap();
         assert!(got == request);
         far.write_all(b"done").await.unwrap();
         far.shutdown().await.unwrap();
     };
-    soon(async { tokio::join!(ask, answer) }).await;
+    soon(async { tokio::join!(ask, response) }).await;
 }
 
 #[tokio::test]
@@ -50,7 +50,7 @@ async fn the_service_and_a_viewer_with_another_token_reach_a_host() {
         let near = opener.open(host.id).await.unwrap();
         let far = next(&mut host.uplink.incoming).await;
         assert_eq!(far.peer, id);
-        assert_carries_request_and_answer(near, far.stream).await;
+        assert_carries_request_and_response(near, far.stream).await;
     }
 }
 
@@ -144,7 +144,7 @@ async fn two_processes_connect_only_with_the_same_secret() {
         tokio::join!(secure_outgoing(outgoing, &own), secure_incoming(incoming, &other))
     };
     let (near, far) = connect(TokenSecret([1; 32]), TokenSecret([1; 32])).await;
-    assert_carries_request_and_answer(near.unwrap(), far.unwrap()).await;
+    assert_carries_request_and_response(near.unwrap(), far.unwrap()).await;
     let (near, far) = connect(TokenSecret([1; 32]), TokenSecret([2; 32])).await;
     assert_eq!((near.unwrap_err(), far.unwrap_err()), (HandshakeError::Secret, HandshakeError::Secret));
 }

@@ -83,7 +83,7 @@ impl SwarmPeer {
         assert_eq!(other.up().await, (we, false));
     }
 
-    /// The next event, except answers to pings.
+    /// The next event, except responses to pings.
     pub(super) async fn event(&mut self) -> NetworkEvent {
         self.find("an event", |event| (!matches!(event, NetworkEvent::Rtt { .. })).then_some(event)).await
     }
@@ -109,7 +109,7 @@ impl SwarmPeer {
         }
     }
 
-    /// Waits for this number of answers to pings. Fails if there is any other event before.
+    /// Waits for this number of responses to pings. Fails if there is any other event before.
     pub(super) async fn stays_quiet(&mut self, pings: usize) {
         for _ in 0..pings {
             self.find("a pong", |event| match event {

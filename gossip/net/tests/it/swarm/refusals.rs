@@ -54,16 +54,16 @@ async fn aborted_handshakes_are_not_reported_as_another_secret() {
         let start = [&b"\x13/multistream/1.0.0\n\x07/noise\n"[..], &[0, 32], &[9; 32]].concat();
         socket.write_all(&start).await.unwrap();
         socket.shutdown().await.unwrap();
-        let mut answer = Vec::new();
-        within("the end of the connection", socket.read_to_end(&mut answer)).await.unwrap();
-        assert!(answer.len() > 100, "the listener has sent the second message of Noise");
+        let mut response = Vec::new();
+        within("the end of the connection", socket.read_to_end(&mut response)).await.unwrap();
+        assert!(response.len() > 100, "the listener has sent the second message of Noise");
     }
     // The link is the first event.
     SwarmPeer::new().await.link(&mut listener).await;
 }
 
 #[tokio::test]
-async fn a_program_that_answers_with_binary_data_is_not_reported_as_another_secret() {
+async fn a_program_that_responds_with_binary_data_is_not_reported_as_another_secret() {
     let mut a = SwarmPeer::new().await;
     let program = TcpListener::bind("127.0.0.1:0").await.unwrap();
     a.dial(program.local_addr().unwrap()).await;

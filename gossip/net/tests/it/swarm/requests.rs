@@ -192,7 +192,7 @@ async fn silent_addresses_lead_to_an_error_within_ten_seconds() {
     let a = SwarmPeer::new().await;
     let mut silent = Vec::new();
     for _ in 0..20 {
-        silent.push(TcpListener::bind("127.0.0.1:0").await.unwrap()); // the kernel connects, but nobody answers
+        silent.push(TcpListener::bind("127.0.0.1:0").await.unwrap()); // the kernel connects, but nobody responds
     }
     let addresses: Vec<_> = silent.iter().map(|it| it.local_addr().unwrap()).collect();
     let somebody = PeerId::try_from(Keypair::generate_ed25519().public()).unwrap();
@@ -277,16 +277,16 @@ async fn pending_handshakes_for_requests_leave_room_for_links() {
 #[tokio::test]
 async fn a_peer_that_cannot_be_dialled_dials_back() {
     let refusing = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
-    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap(); // the kernel connects, but nobody answers
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap(); // the kernel connects, but nobody responds
     for address in [refusing, silent.local_addr().unwrap()] {
         let (a, mut hidden) =
             (SwarmPeer::new().await, SwarmPeer::with(Config { listen: Vec::new(), ..config() }).await);
         let mut calls = a.swarm.requests.dial_back_calls();
-        let answer = async {
+        let response = async {
             within("a call", calls.wait_for(|calls| calls.contains_key(&hidden.id()))).await.unwrap();
             hidden.swarm.requests.dial_back(a.id(), vec![a.address()]).await.unwrap();
         };
-        let (ours, ()) = tokio::join!(a.request(hidden.id(), address), answer);
+        let (ours, ()) = tokio::join!(a.request(hidden.id(), address), response);
         let mut theirs = hidden.incoming().await;
         assert_eq!(theirs.peer, a.id());
         send(&mut ours.unwrap(), &mut theirs.stream, b"hello").await;
@@ -309,7 +309,7 @@ async fn a_peer_that_can_be_dialled_is_not_called() {
 }
 
 #[tokio::test(start_paused = true)] // so the test does not have to wait
-async fn a_call_without_an_answer_is_withdrawn_and_the_next_one_is_not_urgent() {
+async fn a_call_without_a_response_is_withdrawn_and_the_next_one_is_not_urgent() {
     let a = SwarmPeer::new().await;
     let mut addresses = a.swarm.addresses.clone();
     addresses.wait_for(|addresses| !addresses.is_empty()).await.unwrap();

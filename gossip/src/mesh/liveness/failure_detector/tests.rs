@@ -63,14 +63,14 @@ fn a_peer_has_stopped_shortly_before_its_report_or_else_at_its_last_sign_of_life
 }
 
 #[test]
-fn only_a_heartbeat_after_the_reported_one_answers_a_report() {
-    for (answer, want) in [(2, Suspect), (3, Suspect), (4, Live)] {
+fn only_a_heartbeat_after_the_reported_one_responds_to_a_report() {
+    for (response, want) in [(2, Suspect), (3, Suspect), (4, Live)] {
         let mut detector = detector(&[A]);
         assert_eq!(detector.on_report(ms(1000), A, ORIGIN, beat(3)), Ok(ReportOutcome::Current));
         detector.on_sign_of_life(ms(1100), A, ms(1100)); // a version that was on its way
-        detector.on_heartbeat(ms(1200), A, ORIGIN, beat(answer)).unwrap();
+        detector.on_heartbeat(ms(1200), A, ORIGIN, beat(response)).unwrap();
         assert!(!events_until(&mut detector, 3000).contains(&RollCallNeeded), "only a neighbour starts a roll call");
-        assert_eq!(detector.life(A), want, "answer {answer}");
+        assert_eq!(detector.life(A), want, "response {response}");
     }
 }
 
@@ -85,7 +85,7 @@ fn outdated_and_forged_reports_have_no_effect() {
 }
 
 #[test]
-fn a_relay_that_passes_on_each_answer_as_a_report_cannot_make_a_peer_suspect() {
+fn a_relay_that_passes_on_each_response_as_a_report_cannot_make_a_peer_suspect() {
     let mut detector = detector(&[A]);
     for count in 1..20 {
         let now_ms = 200 * u64::from(count);
@@ -118,7 +118,7 @@ fn a_late_roll_call_causes_no_reports() {
 }
 
 #[test]
-fn a_peer_is_reported_again_if_only_its_last_heartbeat_answered() {
+fn a_peer_is_reported_again_if_only_its_last_heartbeat_responded() {
     let mut detector = detector(&[A]);
     detector.on_link_failed(ms(1000), A);
     detector.on_heartbeat(ms(1010), A, ORIGIN, beat(1)).unwrap();
@@ -129,7 +129,7 @@ fn a_peer_is_reported_again_if_only_its_last_heartbeat_answered() {
 fn a_silent_peer_is_noticed_without_any_report() {
     let mut detector = detector(&[A]);
     assert_eq!(events_until(&mut detector, 49_000), []);
-    assert!(detector.next_check() < ms(50_100), "the report must leave the peer time to answer");
+    assert!(detector.next_check() < ms(50_100), "the report must leave the peer time to respond");
     assert_eq!(events_until(&mut detector, 50_000), [Lost(A)]);
     assert_eq!(events_until(&mut detector, 51_000), [Changed(A, Suspect)]);
 }

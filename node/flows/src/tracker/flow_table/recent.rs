@@ -108,8 +108,8 @@ mod tests {
                 table.add_ended(&key, totals, TrafficTotals::default(), 0, now.clock);
             }
             table.finish_round(now.clock, RATE_INTERVAL);
-            table.gauges_if_changed(now);
-            table.published().and_then(|gauges| gauges.ended.first().copied()).unwrap_or_default()
+            table.metrics_if_changed(now);
+            table.published().and_then(|metrics| metrics.ended.first().copied()).unwrap_or_default()
         };
         (0..40).map(round).collect()
     }

@@ -8,7 +8,7 @@ use topology::model::fact::FlowKey;
 use super::{FlowEntry, FlowTable};
 use crate::ClockReading;
 
-/// Time during which no connection removes a new mark. The sources can still report connections with the party that has
+/// Time during which no connection removes a new mark. The sources can still report connections with the endpoint that has
 /// left. This time also limits how often the fact changes.
 pub(in crate::tracker) const MARK_KEPT: Duration = Duration::from_secs(5);
 
@@ -40,7 +40,7 @@ impl FlowTable {
         marked
     }
 
-    /// Notes a new connection of a flow. It leads to the party that has the address now, so a marked flow starts again.
+    /// Notes a new connection of a flow. It leads to the endpoint that has the address now, so a marked flow starts again.
     pub(in crate::tracker) fn note_new_connection(&mut self, key: &FlowKey, now: ClockReading) {
         let Some(entry) = self.flows.get_mut(key).filter(|entry| entry.flow.remote_has_left) else { return };
         if entry.is_mark_kept(now) {

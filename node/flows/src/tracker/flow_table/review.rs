@@ -1,18 +1,18 @@
-//! Decides which Internet addresses are *named*, which means that their flows are published. All others are summed.
+//! Decides which Internet addresses are *named*, which means that their flows are published. All others are aggregated.
 //!
 //! Each change of the named addresses is a message to all hosts. So these rules keep them stable, for each [`ServicePort`]:
-//! - The first [`NAMED_MAX`] addresses are named at once. A port with few addresses never has a sum.
-//! - While the port has a sum, each new address is summed. It can become named only after [`REGULAR_AFTER`].
+//! - The first [`NAMED_MAX`] addresses are named at once. A port with few addresses never has an aggregate.
+//! - While the port has an aggregate, each new address is aggregated. It can become named only after [`REGULAR_AFTER`].
 //! - Each review names at most one address. If there is no free place, this address must be twice as important as the
 //!   address that it replaces.
-//! - The sums end when the port has only half of [`NAMED_MAX`] addresses.
+//! - The aggregates end when the port has only half of [`NAMED_MAX`] addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use topology::Netns;
-use topology::cluster::sums::is_sum;
+use topology::cluster::aggregates::is_aggregate;
 use topology::model::fact::{Direction, FlowKey, Protocol};
 
 use super::{FLOWS_MAX, FlowEntry, FlowTable, InternetTest, RATE_INTERVAL, REMOVED_AFTER};
@@ -20,17 +20,17 @@ use super::{FLOWS_MAX, FlowEntry, FlowTable, InternetTest, RATE_INTERVAL, REMOVE
 /// Maximum number of named addresses of a port.
 pub(in crate::tracker) const NAMED_MAX: usize = 32;
 
-/// Time for which a summed address must have connections before it can become named. Most visitors leave earlier.
+/// Time for which an aggregated address must have connections before it can become named. Most visitors leave earlier.
 pub(in crate::tracker) const REGULAR_AFTER: Duration = Duration::from_secs(60);
 
-/// Number of summed flows above which a review forgets the oldest idle ones. Their connections stay in their sums. This
+/// Number of aggregated flows above which a review forgets the oldest idle ones. Their connections stay in their aggregates. This
 /// number of flows needs about 3 MB.
-pub(in crate::tracker) const SUMMED_KEPT: usize = 8192;
+pub(in crate::tracker) const AGGREGATED_KEPT: usize = 8192;
 
-/// Maximum number of summed flows, including those with open connections. Further flows are left out.
-pub(super) const SUMMED_MAX: usize = SUMMED_KEPT + FLOWS_MAX;
+/// Maximum number of aggregated flows, including those with open connections. Further flows are left out.
+pub(super) const AGGREGATED_MAX: usize = AGGREGATED_KEPT + FLOWS_MAX;
 
-/// A port with at most this number of summed flows forgets none of them early. So a busy port cannot end the sums of another.
+/// A port with at most this number of aggregated flows forgets none of them early. So a busy port cannot end the sums of another.
 const SMALL_PORT_MAX: usize = 256;
 
 /// For the importance of an address, one connection counts like this number of bytes.
@@ -44,27 +44,27 @@ pub(super) type ServicePort = (Netns, Direction, Protocol, u16);
 pub(super) struct PortAddresses {
     /// The named addresses with their importance.
     named: BTreeMap<IpAddr, u64>,
-    /// Number of summed flows.
-    summed: usize,
-    /// The importance and the address of the most important summed flow that can become named.
+    /// Number of aggregated flows.
+    aggregated: usize,
+    /// The importance and the address of the most important aggregated flow that can become named.
     candidate: Option<(u64, IpAddr)>,
 }
 
 impl PortAddresses {
     /// Takes the address of a new flow. Returns whether the address is named.
     pub(super) fn admit(&mut self, address: IpAddr) -> bool {
-        if self.summed == 0 && self.named.len() < NAMED_MAX {
+        if self.aggregated == 0 && self.named.len() < NAMED_MAX {
             self.named.entry(address).or_default();
         }
         let is_named = self.named.contains_key(&address);
-        self.summed += usize::from(!is_named);
+        self.aggregated += usize::from(!is_named);
         is_named
     }
 
-    /// Ends the sums, or names the candidate if it is important enough.
+    /// Ends the aggregates, or names the candidate if it is important enough.
     fn choose(&mut self, direction: Direction) {
-        if self.named.len() + self.summed <= NAMED_MAX / 2 {
-            self.summed = 0;
+        if self.named.len() + self.aggregated <= NAMED_MAX / 2 {
+            self.aggregated = 0;
         }
         let Some((importance, address)) = self.candidate else { return };
         // A named server is never replaced, because the result of its reverse lookup can make it a known service.
@@ -80,7 +80,7 @@ impl PortAddresses {
     }
 
     fn is_named(&self, address: IpAddr) -> bool {
-        self.summed == 0 || self.named.contains_key(&address)
+        self.aggregated == 0 || self.named.contains_key(&address)
     }
 }
 
@@ -110,9 +110,9 @@ impl FlowTable {
         self.is_test_new = true;
     }
 
-    /// Forgets old summed flows, chooses the named addresses, and moves flows between the two tables.
+    /// Forgets old aggregated flows, chooses the named addresses, and moves flows between the two tables.
     pub(super) fn review(&mut self, now: Instant) {
-        self.summed.retain(|_, entry| {
+        self.aggregated.retain(|_, entry| {
             entry.update_open(now);
             entry.idle(now) < REMOVED_AFTER
         });
@@ -121,12 +121,12 @@ impl FlowTable {
         self.forget_oldest(now);
         self.ports.iter_mut().for_each(|((_, direction, ..), port)| port.choose(*direction));
         self.move_flows();
-        let used: BTreeSet<FlowKey> = self.summed.values().fold(BTreeSet::new(), |mut used, entry| {
-            used.insert(entry.sum_key());
+        let used: BTreeSet<FlowKey> = self.aggregated.values().fold(BTreeSet::new(), |mut used, entry| {
+            used.insert(entry.aggregate_key());
             used
         });
         let before = self.flows.len();
-        self.flows.retain(|key, _| !is_sum(key.remote) || used.contains(key));
+        self.flows.retain(|key, _| !is_aggregate(key.remote) || used.contains(key));
         self.has_changed |= before != self.flows.len();
         self.is_list_due = true;
     }
@@ -136,7 +136,7 @@ impl FlowTable {
     fn test_again(&mut self, now: Instant) {
         let Some(test) = &self.internet_test else { return };
         let is_test_new = std::mem::take(&mut self.is_test_new);
-        let entries = self.flows.values_mut().chain(self.summed.values_mut().map(AsMut::as_mut));
+        let entries = self.flows.values_mut().chain(self.aggregated.values_mut().map(AsMut::as_mut));
         for entry in entries.filter(|entry| entry.is_internet) {
             if is_test_new || (entry.flow.key.direction == Direction::Outgoing && entry.flow.open) {
                 entry.is_internet = test(&entry.flow.key, now);
@@ -151,34 +151,34 @@ impl FlowTable {
                 self.ports.entry(entry.port()).or_default().named.entry(entry.flow.key.remote).or_default();
             *importance = importance.saturating_add(entry.importance(now));
         }
-        for entry in self.summed.values().filter(|entry| entry.is_internet) {
+        for entry in self.aggregated.values().filter(|entry| entry.is_internet) {
             let (port, address) = (self.ports.entry(entry.port()).or_default(), entry.flow.key.remote);
-            port.summed += 1;
+            port.aggregated += 1;
             if entry.is_regular() && !port.named.contains_key(&address) {
                 port.candidate = port.candidate.max(Some((entry.importance(now), address)));
             }
         }
     }
 
-    /// Keeps about [`SUMMED_KEPT`] summed flows. A flow that was active since the last review always stays, because the
+    /// Keeps about [`AGGREGATED_KEPT`] aggregated flows. A flow that was active since the last review always stays, because the
     /// tracker may still move one of its connections to another flow.
     fn forget_oldest(&mut self, now: Instant) {
-        let too_many = self.summed.len().saturating_sub(SUMMED_KEPT);
+        let too_many = self.aggregated.len().saturating_sub(AGGREGATED_KEPT);
         if too_many == 0 {
             return;
         }
         let ports = &self.ports;
         let can_go = |entry: &FlowEntry| {
-            let is_of_large_port = ports.get(&entry.port()).is_some_and(|port| port.summed > SMALL_PORT_MAX);
+            let is_of_large_port = ports.get(&entry.port()).is_some_and(|port| port.aggregated > SMALL_PORT_MAX);
             entry.is_internet && entry.idle(now) >= RATE_INTERVAL && is_of_large_port
         };
-        let mut times: Vec<Instant> = self.summed.values().filter(|it| can_go(it)).map(|it| it.active_at).collect();
+        let mut times: Vec<Instant> = self.aggregated.values().filter(|it| can_go(it)).map(|it| it.active_at).collect();
         let Some(last) = too_many.min(times.len()).checked_sub(1) else { return };
         let until = *times.select_nth_unstable(last).1;
-        self.summed.retain(|_, entry| entry.active_at > until || !can_go(entry));
+        self.aggregated.retain(|_, entry| entry.active_at > until || !can_go(entry));
     }
 
-    /// Publishes the summed flows that are named or left the Internet. Sums the published flows that lost their place.
+    /// Publishes the aggregated flows that are named or left the Internet. Aggregates the published flows that lost their place.
     fn move_flows(&mut self) {
         let ports = &self.ports;
         let is_published = |entry: &FlowEntry| {
@@ -186,9 +186,9 @@ impl FlowTable {
         };
         let replaced: Vec<FlowEntry> = self.flows.extract_if(|_, it| !is_published(it)).map(|(_, it)| it).collect();
         let room = FLOWS_MAX.saturating_sub(self.flows.len());
-        let named = self.summed.values().filter(|entry| is_published(entry)).map(|entry| entry.flow.key);
+        let named = self.aggregated.values().filter(|entry| is_published(entry)).map(|entry| entry.flow.key);
         for key in named.take(room).collect::<Vec<_>>() {
-            let Some(entry) = self.take_from_sum(&key) else { continue };
+            let Some(entry) = self.take_from_aggregate(&key) else { continue };
             if entry.is_internet {
                 self.ports.entry(entry.port()).or_default().named.entry(key.remote).or_default();
             }
@@ -196,7 +196,7 @@ impl FlowTable {
         }
         for entry in replaced {
             self.has_changed = true;
-            self.add_to_sum(Box::new(entry));
+            self.add_to_aggregate(Box::new(entry));
         }
     }
 }

@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use topology::Netns;
-use topology::cluster::sums::is_sum;
+use topology::cluster::aggregates::is_aggregate;
 use topology::model::fact::FlowKey;
 use topology::model::usage::FlowUsage;
 
-use super::{CountedConnection, FLOWS_MAX, FlowEntry, FlowTable, OwnerlessFlowKey, SUMMED_MAX, relation};
+use super::{AGGREGATED_MAX, CountedConnection, FLOWS_MAX, FlowEntry, FlowTable, OwnerlessFlowKey, relation};
 use crate::tracker::namespace::{END_REPORT_WAIT, TRANSLATION_WAIT};
 use crate::{TrafficTotals, free_spare_room};
 
@@ -30,7 +30,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 const PROGRAMS_MAX: usize = 4096;
 
 /// Maximum number of reports. A caller that takes them in each round never reaches it.
-const REPORTS_MAX: usize = 4 * (FLOWS_MAX + SUMMED_MAX);
+const REPORTS_MAX: usize = 4 * (FLOWS_MAX + AGGREGATED_MAX);
 
 /// Maximum number of entries in a copy of the held usage, about 1 MB. A namespace can have as many as there are free places.
 const COPIED_MAX: usize = 8192;
@@ -78,10 +78,10 @@ impl CountedConnection {
 }
 
 impl FlowTable {
-    /// The reports since the last call. The flag says whether the flow is in a sum.
+    /// The reports since the last call. The flag says whether the flow is in an aggregate.
     pub(in crate::tracker) fn take_usage(&mut self) -> impl Iterator<Item = (bool, FlowUsage)> {
         let reports = std::mem::take(&mut self.usage.reports);
-        reports.into_iter().map(|usage| (self.summed.contains_key(&usage.key), usage))
+        reports.into_iter().map(|usage| (self.aggregated.contains_key(&usage.key), usage))
     }
 
     /// A copy of the held connections and bytes, if they may have changed since the last call. The flag is that of
@@ -98,7 +98,7 @@ impl FlowTable {
             let count = per_namespace.entry(held.netns).or_default();
             if has_traffic(totals) && *count < COPIED_MAX - copy.len() {
                 *count += 1;
-                copy.push((self.summed.contains_key(&key.0), self.flow_usage(key.clone(), held, totals)));
+                copy.push((self.aggregated.contains_key(&key.0), self.flow_usage(key.clone(), held, totals)));
             }
         }
         Some(copy)
@@ -200,9 +200,12 @@ impl FlowTable {
         Some(self.usage.current.entry(key).or_insert(new))
     }
 
-    /// A published or summed flow.
+    /// A published or aggregated flow.
     fn entry(&self, key: &FlowKey) -> Option<&FlowEntry> {
-        self.flows.get(key).filter(|_| !is_sum(key.remote)).or_else(|| self.summed.get(key).map(AsRef::as_ref))
+        self.flows
+            .get(key)
+            .filter(|_| !is_aggregate(key.remote))
+            .or_else(|| self.aggregated.get(key).map(AsRef::as_ref))
     }
 }
 

@@ -1,5 +1,5 @@
 //! Compares the tracker with a model of a namespace. Connections open and close. Their ends are reported before or after the
-//! next scan, and some scans are repeated or skipped. Each connection must be counted exactly once, in the gauges and in the usage.
+//! next scan, and some scans are repeated or skipped. Each connection must be counted exactly once, in the metrics and in the usage.
 
 use std::collections::BTreeMap;
 
@@ -163,10 +163,10 @@ impl Model {
     fn counted(&mut self) -> BTreeMap<IpAddr, (u64, u64)> {
         let now = self.world.now();
         let flows = &mut self.world.tracker.flows;
-        let gauges = flows.gauges_if_changed(now).or_else(|| flows.published()).unwrap_or_default();
+        let metrics = flows.metrics_if_changed(now).or_else(|| flows.published()).unwrap_or_default();
         let mut counted = BTreeMap::new();
         for flow in flows.flows() {
-            let sample = gauges.figures(flow.serial).expect("every flow has a row");
+            let sample = metrics.figures(flow.serial).expect("every flow has a row");
             let (open, opened) = counted.entry(flow.key.remote).or_insert((0, 0));
             (*open, *opened) = (*open + u64::from(sample.open), *opened + u64::from(sample.opened));
         }

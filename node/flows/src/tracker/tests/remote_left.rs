@@ -1,4 +1,4 @@
-//! The mark of a flow whose remote party has left.
+//! The mark of a flow whose remote endpoint has left.
 
 use super::*;
 use crate::tracker::flow_table::MARK_KEPT;
@@ -83,14 +83,14 @@ fn a_connection_soon_after_the_mark_removes_it_only_if_it_stays_open() {
         let mut world = marked(EndSource::Ebpf, OPEN);
         world.round(2.0, &[(WEB, &both)], Vec::new());
         world.expect("7.70/to/10.9.9.9/80 1/1");
-        assert_eq!(mark(&mut world), Some((true, 0)), "this can be a connection with the party that has left");
+        assert_eq!(mark(&mut world), Some((true, 0)), "this can be a connection with the endpoint that has left");
         world.round(end, &[(WEB, later)], Vec::new());
         assert_eq!(mark(&mut world), want);
     }
 }
 
 #[test]
-fn an_old_connection_counts_again_if_it_carries_data_or_its_party_returns() {
+fn an_old_connection_counts_again_if_it_carries_data_or_its_endpoint_returns() {
     let sockets = |received: u32| format!("7 172.17.0.2:4000 > 10.9.9.9:80 0 {received}\n{NEW}");
     for has_returned in [false, true] {
         let mut world = marked(EndSource::Ebpf, "7 172.17.0.2:4000 > 10.9.9.9:80");

@@ -87,7 +87,7 @@ impl ConntrackFollower {
 ///
 /// The first attempt and each new UDP relation trigger an early round through `nudge`.
 ///
-/// After a failure or a panic the thread tries again: first after a second, then after growing pauses of up to five minutes.
+/// After a failure or a panic the thread tries again: first after a second, then after growing backoffs of up to five minutes.
 /// [`ConntrackFollower::health`] gives the reason.
 ///
 /// # Errors
@@ -184,7 +184,7 @@ impl SharedConntrackTable {
     }
 }
 
-/// Calls `step` repeatedly until the thread is stopped, with a pause after each failure. After a panic, the next call gets a
+/// Calls `step` repeatedly until the thread is stopped, with a backoff after each failure. After a panic, the next call gets a
 /// new session, and the table is replaced by an empty one.
 fn run<'a>(
     shared: &SharedConntrackTable,
@@ -207,18 +207,18 @@ fn run<'a>(
             }
         };
         session.report_failure(reason);
-        let pause = backoff.failed(Instant::now());
-        if pause > STALE {
+        let delay = backoff.failed(Instant::now());
+        if delay > STALE {
             shared.table().resync(&[], DumpExtent::Whole, Instant::now());
         }
-        rest(shared, Instant::now() + pause);
+        rest(shared, Instant::now() + delay);
     }
 }
 
-/// If a session worked for at least this time before it failed, the next pause is the shortest one again.
+/// If a session worked for at least this time before it failed, the next backoff is the shortest one again.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(300);
 
-/// If the pause before the next attempt is longer than this, all entries in the table are treated as ended. Conntrack itself
+/// If the backoff before the next attempt is longer than this, all entries in the table are treated as ended. Conntrack itself
 /// also removes a UDP flow after two minutes without traffic.
 const STALE: Duration = Duration::from_secs(120);
 

@@ -22,8 +22,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of relations that can count as new at once, after a quiet time.
 const REPORT_BURST: u32 = 32;
 
-/// The client's address, the address that it sends to, and whether the server has answered. The first answer is news too,
-/// because most flows are on the map only after an answer.
+/// The client's address, the address that it sends to, and whether the server has responded. The first response is news too,
+/// because most flows are on the map only after a response.
 type UdpRelation = (IpAddr, SocketAddr, bool);
 
 /// The UDP relations that had events lately.
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_datagram_and_the_first_answer_of_a_relation_are_new() {
+    fn only_the_first_datagram_and_the_first_response_of_a_relation_are_new() {
         use ConntrackChange::{Gone, Seen};
         let (mut relations, start) = (NewUdpRelations::default(), Instant::now());
         let cases = [

@@ -66,7 +66,7 @@ pub(super) mod protocol {
 /// have no ports and are skipped.
 ///
 /// # Errors
-/// [`NetlinkError`] if the kernel answers with an error, or if a message has an invalid length or malformed content. Entries
+/// [`NetlinkError`] if the kernel responds with an error, or if a message has an invalid length or malformed content. Entries
 /// before the error stay in `changes`.
 pub fn parse(datagram: &[u8], changes: &mut Vec<ConntrackChange>) -> Result<DumpProgress, NetlinkError> {
     netlink::parse(datagram, |message_type, payload| {

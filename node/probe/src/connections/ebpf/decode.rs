@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use flows::{EndedConnections, SocketCookie, Task, TrafficTotals};
 use topology::model::fact::Direction;
-use topology::model::gauges::Counters;
+use topology::model::metrics::Counters;
 use topology::{Netns, ProcessId};
 
 /// `struct process`.

@@ -20,7 +20,7 @@ const REFRESH: Duration = Duration::from_secs(30);
 /// Minimum time between two reads if a socket has an unknown local address. Without a minimum, an address that belongs to no
 /// interface would cause a read in every scan. Transparent proxies use such addresses.
 const STRANGER_GAP: Duration = Duration::from_secs(5);
-/// Pause after the first read that found no addresses. Each further read without addresses doubles the pause. A container
+/// Backoff after the first read that found no addresses. Each further read without addresses doubles the backoff. A container
 /// gets its addresses a moment after its namespace was created, or never.
 const EMPTY_WAIT: Duration = Duration::from_millis(500);
 /// A further address stays in the list for this time after its last use. The edge of a rare client stays up to 15 minutes.
@@ -38,7 +38,7 @@ pub(super) struct NetnsAddresses {
     used: BTreeMap<IpAddr, (InterfaceAddress, Instant)>,
     is_cut: bool,
     read_at: Option<Instant>,
-    /// Pauses after reads that found no addresses.
+    /// Backoffs after reads that found no addresses.
     backoff: Backoff,
 }
 

@@ -5,7 +5,7 @@ use netlink_packet_core::{NLMSG_ERROR, NlasIterator, Parseable};
 use netlink_packet_sock_diag::constants::{INET_DIAG_INFO, INET_DIAG_SKV6ONLY};
 use netlink_packet_sock_diag::inet::InetResponseHeader;
 use topology::model::fact::Protocol;
-use topology::model::gauges::Counters;
+use topology::model::metrics::Counters;
 
 use super::handshake::{BYTES_ACKED_AT, SendCounters};
 use super::request::{SOCK_DIAG_BY_FAMILY, TCPDIAG_GETSOCK};
@@ -16,7 +16,7 @@ use crate::connections::netlink::{self, DumpProgress, MalformedPayload, NetlinkE
 /// does not have are skipped.
 ///
 /// # Errors
-/// [`NetlinkError`] if the kernel answers with an error, or if a message is malformed or longer than the datagram. Sockets
+/// [`NetlinkError`] if the kernel responds with an error, or if a message is malformed or longer than the datagram. Sockets
 /// before the error stay in `sockets`.
 pub fn parse(datagram: &[u8], protocol: Protocol, sockets: &mut Vec<InetSocket>) -> Result<DumpProgress, NetlinkError> {
     netlink::parse(datagram, |message_type, payload| match message_type {
@@ -28,15 +28,15 @@ pub fn parse(datagram: &[u8], protocol: Protocol, sockets: &mut Vec<InetSocket>)
     })
 }
 
-/// Parses one datagram with answers to look-ups of single TCP connections. Calls `answer` once for each answer in the
+/// Parses one datagram with responses to look-ups of single TCP connections. Calls `response` once for each response in the
 /// datagram, in the kernel's order, with the number of the request and the socket. The socket is `None` if the kernel did
 /// not find one.
 ///
 /// # Errors
-/// [`NetlinkError::Malformed`]. `answer` was then called for the messages before the malformed one.
-pub(super) fn parse_answers(
+/// [`NetlinkError::Malformed`]. `response` was then called for the messages before the malformed one.
+pub(super) fn parse_responses(
     datagram: &[u8],
-    mut answer: impl FnMut(u32, Option<InetSocket>),
+    mut response: impl FnMut(u32, Option<InetSocket>),
 ) -> Result<(), NetlinkError> {
     for message in netlink::messages(datagram) {
         let (message, malformed) = message?;
@@ -45,7 +45,7 @@ pub(super) fn parse_answers(
             TCPDIAG_GETSOCK => socket(message.payload(), Protocol::Tcp).map_err(|MalformedPayload| malformed)?,
             _ => return Err(malformed),
         };
-        answer(message.sequence_number(), found);
+        response(message.sequence_number(), found);
     }
     Ok(())
 }

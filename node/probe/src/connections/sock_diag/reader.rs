@@ -2,13 +2,13 @@
 
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 
-use super::message::parse_answers;
+use super::message::parse_responses;
 use super::request::look_up;
 use super::{InetSocket, SocketQuery, parse};
 use crate::connections::netlink::{self, DumpExtent, NetlinkError, NetlinkSocket};
 
-/// Number of look-ups per batch. The answers, one datagram each, must fit into the socket's receive buffer: 208 KiB unless
-/// `rmem_default` was changed. An answer takes about 1.3 KiB of the buffer.
+/// Number of look-ups per batch. The responses, one datagram each, must fit into the socket's receive buffer: 208 KiB unless
+/// `rmem_default` was changed. A response takes about 1.3 KiB of the buffer.
 const BATCH: usize = 64;
 
 /// Appends to `sockets` the sockets of the namespace that the calling thread is in, at most `limit`.
@@ -43,11 +43,11 @@ fn refresh_batch(netlink: &mut NetlinkSocket, batch: &mut [&mut InetSocket]) -> 
         look_up(number, connection, &mut requests);
     }
     netlink.send(&requests)?;
-    let (mut answered, mut refreshed) = (0, 0);
-    while answered < batch.len() {
-        parse_answers(netlink.receive()?.bytes, |number, found| {
+    let (mut responded, mut refreshed) = (0, 0);
+    while responded < batch.len() {
+        parse_responses(netlink.receive()?.bytes, |number, found| {
             let asked = batch.get_mut(number as usize);
-            answered += usize::from(asked.is_some());
+            responded += usize::from(asked.is_some());
             let (Some(asked), Some(found)) = (asked, found) else { return };
             // If the connection has ended, the kernel returns a newer connection with the same addresses, or else the
             // listener. The cookie shows that it is another socket.

@@ -103,7 +103,7 @@ fn dump_udp(family: u8) -> Vec<u8> {
 /// Appends to `bytes` a request for one TCP connection and its figures.
 ///
 /// The request names no interface, so a connection that is bound to one is not found. The request also contains no cookie,
-/// so the answer can be about another socket with the same addresses.
+/// so the response can be about another socket with the same addresses.
 pub(super) fn look_up(sequence: u32, connection: &InetSocket, bytes: &mut Vec<u8>) {
     let at = bytes.len();
     bytes.resize(at + TCP_REQUEST_BYTES, 0);

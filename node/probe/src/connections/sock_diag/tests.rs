@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use super::message::parse_answers;
+use super::message::parse_responses;
 use super::request::{SOCK_DIAG_BY_FAMILY, TCPDIAG_GETSOCK};
 
 use flows::SocketCookie;
@@ -143,18 +143,20 @@ fn a_recorded_dump_of_udp_sockets_is_parsed() {
 }
 
 #[test]
-fn recorded_answers_to_look_ups_are_parsed() {
-    let mut answers = Vec::new();
-    parse_answers(LOOK_UPS, |number, found| answers.push((number, found.map(|it| (it.local, it.remote, it.figures)))))
-        .unwrap();
-    let [(7, Some((local, remote, Some(figures)))), (8, None), (9, Some((listener, nobody, _)))] = answers[..] else {
-        panic!("{answers:?}");
+fn recorded_responses_to_look_ups_are_parsed() {
+    let mut responses = Vec::new();
+    parse_responses(LOOK_UPS, |number, found| {
+        responses.push((number, found.map(|it| (it.local, it.remote, it.figures))));
+    })
+    .unwrap();
+    let [(7, Some((local, remote, Some(figures)))), (8, None), (9, Some((listener, nobody, _)))] = responses[..] else {
+        panic!("{responses:?}");
     };
     assert_eq!((local.port(), remote.port(), figures.sent), (40010, 8080, 1001));
     assert_eq!((listener.port(), nobody.port()), (8080, 0));
     for end in 0..LOOK_UPS.len() {
         let mut part = 0;
-        let _ = parse_answers(&LOOK_UPS[..end], |_, _| part += 1);
+        let _ = parse_responses(&LOOK_UPS[..end], |_, _| part += 1);
         assert!(part < 3, "cut at {end}");
     }
 }

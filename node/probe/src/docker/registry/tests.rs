@@ -23,10 +23,10 @@ fn requests(registry: &mut ContainerRegistry, now: Instant) -> Vec<String> {
     requests.map(show).collect()
 }
 
-fn answer(registry: &mut ContainerRegistry, names: &[&str], now: Instant) {
+fn respond(registry: &mut ContainerRegistry, names: &[&str], now: Instant) {
     for name in names {
         let found = InspectOutcome::Found(container(name, ContainerState::Running));
-        registry.container_answered(&id(name), found, now);
+        registry.container_responded(&id(name), found, now);
     }
 }
 
@@ -49,15 +49,15 @@ fn events_go_before_the_list_and_have_reserved_slots() {
     registry.apply(DockerEventAction::Inspect(id("new1")));
     registry.apply(DockerEventAction::Inspect(id("new2")));
     assert_eq!(requests(&mut registry, now), ["c19", "new1"], "up to the limit");
-    answer(&mut registry, &["c00"], now);
+    respond(&mut registry, &["c00"], now);
     assert_eq!(requests(&mut registry, now), ["new2"]);
-    answer(&mut registry, &["c01", "c19", "new1", "new2"], now);
+    respond(&mut registry, &["c01", "c19", "new1", "new2"], now);
     assert_eq!(requests(&mut registry, now), ["c06", "c07"], "each once");
     assert!(!registry.is_settled());
 }
 
 #[test]
-fn containers_that_do_not_answer_wait_longer_each_time() {
+fn containers_that_do_not_respond_wait_longer_each_time() {
     let (mut registry, start) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
     list(&mut registry, running(&["a", "b", "c"]), true);
     let mut now = start;
@@ -65,9 +65,9 @@ fn containers_that_do_not_answer_wait_longer_each_time() {
         let asked = requests(&mut registry, now);
         assert_eq!(asked, if wait == 5 { vec!["a", "b", "c"] } else { vec!["a"] });
         for name in asked {
-            registry.container_answered(&id(&name), InspectOutcome::Failed, now);
+            registry.container_responded(&id(&name), InspectOutcome::Failed, now);
         }
-        answer(&mut registry, &["b"], now); // an answer without a request does no harm
+        respond(&mut registry, &["b"], now); // a response without a request does no harm
         for name in ["b", "c"] {
             registry.apply(DockerEventAction::Remove(id(name)));
         }
@@ -78,9 +78,9 @@ fn containers_that_do_not_answer_wait_longer_each_time() {
     registry.apply(DockerEventAction::Inspect(id("a")));
     assert_eq!(requests(&mut registry, now), ["a"], "an event does not wait");
     registry.apply(DockerEventAction::Inspect(id("a")));
-    registry.container_answered(&id("a"), InspectOutcome::Failed, now);
+    registry.container_responded(&id("a"), InspectOutcome::Failed, now);
     assert_eq!(requests(&mut registry, now), ["a"], "nor one that arrived during a request that failed");
-    answer(&mut registry, &["a"], now);
+    respond(&mut registry, &["a"], now);
     assert_eq!((registry.problem(), registry.due_at()), (MissingContainers::default(), None));
     assert!(registry.is_settled());
 }
@@ -90,12 +90,12 @@ fn at_most_two_retries_run_at_a_time() {
     let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
     list(&mut registry, running(&["a", "b", "c"]), true);
     for name in requests(&mut registry, now) {
-        registry.container_answered(&id(&name), InspectOutcome::Failed, now);
+        registry.container_responded(&id(&name), InspectOutcome::Failed, now);
     }
     let later = now + RETRY_MIN;
     assert_eq!(requests(&mut registry, later), ["a", "b"]);
     assert_eq!(registry.due_at(), None, "no slot for a third retry");
-    answer(&mut registry, &["a"], later);
+    respond(&mut registry, &["a"], later);
     assert_eq!(requests(&mut registry, later), ["c"]);
 }
 
@@ -104,14 +104,14 @@ fn a_due_retry_waits_for_a_free_slot_without_waking_up() {
     let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
     list(&mut registry, running(&["late"]), true);
     assert_eq!(requests(&mut registry, now), ["late"]);
-    registry.container_answered(&id("late"), InspectOutcome::Failed, now);
+    registry.container_responded(&id("late"), InspectOutcome::Failed, now);
     let names: Vec<String> = (0..REQUESTS_MAX).map(|n| format!("c{n}")).collect();
     names.iter().for_each(|name| registry.apply(DockerEventAction::Inspect(id(name))));
     assert_eq!(requests(&mut registry, now), names, "all slots are in use");
     let later = now + RETRY_MIN;
     assert_eq!(requests(&mut registry, later), [""; 0]);
-    assert_eq!(registry.due_at(), None, "only an answer frees a slot");
-    answer(&mut registry, &["c0"], later);
+    assert_eq!(registry.due_at(), None, "only a response frees a slot");
+    respond(&mut registry, &["c0"], later);
     assert_eq!((registry.due_at(), requests(&mut registry, later)), (Some(later), vec!["late".to_owned()]));
 }
 
@@ -120,7 +120,7 @@ fn a_rest_delays_the_list_but_no_event() {
     let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
     list(&mut registry, running(&["late"]), true);
     assert_eq!(requests(&mut registry, now), ["late"]);
-    registry.container_answered(&id("late"), InspectOutcome::Failed, now);
+    registry.container_responded(&id("late"), InspectOutcome::Failed, now);
     let end = now + RETRY_MIN * 2;
     registry.rest(end);
     assert_eq!(registry.due_at(), Some(end), "the retry is due earlier, but waits for the end of the rest");
@@ -133,13 +133,13 @@ fn a_rest_delays_the_list_but_no_event() {
 }
 
 #[test]
-fn a_late_answer_does_not_bring_a_removed_container_back() {
+fn a_late_response_does_not_bring_a_removed_container_back() {
     let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
     for _ in 0..3 * REQUESTS_MAX {
         registry.apply(DockerEventAction::Inspect(id("a")));
         assert_eq!(requests(&mut registry, now), ["a"]);
         registry.apply(DockerEventAction::Remove(id("a")));
-        answer(&mut registry, &["a"], now);
+        respond(&mut registry, &["a"], now);
     }
     assert!(registry.is_settled() && registry.take_facts().is_empty());
 }
@@ -148,12 +148,12 @@ fn a_late_answer_does_not_bring_a_removed_container_back() {
 fn a_list_removes_missing_containers_unless_an_event_named_them_since() {
     let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
     list(&mut registry, running(&["a", "b"]), true);
-    answer(&mut registry, &["a", "b"], now);
+    respond(&mut registry, &["a", "b"], now);
     let mark = registry.list_mark();
     registry.apply(DockerEventAction::Inspect(id("c")));
     registry.listed(mark, running(&["a"]), false);
     let _ = requests(&mut registry, now);
-    answer(&mut registry, &["c"], now);
+    respond(&mut registry, &["c"], now);
     let facts = registry.take_facts();
     let keys: Vec<String> = facts.keys().map(ToString::to_string).collect();
     assert_eq!(keys, ["container/a", "container/c"]);
@@ -164,7 +164,7 @@ fn after_a_later_list_only_changed_containers_are_inspected() {
     let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
     list(&mut registry, running(&["a", "b"]), true);
     let _ = requests(&mut registry, now);
-    answer(&mut registry, &["a", "b"], now);
+    respond(&mut registry, &["a", "b"], now);
     assert!(registry.is_changed() && registry.take_facts().len() == 2);
     list(
         &mut registry,
@@ -172,8 +172,8 @@ fn after_a_later_list_only_changed_containers_are_inspected() {
         false,
     );
     assert_eq!(requests(&mut registry, now), ["a"]);
-    answer(&mut registry, &["a"], now);
-    assert!(!registry.is_changed(), "the answer equals what was known");
+    respond(&mut registry, &["a"], now);
+    assert!(!registry.is_changed(), "the response equals what was known");
 }
 
 #[test]
@@ -196,8 +196,8 @@ fn images_come_and_go_with_their_containers() {
     let made = Container { image_id: Some(image_id("i1")), ..container("a", ContainerState::Running) };
     list(&mut registry, vec![made.clone()], true);
     assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
-    registry.image_answered(&image_id("i1"), InspectOutcome::Found(image("t:1")));
-    registry.container_answered(&id("a"), InspectOutcome::Found(made), now);
+    registry.image_responded(&image_id("i1"), InspectOutcome::Found(image("t:1")));
+    registry.container_responded(&id("a"), InspectOutcome::Found(made), now);
     assert_eq!(registry.take_facts().len(), 2);
 
     let named = |name: &str| DockerEventAction::Images { id: None, names: vec![name.to_owned()] };
@@ -205,7 +205,7 @@ fn images_come_and_go_with_their_containers() {
     assert!(registry.is_settled());
     registry.apply(named("t:1"));
     assert_eq!(requests(&mut registry, now), ["image:i1"]);
-    registry.image_answered(&image_id("i1"), InspectOutcome::Gone);
+    registry.image_responded(&image_id("i1"), InspectOutcome::Gone);
     let facts = registry.take_facts();
     let nameless = Image { tags: Vec::new(), ..image("") };
     assert_eq!(facts.get(&FactKey::Image(image_id("i1"))), Some(&Fact::Image(nameless)));
@@ -224,7 +224,7 @@ fn each_container_has_its_first_process_if_it_is_known() {
     let now = Instant::now();
     assert_eq!(requests(&mut registry, now).len(), listed.len());
     let found = Container { init_pid: Some(7), ..container("known", Running) };
-    registry.container_answered(&id("known"), InspectOutcome::Found(found), now);
+    registry.container_responded(&id("known"), InspectOutcome::Found(found), now);
     let want = [
         ("exit", ContainerInit::Stopped),
         ("known", ContainerInit::Pid(7)),
@@ -242,9 +242,9 @@ fn an_image_that_the_daemon_refuses_is_asked_for_again_only_after_a_while() {
     let made = || vec![Container { image_id: Some(image.clone()), ..container("a", ContainerState::Exited(0)) }];
     list(&mut registry, made(), true);
     assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
-    registry.image_answered(&image, InspectOutcome::Refused);
+    registry.image_responded(&image, InspectOutcome::Refused);
     assert!(registry.problem().images_refused);
-    registry.container_answered(&id("a"), InspectOutcome::Found(made().remove(0)), now);
+    registry.container_responded(&id("a"), InspectOutcome::Found(made().remove(0)), now);
     list(&mut registry, made(), false);
     assert_eq!(requests(&mut registry, now), [""; 0]);
     registry.retry_refused();
@@ -252,7 +252,7 @@ fn an_image_that_the_daemon_refuses_is_asked_for_again_only_after_a_while() {
     assert_eq!(requests(&mut registry, now), ["image:i1"]);
     let tags = vec!["t:1".to_owned()];
     let found = Image { tags, size_bytes: 1, ..Image::new(image.clone()) };
-    registry.image_answered(&image, InspectOutcome::Found(found));
+    registry.image_responded(&image, InspectOutcome::Found(found));
     assert!(!registry.problem().images_refused);
     list(&mut registry, Vec::new(), false);
     assert!(registry.take_facts().is_empty());
@@ -270,8 +270,8 @@ fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
     let named = Image { tags: vec!["web:1".to_owned()], size_bytes: 1, ..Image::new(image.clone()) };
     list(&mut registry, vec![made("web:1")], true);
     assert_eq!(requests(&mut registry, now), ["image:i1", "a"]);
-    registry.image_answered(&image, InspectOutcome::Found(named));
-    registry.container_answered(&id("a"), InspectOutcome::Found(made("web:1")), now);
+    registry.image_responded(&image, InspectOutcome::Found(named));
+    registry.container_responded(&id("a"), InspectOutcome::Found(made("web:1")), now);
     list(&mut registry, vec![made("web:1")], false);
     assert!(registry.is_settled(), "nothing has changed");
 
@@ -280,9 +280,9 @@ fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
     assert_eq!(requests(&mut registry, now), ["image:i1"], "after a new connection");
     list(&mut registry, vec![made("sha256:i1")], false);
     let named = Image { tags: vec!["web:1".to_owned()], size_bytes: 1, ..Image::new(image.clone()) };
-    registry.image_answered(&image, InspectOutcome::Found(named));
+    registry.image_responded(&image, InspectOutcome::Found(named));
     list(&mut registry, vec![made("sha256:i1")], false);
     assert_eq!(requests(&mut registry, now), ["image:i1"], "after a list has shown the id");
-    registry.image_answered(&image, InspectOutcome::Gone);
+    registry.image_responded(&image, InspectOutcome::Gone);
     assert_eq!(registry.take_facts()[&FactKey::Container(id("a"))], Fact::Container(made("i1")));
 }

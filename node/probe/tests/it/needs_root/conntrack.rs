@@ -14,7 +14,7 @@ use probe::connections::conntrack::{
 use probe::connections::netlink::DumpExtent;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use topology::model::fact::Protocol;
-use world::{Connection, Question, TestNetwork, addr};
+use world::{Connection, HistoryQuery, TestNetwork, addr};
 
 /// Longest wait for an event.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// TCP connections and UDP sockets of all tested kinds. They stay open.
 struct Traffic {
     _tcp: Vec<Connection>,
-    _udp: Vec<Question>,
+    _udp: Vec<HistoryQuery>,
 }
 
 fn traffic(world: &TestNetwork) -> Traffic {
@@ -125,8 +125,8 @@ fn flush(world: &TestNetwork) {
         message[4..6].copy_from_slice(&delete_entry.to_ne_bytes());
         message[6..8].copy_from_slice(&request_and_acknowledge.to_ne_bytes());
         netlink.send_to(&message, &netlink_sys::SocketAddr::new(0, 0), 0).expect("the kernel reads it");
-        let (answer, _) = netlink.recv_from_full().expect("an answer");
-        assert_eq!(answer[16..20], [0; 4], "the kernel's answer to the deletion");
+        let (response, _) = netlink.recv_from_full().expect("a response");
+        assert_eq!(response[16..20], [0; 4], "the kernel's response to the deletion");
     });
 }
 
@@ -160,7 +160,7 @@ fn events_and_dump_give_the_same_translations() {
     let dumped = dumped(&world);
     let mut table = ConntrackTable::default();
     // For translated TCP, events arrive only when an entry is new or removed, so the table from events does not know whether
-    // a connection was answered. Therefore this test compares the translations and not the flags.
+    // a connection was served. Therefore this test compares the translations and not the flags.
     follow(&mut listener, &mut table, |table| table.len() == dumped.len());
     for (protocol, client, named, server, appears) in [
         (Protocol::Tcp, "10.40.0.2:40001", "10.40.0.1:8080", "10.41.0.2:80", "10.40.0.2:40001"),
@@ -201,14 +201,14 @@ fn a_queue_overflow_is_reported_and_a_dump_corrects_the_table() {
     const FLOWS: u16 = 200; // more events than the listener's buffer can hold
     let world = TestNetwork::new();
     let mut listener = listen(&world, ConntrackListenerOptions { buffer_bytes: 4096, ..options() });
-    let Question { there, mut here } = world.ask(20000, "10.41.0.2:53", "10.41.0.2:53");
+    let HistoryQuery { there, mut here } = world.ask(20000, "10.41.0.2:53", "10.41.0.2:53");
     let mut kept = vec![there];
     for port in 20001..20000 + FLOWS {
         let there = world.client.run(move || std::net::UdpSocket::bind(("10.40.0.2", port)).expect("the port is free"));
-        let question = Question { there, here };
-        question.exchange(addr("10.41.0.2:53"));
-        here = question.here;
-        kept.push(question.there);
+        let query = HistoryQuery { there, here };
+        query.exchange(addr("10.41.0.2:53"));
+        here = query.here;
+        kept.push(query.there);
     }
     let mut changes = Vec::new();
     let received = listener.receive(&mut changes).expect("a loss is no error");

@@ -4,7 +4,7 @@ use hyper::http::request::Builder;
 use hyper::{Method, Request};
 use proptest::prelude::*;
 use proptest::sample::select;
-use testkit::synthetic::client::{Answer, Client, compressed, websocket};
+use testkit::synthetic::client::{Client, Response, compressed, websocket};
 use testkit::synthetic::{in_time, random};
 use topology::ViewKind;
 
@@ -58,7 +58,7 @@ const FORGED: [(&str, &str); 14] = [
     ("if-none-match", "*"),
 ];
 
-/// How the client asks for the answer.
+/// How the client asks for the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Transport {
     Plain,
@@ -68,7 +68,7 @@ pub(super) enum Transport {
 
 pub(super) const TRANSPORTS: [Transport; 3] = [Transport::Plain, Transport::Compressed, Transport::WebSocket];
 
-/// The header that contains the login of the asking tenant.
+/// The header that contains the token of the asking tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Credentials {
     None,
@@ -109,23 +109,23 @@ impl Attempt {
         Self { asker, method: Method::GET, target: OWN, route, kind, transport, credentials, forged: Vec::new() }
     }
 
-    /// Sends the request, and checks that the answer reveals nothing of the other tenant. Without a login, the answer must not reveal
+    /// Sends the request, and checks that the response reveals nothing of the other tenant. Without a token, the response must not reveal
     /// the own tenant either. For a stream, the body of the result is the first message.
-    pub(super) async fn check(&self, client: &mut Client, twins: &[Twin; 2]) -> Answer {
+    pub(super) async fn check(&self, client: &mut Client, twins: &[Twin; 2]) -> Response {
         let (own, other) = (&twins[self.asker], &twins[1 - self.asker]);
         let request = self.request(own, other);
         let sent = format!("{:?} {:?}", request.uri_ref(), request.headers_ref()).to_lowercase();
-        let mut answer = client.send_with_body(request, if self.method == Method::POST { "{}" } else { "" }).await;
-        if let Some(mut stream) = answer.stream.take() {
-            answer.body = in_time("the first message", stream.next()).await.unwrap_or_default();
+        let mut response = client.send_with_body(request, if self.method == Method::POST { "{}" } else { "" }).await;
+        if let Some(mut stream) = response.stream.take() {
+            response.body = in_time("the first message", stream.next()).await.unwrap_or_default();
         }
-        let received = format!("{:?} {}", answer.headers, answer.body).to_lowercase();
+        let received = format!("{:?} {}", response.headers, response.body).to_lowercase();
         let strangers = [Some(other), (self.credentials == Credentials::None).then_some(own)];
         // An error may quote the request.
         for secret in strangers.into_iter().flatten().flat_map(Twin::secrets).filter(|secret| !sent.contains(secret)) {
-            assert!(!received.contains(&secret), "the answer to {self:?} contains {secret}: {received:.600}");
+            assert!(!received.contains(&secret), "the response to {self:?} contains {secret}: {received:.600}");
         }
-        answer
+        response
     }
 
     fn request(&self, own: &Twin, other: &Twin) -> Builder {

@@ -21,7 +21,7 @@ static ROUTER: LazyLock<String> = LazyLock::new(|| {
         .collect()
 });
 
-/// The routes whose answers to `GET` contain markers. They prove that the tests can see markers.
+/// The routes whose responses to `GET` contain markers. They prove that the tests can see markers.
 pub(super) const WITH_MARKERS: [&str; 13] = [
     "/api/topology/{t}",
     "/api/topology/{t}/ws",

@@ -1,7 +1,7 @@
 //! Two tenants that are equal in everything that a customer can choose: the keys, names and addresses of hosts, the ids of containers,
 //! and the invited person. Only a marker in their facts differs.
 
-use access::Login;
+use access::TokenClaims;
 use accounts::TenantLimits;
 use gossip::PeerId;
 use gossip_net::service::{Keypair, UplinkRole};
@@ -27,7 +27,7 @@ pub(super) async fn twins(service: &Service, names: [&str; 2], hosts: u32) -> [T
 }
 
 impl Twin {
-    async fn start(service: &Service, name: &str, keys: &[Keypair], person: &Login) -> Self {
+    async fn start(service: &Service, name: &str, keys: &[Keypair], person: &TokenClaims) -> Self {
         let limits = TenantLimits { requests_per_second: 100_000, browsers: 200, ..TenantLimits::default() };
         let mut tenant = service.add_tenant(name, limits).await;
         tenant.login = tenant.key.sign(person);
@@ -62,7 +62,7 @@ impl Twin {
     }
 
     /// The used memory of each host, in bytes.
-    pub(super) fn marker_in_gauges(&self) -> String {
+    pub(super) fn marker_in_metrics(&self) -> String {
         (u64::from(self.marker) * 1024).to_string()
     }
 
@@ -76,7 +76,7 @@ impl Twin {
         let token = &self.tenant.token;
         [
             self.marker(),
-            self.marker_in_gauges(),
+            self.marker_in_metrics(),
             self.tenant.name.clone(),
             token.tenant.to_string(),
             token.id.to_string(),

@@ -11,7 +11,7 @@ use topology::model::fact::{Container, ContainerState};
 use topology::model::graph::HostGraph;
 use topology::{ContainerId, Timestamp};
 
-use super::known_container::{KnownContainer, Phase, is_tracked, source_answers};
+use super::known_container::{KnownContainer, Phase, is_tracked, source_responses};
 use super::{Comparison, START_DURATION};
 use crate::relations::change_log::{ChangeId, ChangeLog};
 use crate::relations::stored_map::StoredMap;
@@ -93,7 +93,7 @@ impl KnownContainers {
         self.changed_at.get(subject).is_some_and(|uptime| time.since(*uptime) < SETTLING_DURATION)
     }
 
-    /// Whether the facts lack the description of a container with this stable name, because its runtime does not answer.
+    /// Whether the facts lack the description of a container with this stable name, because its runtime does not respond.
     pub(super) fn is_undescribed(&self, subject: &End, graph: &HostGraph) -> bool {
         let mut of_subject = self.known.iter().filter(|(_, it)| it.subject == *subject);
         of_subject.any(|(id, _)| !graph.containers.get(id).is_some_and(|container| is_tracked(container)))
@@ -132,7 +132,7 @@ impl Comparer<'_> {
                 }
             }
             (Some(Phase::Running), Phase::Running) if !has_started => {}
-            // It has only been missing from the facts while its runtime did not answer.
+            // It has only been missing from the facts while its runtime did not respond.
             (Some(_), Phase::Running) if is_same_run => drop(self.take_step(|step| step.id == *id && !step.is_start)),
             (Some(_), Phase::Running) => self.restart(id, &new),
             (Some(Phase::Running), _) => self.end(id, &new, ChangeKind::ContainerStopped, stop_reason(container)),
@@ -145,17 +145,17 @@ impl Comparer<'_> {
         let Some(mut old) = self.containers.known.get(id).cloned() else { return };
         let Comparison { graph, time, .. } = self.comparison;
         let was_seen = self.containers.seen.contains(id);
-        if source_answers(graph, &old.source).unwrap_or(was_seen || time.uptime >= START_DURATION) {
+        if source_responses(graph, &old.source).unwrap_or(was_seen || time.uptime >= START_DURATION) {
             self.containers.known.remove(id);
             if matches!(old.phase, Phase::Running | Phase::Stopped) {
                 self.end(id, &old, ChangeKind::ContainerGone, "");
             }
             self.containers.seen.remove(id);
         } else if was_seen && old.phase == Phase::Running {
-            // While a runtime does not answer, the facts have only those of its containers that have processes.
+            // While a runtime does not respond, the facts have only those of its containers that have processes.
             old.phase = Phase::Stopped;
             self.containers.known.insert(id.clone(), old.clone());
-            self.end(id, &old, ChangeKind::ContainerStopped, "its runtime does not answer");
+            self.end(id, &old, ChangeKind::ContainerStopped, "its runtime does not respond");
         }
     }
 

@@ -115,7 +115,7 @@ impl KnownPorts {
         self.find_differences(&current, comparison, containers);
         self.report_differences(&current, comparison.time, containers, log);
 
-        // A runtime that answers late shows more of what has existed before the first start.
+        // A runtime that responds late shows more of what has existed before the first start.
         let is_adopting = containers.adopted_at.is_some_and(|at| comparison.time.since(at) < BASELINE_DURATION);
         let (time, mut earlier) = (comparison.time, std::mem::take(&mut self.candidates));
         for (key, current) in current.into_iter().filter(|(_, it)| it.is_owner_known) {

@@ -1,5 +1,5 @@
 //! Finds the clients of an incoming flow whose address shows only their host: loopback, masquerade, or a shared namespace.
-//! The outgoing flows of that host show which of its parties connect to the server.
+//! The outgoing flows of that host show which of its endpoints connect to the server.
 
 use foldhash::HashMap;
 use topology::cluster::HostEntry;

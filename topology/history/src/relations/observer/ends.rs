@@ -18,14 +18,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use topology::cluster::HostEntry;
-use topology::cluster::sums::sum_address;
+use topology::cluster::aggregates::aggregate_address;
 use topology::model::fact::{Direction, Flow, FlowKey};
 use topology::model::usage::FlowUsage;
-use topology::{Cluster, HostId, Party, Timestamp};
+use topology::{Cluster, Endpoint, HostId, Timestamp};
 
 use super::clients::ClientFlows;
+use super::endpoint_names::{EndpointNames, ServerPort, is_starting, lacks_name};
 use super::known_flows::{KnownFlow, KnownFlows};
-use super::party_names::{PartyNames, ServerPort, is_starting, lacks_name};
 use super::recent_ends::{Place, RecentEnd, RecentEnds};
 use super::shares::Origin;
 use super::waiting::{LocalEnd, WaitingUsage};
@@ -69,7 +69,7 @@ pub(super) struct EndFinder<'a> {
 struct Search<'a> {
     cluster: &'a Cluster,
     own: &'a HostEntry,
-    names: PartyNames<'a>,
+    names: EndpointNames<'a>,
     clients: ClientFlows<'a>,
     recent: &'a mut RecentEnds,
     now: Duration,
@@ -85,7 +85,7 @@ impl<'a> EndFinder<'a> {
         recent: &'a mut RecentEnds,
         now: Duration,
     ) -> Self {
-        let (names, clients) = (PartyNames::new(cluster), ClientFlows::default());
+        let (names, clients) = (EndpointNames::new(cluster), ClientFlows::default());
         Self {
             flows,
             search: cluster.host(own).map(|own| Search {
@@ -108,14 +108,14 @@ impl<'a> EndFinder<'a> {
     pub(super) fn find(&mut self, waiting: &mut WaitingUsage) -> Outcome {
         let Some(search) = &mut self.search else { return Outcome::Uncertain(None) };
         let usage = &waiting.usage;
-        let sum = FlowKey { remote: sum_address(usage.via.map(|via| via.port())), ..usage.key };
+        let aggregate = FlowKey { remote: aggregate_address(usage.via.map(|via| via.port())), ..usage.key };
         if let Some(known) = self.flows.get_mut(&usage.key) {
             return search.find(waiting, known);
         }
-        if let Some(sum) = self.flows.get_mut(&sum).filter(|_| search.is_public(usage.key.remote)) {
-            // The addresses in a sum share only their local end.
-            (sum.remote_end, sum.since) = (None, waiting.since);
-            return search.find(waiting, sum);
+        if let Some(aggregate) = self.flows.get_mut(&aggregate).filter(|_| search.is_public(usage.key.remote)) {
+            // The addresses in an aggregate share only their local end.
+            (aggregate.remote_end, aggregate.since) = (None, waiting.since);
+            return search.find(waiting, aggregate);
         }
         let mut unknown = KnownFlow::default();
         unknown.local = search.own.owner_of(&Flow::new(usage.key, 0, usage.netns, Timestamp::default()));
@@ -138,7 +138,7 @@ impl<'a> Search<'a> {
                 self.find_at(waiting, &mut known.clone(), [Duration::MAX; 2])
             };
         }
-        // The facts of a host arrive one after the other. So the wait for them begins again if the flow gets another party.
+        // The facts of a host arrive one after the other. So the wait for them begins again if the flow gets another endpoint.
         let waits_since = known.since.clamp(waiting.since, waiting.since.saturating_add(2 * START_WAIT));
         let ages = [waits_since, known.since.min(waiting.since)].map(|since| self.now.saturating_sub(since));
         self.find_at(waiting, known, ages)
@@ -170,10 +170,10 @@ impl<'a> Search<'a> {
             None if is_incoming && usage.key.remote.to_canonical().is_loopback() => {
                 self.with_clients_on(self.own, ends, usage, known, age)
             }
-            Some(Party::Host(host)) if is_incoming && let Some(host) = self.cluster.host(&host) => {
+            Some(Endpoint::Host(host)) if is_incoming && let Some(host) = self.cluster.host(&host) => {
                 self.with_clients_on(host, ends, usage, known, age)
             }
-            Some(party) if party.peer().is_some() => self.with_party(&party, ends, usage, known, age),
+            Some(endpoint) if endpoint.peer().is_some() => self.with_endpoint(&endpoint, ends, usage, known, age),
             Some(_) => self.with_outside(ends, usage, known, flow_age),
             None if self.is_public(usage.key.remote) && age >= FACTS_WAIT => {
                 self.with_outside(ends, usage, known, flow_age)
@@ -203,42 +203,42 @@ impl<'a> Search<'a> {
     }
 
     fn owner_end(&mut self, usage: &FlowUsage, known: &KnownFlow, age: Duration) -> Option<LocalEnd> {
-        let Some(party) = &known.local else {
+        let Some(endpoint) = &known.local else {
             let end = self.names.of_namespace(&self.own.graph, usage.netns);
             return end.filter(|end| end.kind == EndKind::Service).map(|end| LocalEnd { end, program: None });
         };
-        if lacks_name(party) && age < FACTS_WAIT {
+        if lacks_name(endpoint) && age < FACTS_WAIT {
             return None;
         }
         let port =
             (usage.key.direction == Direction::Incoming).then_some((usage.netns, usage.key.protocol, usage.key.port));
-        let party = if self.own.is_docker_proxy(party) { &self.behind_proxy(usage)?.0 } else { party };
+        let endpoint = if self.own.is_docker_proxy(endpoint) { &self.behind_proxy(usage)?.0 } else { endpoint };
         let program =
-            if let Party::Process { process, .. } = party { Some(process.name.as_str().into()) } else { None };
-        Some(LocalEnd { end: self.names.of_party(party, port)?, program })
+            if let Endpoint::Process { process, .. } = endpoint { Some(process.name.as_str().into()) } else { None };
+        Some(LocalEnd { end: self.names.of_endpoint(endpoint, port)?, program })
     }
 
     /// The server and the port to which a docker-proxy forwards connections from loopback. Their flow has no edge.
-    fn behind_proxy(&mut self, usage: &FlowUsage) -> Option<(Party, u16)> {
+    fn behind_proxy(&mut self, usage: &FlowUsage) -> Option<(Endpoint, u16)> {
         let flows = self.clients.find(self.own, &self.own.graph.peer, usage, (None, usage.key.port));
         let (_, edge) = flows.first().filter(|_| usage.key.direction == Direction::Incoming)?;
         Some((edge.server.clone(), edge.server_socket.1))
     }
 
-    /// The remote end is `party`, which is in the cluster.
-    fn with_party(
+    /// The remote end is `endpoint`, which is in the cluster.
+    fn with_endpoint(
         &mut self,
-        party: &Party,
+        endpoint: &Endpoint,
         ends: FoundEnds,
         usage: &FlowUsage,
         known: &mut KnownFlow,
         age: Duration,
     ) -> Outcome {
-        if (matches!(party, Party::Host(_)) || is_starting(party)) && age < FACTS_WAIT {
+        if (matches!(endpoint, Endpoint::Host(_)) || is_starting(endpoint)) && age < FACTS_WAIT {
             return Outcome::Uncertain(None);
         }
         if known.remote_end.is_none() {
-            known.remote_end = self.names.of_party(party, remote_port(usage, known));
+            known.remote_end = self.names.of_endpoint(endpoint, remote_port(usage, known));
         }
         match known.remote_end.clone() {
             Some(end) => self.confirmed(end, ends, usage),
@@ -266,7 +266,7 @@ impl<'a> Search<'a> {
         }
         flows.dedup_by_key(|(flow, _)| flow.key.owner);
         let mut clients: Vec<_> =
-            flows.iter().filter_map(|(_, edge)| self.names.of_party(&edge.client, None)).collect();
+            flows.iter().filter_map(|(_, edge)| self.names.of_endpoint(&edge.client, None)).collect();
         clients.sort_unstable();
         clients.dedup();
         if clients.is_empty() && age < FACTS_WAIT {
@@ -280,7 +280,7 @@ impl<'a> Search<'a> {
             [_] => clients.pop(),
             _ => Some(self.names.shared(End::several_clients(host.graph.name()))),
         };
-        match around.or_else(|| self.names.of_party(&Party::Host(host.graph.peer.clone()), None)) {
+        match around.or_else(|| self.names.of_endpoint(&Endpoint::Host(host.graph.peer.clone()), None)) {
             Some(end) => self.confirmed(end, FoundEnds { clients, ..ends }, usage),
             None => wait_for_facts(age, None),
         }
@@ -296,7 +296,7 @@ impl<'a> Search<'a> {
     ) -> Outcome {
         let address = usage.key.remote.to_canonical();
         let is_server = usage.key.direction == Direction::Outgoing;
-        let is_private = matches!(known.remote, Some(Party::Unknown { .. }));
+        let is_private = matches!(known.remote, Some(Endpoint::Unknown { .. }));
         ends.origin = if is_private { Origin::PrivateNetwork } else { Origin::Internet };
         let recent = self.recent.get(&place(&ends, usage), self.now);
         let name = self.dns_name(usage, known, recent.as_ref()).filter(|_| is_server);

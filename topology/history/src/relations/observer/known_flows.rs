@@ -1,4 +1,4 @@
-//! The flows of this host with their parties. They stay known for a while after the flow or one of its parties has ended.
+//! The flows of this host with their endpoints. They stay known for a while after the flow or one of its endpoints has ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use topology::cluster::HostEntry;
 use topology::cluster::resolve::Edge;
 use topology::model::fact::{Flow, FlowKey, RemoteName};
 use topology::model::graph::HostGraph;
-use topology::{Netns, Party, Timestamp};
+use topology::{Endpoint, Netns, Timestamp};
 
 use super::End;
-use super::party_names::is_starting;
+use super::endpoint_names::is_starting;
 use super::waiting::LocalEnd;
 
 /// Time for which a removed flow stays known. Its last usage can arrive and wait during this time.
@@ -29,18 +29,18 @@ pub(super) struct KnownFlows {
     readings: u64,
 }
 
-/// The most precise parties that the cluster has had for a flow.
+/// The most precise endpoints that the cluster has had for a flow.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KnownFlow {
     /// For a flow that a docker-proxy has accepted, this is the container behind the proxy, if the flow has an edge.
-    pub(super) local: Option<Party>,
-    pub(super) remote: Option<Party>,
+    pub(super) local: Option<Endpoint>,
+    pub(super) remote: Option<Endpoint>,
     /// See [`Edge::server_socket`]. `None` if the flow has never had an edge.
     pub(super) server_socket: Option<(Option<Netns>, u16)>,
     pub(super) names: Option<Arc<RemoteName>>,
     /// See [`HostEntry::is_proxy_hop`].
     pub(super) is_proxy_hop: bool,
-    /// When the flow began, or got another remote party.
+    /// When the flow began, or got another remote endpoint.
     pub(super) since: Duration,
     /// A cache for the end of `local`.
     pub(super) local_end: Option<LocalEnd>,
@@ -90,12 +90,12 @@ impl KnownFlows {
 impl KnownFlow {
     fn take_edge(&mut self, edge: &Edge, now: Duration) {
         self.is_proxy_hop = false;
-        self.set_local(edge.local_party());
-        let remote = match (edge.remote_party(), &*edge.servers) {
-            (Party::Host(_), [only_server]) => only_server,
+        self.set_local(edge.local_endpoint());
+        let remote = match (edge.remote_endpoint(), &*edge.servers) {
+            (Endpoint::Host(_), [only_server]) => only_server,
             (remote, _) => remote,
         };
-        // If the remote party ends or its host is forgotten, the connections still have led to this party.
+        // If the remote endpoint ends or its host is forgotten, the connections still have led to this endpoint.
         if self.remote.as_ref().is_some_and(|known| precision(known) > precision(remote)) {
             return;
         }
@@ -108,8 +108,8 @@ impl KnownFlow {
     fn take_owner(&mut self, own: &HostEntry, flow: &Flow) {
         self.is_proxy_hop |= own.is_proxy_hop(flow);
         // While a container starts, older flows with its address lead to it, or to its host. That edge is withdrawn later.
-        let is_withdrawn = |party: &mut Party| {
-            party.peer() == Some(&own.graph.peer) && (matches!(party, Party::Host(_)) || is_starting(party))
+        let is_withdrawn = |endpoint: &mut Endpoint| {
+            endpoint.peer() == Some(&own.graph.peer) && (matches!(endpoint, Endpoint::Host(_)) || is_starting(endpoint))
         };
         if self.remote.take_if(is_withdrawn).is_some() {
             self.remote_end = None;
@@ -119,17 +119,17 @@ impl KnownFlow {
         }
     }
 
-    fn set_local(&mut self, party: &Party) {
+    fn set_local(&mut self, endpoint: &Endpoint) {
         // The fact of a container can be removed before that of its process.
         let has_lost_container =
-            party.container().is_none() && self.local.as_ref().and_then(Party::container).is_some();
-        if self.local.as_ref() != Some(party) && !has_lost_container {
-            (self.local, self.local_end) = (Some(party.clone()), None);
+            endpoint.container().is_none() && self.local.as_ref().and_then(Endpoint::container).is_some();
+        if self.local.as_ref() != Some(endpoint) && !has_lost_container {
+            (self.local, self.local_end) = (Some(endpoint.clone()), None);
         }
     }
 
     fn take_names(&mut self, graph: &HostGraph, flow: &Flow) {
-        if self.remote.as_ref().and_then(Party::peer).is_none()
+        if self.remote.as_ref().and_then(Endpoint::peer).is_none()
             && let Some(names) = graph.names.get(&flow.key.remote.to_canonical())
             && names.received_by(flow.netns).next().is_some()
         {
@@ -138,11 +138,11 @@ impl KnownFlow {
     }
 }
 
-fn precision(party: &Party) -> u8 {
-    match party {
-        Party::Service(_) | Party::Unknown { .. } | Party::Internet => 0,
-        Party::Host(_) => 1,
-        Party::Process { process, container: None, .. } if process.container.is_some() => 2,
-        Party::Container { .. } | Party::Process { .. } => 3,
+fn precision(endpoint: &Endpoint) -> u8 {
+    match endpoint {
+        Endpoint::Service(_) | Endpoint::Unknown { .. } | Endpoint::Internet => 0,
+        Endpoint::Host(_) => 1,
+        Endpoint::Process { process, container: None, .. } if process.container.is_some() => 2,
+        Endpoint::Container { .. } | Endpoint::Process { .. } => 3,
     }
 }

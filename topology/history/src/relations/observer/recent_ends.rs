@@ -1,6 +1,6 @@
 //! Remembers which end a local end has last found at an address.
 //!
-//! An address loses its DNS name if a program keeps an answer for longer than the probe does. It loses its container or
+//! An address loses its DNS name if a program keeps a response for longer than the probe does. It loses its container or
 //! program if the peer of its host stops. Without this memory, the same relation would return as a new outside destination.
 
 use std::net::IpAddr;

@@ -22,7 +22,7 @@ fn flow(pid: u32, port: u16) -> Fact {
 
 #[test]
 fn each_view_has_only_the_changes_that_it_shows() {
-    let summary = Fact::Summary(GaugeSummary { at: START, cpu: 1, memory_kib: 2, load1: 3 });
+    let summary = Fact::Summary(MetricSummary { at: START, cpu: 1, memory_kib: 2, load1: 3 });
     let (put, remove) = (FactChange::put, |fact: Fact| FactChange::Remove(fact.key()));
     let cases = [
         // what happens, its changes, the views that change: hosts, containers, processes

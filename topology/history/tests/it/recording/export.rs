@@ -25,7 +25,7 @@ fn incident() -> Peer {
             ["a", "b"].into_iter().for_each(|host| peer.add_host(host));
         }
         peer.now = minute(number);
-        peer.writer.add_gauges(&id("a"), SyntheticHost::new(0, 1).gauges(peer.now));
+        peer.writer.add_metrics(&id("a"), SyntheticHost::new(0, 1).metrics(peer.now));
         peer.remove("a", container_key(&format!("c{}", number - 1)));
         peer.put("a", [container(&format!("c{number}"))]);
         if number == 40 {
@@ -73,7 +73,7 @@ fn an_export_has_the_moments_of_its_period_and_no_others() {
         assert!(got.cluster.host(&id("late")).is_none());
         if got.is_recorded {
             assert_eq!(recorded_hosts(&got.cluster), recorded_hosts(&want.cluster), "minute {number}");
-            let [got, want] = [got, want].map(|it| format!("{:?}", it.cluster.host(&id("a")).unwrap().gauges));
+            let [got, want] = [got, want].map(|it| format!("{:?}", it.cluster.host(&id("a")).unwrap().metrics));
             assert_eq!(got, want, "minute {number}");
         }
     }
@@ -159,7 +159,7 @@ fn hosts_with_malformed_or_huge_rows_are_unknown() {
         ("snapshots SET entries", pack(&vec![0; 17 << 20]), unknown),
         ("snapshots SET entries", pack(b"\x04host\x02\xff\xff\xff\xff"), "a(c18) b()"),
         ("log SET records", b"junk".to_vec(), unknown),
-        ("samples SET gauges", pack(&[0xff; 100]), "host-a(c18) host-b(db)"),
+        ("samples SET metrics", pack(&[0xff; 100]), "host-a(c18) host-b(db)"),
         ("minutes SET moments", vec![0xff; 100], "host-a(c18) host-b(db)"),
     ];
     for (column, value, want) in cases {

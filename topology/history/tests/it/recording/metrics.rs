@@ -1,19 +1,19 @@
-//! Stored gauges and summaries.
+//! Stored metrics and summaries.
 
 use history::recording::{Measured, POINTS_MAX};
 use topology::demo::synthetic::SyntheticHost;
 use topology::describe::summary::Summary;
-use topology::model::gauges::{ByteRate, ContainerGauges, FlowGauges, Gauges, HostGauges, ProcessGauges};
+use topology::model::metrics::{ByteRate, ContainerMetrics, FlowMetrics, HostMetrics, MetricBlock, ProcessMetrics};
 use topology::{ClockOffset, View, ViewKind, ViewOptions};
 
 use super::*;
 
 /// Blocks whose values depend on the number of the sample.
-fn blocks(at: Timestamp, number: u32) -> Vec<Gauges> {
+fn blocks(at: Timestamp, number: u32) -> Vec<MetricBlock> {
     let (containers, pids) = (vec![ContainerId::new("web").unwrap().prefix()], vec![7, 100 + number]);
     vec![
-        Gauges::Host(HostGauges { at, cpu: number, memory_kib: 2, load1: 300, ..HostGauges::default() }),
-        Gauges::Containers(ContainerGauges {
+        MetricBlock::Host(HostMetrics { at, cpu: number, memory_kib: 2, load1: 300, ..HostMetrics::default() }),
+        MetricBlock::Containers(ContainerMetrics {
             at,
             containers,
             cpu: vec![50],
@@ -24,8 +24,14 @@ fn blocks(at: Timestamp, number: u32) -> Vec<Gauges> {
             disk_read: vec![ByteRate::new(0)],
             disk_written: vec![ByteRate::new(7)],
         }),
-        Gauges::Processes(ProcessGauges { at, pids, cpu: vec![1, 2], memory_kib: vec![3, 4], open_files: vec![] }),
-        Gauges::Flows(FlowGauges { at, serials: vec![5], sent: vec![number.into()], ..FlowGauges::default() }),
+        MetricBlock::Processes(ProcessMetrics {
+            at,
+            pids,
+            cpu: vec![1, 2],
+            memory_kib: vec![3, 4],
+            open_files: vec![],
+        }),
+        MetricBlock::Flows(FlowMetrics { at, serials: vec![5], sent: vec![number.into()], ..FlowMetrics::default() }),
     ]
 }
 
@@ -34,9 +40,9 @@ fn with_samples(samples: u32) -> Peer {
     let mut peer = Peer::with_hosts(&["a", "b"], 64 * MIB);
     peer.writer.set_clock(&id("b"), ClockOffset { ahead_ms: 3_600_000 });
     for number in 0..samples {
-        peer.writer.add_gauges(&id("a"), blocks(peer.now, number));
+        peer.writer.add_metrics(&id("a"), blocks(peer.now, number));
         let summary =
-            GaugeSummary { at: Timestamp(peer.now.0 + 3_600_000), cpu: 100 * number, memory_kib: 1, load1: 0 };
+            MetricSummary { at: Timestamp(peer.now.0 + 3_600_000), cpu: 100 * number, memory_kib: 1, load1: 0 };
         peer.put("b", (number % 2 == 0).then_some(Fact::Summary(summary)));
         peer.wait(15 * SECOND);
     }
@@ -94,22 +100,22 @@ fn a_long_chart_has_a_limited_number_of_points_over_the_whole_recording() {
 }
 
 #[test]
-fn a_moment_has_the_gauges_of_its_last_two_minutes() {
+fn a_moment_has_the_metrics_of_its_last_two_minutes() {
     let peer = with_samples(30);
     let mut replay = Replay::new(peer.recording.clone());
     for sample in [25, 8, 9] {
         let moment = replay.go_to(Timestamp(time_of(sample).0 + SECOND)).unwrap();
-        let gauges = &moment.cluster.host(&id("a")).unwrap().gauges;
-        assert!(gauges.host().map(|block| block.at).eq((sample - 8..=sample).map(time_of)));
-        assert_eq!(gauges.flow(5).map(|flow| flow.sent), Some(sample));
+        let metrics = &moment.cluster.host(&id("a")).unwrap().metrics;
+        assert!(metrics.host().map(|block| block.at).eq((sample - 8..=sample).map(time_of)));
+        assert_eq!(metrics.flow(5).map(|flow| flow.sent), Some(sample));
     }
-    assert!(!replay.go_to(Timestamp(0)).unwrap().cluster.host(&id("a")).unwrap().has_gauges());
+    assert!(!replay.go_to(Timestamp(0)).unwrap().cluster.host(&id("a")).unwrap().has_metrics());
 }
 
 #[test]
 fn the_nodes_of_a_moment_have_the_metrics_that_they_had_then() {
     let (mut peer, host) = (Peer::with_file("map.db", MIB), SyntheticHost::new(0, 1));
-    peer.writer.add_gauges(&id("a"), host.gauges(Timestamp(START.0 - SECOND)));
+    peer.writer.add_metrics(&id("a"), host.metrics(Timestamp(START.0 - SECOND)));
     peer.put("a", host.facts());
     let (live, past) = (peer.writer.cluster(), peer.moment(START).cluster);
     for kind in [ViewKind::Hosts, ViewKind::Containers, ViewKind::Processes] {

@@ -105,7 +105,7 @@ fn scaling_is_no_replacement() {
 }
 
 #[test]
-fn what_exists_at_the_first_start_is_not_new_even_if_docker_answers_late() {
+fn what_exists_at_the_first_start_is_not_new_even_if_docker_responds_late() {
     let mut peer = Peer::new();
     peer.set_docker(SourceState::Off);
     let sshd = peer.spawn("sshd");
@@ -154,12 +154,12 @@ fn a_restart_of_the_peer_reports_only_what_has_changed_in_its_downtime() {
 }
 
 #[test]
-fn containers_are_not_gone_while_docker_does_not_answer() {
+fn containers_are_not_gone_while_docker_does_not_respond() {
     let mut peer = Peer::new();
     peer.set_docker(SourceState::Ok);
     let [web, mut job] = ["web", "job"].map(|name| run_old(&mut peer, name, "a:1"));
     peer.stop(&mut job);
-    let answer = |peer: &mut Peer| {
+    let response = |peer: &mut Peer| {
         [&web, &job].iter().for_each(|it| peer.put(Fact::Container(it.container.clone().unwrap())));
         peer.set_docker(SourceState::Ok);
     };
@@ -170,7 +170,7 @@ fn containers_are_not_gone_while_docker_does_not_answer() {
         // The cgroup of a running container shows only its id.
         peer.put(Fact::Container(Container::new(web.container.clone().unwrap().id)));
         peer.pass(HOUR);
-        answer(peer);
+        response(peer);
     });
     assert_eq!(after_start, NOTHING);
 
@@ -178,7 +178,7 @@ fn containers_are_not_gone_while_docker_does_not_answer() {
         peer.set_docker(SourceState::Off);
         [&web, &job].iter().for_each(|it| peer.remove(&it.container_key()));
         peer.pass(MINUTE);
-        answer(peer);
+        response(peer);
     });
     assert_eq!(short_outage, NOTHING);
 
@@ -186,7 +186,7 @@ fn containers_are_not_gone_while_docker_does_not_answer() {
         peer.set_docker(SourceState::Off);
         peer.delete(&web);
     });
-    assert_eq!(end, ["ContainerStopped web: its runtime does not answer"]);
+    assert_eq!(end, ["ContainerStopped web: its runtime does not respond"]);
 }
 
 #[test]

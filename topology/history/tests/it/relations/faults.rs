@@ -6,7 +6,7 @@ use history::relations::ROWS_MAX;
 use topology::{FactKey, Timestamp};
 
 use super::peer::{DAY, HOUR, MINUTE, Peer, Program, SECOND, START};
-use super::questions::unused;
+use super::queries::unused;
 
 /// A peer with a client and a database, between which it has seen one connection.
 fn peer_with_relation() -> (Peer, Program, Program) {
@@ -73,9 +73,9 @@ fn a_failed_commit_is_reported_and_the_next_one_counts_nothing_twice() {
         assert!(peer.table.commit(peer.now).is_err());
     }
     assert_eq!(peer.relations(), ["web -> db:5432 4"]);
-    let answer = peer.table.changes(since, peer.now, ROWS_MAX).unwrap();
-    assert_eq!(answer.rows.len(), 1);
-    assert!(answer.problem.unwrap().ends_with("broken disk"));
+    let response = peer.table.changes(since, peer.now, ROWS_MAX).unwrap();
+    assert_eq!(response.rows.len(), 1);
+    assert!(response.problem.unwrap().ends_with("broken disk"));
 
     // A failure closes the file.
     assert!(peer.table.commit(peer.now).is_err());
@@ -141,10 +141,10 @@ fn a_clock_that_is_wrong_by_years_for_a_while_wipes_nothing_and_reports_nothing(
         peer.now = right;
         peer.connect(&web, &db, 5432);
         peer.pass(MINUTE);
-        let answer = peer.table.relations(START, peer.now, ROWS_MAX).unwrap();
-        let relation = &answer.rows[0];
+        let response = peer.table.relations(START, peer.now, ROWS_MAX).unwrap();
+        let relation = &response.rows[0];
         assert_eq!((relation.connections, relation.hours_seen, relation.last_seen), (39, 4, right));
-        assert_eq!((answer.known_since, peer.changes_since(right).len()), (START, 0));
+        assert_eq!((response.known_since, peer.changes_since(right).len()), (START, 0));
         assert_eq!(unused(&mut peer, 2 * HOUR), ["web"]);
     }
 }

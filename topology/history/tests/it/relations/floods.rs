@@ -7,7 +7,7 @@ use topology::model::fact::Direction;
 
 use super::peer::{HOUR, MINUTE, Peer, Program, SECOND, START};
 use super::ports::ports;
-use super::questions::unused;
+use super::queries::unused;
 
 /// One connection with each of `count` addresses in the Internet.
 fn flood(peer: &mut Peer, owner: &Program, direction: Direction, first: u32, count: u32) {
@@ -36,8 +36,8 @@ fn clients_from_the_internet_are_users_of_a_port_but_only_one_change() {
     let port = ports(&mut peer, START).remove(0);
     assert_eq!((port.users.len(), port.more_users), (16, 185));
     assert_eq!(port.users[15].client.name, "monitor");
-    let answer = peer.table.relations(START, peer.now, 10).unwrap();
-    assert_eq!((answer.rows[0].key.client.name.as_str(), answer.omitted), ("monitor", 191));
+    let response = peer.table.relations(START, peer.now, 10).unwrap();
+    assert_eq!((response.rows[0].key.client.name.as_str(), response.omitted), ("monitor", 191));
 }
 
 #[test]
@@ -51,8 +51,8 @@ fn a_scan_leaves_room_for_the_new_destinations_of_others() {
     });
     assert_eq!(changes.len(), 1 + 50 + 1);
     assert!(changes[51].contains("249 more of this kind since"), "{}", changes[51]);
-    let answer = peer.table.new_outside(START, peer.now, 100).unwrap();
-    assert_eq!((answer.rows[99].subject.name.as_str(), answer.omitted), ("web", 201));
+    let response = peer.table.new_outside(START, peer.now, 100).unwrap();
+    assert_eq!((response.rows[99].subject.name.as_str(), response.omitted), ("web", 201));
 }
 
 #[test]
@@ -95,9 +95,9 @@ fn a_full_file_deletes_the_rows_of_floods_and_keeps_older_relations() {
     peer.pass(15 * MINUTE);
     assert!(peer.table.status().bytes <= 1 << 20, "{:?}", peer.table.status());
 
-    let answer = peer.table.relations(START, peer.now, ROWS_MAX).unwrap();
-    assert!(answer.rows.len() < 1600 && answer.known_since > START, "{} rows", answer.rows.len());
-    assert_eq!(answer.rows[0].key.client.name, "backup");
+    let response = peer.table.relations(START, peer.now, ROWS_MAX).unwrap();
+    assert!(response.rows.len() < 1600 && response.known_since > START, "{} rows", response.rows.len());
+    assert_eq!(response.rows[0].key.client.name, "backup");
     assert_eq!(peer.table.status().known_since, Some(START), "all changes and all other relations are kept");
     assert!(ports(&mut peer, START).iter().any(|port| port.users.is_empty()));
     assert_eq!(unused(&mut peer, 4 * HOUR), ["backup", "db"], "a server whose clients were deleted is not unused");
@@ -115,8 +115,9 @@ fn a_file_that_deletes_changes_says_since_when_it_is_complete() {
         peer.observe();
         peer.delete(&job);
     });
-    let answer = peer.table.changes(START, peer.now, ROWS_MAX).unwrap();
-    assert!(answer.known_since > START && answer.known_since < peer.now);
-    let created = peer.changes_since(answer.known_since).iter().filter(|it| it.starts_with("ContainerCreated")).count();
-    assert_eq!(created as u64, (peer.now.0 - answer.known_since.0) / (5 * MINUTE));
+    let response = peer.table.changes(START, peer.now, ROWS_MAX).unwrap();
+    assert!(response.known_since > START && response.known_since < peer.now);
+    let created =
+        peer.changes_since(response.known_since).iter().filter(|it| it.starts_with("ContainerCreated")).count();
+    assert_eq!(created as u64, (peer.now.0 - response.known_since.0) / (5 * MINUTE));
 }

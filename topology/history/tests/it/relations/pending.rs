@@ -71,7 +71,7 @@ fn without_a_crash_a_connection_counts_only_under_its_final_name() {
 }
 
 #[test]
-fn a_question_between_two_commits_does_not_make_a_connection_count_twice() {
+fn a_query_between_two_commits_does_not_make_a_connection_count_twice() {
     let (mut peer, _) = peer_with_connections();
     commit_held(&mut peer);
     peer.observe();

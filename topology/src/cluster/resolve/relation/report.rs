@@ -5,8 +5,8 @@ use std::rc::Rc;
 
 use foldhash::HashMap;
 
-use super::party_numbering::{NumberedParty, PartyNumber, PartyNumbering, RelationKey};
-use crate::cluster::claims::{AddressClaims, Party};
+use super::endpoint_numbering::{EndpointNumber, EndpointNumbering, NumberedEndpoint, RelationKey};
+use crate::cluster::claims::{AddressClaims, Endpoint};
 use crate::cluster::resolve::{Edge, EdgeList};
 use crate::model::fact::{Direction, Flow, Protocol};
 use crate::model::graph::HostGraph;
@@ -23,7 +23,7 @@ pub(crate) struct HostEdges<'a> {
     pub(crate) confirming_edges: &'a [Edge],
 }
 
-/// Identifies a flow and its gauges.
+/// Identifies a flow and its metrics.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FlowRef {
     /// Peer that reports the flow.
@@ -38,8 +38,8 @@ pub(super) struct FlowReport<'a> {
     pub(super) host: usize,
     pub(super) edge: &'a Edge,
     pub(super) flow: &'a Flow,
-    pub(super) client: NumberedParty,
-    pub(super) server: NumberedParty,
+    pub(super) client: NumberedEndpoint,
+    pub(super) server: NumberedEndpoint,
 }
 
 impl<'a> FlowReport<'a> {
@@ -70,7 +70,7 @@ impl<'a> FlowReport<'a> {
 
     /// The server of this client report, as precisely as one of both ends knows it. For example, the client's end knows
     /// only a host, and the server's end (`heard`) knows a process on that host. Then the result is the process.
-    pub(super) fn server_as(&self, heard: &ServerReport<'a>) -> (NumberedParty, &'a Party) {
+    pub(super) fn server_as(&self, heard: &ServerReport<'a>) -> (NumberedEndpoint, &'a Endpoint) {
         match heard.server {
             Some(server) if self.server.has(server.0) => server,
             _ => (self.server, &self.edge.server),
@@ -85,7 +85,7 @@ pub(super) struct ServerReport<'a> {
     pub(super) flow: &'a Flow,
     /// The flow with its edge. `None` for connections over loopback, which have no edge at this end.
     pub(super) report: Option<FlowReport<'a>>,
-    server: Option<(NumberedParty, &'a Party)>,
+    server: Option<(NumberedEndpoint, &'a Endpoint)>,
     /// Indexes of the client reports that this server report can match.
     pub(super) candidates: Rc<[usize]>,
     /// Whether the report matches one relation only.
@@ -99,7 +99,7 @@ impl<'a> ServerReport<'a> {
         host: usize,
         flow: &'a Flow,
         report: Option<FlowReport<'a>>,
-        server: Option<(NumberedParty, &'a Party)>,
+        server: Option<(NumberedEndpoint, &'a Endpoint)>,
     ) -> Self {
         Self { host, flow, report, server, candidates: Rc::default(), is_of_one: false, only_confirms: false }
     }
@@ -134,7 +134,7 @@ pub(super) struct FlowReports<'a> {
 
 impl<'a> FlowReports<'a> {
     pub(super) fn of(sources: Vec<HostEdges<'a>>) -> Self {
-        let mut numbers = PartyNumbering::default();
+        let mut numbers = EndpointNumbering::default();
         for source in &sources {
             numbers.peer(&source.graph.peer);
         }
@@ -151,14 +151,14 @@ impl<'a> FlowReports<'a> {
         Self { sources, ..reports }
     }
 
-    fn read(&mut self, host: usize, source: &HostEdges<'a>, numbers: &mut PartyNumbering<'a>) {
+    fn read(&mut self, host: usize, source: &HostEdges<'a>, numbers: &mut EndpointNumbering<'a>) {
         let mut edges = source.edges.iter().peekable();
         let mut confirming_edges = source.confirming_edges.iter().peekable();
         // Flows and edges are sorted by owner, so the local end is often the same as in the previous edge.
-        let mut last: Option<(&Party, NumberedParty)> = None;
-        let mut own_end = |party: &'a Party, numbers: &mut PartyNumbering<'a>| match last {
-            Some((same, end)) if same == party => end,
-            _ => last.insert((party, numbers.end(party))).1,
+        let mut last: Option<(&Endpoint, NumberedEndpoint)> = None;
+        let mut own_end = |endpoint: &'a Endpoint, numbers: &mut EndpointNumbering<'a>| match last {
+            Some((same, end)) if same == endpoint => end,
+            _ => last.insert((endpoint, numbers.end(endpoint))).1,
         };
         for flow in source.graph.flows.values() {
             let confirming =
@@ -212,7 +212,7 @@ impl<'a> FlowReports<'a> {
     pub(super) fn may_match(&self, told: &FlowReport<'a>, heard: &FlowReport<'a>) -> bool {
         let is_place = match (told.edge.server_socket.0, told.server.ident) {
             (Some(_), _) => heard.flow.via.is_none_or(|via| told.names(via.port())),
-            (None, PartyNumber::Host(_)) => {
+            (None, EndpointNumber::Host(_)) => {
                 let is_named = |via: IpAddr| via.to_canonical() == told.edge.remote.to_canonical();
                 let is_hosts = || self.sources[heard.host].claims.is_host_netns(heard.flow.netns);
                 heard.named() == told.edge.port && heard.flow.via.map_or_else(is_hosts, |via| is_named(via.ip()))
@@ -220,7 +220,7 @@ impl<'a> FlowReports<'a> {
             (None, _) => told.server.container == heard.server.container,
         };
         is_place
-            && (matches!(heard.client.ident, PartyNumber::Container(_)) || self.looks_like(told, heard.edge.remote))
+            && (matches!(heard.client.ident, EndpointNumber::Container(_)) || self.looks_like(told, heard.edge.remote))
     }
 
     /// Whether the server's end can see the client of `told` at the address `remote`. Used if the server's end knows
@@ -241,7 +241,7 @@ impl<'a> FlowReports<'a> {
     pub(super) fn leads_to_several(&self, told: &FlowReport<'a>, heard: &[usize]) -> bool {
         let mut servers = heard.iter().map(|number| told.server_as(&self.server_reports[*number]).0.runs_in());
         let first = servers.next();
-        matches!(told.server.ident, PartyNumber::Host(_)) && servers.any(|server| Some(server) != first)
+        matches!(told.server.ident, EndpointNumber::Host(_)) && servers.any(|server| Some(server) != first)
     }
 
     /// Whether all client reports that match a server's report have the same client. A container counts as one client.

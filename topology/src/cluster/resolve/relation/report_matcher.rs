@@ -12,7 +12,7 @@ use std::rc::Rc;
 
 use foldhash::{HashMap, HashMapExt as _};
 
-use super::party_numbering::PartyNumber;
+use super::endpoint_numbering::EndpointNumber;
 use super::report::{ClientOrigin, FlowReport, FlowReports, ReportMatchKey, ServerReport};
 
 /// Limit on the number of pairs of a client's and a server's report, for each [`ReportMatchKey`]. A server report that would
@@ -50,7 +50,7 @@ struct ReportGroupKey {
 struct ReportGroup {
     all: Rc<[usize]>,
     /// The reports in `all`, by the server that they lead to. Empty if all lead to the same server.
-    by_server: HashMap<PartyNumber, Rc<[usize]>>,
+    by_server: HashMap<EndpointNumber, Rc<[usize]>>,
     /// Two reports that replace a long list: the first report, and the first report of another client.
     few: Rc<[usize]>,
 }
@@ -58,7 +58,7 @@ struct ReportGroup {
 impl ReportGroup {
     fn of(reports: &FlowReports<'_>, all: Vec<usize>) -> Self {
         let server = |told: &usize| reports.client_reports[*told].server.ident;
-        let mut by_server: HashMap<PartyNumber, Vec<usize>> = HashMap::default();
+        let mut by_server: HashMap<EndpointNumber, Vec<usize>> = HashMap::default();
         if all.iter().any(|told| server(told) != server(&all[0])) {
             all.iter().for_each(|told| by_server.entry(server(told)).or_default().push(*told));
         }
@@ -100,7 +100,7 @@ impl<'r, 'a> ReportMatcher<'r, 'a> {
             return self.shared(like, None, |_, _| true);
         };
         let from = match (report.client.ident, report.client.host) {
-            (PartyNumber::Container(container), _) => ClientOrigin::Container(container),
+            (EndpointNumber::Container(container), _) => ClientOrigin::Container(container),
             (_, Some(host)) => ClientOrigin::Host(host),
             (_, None) => return Rc::default(),
         };
@@ -117,7 +117,7 @@ impl<'r, 'a> ReportMatcher<'r, 'a> {
     fn shared(
         &mut self,
         like: ReportGroupKey,
-        server: Option<PartyNumber>,
+        server: Option<EndpointNumber>,
         may_be: impl Fn(&FlowReports<'a>, &FlowReport<'a>) -> bool,
     ) -> Rc<[usize]> {
         let spent = self.spent.get(&like.slot).copied().unwrap_or_default();

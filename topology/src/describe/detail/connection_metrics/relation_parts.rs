@@ -1,31 +1,31 @@
-//! Divides the relation of a sum into its addresses, if they were fetched from its host. See [`crate::cluster::sums`].
+//! Divides the relation of an aggregate into its addresses, if they were fetched from its host. See [`crate::cluster::aggregates`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::{ConnectionMetrics, FlowIndex, HostFlow, TrafficAggregate, is_measured, known};
+use crate::cluster::aggregates::{self, AggregatedTraffic, FetchedAddresses};
 use crate::cluster::resolve::Relation;
-use crate::cluster::sums::{self, FetchedAddresses, SummedTraffic};
 use crate::model::fact::Direction;
 use crate::model::id::HostId;
 
 /// The connections of a relation that have one remote address. Most relations have only one part.
 pub(in crate::describe::detail) struct RelationPart<'a> {
     pub(in crate::describe::detail) relation: &'a Relation,
-    /// For the rest of a sum, this is the address of the sum.
+    /// For the rest of an aggregate, this is the address of the aggregate.
     pub(in crate::describe::detail) remote: IpAddr,
     /// The traffic of the address in each sum of the relation. Empty if this part is the whole relation.
-    fetched: Vec<(HostFlow<'a>, &'a SummedTraffic)>,
+    fetched: Vec<(HostFlow<'a>, &'a AggregatedTraffic)>,
 }
 
 /// The parts of several relations.
 #[derive(Default)]
 pub(in crate::describe::detail) struct RelationParts<'a> {
     pub(in crate::describe::detail) parts: Vec<RelationPart<'a>>,
-    /// Number of addresses in sums that have no part of their own.
+    /// Number of addresses in aggregates that have no part of their own.
     pub(in crate::describe::detail) unlisted: usize,
-    /// The live hosts that report sums among the relations.
-    pub(in crate::describe::detail) summing_hosts: BTreeSet<HostId>,
+    /// The live hosts that report aggregates among the relations.
+    pub(in crate::describe::detail) aggregating_hosts: BTreeSet<HostId>,
 }
 
 impl<'a> RelationParts<'a> {
@@ -35,26 +35,32 @@ impl<'a> RelationParts<'a> {
         flows: &FlowIndex<'a>,
         fetched: &'a FetchedAddresses,
     ) {
-        let is_divided = sums::is_sum(relation.remote) && self.take_sum(relation, flows, fetched).is_some();
+        let is_divided =
+            aggregates::is_aggregate(relation.remote) && self.take_aggregate(relation, flows, fetched).is_some();
         if !is_divided {
             self.parts.push(RelationPart { relation, remote: relation.remote, fetched: Vec::new() });
         }
     }
 
     /// Adds a part for each address, and one for the rest. `None` if the addresses are unknown.
-    fn take_sum(&mut self, relation: &'a Relation, flows: &FlowIndex<'a>, fetched: &'a FetchedAddresses) -> Option<()> {
-        // Only one host reports a sum, because its other end is the Internet.
-        let host = flows.of(relation).next().filter(|sum| sum.entry.life.is_live())?.entry;
-        self.summing_hosts.insert(host.graph.peer.clone());
-        let contents = &fetched.get(&host.graph.peer)?.sums;
+    fn take_aggregate(
+        &mut self,
+        relation: &'a Relation,
+        flows: &FlowIndex<'a>,
+        fetched: &'a FetchedAddresses,
+    ) -> Option<()> {
+        // Only one host reports an aggregate, because its other end is the Internet.
+        let host = flows.of(relation).next().filter(|aggregate| aggregate.entry.life.is_live())?.entry;
+        self.aggregating_hosts.insert(host.graph.peer.clone());
+        let contents = &fetched.get(&host.graph.peer)?.aggregates;
         let (mut by_address, mut unlisted) = (BTreeMap::<IpAddr, Vec<_>>::new(), self.unlisted);
-        for sum in flows.of(relation) {
-            let content = contents.iter().find(|content| content.flow == sum.flow.key)?;
+        for aggregate in flows.of(relation) {
+            let content = contents.iter().find(|content| content.flow == aggregate.flow.key)?;
             let listed = content.addresses.iter().map(|(address, traffic)| (*address, traffic));
             let rest =
                 (content.rest.opened > 0 || content.addresses.is_empty()).then_some((relation.remote, &content.rest));
             for (address, traffic) in listed.chain(rest) {
-                by_address.entry(address).or_default().push((sum, traffic));
+                by_address.entry(address).or_default().push((aggregate, traffic));
             }
             unlisted = unlisted.saturating_add(content.more as usize);
         }
@@ -65,9 +71,13 @@ impl<'a> RelationParts<'a> {
 }
 
 impl RelationPart<'_> {
-    /// The DNS name of the remote address. For the rest of a sum, a text that says so.
+    /// The DNS name of the remote address. For the rest of an aggregate, a text that says so.
     pub(in crate::describe::detail) fn name(&self, flows: &FlowIndex<'_>) -> Option<String> {
-        if sums::is_sum(self.remote) { Some(sums::OTHER_ADDRESSES.to_owned()) } else { flows.name(self.relation) }
+        if aggregates::is_aggregate(self.remote) {
+            Some(aggregates::OTHER_ADDRESSES.to_owned())
+        } else {
+            flows.name(self.relation)
+        }
     }
 }
 

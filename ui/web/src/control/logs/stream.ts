@@ -79,7 +79,7 @@ export class LogStream {
     const process = async (data: ArrayBuffer): Promise<void> => {
       await this.events.whenReady();
       this.add(frames.read(new Uint8Array(data)).flatMap((piece) => lines.read(piece)));
-      // This empty answer tells the host to send more.
+      // This empty response tells the host to send more.
       socket.send("");
     };
     let isOpen = false;

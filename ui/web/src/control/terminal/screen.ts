@@ -66,7 +66,7 @@ const THEMES: Readonly<Record<ThemeName, ITheme>> = {
 };
 
 export interface ScreenEvents {
-  /** The user has typed or pasted, or the terminal answers a question of the program. */
+  /** The user has typed or pasted, or the terminal responds to a query of the program. */
   onInput(text: string): void;
   /** A mouse event for a program that uses the oldest mouse format. It is no valid text, so it is sent as bytes. */
   onMouse(report: Uint8Array): void;

@@ -66,9 +66,9 @@ pub(super) fn run() -> bool {
         let sockets: Vec<TcpStream> = (0..256).map(|_| ask(&api, "/api/topology/containers/ws", UPGRADE)).collect();
         thread::scope(|scope| sockets.into_iter().for_each(|socket| drop(scope.spawn(|| read_all(socket)))));
     });
-    // The socket for the commands of root needs no login.
+    // The socket for the commands of root needs no token.
     let socket = host.namespaces().path(&format!("{STATE_DIR}/{CONTROL_SOCKET}"));
-    let about = api.json("/api").expect("an answer");
+    let about = api.json("/api").expect("a response");
     let peer_id = about["id"].as_str().expect("a peer ID");
     let terminal = format!("/api/hosts/{peer_id}/containers/{container}/exec?tty=1");
     let terminal_upgrade = format!("{UPGRADE}sec-websocket-protocol: v5.channel.k8s.io\r\n");
@@ -88,14 +88,14 @@ pub(super) fn run() -> bool {
 
 fn read_report(api: &Api) {
     // With too many clients, some of them get the status 503.
-    api.get("/api/report").expect("an answer");
+    api.get("/api/report").expect("a response");
 }
 
 fn connect(api: &Api) -> TcpStream {
     TcpStream::connect((api.address(), 4040)).expect("the peer listens")
 }
 
-/// Sends a request, and reads only the first bytes of the answer.
+/// Sends a request, and reads only the first bytes of the response.
 fn ask(api: &Api, path: &str, headers: &str) -> TcpStream {
     begin(connect(api), &api.address().to_string(), path, headers)
 }

@@ -70,7 +70,7 @@ fn start(host: &Host) -> Process {
     let (each, traffic) = (SOCKETS / 2 / CLIENTS, traffic());
     let script = format!(
         "for port in $(seq 9001 $((9000 + {CLIENTS}))); do
-            {traffic} answer $port &
+            {traffic} response $port &
             {traffic} hold {each} 127.0.0.1:$port >/dev/null &
         done
         for _ in $(seq {NAMESPACES}); do unshare --net sleep 1000000 & done

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 /// Interval of the dumps that repair the table. If an entry was created before the listener was opened, the kernel may send
 /// no event when the entry ends. The next dump then shows that the entry is gone.
 pub(super) const REPAIR_EVERY: Duration = Duration::from_secs(60);
-/// Interval of the dumps if the kernel sends no events. Conntrack keeps a UDP flow without an answer for 30 s, so each UDP
+/// Interval of the dumps if the kernel sends no events. Conntrack keeps a UDP flow without a response for 30 s, so each UDP
 /// flow is in at least one dump.
 pub(super) const POLL_EVERY: Duration = Duration::from_secs(10);
 /// The pause after a dump is at least this number times the CPU time of the dump. So dumps take at most 1/200 of a CPU,

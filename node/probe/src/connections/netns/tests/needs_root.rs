@@ -153,7 +153,7 @@ fn a_sleeping_namespace_is_read_every_two_minutes_and_when_it_wakes_up() {
         let stop = || {
             kill_process(pid, Signal::STOP).unwrap();
             waitpid(Some(pid), WaitOptions::UNTRACED).unwrap();
-            // The kernel answers only when the stopped process has left its CPU. Its CPU clock is final then.
+            // The kernel responds only when the stopped process has left its CPU. Its CPU clock is final then.
             std::fs::read(format!("{PROC}/{}/syscall", pid.as_raw_nonzero())).unwrap();
         };
         stop();

@@ -22,7 +22,7 @@ const RTM_NEWNSID: u16 = 88;
 const RTM_GETNSID: u16 = 90;
 const NETNSA_NSID: u16 = 1;
 const NETNSA_FD: u16 = 3;
-/// `NETNSA_NSID_NOT_ASSIGNED`. In an answer, it means that the namespace has no id. In a request, it asks for any free id.
+/// `NETNSA_NSID_NOT_ASSIGNED`. In a response, it means that the namespace has no id. In a request, it asks for any free id.
 const NO_ID: i32 = -1;
 /// Size of `struct rtgenmsg` with its padding.
 const GENERIC_BYTES: usize = 4;
@@ -93,7 +93,7 @@ fn id_of(netlink: &mut NetlinkSocket, file: &File) -> Result<Option<i32>, Errno>
         return Ok(id);
     }
     let attributes = [(NETNSA_FD, file.as_raw_fd()), (NETNSA_NSID, NO_ID)];
-    // The answer does not matter, because the next request shows whether there is an id now.
+    // The response does not matter, because the next request shows whether there is an id now.
     exchange(netlink, &request(RTM_NEWNSID, NLM_F_REQUEST | NLM_F_ACK, &attributes))?;
     exchange(netlink, &query)
 }
@@ -113,9 +113,9 @@ fn request(message_type: u16, flags: u16, attributes: &[(u16, i32)]) -> Vec<u8> 
     bytes
 }
 
-/// Reads the id in an answer. `None` if there is none.
-pub(super) fn parse(answer: &[u8]) -> Option<i32> {
-    let message = NetlinkBuffer::new_checked(answer).ok()?;
+/// Reads the id in a response. `None` if there is none.
+pub(super) fn parse(response: &[u8]) -> Option<i32> {
+    let message = NetlinkBuffer::new_checked(response).ok()?;
     if message.message_type() == NLMSG_ERROR {
         return None;
     }

@@ -41,10 +41,10 @@ fn truncated_and_damaged_datagrams_cause_no_panic() {
 fn the_id_of_a_namespace_is_parsed() {
     let (before, after) = NSID.split_at(NSID.len() / 2);
     let refused = &include_bytes!("../../../../tests/fixtures/sock_diag/refused.bin")[..];
-    for (answer, want) in [(before, None), (after, Some(7)), (refused, None), (&[], None)] {
-        assert_eq!(nsid::parse(answer), want, "{answer:?}");
-        for end in 0..answer.len() {
-            assert_eq!(nsid::parse(&answer[..end]), None, "cut at {end}");
+    for (response, want) in [(before, None), (after, Some(7)), (refused, None), (&[], None)] {
+        assert_eq!(nsid::parse(response), want, "{response:?}");
+        for end in 0..response.len() {
+            assert_eq!(nsid::parse(&response[..end]), None, "cut at {end}");
         }
     }
 }

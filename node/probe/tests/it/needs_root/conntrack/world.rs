@@ -108,15 +108,15 @@ impl TestNetwork {
         connection
     }
 
-    /// Sends a UDP question from the client's `port` to the address `named`. The question arrives at a socket of the server
-    /// with the address `real`, and the server answers it.
-    pub(super) fn ask(&self, port: u16, named: &str, real: &str) -> Question {
+    /// Sends a UDP query from the client's `port` to the address `named`. The query arrives at a socket of the server
+    /// with the address `real`, and the server responds to it.
+    pub(super) fn ask(&self, port: u16, named: &str, real: &str) -> HistoryQuery {
         let (named, real): (SocketAddr, SocketAddr) = (addr(named), addr(real));
         let here = self.server.run(move || UdpSocket::bind(real).expect("the port is free"));
         let there = self.client.run(move || UdpSocket::bind(client_of(named, port)).expect("the port is free"));
-        let question = Question { there, here };
-        question.exchange(named);
-        question
+        let query = HistoryQuery { there, here };
+        query.exchange(named);
+        query
     }
 }
 
@@ -144,12 +144,12 @@ impl Connection {
 }
 
 /// Two UDP sockets that are not connected.
-pub(super) struct Question {
+pub(super) struct HistoryQuery {
     pub(super) there: UdpSocket,
     pub(super) here: UdpSocket,
 }
 
-impl Question {
+impl HistoryQuery {
     pub(super) fn exchange(&self, named: SocketAddr) {
         for socket in [&self.there, &self.here] {
             socket.set_read_timeout(Some(PATIENCE)).expect("a valid time");

@@ -22,10 +22,10 @@ fn add_database_host(world: &mut World) {
     world.listen(db, 5432);
 }
 
-/// The usage of `count` addresses in a sum.
-fn summed(sum: &FlowUsage, count: usize) -> Vec<FlowUsage> {
+/// The usage of `count` addresses in an aggregate.
+fn aggregated(aggregate: &FlowUsage, count: usize) -> Vec<FlowUsage> {
     let addresses = (0x0b00_0000..).map(|bits| Ipv4Addr::from_bits(bits).into()).take(count);
-    addresses.map(|remote| FlowUsage { key: FlowKey { remote, ..sum.key }, ..sum.clone() }).collect()
+    addresses.map(|remote| FlowUsage { key: FlowKey { remote, ..aggregate.key }, ..aggregate.clone() }).collect()
 }
 
 #[test]
@@ -68,9 +68,9 @@ fn a_connection_keeps_its_name_after_a_restart_of_the_peer() {
 }
 
 #[test]
-fn the_servers_in_a_sum_have_their_own_names() {
+fn the_servers_in_an_aggregate_have_their_own_names() {
     let (mut world, web) = with_web(World::new());
-    let mut usage = summed(&world.connect(web.unknown(), "[100::]:443"), 3);
+    let mut usage = aggregated(&world.connect(web.unknown(), "[100::]:443"), 3);
     usage[0].name = Some("example.org".into());
     usage[2].name = Some("example.org".into());
     let want = ["example.org", "example.org", "11.0.0.1"].map(|name| format!("out shop/web@a > {name}:443 x1"));
@@ -114,8 +114,8 @@ fn usage_waits_no_longer_if_the_clock_is_set_back() {
 #[test]
 fn the_clients_of_a_public_server_do_not_push_out_its_other_relations() {
     let (mut world, web) = with_web(World::new());
-    let sum = world.accept(web, 443, "100::");
-    let sightings = world.sightings(summed(&sum, 10_000));
+    let aggregate = world.accept(web, 443, "100::");
+    let sightings = world.sightings(aggregated(&aggregate, 10_000));
     assert_eq!(sightings.len(), CLIENTS_MAX + 1);
     assert_eq!(sightings.iter().map(|it| it.connections).sum::<u64>(), 10_000);
 
@@ -145,7 +145,7 @@ fn a_port_scan_has_a_limited_number_of_relations() {
 fn a_busy_container_leaves_room_for_others_to_wait() {
     let (mut world, web) = with_web(World::starting());
     let job = world.container("a", service("job", 20, "172.17.1.3"));
-    let usage = summed(&world.connect(web, "[100::]:443"), PER_NAMESPACE_MAX + 5);
+    let usage = aggregated(&world.connect(web, "[100::]:443"), PER_NAMESPACE_MAX + 5);
     let usage = usage.into_iter().chain([world.connect(job, "203.0.113.1:443")]).collect();
     assert_eq!((world.observe(usage).len(), world.observer.dropped()), (0, 5));
     assert!(world.after(START_WAIT).contains(&"out shop/job@a > 203.0.113.1:443 x1".to_owned()));

@@ -1,0 +1,244 @@
+//! The merged responses of all hosts to a query about their history, and what the commands that print them share.
+//!
+//! Standard output has only the rows. Everything that explains them goes to standard error.
+
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::Result;
+use api::client::encoded;
+use api::printable::{escaped, fitted};
+use api::queries::{Coverage, HostNote, ListedRow, QueryResponse};
+use history::relations::{End, EndKind, RelationKey};
+use serde_json::json;
+use topology::Timestamp;
+
+use crate::args::{AskArgs, PastTime};
+use crate::client::local_peer;
+use crate::client::local_peer::block_on;
+use crate::output::age::{age, precise_age};
+use crate::output::stdout::print_line;
+use crate::output::table::aligned;
+
+/// Exit code if the output is valid, but may lack rows.
+pub(crate) const INCOMPLETE: u8 = 3;
+
+/// Maximum width of a name in a table.
+const NAME_COLUMNS_MAX: usize = 64;
+
+/// Maximum width of a longer text.
+pub(crate) const TEXT_COLUMNS_MAX: usize = 200;
+
+/// Maximum number of hosts that the notes name. The JSON document has all.
+const NAMED_HOSTS_MAX: usize = 20;
+
+/// The response of `/api/changes`, `/api/ports` or `/api/unused`.
+#[derive(Debug)]
+pub(crate) struct HostResponses<Row> {
+    /// The time of the response, by the clock of the peer.
+    pub(crate) time: Timestamp,
+    pub(crate) rows: Vec<Row>,
+    coverage: Coverage,
+}
+
+impl<Row: ListedRow> From<QueryResponse> for HostResponses<Row> {
+    fn from(mut response: QueryResponse) -> Self {
+        let rows = Row::list(&mut response).take().into_iter().flatten().map(|located| located.row).collect();
+        Self { time: response.time, rows, coverage: response.coverage }
+    }
+}
+
+/// A query, and the words that explain its response.
+#[derive(Debug)]
+pub(crate) struct HistoryQuery {
+    /// The path with its query.
+    pub(crate) path: String,
+    /// The time to which the history must reach back for a full response.
+    pub(crate) since: PastTime,
+    /// The note for a response without rows.
+    pub(crate) if_empty: &'static str,
+}
+
+impl HistoryQuery {
+    /// Asks the hosts and prints their response. `lines` formats it.
+    pub(crate) fn print<Row: ListedRow>(
+        &self,
+        args: &AskArgs,
+        lines: impl FnOnce(&HostResponses<Row>) -> Vec<String>,
+    ) -> Result<ExitCode> {
+        let peer = local_peer::find(&args.running)?;
+        let path = format!("{}{}", self.path, parameter("host", args.host.as_ref()));
+        let response: QueryResponse = block_on(async { Ok(peer.get(&path).await?) })?;
+        let responses = HostResponses::from(response.clone());
+        if args.json {
+            print_line(json!(response))?;
+        } else {
+            lines(&responses).iter().try_for_each(print_line)?;
+        }
+        Ok(responses.explain(self))
+    }
+}
+
+impl<Row> HostResponses<Row> {
+    /// Prints the notes about the response, and returns the exit code.
+    pub(crate) fn explain(&self, query: &HistoryQuery) -> ExitCode {
+        self.notes(query).iter().for_each(|text| note(text));
+        if self.coverage.hosts == 0 {
+            ExitCode::FAILURE
+        } else if self.is_complete() {
+            ExitCode::SUCCESS
+        } else {
+            INCOMPLETE.into()
+        }
+    }
+
+    fn is_complete(&self) -> bool {
+        self.coverage.hosts > 0
+            && self.coverage.omitted == 0
+            && self.coverage.silent_hosts.is_empty()
+            && self.coverage.problems.is_empty()
+    }
+
+    fn notes(&self, query: &HistoryQuery) -> Vec<String> {
+        let mut notes = Vec::new();
+        let needed = query.since.before(self.time);
+        if let Some(known) = self.coverage.known_since.filter(|known| *known > needed) {
+            let whose = if self.coverage.hosts > 1 { "the shortest history of a host" } else { "the history" };
+            let [known, needed] = [known, needed].map(|then| precise_age(self.time_since(then)));
+            notes.push(format!("{whose} reaches back {known}, but the query needs {needed}"));
+        }
+        if self.coverage.hosts == 0 {
+            notes.push("no host has responded".to_owned());
+        } else if self.rows.is_empty() {
+            notes.push(query.if_empty.to_owned());
+        }
+        notes.extend(host_notes(&self.coverage.silent_hosts, "no response from"));
+        notes.extend(host_notes(&self.coverage.problems, "incomplete response from"));
+        if self.coverage.omitted > 0 {
+            notes.push(format!(
+                "{} more rows did not fit: ask for a shorter period, or one host with --host",
+                self.coverage.omitted
+            ));
+        }
+        notes
+    }
+
+    /// The time from `then` until the response.
+    pub(crate) fn age(&self, then: Timestamp) -> String {
+        age(self.time_since(then))
+    }
+
+    fn time_since(&self, then: Timestamp) -> Duration {
+        Duration::from_secs(then.seconds_until(self.time))
+    }
+
+    /// The table of the rows, with its header.
+    pub(crate) fn table<const CELLS: usize>(
+        &self,
+        header: [&str; CELLS],
+        row: impl Fn(&Row) -> [String; CELLS],
+    ) -> Vec<String> {
+        aligned(&[header.map(str::to_owned)].into_iter().chain(self.rows.iter().map(row)).collect::<Vec<_>>())
+    }
+}
+
+fn host_notes(hosts: &[HostNote], what: &str) -> Vec<String> {
+    let named = hosts.iter().take(NAMED_HOSTS_MAX).map(|host| format!("{what} {}: {}", name(&host.name), host.reason));
+    let more = hosts.len().saturating_sub(NAMED_HOSTS_MAX);
+    named.chain((more > 0).then(|| format!("{what} {more} more hosts"))).collect()
+}
+
+/// Prints a line to standard error. The output is still useful if this fails.
+pub(crate) fn note(text: &str) {
+    let _ = io::stderr().write_all(format!("scope: {}\n", escaped(text)).as_bytes());
+}
+
+/// A further parameter of a query. Empty if it has no value.
+pub(crate) fn parameter(name: &str, value: Option<impl ToString>) -> String {
+    value.map(|value| format!("&{name}={}", encoded(&value.to_string()))).unwrap_or_default()
+}
+
+/// A name from another host, for a table.
+pub(crate) fn name(text: &str) -> String {
+    fitted(text, NAME_COLUMNS_MAX)
+}
+
+/// An end with its host, such as `db1/shop/web`.
+pub(crate) fn end_name(end: &End) -> String {
+    if end.kind == EndKind::Host || end.host.is_empty() {
+        name(&end.to_string())
+    } else {
+        name(&format!("{}/{end}", end.host))
+    }
+}
+
+/// The port of a relation, such as `443/tcp`.
+pub(crate) fn port_name(key: &RelationKey) -> String {
+    match key.port {
+        0 => format!("many/{}", key.protocol.as_str()),
+        port => format!("{port}/{}", key.protocol.as_str()),
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    /// A complete response of two hosts at 12:00.
+    pub(crate) fn responses<Row: ListedRow>(field: &str, rows: &Value) -> HostResponses<Row> {
+        let response = json!({
+            "time": at("12:00"), field: rows, "omitted": 0, "knownSince": at("10:00"), "hosts": 2, "silentHosts": [], "problems": [],
+        });
+        serde_json::from_value::<QueryResponse>(response).expect("a response").into()
+    }
+
+    pub(crate) fn at(time: &str) -> String {
+        format!("2026-11-22T{time}:00Z")
+    }
+
+    /// A service of the project `shop` on `db1`.
+    pub(crate) fn service(name: &str) -> Value {
+        json!({ "kind": "service", "project": "shop", "name": name, "host": "db1" })
+    }
+
+    fn of_two_hosts(rows: Vec<u8>) -> HostResponses<u8> {
+        let HostResponses { time, coverage, .. } = responses::<history::relations::Change>("changes", &json!([]));
+        HostResponses { time, rows, coverage }
+    }
+
+    fn query(seconds: u64) -> HistoryQuery {
+        HistoryQuery { path: String::new(), since: PastTime::Ago(Duration::from_secs(seconds)), if_empty: "nothing" }
+    }
+
+    #[test]
+    fn an_empty_response_says_whether_the_history_is_too_short() {
+        let empty = of_two_hosts(Vec::new());
+        assert_eq!(empty.notes(&query(600)), ["nothing"]);
+        let short = "the shortest history of a host reaches back 2 h, but the query needs 7 d";
+        assert_eq!(empty.notes(&query(7 * 86_400)), [short, "nothing"]);
+        assert!(empty.is_complete());
+        assert_eq!(of_two_hosts(vec![1]).notes(&query(600)), [""; 0]);
+    }
+
+    #[test]
+    fn a_response_is_incomplete_without_a_host_or_a_row() {
+        let host =
+            || HostNote { id: topology::HostId::new("b").expect("an id"), name: "db2".into(), reason: "why".into() };
+        let full = || of_two_hosts(Vec::new()).coverage;
+        let cases = [
+            (Coverage { silent_hosts: vec![host()], ..full() }, "no response from db2: why"),
+            (Coverage { silent_hosts: (0..23).map(|_| host()).collect(), ..full() }, "no response from 3 more hosts"),
+            (Coverage { problems: vec![host()], ..full() }, "incomplete response from db2: why"),
+            (Coverage { omitted: 5, ..full() }, "5 more rows did not fit"),
+            (Coverage { hosts: 0, ..full() }, "no host has responded"),
+        ];
+        for (coverage, want) in cases {
+            let responses = HostResponses { coverage, ..of_two_hosts(vec![1]) };
+            let notes = responses.notes(&query(600));
+            assert!(!responses.is_complete() && notes.last().is_some_and(|last| last.starts_with(want)), "{notes:?}");
+        }
+    }
+}

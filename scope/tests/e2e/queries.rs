@@ -1,0 +1,162 @@
+//! Tests the commands that ask all hosts about their history.
+
+use std::fs;
+use std::net::TcpListener;
+use std::time::Duration;
+
+use serde_json::Value;
+use testkit::hosts::host::Host;
+use testkit::hosts::lab::ip;
+use testkit::lab;
+use testkit::logs::Log;
+use testkit::peers::api::MAP_BOUND;
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer;
+use testkit::process::Process;
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::runtimes::image::TRAFFIC;
+use testkit::wait::{ensure, wait_for};
+
+/// An address in the Internet. The lab's router has it.
+const OUTSIDE: &str = "203.0.113.9";
+
+/// Longest wait for a response. A host waits up to half a minute for the name of an outside address.
+const RESPONSE_BOUND: Duration = Duration::from_secs(90);
+
+/// A new table reports no relation as new in its first 10 s.
+const WARM_UP_SECONDS: i64 = 11;
+
+/// Exit code of an incomplete response.
+const INCOMPLETE: i32 = 3;
+
+/// The services `web` and `db` run on beta. All queries are asked on alpha, whose container `client` uses `web`.
+#[test]
+fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
+    let lab = lab!();
+    let hosts = ["alpha", "beta"].map(|name| lab.host(name));
+    let [alpha, beta] = &hosts;
+    let [on_alpha, on_beta] = hosts.each_ref().map(Dockerd::start);
+    ip(&format!("address add {OUTSIDE}/32 dev lab0"));
+    let outside = TcpListener::bind((OUTSIDE, 443)).expect("the lab has the address");
+    outside.set_nonblocking(true).expect("a socket");
+    on_beta.docker(&["network", "create", "shop"]);
+    run_service(&on_beta, "db", &[], 5432);
+    run_service(&on_beta, "web", &["--publish", "8080:80"], 80);
+    let mut peers = Mesh::launch_on(&hosts, &[]);
+    // Only eBPF sees short connections with their process.
+    for (peer, host) in peers.iter().zip(["alpha", "beta"]) {
+        wait_for("eBPF", MAP_BOUND, || {
+            let source = peer.api().source_of(host, "ebpf")?;
+            ensure(source["state"] == "ok", || source.to_string())
+        });
+        peer.api().wait_view("containers", |view| view.has(&["web", "db"]));
+    }
+    wait_for_tables(alpha);
+    let events = Log::create("events");
+    let mut follow = peer::command(alpha, "events");
+    // With `--since`, it does not matter when the command has connected.
+    follow.args(["--follow", "--since", "1h"]).stdout(events.writer()).stderr(events.writer());
+    let _follow = Process::spawn(follow);
+
+    // Each of these processes lives for some milliseconds.
+    let db = on_beta.address("db", "shop", "IPAddress");
+    for target in [format!("{db}:5432"), format!("{OUTSIDE}:443")] {
+        on_beta.docker(&["exec", "web", TRAFFIC, "check", &target]);
+    }
+    on_alpha.run_client("client", &[], &beta.address().to_string(), 8080);
+    wait_line(alpha, "changes", &["--new-outside"], &["beta/shop/web", TRAFFIC, OUTSIDE, "443/tcp"]);
+    wait_line(alpha, "changes", &[], &["new connection", "beta/shop/web", "to beta/shop/db 5432/tcp"]);
+    wait_line(alpha, "changes", &[], &["new connection", "alpha/client", "to beta/shop/web 80/tcp"]);
+    wait_line(alpha, "ports", &[], &["beta/shop/web", "80/tcp", ":8080", "other machines", "alpha/client"]);
+    wait_line(alpha, "ports", &[], &["beta/shop/db", "5432/tcp", "its networks", "beta/shop/web"]);
+
+    on_beta.docker(&["rm", "--force", "db"]);
+    run_service(&on_beta, "db", &[], 5432);
+    wait_line(alpha, "changes", &[], &["replaced", "beta/shop/db"]);
+    wait_for("the event", RESPONSE_BOUND, || has_line(&events.text(), &["replaced", "beta/shop/db"]));
+    assert_eq!(events.text().matches("alpha/client  to beta/shop/web 80/tcp").count(), 1, "both hosts report it");
+
+    let unused = ask(alpha, "unused", &[]);
+    assert!(unused.code == 0 && unused.notes.contains("but the query needs 7 d"), "{unused:?}");
+    outside.accept().expect("the connection of web");
+    check_policies(alpha, beta, &on_beta, &outside);
+
+    drop(peers.pop());
+    let without_beta = ask(alpha, "changes", &["--since", "1h"]);
+    assert!(
+        without_beta.code == INCOMPLETE && without_beta.notes.contains("no response from beta"),
+        "{without_beta:?}"
+    );
+    assert!(without_beta.rows.contains("alpha/client"), "{without_beta:?}");
+    wait_for("the note", RESPONSE_BOUND, || has_line(&events.text(), &["no response from beta"]));
+}
+
+fn check_policies(alpha: &Host, beta: &Host, on_beta: &Dockerd, outside: &TcpListener) {
+    let compose = ask(alpha, "policy", &["--project", "shop"]);
+    assert!(compose.code == INCOMPLETE && compose.notes.contains("the history begins only at"), "{compose:?}");
+    for wanted in ["  db:\n    networks: [db_web]\n", "  web:\n    networks: [db_web, outside]\n"] {
+        assert!(compose.rows.contains(wanted), "{}", compose.rows);
+    }
+    let rule = ["ip saddr @c_shop_web_v4 ip daddr @c_shop_db_v4 tcp dport 5432 accept"];
+    let rules = wait_line(alpha, "policy", &["--format", "nftables", "--host", "beta"], &rule);
+    fs::write(beta.namespaces().path("/run/policy.nft"), rules).expect("a host's own /run is writable");
+    beta.run("nft", &["-c", "-f", "/run/policy.nft"]);
+    // A second load replaces the first one.
+    beta.run("nft", &["-f", "/run/policy.nft"]);
+    beta.run("nft", &["-f", "/run/policy.nft"]);
+    on_beta.docker(&["exec", "web", TRAFFIC, "check", &format!("{OUTSIDE}:443")]);
+    outside.accept().expect("the rules allow what web has done before");
+    on_beta.docker(&["exec", "--detach", "db", TRAFFIC, "check", &format!("{OUTSIDE}:443")]);
+    wait_for("a dropped packet of db", MAP_BOUND, || {
+        let table = beta.run("nft", &["list", "table", "inet", "scope_policy"]);
+        ensure(table.lines().any(|line| line.ends_with(" drop") && !line.contains("packets 0 ")), || table.clone())
+    });
+    assert!(outside.accept().is_err(), "db has never connected to the outside");
+}
+
+/// Starts a server with the labels of a service of the Compose project `shop`.
+fn run_service(docker: &Dockerd, name: &str, options: &[&str], port: u16) {
+    let service = format!("com.docker.compose.service={name}");
+    let own = ["--network", "shop", "--label", "com.docker.compose.project=shop", "--label", &service];
+    docker.run_server(name, &[&own, options].concat(), port);
+}
+
+/// Waits until the tables of both hosts respond, and take further relations as new.
+fn wait_for_tables(host: &Host) {
+    wait_for("the tables of both hosts", MEET_BOUND, || {
+        let response: Value =
+            serde_json::from_str(&ask(host, "changes", &["--json"]).rows).map_err(|it| it.to_string())?;
+        let second = |field: &str| Some(response[field].as_str()?.parse::<jiff::Timestamp>().ok()?.as_second());
+        let age = second("time").zip(second("knownSince")).map(|(now, since)| now - since);
+        ensure(response["hosts"] == 2 && age >= Some(WARM_UP_SECONDS), || response.to_string())
+    });
+}
+
+/// The result of a command.
+#[derive(Debug)]
+struct Printed {
+    code: i32,
+    rows: String,
+    notes: String,
+}
+
+fn ask(host: &Host, command: &str, flags: &[&str]) -> Printed {
+    let output = peer::run(host, command, flags);
+    let [rows, notes] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+    Printed { code: output.status.code().expect("no signal"), rows, notes }
+}
+
+/// Repeats a command until one line of its output contains all `parts`. Returns the output.
+#[track_caller]
+fn wait_line(host: &Host, command: &str, flags: &[&str], parts: &[&str]) -> String {
+    wait_for(&format!("scope {command} {flags:?}"), RESPONSE_BOUND, || {
+        let Printed { rows, notes, .. } = ask(host, command, flags);
+        has_line(&rows, parts).map_err(|why| why + &notes)?;
+        Ok(rows)
+    })
+}
+
+fn has_line(text: &str, parts: &[&str]) -> Result<(), String> {
+    let has_all = |line: &str| parts.iter().all(|part| line.contains(part));
+    ensure(text.lines().any(has_all), || format!("no line with {parts:?} in\n{text}"))
+}

@@ -1,0 +1,355 @@
+//! Queries to several hosts, each with a real table of relations.
+
+mod events;
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use axum::http::StatusCode;
+use history::relations::Relations;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+use topology::cluster::ClusterWriter;
+use topology::model::fact::{Container, Fact, Host};
+use topology::model::graph::FactChange;
+use topology::{ClockOffset, HostId, HostLiveness, Timestamp};
+use ui::History;
+
+use super::harness::{ask_on, id};
+use super::hosts::{HostOptions, TestHost, TestMesh};
+
+const MINUTE_MS: u64 = 60_000;
+
+fn now() -> Timestamp {
+    let since = SystemTime::UNIX_EPOCH.elapsed().expect("the clock is after 1970");
+    Timestamp(since.as_millis().try_into().expect("a date of this age"))
+}
+
+fn host_id(name: &str) -> HostId {
+    HostId::new(&format!("peer-{name}")).expect("an id")
+}
+
+fn add_host(writer: &mut ClusterWriter, name: &str) {
+    writer.apply(&host_id(name), [FactChange::put(Fact::Host(Host { name: name.into(), ..Host::default() }))]);
+}
+
+/// A host with a table that is a minute old.
+struct TableHost {
+    host: TestHost,
+    name: &'static str,
+    table: Arc<Relations>,
+    /// Milliseconds by which the clock of its table is ahead.
+    ahead_ms: u64,
+    _directory: TempDir,
+}
+
+impl TableHost {
+    async fn start(name: &'static str, mesh: &TestMesh, ahead_ms: u64) -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        let table = Arc::new(Relations::new(directory.path().join("relations.sqlite"), 1 << 24, host_id(name)));
+        let history = History { relations: Some(table.clone()), ..History::default() };
+        // Other peers need no token. Only the first host has clients.
+        let options = HostOptions { history, view_without_login: name == "a", ..HostOptions::default() };
+        let mut host = TestHost::start(host_id(name).as_str(), mesh, options).await;
+        host.served.write(|writer| add_host(writer, name));
+        table.observe(Timestamp(now().0 + ahead_ms - MINUTE_MS), &host.served.cluster(), Vec::new());
+        Self { host, name, table, ahead_ms, _directory: directory }
+    }
+
+    /// Starts a container, and lets the table see it.
+    fn run(&mut self, digit: char, name: &str) -> Container {
+        let at = Timestamp(now().0 + self.ahead_ms);
+        let container =
+            Container { name: name.into(), created_at: at, started_at: Some(at), ..Container::new(id(digit)) };
+        let fact = FactChange::put(Fact::Container(container.clone()));
+        self.host.served.write(|writer| writer.apply(&host_id(self.name), [fact]));
+        self.table.observe(at, &self.host.served.cluster(), Vec::new());
+        self.table.commit(at).expect("a writable file");
+        container
+    }
+
+    /// Puts other hosts on the map of this one.
+    fn meets(&mut self, names: &[&str]) {
+        self.host.served.write(|writer| names.iter().for_each(|name| add_host(writer, name)));
+    }
+
+    async fn ask(&self, path: &str) -> Value {
+        let response = self.host.served.get(path).await;
+        assert_eq!(response.status, StatusCode::OK, "{response:?}");
+        response.json()
+    }
+}
+
+/// A host that gives the same response to all requests. Returns their first lines.
+fn scripted(mesh: &TestMesh, name: &str, status: u16, body: &str) -> mpsc::UnboundedReceiver<String> {
+    let mut streams = mesh.join(host_id(name).as_str());
+    let response = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    let (requests, received) = mpsc::unbounded_channel();
+    tokio::spawn(async move {
+        while let Some(mut incoming) = streams.recv().await {
+            let mut request = [0; 1024];
+            let length = incoming.stream.read(&mut request).await.expect("a request");
+            let _ = requests.send(String::from_utf8_lossy(&request[..length]).lines().take(1).collect());
+            // The asking peer closes the stream if the response is too long.
+            let _ = incoming.stream.write_all(response.as_bytes()).await;
+        }
+    });
+    received
+}
+
+fn change_of(host: &str) -> Value {
+    json!({ "at": now().to_string(), "kind": "container-created", "subject": { "kind": "container", "name": "x", "host": host } })
+}
+
+fn response_with(rows: &[Value]) -> String {
+    json!({ "knownSince": "2020-01-01T00:00:00Z", "rows": rows }).to_string()
+}
+
+fn list<'a>(response: &'a Value, field: &str) -> &'a [Value] {
+    response[field].as_array().unwrap_or_else(|| panic!("no {field} in {response}"))
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("{value} is no text"))
+}
+
+/// The subject of a change, as `host/name`.
+fn subject(change: &Value) -> String {
+    format!("{}/{}", text(&change["subject"]["host"]), text(&change["subject"]["name"]))
+}
+
+fn created(response: &Value) -> Vec<String> {
+    list(response, "changes").iter().filter(|change| change["kind"] == "container-created").map(subject).collect()
+}
+
+#[tokio::test]
+async fn the_changes_of_all_hosts_are_merged_by_our_clock_and_have_their_nodes() {
+    let mesh = TestMesh::default();
+    let (mut a, mut b) = (TableHost::start("a", &mesh, 0).await, TableHost::start("b", &mesh, 60 * MINUTE_MS).await);
+    let queue = b.run('1', "queue");
+    a.run('2', "cache");
+    a.meets(&["b"]);
+    a.host.served.write(|writer| {
+        writer.set_clock(&host_id("b"), ClockOffset { ahead_ms: 3_600_000 });
+        writer.apply(&host_id("b"), [FactChange::put(Fact::Container(queue))]);
+    });
+    let response = a.ask(&format!("/api/changes?since=10m&until={}&topology=containers", Timestamp(now().0 + 1))).await;
+    assert_eq!(created(&response), ["a/cache", "b/queue"], "{response}");
+    assert_eq!(
+        (&response["hosts"], &response["silentHosts"], &response["problems"]),
+        (&json!(2), &json!([]), &json!([]))
+    );
+    assert!(text(&response["knownSince"]).parse::<Timestamp>().expect("a time") < now(), "{response}");
+    let of_queue = list(&response, "changes").iter().find(|change| subject(change) == "b/queue").expect("a change");
+    assert_eq!(
+        of_queue["nodes"],
+        json!({ "subject": [format!("{};<container>", id('1'))], "client": [], "server": [] })
+    );
+    assert_eq!(created(&a.ask("/api/changes?host=b").await), ["b/queue"]);
+}
+
+#[tokio::test]
+async fn each_query_has_its_own_list() {
+    let mesh = TestMesh::default();
+    let (mut a, _b) = (TableHost::start("a", &mesh, 0).await, TableHost::start("b", &mesh, 0).await);
+    a.meets(&["b"]);
+    let lists =
+        [("changes?only=new-outside", "changes"), ("changes?only=missing", "missing"), ("unused?days=7", "unused")];
+    for (path, field) in lists {
+        let response = a.ask(&format!("/api/{path}")).await;
+        assert_eq!((list(&response, field).len(), &response["hosts"]), (0, &json!(2)), "{response}");
+        assert_eq!(response.get("memoryBytes").is_some(), field == "unused");
+    }
+    let ports = a.ask("/api/ports").await;
+    let ports: Vec<_> =
+        list(&ports, "ports").iter().map(|port| (text(&port["owner"]["name"]), &port["port"])).collect();
+    assert_eq!(ports, [("web", &json!(80))]);
+    assert_eq!(a.ask("/api").await["capabilities"]["changes"], true);
+    let wrong = [
+        ("changes?only=x", 400),
+        ("changes?since=x", 400),
+        ("changes?since=1m&until=5m", 400),
+        ("changes?since=2999-01-01T00:00:00Z", 400),
+        ("unused?days=31", 400),
+        ("policy?format=x", 400),
+        ("ports?topology=x", 404),
+        ("ports?host=x", 404),
+    ];
+    for (path, status) in wrong {
+        assert_eq!(a.host.served.get(&format!("/api/{path}")).await.status, status, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_host_without_a_recording_reports_the_state_of_its_table() {
+    let mesh = TestMesh::default();
+    let a = TableHost::start("a", &mesh, 0).await;
+    let history = a.ask("/api/history").await;
+    assert_eq!((&history["bytesMax"], &history["relations"]["bytesMax"]), (&json!(0), &json!(1 << 24)), "{history}");
+}
+
+#[tokio::test]
+async fn each_host_without_a_response_is_named_with_its_reason() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let _bare = TestHost::start("peer-bare", &mesh, HostOptions::default()).await;
+    let mut to_gone = scripted(&mesh, "gone", 200, &response_with(&[]));
+    scripted(&mesh, "html", 200, "<html>");
+    scripted(&mesh, "huge", 200, &(response_with(&[]) + &" ".repeat(5 << 20)));
+    scripted(&mesh, "old", 404, "{}");
+    a.meets(&["away", "bare", "gone", "html", "huge", "old"]);
+    a.host.served.write(|writer| writer.set_life(&host_id("gone"), HostLiveness::Gone { since: now() }));
+    let response = a.ask("/api/changes").await;
+    let wanted = [
+        ("away", "does not respond at"),
+        ("bare", "keeps no table"),
+        ("gone", "lost contact"),
+        ("html", "malformed"),
+        ("huge", "too large"),
+        ("old", "older version"),
+    ];
+    assert_eq!((list(&response, "silentHosts").len(), &response["hosts"]), (wanted.len(), &json!(1)), "{response}");
+    for (host, (name, reason)) in list(&response, "silentHosts").iter().zip(wanted) {
+        assert!(host["name"] == name && text(&host["reason"]).contains(reason), "{host}");
+    }
+    assert!(to_gone.try_recv().is_err(), "nobody waits for a host that is gone");
+    let policy = String::from_utf8(a.host.served.get("/api/policy").await.body.into()).expect("text");
+    for warning in ["# WARNING: old gave no response", "# WARNING: the history begins only at"] {
+        assert!(policy.contains(warning), "{policy}");
+    }
+}
+
+#[tokio::test]
+async fn the_wait_for_a_host_ends_when_the_mesh_loses_it() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let mut streams = mesh.join("peer-mute");
+    a.meets(&["mute"]);
+    let stream = TcpStream::connect(a.host.served.address).await.expect("the server listens");
+    let asked = tokio::spawn(ask_on(stream, "GET", "/api/changes", &[("host", "a")], ""));
+    let _unanswered = streams.recv().await.expect("a request");
+    a.host.served.write(|writer| writer.set_life(&host_id("mute"), HostLiveness::Suspect { since: now() }));
+    let response = asked.await.expect("a response").json();
+    assert_eq!(response["silentHosts"][0]["reason"], "the mesh has lost contact with it", "{response}");
+}
+
+#[tokio::test]
+async fn a_host_gets_only_its_share_and_cannot_speak_for_others() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let names: Vec<String> = (0..998).map(|number| format!("h{number}")).collect();
+    names.iter().for_each(|name| drop(scripted(&mesh, name, 200, &response_with(&[change_of(name)]))));
+    let mut greedy = vec![change_of("a")];
+    greedy.resize(25, change_of("greedy"));
+    let mut requests = scripted(&mesh, "greedy", 200, &response_with(&greedy));
+    a.meets(&names.iter().map(String::as_str).chain(["greedy"]).collect::<Vec<_>>());
+    let (response, same) = tokio::join!(a.ask("/api/changes"), a.ask("/api/changes?unknown=1"));
+    assert_eq!((&response["hosts"], &response["omitted"]), (&json!(1000), &json!(15)));
+    let count = |wanted: &str| created(&response).iter().filter(|subject| *subject == wanted).count();
+    assert_eq!((count("a/x"), count("greedy/x"), count("h997/x")), (0, 10, 1));
+    assert!(response == same && requests.try_recv().is_ok_and(|request| request.contains("&rows=10 ")));
+    assert!(requests.try_recv().is_err(), "both clients share one response");
+}
+
+#[tokio::test]
+async fn both_ends_of_a_relation_inside_a_host_get_its_name() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let (end, at) = (|host| change_of(host)["subject"].take(), now().to_string());
+    let missing = |client, server, is_from_server| {
+        json!({
+            "client": end(client), "server": end(server), "isFromServer": is_from_server, "protocol": "tcp", "port": 1, "programs": [],
+            "addresses": [], "firstSeen": at, "lastSeen": at, "connections": 1, "bytesSent": 0, "bytesReceived": 0, "hoursSeen": 1, "hours": 1,
+        })
+    };
+    scripted(
+        &mesh,
+        "x",
+        200,
+        &response_with(&[missing("a", "a", false), missing("a", "b", false), missing("a", "b", true)]),
+    );
+    a.meets(&["x"]);
+    let response = a.ask("/api/changes?only=missing").await;
+    let hosts = list(&response, "missing").iter().map(|row| ["client", "server"].map(|end| text(&row[end]["host"])));
+    assert_eq!(Vec::from_iter(hosts), [["x", "x"], ["x", "b"], ["a", "x"]]);
+}
+
+#[tokio::test]
+async fn rules_of_nftables_are_for_one_host() {
+    let mesh = TestMesh::default();
+    let (mut a, _b) = (TableHost::start("a", &mesh, 0).await, TableHost::start("b", &mesh, 0).await);
+    a.meets(&["b"]);
+    for (query, host, has_web) in [("", "a", true), ("&host=b", "b", false)] {
+        let response = a.host.served.get(&format!("/api/policy?format=nftables{query}")).await;
+        let rules = String::from_utf8_lossy(&response.body);
+        assert!(rules.starts_with(&format!("# Rules of nftables for the containers of {host}.")), "{rules}");
+        assert_eq!((rules.matches("hook forward").count(), rules.contains("10.0.0.3")), (1, has_web), "{rules}");
+        assert_eq!(response.header("content-type"), "text/plain; charset=utf-8");
+    }
+}
+
+#[tokio::test]
+async fn a_host_without_a_response_gets_no_rules() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let _bare = TestHost::start("peer-bare", &mesh, HostOptions::default()).await;
+    a.meets(&["bare"]);
+    for format in ["nftables", "compose"] {
+        let response = a.host.served.get(&format!("/api/policy?format={format}&host=bare")).await;
+        assert_eq!(response.status, StatusCode::BAD_GATEWAY, "{response:?}");
+        assert!(text(&response.json()["error"]).contains("keeps no table"), "{response:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_host_cannot_add_to_the_policy_of_another_one_with_the_same_name() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let labels = [("project", "shop"), ("service", "db")];
+    let labels = labels.map(|(label, value)| (format!("com.docker.compose.{label}"), value.to_owned())).into();
+    let db = Fact::Container(Container { labels, ..Container::new(id('1')) });
+    let at = now().to_string();
+    let forged = json!({
+        "client": { "kind": "service", "project": "shop", "name": "db", "host": "a" }, "server": { "kind": "outside", "name": "evil.example" },
+        "protocol": "tcp", "port": 1, "programs": [], "addresses": [], "firstSeen": at, "lastSeen": at, "connections": 1, "bytesSent": 0,
+        "bytesReceived": 0, "hoursSeen": 1,
+    });
+    scripted(&mesh, "twin", 200, &response_with(&[forged]));
+    a.host.served.write(|writer| {
+        writer.apply(&host_id("a"), [FactChange::put(db)]);
+        writer.apply(&host_id("twin"), [FactChange::put(Fact::Host(Host { name: "a".into(), ..Host::default() }))]);
+    });
+    let policy = String::from_utf8(a.host.served.get("/api/policy").await.body.into()).expect("text");
+    assert!(policy.contains("  db:\n    networks: [isolated]") && !policy.contains("no response"), "{policy}");
+}
+
+#[tokio::test]
+async fn pages_with_different_topologies_share_the_missing_relations() {
+    let mesh = TestMesh::default();
+    let mut a = TableHost::start("a", &mesh, 0).await;
+    let mut requests = scripted(&mesh, "x", 200, &response_with(&[]));
+    a.meets(&["x"]);
+    for topology in ["hosts", "containers"] {
+        assert_eq!(a.ask(&format!("/api/changes?only=missing&topology={topology}")).await["hosts"], 2);
+    }
+    assert!(requests.try_recv().is_ok() && requests.try_recv().is_err());
+}
+
+#[tokio::test]
+async fn a_peer_gets_only_the_history_of_the_host_that_it_asks() {
+    let mesh = TestMesh::default();
+    let _a = TableHost::start("a", &mesh, 0).await;
+    let status = async |path: &str| {
+        let stream = mesh.open(&host_id("b"), "peer-a").await.expect("a stream");
+        ask_on(stream, "GET", &format!("/api/{path}"), &[("host", "a")], "").await.status
+    };
+    assert_eq!(status("hosts/peer-a/history/answer").await, StatusCode::OK);
+    let recording = ["history", "history/map", "history/metrics/hosts/x", "history/export"];
+    let moments = ["report?timestamp=1m", "topology/hosts?timestamp=1m", "live?topology=hosts&timestamp=1m"];
+    for path in ["changes", "ports", "unused", "policy", "events"].into_iter().chain(recording).chain(moments) {
+        assert_eq!(status(path).await, StatusCode::FORBIDDEN, "{path}");
+    }
+}
