@@ -59,7 +59,7 @@ HAS_VM := $(filter x86_64,$(shell uname -m))
 # Sets of tests, see https://nexte.st/docs/filtersets/.
 NEEDS_ROOT := test(needs_root::)
 OTHER_MODES := test(/^matrix::other_modes::/) - test(/::(short_lived_310|masquerade_320)$$/)
-END_TO_END := binary(e2e) - test(/^(dist|kernels|stock_debian|upgrade)::/) - ($(OTHER_MODES))
+END_TO_END := binary(e2e) - test(/^(dist|kernels|openapi|stock_debian|upgrade)::/) - ($(OTHER_MODES))
 
 # $(call run-tests,WRAPPER,FLAGS OF CARGO,SET OF TESTS,FLAGS OF NEXTEST): builds tests as the caller, and runs them in the wrapper.
 define run-tests
@@ -70,8 +70,8 @@ define run-tests
 	--filterset '$(3)' $(4) $(NAME)
 endef
 
-# $(call run-e2e,SET OF TESTS)
-run-e2e = $(call run-tests,$(AS_ROOT),--workspace --test e2e,$(1),--profile e2e)
+# $(call run-e2e,SET OF TESTS,FLAGS OF NEXTEST)
+run-e2e = $(call run-tests,$(AS_ROOT),--workspace --test e2e,$(1),--profile e2e $(2))
 
 .PHONY: help
 help: ## list these commands
@@ -122,14 +122,14 @@ test: ## run what CI runs: all unit tests, and each feature end to end
 
 .PHONY: test-all
 test-all: ## run `make test` and the long tests
-	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) test-clang test-modes fuzz test-upgrade test-dist test-vm advisories
+	@IN_TEST_ALL=1 scripts/stages.sh $(TEST_STAGES) test-clang test-modes test-openapi fuzz test-upgrade test-dist test-vm advisories
 
 .PHONY: setup
 setup: ## install missing packages that the tests need
 	@scripts/setup.sh test
 
-.PHONY: setup-run setup-unit setup-dist setup-vm
-setup-run setup-unit setup-dist setup-vm: setup-%:
+.PHONY: setup-run setup-unit setup-dist setup-openapi setup-vm
+setup-run setup-unit setup-dist setup-openapi setup-vm: setup-%:
 	@scripts/setup.sh $*
 
 .PHONY: fmt
@@ -233,6 +233,10 @@ test-clang: setup ## run `test-kernels` with the eBPF programs from the newest c
 test-modes: setup-e2e ## test each kind of connection without eBPF and without conntrack
 	$(call run-e2e,$(OTHER_MODES))
 
+.PHONY: test-openapi
+test-openapi: setup-openapi setup-e2e ## send generated requests to a real peer, and compare the responses with the OpenAPI document
+	$(call run-e2e,test(/^openapi::/),--success-output final)
+
 .PHONY: test-upgrade
 test-upgrade: setup-e2e ## build the previous release, and upgrade three hosts one by one
 	@scripts/build-previous.sh
@@ -257,8 +261,7 @@ fixtures: ## record the frames and files of a new release, which later versions 
 
 .PHONY: generate
 generate: $(PAGE) ## regenerate the OpenAPI document, and the parts of the documents that tests generate
-	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --lib -- generated_openapi
-	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --test it -- generated_
+	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --tests -- generated_
 
 .PHONY: soak
 soak: ## check for 45 minutes whether a peer returns the memory that it needed for containers, a spike and clients

@@ -6,6 +6,7 @@
 #   scripts/setup.sh unit    installs what the unit tests need
 #   scripts/setup.sh test    installs what `make test` needs
 #   scripts/setup.sh vm      also installs what `make test-vm` needs
+#   scripts/setup.sh openapi installs schemathesis, for `make test-openapi`
 #   scripts/setup.sh clang   installs the newest clang, for `make test-clang`
 # Tools that Debian lacks go to target/tools.
 set -euo pipefail
@@ -137,6 +138,19 @@ need_for_vm() {
     need mmdebstrap "installs Debian on the disk of a virtual machine" has mmdebstrap
 }
 
+need_for_openapi() {
+    need python3-venv "installs schemathesis" python3 -c 'import ensurepip'
+}
+
+install_schemathesis() {
+    if is_at_least "$1" schemathesis --version; then return; fi
+    echo "setup: installing schemathesis $1 in $TOOLS"
+    python3 -m venv "$TOOLS/schemathesis"
+    "$TOOLS/schemathesis/bin/pip" install --quiet "schemathesis==$1"
+    mkdir -p "$TOOLS/bin"
+    ln --symbolic --force ../schemathesis/bin/schemathesis "$TOOLS/bin/"
+}
+
 need_newest_clang() {
     local newest
     newest=$(apt-cache search --names-only '^clang-[0-9]+$' | cut -d ' ' -f 1 | sort -V | tail -n 1)
@@ -188,8 +202,9 @@ dist) need_for_dist ;;
 unit) need_for_unit ;;
 test) need_for_test ;;
 vm) need_for_vm ;;
+openapi) need_for_openapi ;;
 clang) need_newest_clang ;;
-*) fail "usage: scripts/setup.sh run, dist, unit, test, vm or clang" ;;
+*) fail "usage: scripts/setup.sh run, dist, unit, test, vm, openapi or clang" ;;
 esac
 
 if [ ${#packages[@]} -gt 0 ]; then install "${packages[@]}"; fi
@@ -197,3 +212,4 @@ if [ ${#wanted[@]} -gt 0 ]; then
     (install "${wanted[@]}") || echo "setup: continuing without ${wanted[*]}"
 fi
 for tool in "${tools[@]}"; do install_tool "$tool"; done
+if [ "$1" = openapi ]; then install_schemathesis 4.32.5; fi

@@ -27,6 +27,7 @@ mod link_local_peers;
 mod matrix;
 mod mesh;
 mod metrics;
+mod openapi;
 mod other_builds;
 mod own_addresses;
 mod owner_changes;
