@@ -20,6 +20,7 @@ pub struct Error {
     pub position: Option<usize>,
 }
 
+// The comment of each variant is one line, because the reference of the API takes it from here.
 /// The kind of an error. A code keeps its name and its status. Later versions can add codes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]

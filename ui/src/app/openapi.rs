@@ -1,10 +1,14 @@
-//! Generates `ui/api/openapi.json` from the routes. `make generate` writes it, and the test fails if it is outdated.
+//! Generates `ui/api/openapi.json` and `docs/reference/routes.md` from the routes. `make generate` writes them, and the test fails if
+//! they are outdated.
 
+use std::fmt::Write as _;
 use std::sync::Arc;
 
+use api::ErrorCode;
 use api::queries::{GapEvent, HostEvent};
 use api::terminal::TerminalSize;
 use axum::http::StatusCode;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -79,12 +83,52 @@ fn path_parameter(name: &str) -> Value {
     json!({ "name": name, "in": "path", "required": true, "description": description, "schema": schema })
 }
 
+/// The tables of routes and of error codes.
+fn reference(document: &Value) -> String {
+    let mut page = "# Routes and error codes\n\n<!-- Generated from the routes: run `make generate`. -->\n\n\
+        [openapi.json](../../ui/api/openapi.json) describes all parameters and fields. Each peer serves it at `/api/openapi.json`.\n\n\
+        | route | role | purpose |\n| --- | --- | --- |\n".to_owned();
+    for (path, operations) in document["paths"].as_object().expect("an object") {
+        for (method, operation) in operations.as_object().expect("an object") {
+            let texts = [&operation["security"][0]["token"][0], &operation["summary"], &operation["description"]];
+            let [role, summary, details] = texts.map(|text| text.as_str().unwrap_or_default().replace('\n', " "));
+            let _ = writeln!(
+                page,
+                "| `{} {path}` | {role} | {} |",
+                method.to_uppercase(),
+                [summary, details].join(" ").trim()
+            );
+        }
+    }
+    page += "\n## Error codes\n\n| `code` | status | meaning |\n| --- | --- | --- |\n";
+    // utoipa leaves out the comments of variants.
+    let source =
+        include_str!("../../api/src/error.rs").split_once("pub enum ErrorCode").expect("the codes are there").1;
+    let meanings = source.lines().filter_map(|line| line.strip_prefix("    /// "));
+    for (name, meaning) in
+        document["components"]["schemas"]["ErrorCode"]["enum"].as_array().expect("a list").iter().zip(meanings)
+    {
+        let code = ErrorCode::deserialize(name).expect("a code");
+        if code != ErrorCode::Unknown {
+            let _ = writeln!(page, "| `{}` | {} | {meaning} |", name.as_str().expect("a text"), code.status().as_u16());
+        }
+    }
+    page
+}
+
 #[test]
-fn generated_openapi_document_is_current() {
-    let wanted = format!("{:#}\n", document());
-    if std::env::var_os("SCOPE_ACCEPT").is_some() {
-        std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/api/openapi.json"), wanted).expect("the file is writable");
-    } else {
-        assert!(api::OPENAPI == wanted, "ui/api/openapi.json is outdated: run `make generate`");
+fn generated_descriptions_of_the_api_are_current() {
+    let document = document();
+    for (file, wanted) in
+        [("ui/api/openapi.json", format!("{document:#}\n")), ("docs/reference/routes.md", reference(&document))]
+    {
+        let path = format!("{}/../{file}", env!("CARGO_MANIFEST_DIR"));
+        if std::env::var_os("SCOPE_ACCEPT").is_some() {
+            std::fs::write(&path, &wanted).expect("the file is writable");
+        }
+        assert!(
+            std::fs::read_to_string(path).is_ok_and(|text| text == wanted),
+            "{file} is outdated: run `make generate`"
+        );
     }
 }
