@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::command::{run, said, scope};
 use crate::exec::Terminal;
-use crate::fake_peer::{FakePeer, FakeRequest, FakeResponse, OTHER_HOST, OWN_HOST};
+use crate::fake_peer::{FakePeer, FakeRequest, FakeResponse, OTHER_HOST, OWN_HOST, node};
 
 /// Writes a new operator key to the state directory of the peer. Returns its path.
 fn operator_key(peer: &FakePeer) -> (OperatorKey, std::path::PathBuf) {
@@ -136,7 +136,8 @@ fn both_outputs_of_a_container_appear_in_their_order() {
 
 #[test]
 fn lists_contain_the_names_that_other_commands_accept() {
-    let edges = json!({"edges": [{"source": "aaaa1111;<container>", "target": "bbbb2222;<container>", "open": 2}]});
+    let edges = json!({"edges": [{"source": "aaaa1111;<container>", "target": "bbbb2222;<container>", "open": 2,
+        "ports": [], "confirmed": true, "fading": false}]});
     let peer = FakePeer::start(move |_| FakeResponse::Json(200, edges.clone()));
     let printed = |subcommand, arguments: &[&str]| {
         let output = run(scope(subcommand, peer.state_dir()).args(arguments));
@@ -155,7 +156,7 @@ fn lists_contain_the_names_that_other_commands_accept() {
 
 #[test]
 fn the_words_of_ps_are_a_search_that_the_peer_evaluates() {
-    let found = json!({"nodes": {"x;<host>": {"id": "x;<host>", "label": "beta"}}, "hidden": 1});
+    let found = json!({"nodes": {"x;<host>": node("x;<host>", "beta")}, "hidden": 1});
     let peer = FakePeer::start(move |_| FakeResponse::Json(200, found.clone()));
     let output = run(scope("ps", peer.state_dir()).args(["hosts", "BETA", "cpu > 50%"]));
     assert_eq!(output.status.code(), Some(0), "{}", said(&output));

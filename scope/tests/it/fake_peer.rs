@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
+use api::status::About;
 use node::CONTROL_SOCKET;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -85,14 +86,19 @@ impl FakePeer {
     }
 }
 
+/// A node with only the fields that each node has.
+pub(crate) fn node(id: &str, label: &str) -> Value {
+    json!({ "id": id, "label": label, "labelMinor": "", "rank": "", "shape": "" })
+}
+
 /// The responses about the peer and its map: container `web` on the own host, and `db` on another one.
 fn map(target: &str, is_open: bool) -> Option<Value> {
     let container = |id: &str, name: &str, host_id: &str, host: &str| {
-        json!({
-            "id": format!("{id};<container>"), "label": name, "labelMinor": host,
-            "metadata": [{"id": "docker_container_state_human", "value": "Running"}],
-            "parents": [{"id": format!("{host_id};<host>"), "label": host, "topologyId": "hosts"}],
-        })
+        let mut node = node(&format!("{id};<container>"), name);
+        node["metadata"] =
+            json!([{"id": "docker_container_state_human", "label": "", "priority": 0, "value": "Running"}]);
+        node["parents"] = json!([{"id": format!("{host_id};<host>"), "label": host, "topologyId": "hosts"}]);
+        node
     };
     let nodes = |nodes: &[Value]| {
         let nodes: serde_json::Map<String, Value> =
@@ -100,15 +106,14 @@ fn map(target: &str, is_open: bool) -> Option<Value> {
         json!({ "nodes": nodes })
     };
     match target.strip_suffix("?q=").unwrap_or(target) {
-        "GET /api" => Some(json!({ "id": OWN_HOST, "hostname": "alpha", "openMesh": is_open })),
+        "GET /api" => Some(json!(About { id: OWN_HOST.into(), open_mesh: is_open, ..About::default() })),
         "GET /api/topology/containers" => Some(nodes(&[
             container("aaaa1111", "web", OWN_HOST, "alpha"),
             container("bbbb2222", "db", OTHER_HOST, "beta"),
         ])),
-        "GET /api/topology/hosts" => Some(nodes(&[
-            json!({"id": format!("{OWN_HOST};<host>"), "label": "alpha"}),
-            json!({"id": format!("{OTHER_HOST};<host>"), "label": "beta"}),
-        ])),
+        "GET /api/topology/hosts" => {
+            Some(nodes(&[node(&format!("{OWN_HOST};<host>"), "alpha"), node(&format!("{OTHER_HOST};<host>"), "beta")]))
+        }
         _ => None,
     }
 }

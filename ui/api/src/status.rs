@@ -13,7 +13,7 @@ use crate::past::Period;
 use crate::peers::LivenessCounts;
 
 /// The peer that responds.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct About {
     /// Its peer ID.
@@ -43,7 +43,7 @@ pub struct About {
 }
 
 /// What a peer can show.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Capabilities {
     /// Past moments.
     pub historic_reports: bool,
