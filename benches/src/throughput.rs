@@ -1,5 +1,5 @@
 //! Merge throughput: how fast a peer takes in what other hosts send. `make bench-merge` prints the results, and
-//! `docs/benchmarks.md` explains them.
+//! `docs/design/benchmarks.md` explains them.
 //!
 //! ```text
 //!  Workload ── frames ──▶ Receiver: Mesh ─▶ decode facts ─▶ ClusterWriter ─▶ Cluster

@@ -222,7 +222,7 @@ pub(crate) enum CliCommand {
     ///
     /// Each customer is a tenant with its own map at /t/NAME/. Its hosts connect to this port, and need no open port
     /// themselves. The service observes nothing, and cannot control the hosts. `scope tenant` creates tenants, tokens
-    /// for their hosts, and invitations for people. docs/service.md explains how to run it.
+    /// for their hosts, and invitations for people. docs/guides/hosted-service.md explains how to run it.
     ///
     /// Example: `scope serve --url https://scope.example.com --http-addr :443 --tls-cert cert.pem --tls-key key.pem`.
     Serve(Box<ServeArgs>),

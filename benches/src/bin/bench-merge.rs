@@ -52,7 +52,7 @@ fn print_table() {
     let cluster = cluster_of_views();
     println!("{}", report::line(VIEWS, [report::time(median_of(|| measure_views(&cluster)).time)]));
     println!("\n\"bytes\" are compressed for a peer, and plain for the others. \"per host\" is heap memory.");
-    println!("docs/benchmarks.md explains the rows.");
+    println!("docs/design/benchmarks.md explains the rows.");
 }
 
 fn cluster_of_views() -> Cluster {

@@ -1,4 +1,4 @@
-//! Sends each request with each kind of token, and writes the responses into `docs/security.md`.
+//! Sends each request with each kind of token, and writes the responses into `docs/reference/access.md`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -383,15 +383,15 @@ fn general(mut error: String) -> String {
 
 #[tokio::test]
 async fn generated_table_of_access_is_current() {
-    let file = docs("security.md");
-    let page = fs::read_to_string(&file).expect("docs/security.md exists");
-    let (before, rest) = page.split_once(BEGIN).expect("docs/security.md contains the line before the table");
-    let (_, after) = rest.split_once(END).expect("docs/security.md contains the line after the table");
+    let file = docs("reference/access.md");
+    let page = fs::read_to_string(&file).expect("docs/reference/access.md exists");
+    let (before, rest) = page.split_once(BEGIN).expect("docs/reference/access.md contains the line before the table");
+    let (_, after) = rest.split_once(END).expect("docs/reference/access.md contains the line after the table");
     let wanted = format!("{before}{BEGIN}\n{}\n{END}{after}", table().await);
     if std::env::var_os(ACCEPT).is_some() {
-        fs::write(file, wanted).expect("docs/security.md is writable");
+        fs::write(file, wanted).expect("docs/reference/access.md is writable");
     } else {
-        assert!(page == wanted, "docs/security.md is outdated: run `make generate`; the new page is\n{wanted}");
+        assert!(page == wanted, "docs/reference/access.md is outdated: run `make generate`; the new page is\n{wanted}");
     }
 }
 

@@ -1,4 +1,4 @@
-/** The history of the mock peer: a list of past maps, and the routes that show them. docs/api.md describes the routes. */
+/** The history of the mock peer: a list of past maps, and the routes that show them. docs/reference/api.md describes the routes. */
 import { sendJson } from "./mock-json.mjs";
 import { LiveClient } from "./mock-live.mjs";
 import { container, hostNode } from "./synthetic.mjs";

@@ -1,4 +1,4 @@
-/** Turns the responses of `GET api/history/map` into whole maps. docs/api.md describes the responses. */
+/** Turns the responses of `GET api/history/map` into whole maps. docs/reference/api.md describes the responses. */
 import type { StatsByEdge } from "../model/edges";
 import { LiveNodes } from "../model/live";
 import { fields, list, shownText, text, withId, type Fields } from "../model/parse";

@@ -1,4 +1,4 @@
-/** Turns the messages of `GET api/live` into diffs. docs/api.md describes the messages. */
+/** Turns the messages of `GET api/live` into diffs. docs/reference/api.md describes the messages. */
 import { edgeKey } from "../layout/geometry";
 import { NO_EDGE_STATS, parseEdgeColumns, type EdgeStats, type StatsByEdge } from "./edges";
 import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";

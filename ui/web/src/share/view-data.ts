@@ -30,7 +30,7 @@ export function connectionRows(nodes: Nodes, stats: StatsByEdge): string[][] {
   return [[...shareStrings.connectionColumns], ...rows];
 }
 
-/** docs/page.md describes the fields. */
+/** docs/guides/the-page.md describes the fields. */
 export function nodesAndEdges(nodes: Nodes, stats: StatsByEdge): { nodes: object[]; edges: object[] } {
   return {
     nodes: byName(nodes).map((node) => ({

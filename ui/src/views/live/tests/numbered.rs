@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A client that applies messages as docs/api.md describes.
+/// A client that applies messages as docs/reference/api.md describes.
 #[derive(Debug, Default)]
 struct StreamClient {
     position: Option<StatePosition>,
