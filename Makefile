@@ -252,7 +252,7 @@ test-vm: setup-vm setup-e2e dist ## test the files of `make dist` on a stock Deb
 	$(call run-e2e,test(/^stock_debian::/))
 
 .PHONY: edges
-edges: ## regenerate the table in docs/design/edges.md from the end-to-end tests
+edges: ## regenerate the table in docs/reference/connections.md from the end-to-end tests
 	SCOPE_ACCEPT=1 $(LINTING_CARGO) test --locked --quiet --workspace --test e2e -- the_table_in_the_docs
 
 .PHONY: fixtures

@@ -21,7 +21,7 @@ services:
       - /var/lib/scope:/var/lib/scope
       - /sys/fs/cgroup:/sys/fs/cgroup:ro
     read_only: true
-    # docs/guides/troubleshooting.md explains each capability. On Linux 5.10, add SYS_RESOURCE.
+    # docs/guides/install.md explains each capability. On Linux 5.10, add SYS_RESOURCE.
     cap_drop: [ALL]
     cap_add:
       - DAC_OVERRIDE

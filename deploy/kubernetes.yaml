@@ -92,7 +92,7 @@ spec:
               memory: 1Gi
           securityContext:
             readOnlyRootFilesystem: true
-            # docs/guides/troubleshooting.md explains each capability. On Linux 5.10, add SYS_RESOURCE.
+            # docs/guides/install.md explains each capability. On Linux 5.10, add SYS_RESOURCE.
             capabilities:
               drop: [ALL]
               add:

@@ -112,7 +112,7 @@ pub(crate) struct LaunchArgs {
     #[arg(long, env = "SCOPE_NO_NAMES", value_parser = FalseyValueParser::new())]
     pub(crate) no_names: bool,
 
-    /// TOML file that names services outside the cluster, to show each as a node; docs/design/edges.md explains the format
+    /// TOML file that names services outside the cluster, to show each as a node; docs/guides/name-services.md explains the format
     #[arg(long, value_name = "FILE", env = "SCOPE_SERVICES")]
     pub(crate) services: Option<PathBuf>,
 

@@ -2,7 +2,7 @@
 //!
 //! A row is a scenario. It consists of hosts, containers and connections, and of the edges that the map must show in each
 //! mode. A mode is a combination of sources. Each test checks that the map shows exactly these edges. The table in
-//! `docs/design/edges.md` is generated from the same rows (`table.rs`).
+//! `docs/reference/connections.md` is generated from the same rows (`table.rs`).
 //!
 //! Numbers at the end of test names are those of the corresponding integration tests of Weave Scope.
 //!

@@ -1,4 +1,4 @@
-//! Tests the web page behind nginx and Caddy, with the settings from `docs/guides/troubleshooting.md`: below a path, with HTTPS and WebSockets.
+//! Tests the web page behind nginx and Caddy, with the settings from `docs/guides/reverse-proxy.md`: below a path, with HTTPS and WebSockets.
 
 use std::fs;
 use std::process::Command;
@@ -12,7 +12,7 @@ use testkit::peers::peer::Peer;
 use testkit::process::Process;
 
 /// The documentation, which contains the settings for both proxies.
-const DOCS: &str = include_str!("../../../docs/guides/troubleshooting.md");
+const DOCS: &str = include_str!("../../../docs/guides/reverse-proxy.md");
 
 /// Name of the proxy in the settings.
 const NAME: &str = "map.example.org";

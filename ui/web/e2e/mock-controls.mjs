@@ -186,7 +186,7 @@ export class MockControls {
     if (!this.mock.peers.some((peer) => isThis(peer) && peer.life === "live"))
       throw new Refusal(502, `cannot reach ${host}: it does not reply (addresses: 192.0.2.11:4030)`);
     const route = ROUTES.find(([method, pattern]) => method === request.method && pattern.test(rest));
-    if (!route) throw new Refusal(404, `/${path} does not exist; see docs/reference/api.md for all routes`);
+    if (!route) throw new Refusal(404, `/${path} does not exist; see /api/openapi.json for all routes`);
     const [, pattern, level, handler] = route;
     this.check(caller, level);
     return { caller, handler, ids: pattern.exec(rest).slice(1) };

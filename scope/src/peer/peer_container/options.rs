@@ -15,7 +15,7 @@ use super::image::PROGRAM;
 use super::{NAME, service};
 use crate::args::{GivenFlags, LaunchArgs};
 
-/// Capabilities that the sources of the map need, without the prefix `CAP_` (capabilities(7)). docs/guides/troubleshooting.md explains each
+/// Capabilities that the sources of the map need, without the prefix `CAP_` (capabilities(7)). docs/guides/install.md explains each
 /// of them.
 const PROBE_CAPABILITIES: [&str; 6] =
     ["DAC_OVERRIDE", "NET_ADMIN", "NET_BROADCAST", "NET_RAW", "SYS_ADMIN", "SYS_PTRACE"];

@@ -1,5 +1,5 @@
 //! A row of the matrix, as data. It consists of a world (hosts, containers and processes), a function that runs after
-//! the peers have started, and the edges that are expected in each mode. The tests and the table in `docs/design/edges.md` use
+//! the peers have started, and the edges that are expected in each mode. The tests and the table in `docs/reference/connections.md` use
 //! the same rows.
 
 use testkit::hosts::lab::Lab;

@@ -1,4 +1,4 @@
-//! Generates the table in `docs/design/edges.md` from the rows of the matrix.
+//! Generates the table in `docs/reference/connections.md` from the rows of the matrix.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -7,7 +7,7 @@ use super::ROWS;
 use super::mode::Mode;
 use super::row::Expect;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/design/edges.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/connections.md");
 
 /// The table is between these two lines. The rest of the file is written by hand.
 const BEGIN: &str = "<!-- This table is generated from the tests: run `make edges`. -->\n";
@@ -18,14 +18,19 @@ const ACCEPT: &str = "SCOPE_ACCEPT";
 
 #[test]
 fn the_table_in_the_docs_matches_the_tests() {
-    let page = fs::read_to_string(PAGE).expect("docs/design/edges.md exists");
-    let (before, rest) = page.split_once(BEGIN).expect("docs/design/edges.md contains the line before the table");
-    let (_, after) = rest.split_once(END).expect("docs/design/edges.md contains the line after the table");
+    let page = fs::read_to_string(PAGE).expect("docs/reference/connections.md exists");
+    let (before, rest) =
+        page.split_once(BEGIN).expect("docs/reference/connections.md contains the line before the table");
+    let (_, after) = rest.split_once(END).expect("docs/reference/connections.md contains the line after the table");
     let wanted = format!("{before}{BEGIN}\n{}\n{END}{after}", table());
     if std::env::var_os(ACCEPT).is_some() {
-        fs::write(PAGE, wanted).expect("docs/design/edges.md is writable");
+        fs::write(PAGE, wanted).expect("docs/reference/connections.md is writable");
     } else {
-        assert!(page == wanted, "docs/design/edges.md is outdated: run `make edges`; the new table is\n{}", table());
+        assert!(
+            page == wanted,
+            "docs/reference/connections.md is outdated: run `make edges`; the new table is\n{}",
+            table()
+        );
     }
 }
 

@@ -1,5 +1,5 @@
 //! The responses of a host to queries about its history. Hosts send them to each other as JSON, and the API returns them in the same
-//! form. `docs/reference/api.md` has examples.
+//! form. `ui/api/openapi.json` describes them.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-/** Types and parsers for the responses of `api/changes`, `api/ports` and `api/unused`. docs/reference/api.md describes them. */
+/** Types and parsers for the responses of `api/changes`, `api/ports` and `api/unused`. ui/api/openapi.json describes them. */
 import {
   fields,
   list,

@@ -1,4 +1,4 @@
-/** What the peer says about searches. It evaluates them itself. docs/guides/first-steps.md describes their language. */
+/** What the peer says about searches. It evaluates them itself. docs/reference/search.md describes their language. */
 import { fields, list, number, record, shownText, text, wholeNumber, withId, type Fields } from "./parse";
 
 /** The response of `GET api/search/{t}`. */
