@@ -147,7 +147,7 @@ impl App {
         }
     }
 
-    /// Lets details show the single addresses in the sums of this host.
+    /// Lets details show the single addresses in the aggregates of this host.
     #[must_use]
     pub fn with_aggregated_addresses(self, aggregated_addresses: watch::Receiver<Arc<AggregatedAddresses>>) -> Self {
         Self { aggregated_addresses, ..self }

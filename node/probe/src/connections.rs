@@ -121,7 +121,7 @@ pub struct ConnectionProbeChannels {
     pub remotes: watch::Sender<Arc<RemoteAddresses>>,
     /// The flows whose remote endpoint has left.
     pub flows_to_mark: FlowsToMark,
-    /// The channels for sums of Internet addresses.
+    /// The channels for aggregates of Internet addresses.
     pub aggregates: AggregateChannels,
     /// Receives the new connections and bytes of all flows.
     pub usage: UsageQueue,

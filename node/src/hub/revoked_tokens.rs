@@ -71,7 +71,7 @@ impl Hub {
         let Some(member) = &mut self.member else { return };
         let changes = member.revoked_tokens.take_changes();
         if let Err(error) = self.mesh.publish(self.now(), changes) {
-            warn!(%error, "some hosts may not learn of a revoked login: revoke it there too");
+            warn!(%error, "some hosts may not learn of a revoked token: revoke it there too");
         }
     }
 }

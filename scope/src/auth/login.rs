@@ -59,7 +59,7 @@ fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
         request: None,
     };
     let token = token_key(key).sign(&login);
-    ensure!(token.len() <= MAX_TOKEN_BYTES, "too many hosts for one login: create several");
+    ensure!(token.len() <= MAX_TOKEN_BYTES, "too many hosts for one token: create several");
     if args.token {
         print_id(login.id);
         return print_line(token);

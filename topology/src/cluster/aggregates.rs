@@ -1,4 +1,4 @@
-//! Sums of flows with Internet addresses.
+//! Aggregates of flows with Internet addresses.
 //!
 //! A public server has thousands of clients, but the map shows one node for all of them. So a host publishes only a few
 //! of these flows with their addresses. For the others it publishes one **aggregate** for each owner, direction, protocol and
@@ -86,7 +86,7 @@ fn public_networks(claims: &AddressClaims) -> BTreeSet<IpNetwork> {
     addresses.chain(claims.local.iter().copied()).filter(is_public).collect()
 }
 
-/// The addresses in the sums of one host.
+/// The addresses in the aggregates of one host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AggregatedAddresses {
     /// At most [`LISTED_MAX`] aggregates.

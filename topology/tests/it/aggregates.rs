@@ -1,4 +1,4 @@
-//! Sums of flows with Internet addresses.
+//! Aggregates of flows with Internet addresses.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Serves the addresses in the sums of this host, and fetches those of other hosts. See [`topology::cluster::aggregates`].
+//! Serves the addresses in the aggregates of this host, and fetches those of other hosts. See [`topology::cluster::aggregates`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use topology::cluster::aggregates::{AggregatedAddresses, FetchedAddresses};
 use crate::Rpc;
 use crate::connection::PeerConnection;
 
-/// Maximum number of hosts that are asked for one request. The details show only the sums of further hosts.
+/// Maximum number of hosts that are asked for one request. The details show only the aggregates of further hosts.
 const HOSTS_PER_REQUEST_MAX: usize = 16;
 
 /// Maximum number of stored responses. Further hosts are not asked until a response expires.

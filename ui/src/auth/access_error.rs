@@ -8,7 +8,7 @@ use crate::http::error::ApiError;
 /// Why a request is refused. Each text says what to do about it.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AccessError {
-    #[error("this needs a login: run `sudo scope login` on {host} and open the link")]
+    #[error("this needs a token: run `sudo scope login` on {host} and open the link")]
     NeedsToken { host: String },
     #[error(transparent)]
     BadToken(TokenError),

@@ -120,7 +120,7 @@ test("forbidden actions are disabled and say why", async () => {
   assert.doesNotMatch(page.url(), /login/);
   await select("web");
   await panel("web")
-    .getByText(/^Stop, Restart, Pause, Kill: this needs a login with the level lifecycle/)
+    .getByText(/^Stop, Restart, Pause, Kill: this needs a token with the level lifecycle/)
     .waitFor();
   assert.equal(await action("Logs").getAttribute("aria-disabled"), "false");
   assert.deepEqual(mock.controls.changes, []);

@@ -219,9 +219,9 @@ export class MockControls {
     return isLoggedIn
       ? new Refusal(
           403,
-          `this needs a login with the level ${needed}, and yours has the level ${level}; run \`scope login --role ${needed}\``,
+          `this needs a token with the level ${needed}, and yours has the level ${level}; run \`scope login --role ${needed}\``,
         )
-      : new Refusal(401, `this needs a login: run \`sudo scope login\` on ${HOST} and open the link`);
+      : new Refusal(401, `this needs a token: run \`sudo scope login\` on ${HOST} and open the link`);
   }
 
   check(caller, needed) {
@@ -420,7 +420,7 @@ export class MockControls {
     if (this.terminals.size >= TERMINALS_MAX)
       throw new Refusal(
         503,
-        `${HOST} has ${TERMINALS_MAX} open terminals, which is the limit for one login; close one`,
+        `${HOST} has ${TERMINALS_MAX} open terminals, which is the limit for one token; close one`,
       );
   }
 

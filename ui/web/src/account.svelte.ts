@@ -50,7 +50,7 @@ export class Account {
   /** Whether the last link had a view too. Its purpose is to show this view, so it must not replace a stronger token. */
   private isForView = false;
 
-  /** Whether the browser has a token. A login by a reverse proxy has no ID, so a role above `view` counts as a token too. */
+  /** Whether the browser has a token. A login by a reverse proxy has no ID, so a role above `view` counts too. */
   readonly isLoggedIn = $derived(
     this.status !== null && (this.status.id !== "" || includes(this.status.level, "logs")),
   );

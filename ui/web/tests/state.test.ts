@@ -99,7 +99,9 @@ test("another topology starts empty, but new options keep the nodes", () => {
   const options = reduce(state, { type: "view", view: { ...VIEW, options: { system: "all" } } });
   expect([options.nodes.size, options.loaded, options.options]).toEqual([2, true, {}]);
   const response = { type: "diff", topologyId: "containers", diff: diff({ reset: true }) } as const;
-  expect(reduce(options, response).options, "the options that the nodes belong to").toEqual({ system: "all" });
+  expect(reduce(options, response).options, "the options that the nodes belong to").toEqual({
+    system: "all",
+  });
   const other = reduce(state, { type: "view", view: { ...VIEW, topologyId: "hosts" } });
   expect([other.nodes.size, other.loaded]).toEqual([0, false]);
 });

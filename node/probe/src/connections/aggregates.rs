@@ -1,4 +1,4 @@
-//! Connects the tracker's sums of Internet addresses to the rest of the peer. See [`topology::cluster::aggregates`].
+//! Connects the tracker's aggregates of Internet addresses to the rest of the peer. See [`topology::cluster::aggregates`].
 
 use std::sync::Arc;
 

@@ -16,7 +16,7 @@ use crate::args::role::role;
 pub(crate) struct ControlArgs {
     /// The most that anybody can do on this host, whatever their token allows
     ///
-    /// Controls need a login: `scope login` creates a link for this host. `--controls view` switches all controls off.
+    /// Controls need a token: `scope login` creates a link for this host. `--controls view` switches all controls off.
     #[arg(long, value_name = "ROLE", env = "SCOPE_CONTROLS", default_value_t = Role::Exec, value_parser = role())]
     pub(crate) controls: Role,
 

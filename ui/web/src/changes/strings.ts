@@ -16,7 +16,7 @@ const last = (period: Period): string => `the last ${PERIODS[period]}`;
 const because = (reason: string): string => (reason === "" ? "" : ` ${sentence(reason)}`);
 
 export const changeStrings = {
-  tabsLabel: "Questions",
+  tabsLabel: "Queries",
   tabs: {
     changes: "What changed",
     outside: "New destinations",
@@ -43,7 +43,8 @@ export const changeStrings = {
     `${hosts.join(", ")} did not respond, so ${hosts.length === 1 ? "its" : "their"} rows are missing.${because(reason)}`,
   incomplete: (hosts: readonly string[], reason: string): string =>
     `The history of ${hosts.join(", ")} is incomplete.${because(reason)}`,
-  omitted: (rows: number): string => `${plural(rows, "more row", "more rows")} did not fit into the response.`,
+  omitted: (rows: number): string =>
+    `${plural(rows, "more row", "more rows")} did not fit into the response.`,
   shortHistory: (sinceMs: number, nowMs: number, hosts: number, period: Period): string =>
     `The history${hosts > 1 ? " of at least one host" : ""} began only ${ago(sinceMs, nowMs)}, so it does not cover ${last(period)}.`,
   inPast: "The map shows the past. This list is about the present.",

@@ -27,7 +27,8 @@ export class SharingWatch {
     let known = newest?.url === url ? newest : undefined;
     const response = await get(url, signal, known?.etag);
     if (signal.aborted) return;
-    if (response.type === "ok") known = newest = { url, etag: response.etag, sharing: parseSharing(response.body) };
+    if (response.type === "ok")
+      known = newest = { url, etag: response.etag, sharing: parseSharing(response.body) };
     const hasWorked = response.type === "ok" || response.type === "same";
     if (hasWorked && known) this.sharing = known.sharing;
     this.failure = hasWorked ? null : messageOf("body" in response ? response.body : null);

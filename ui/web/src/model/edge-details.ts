@@ -4,7 +4,8 @@ import {
   fields,
   list,
   nonEmptyText,
-  quantity, record,
+  quantity,
+  record,
   shownText,
   text,
   timestamp,
@@ -73,15 +74,18 @@ export interface EdgeDetail extends DetailedEdgeStats {
 /** Maximum number of relations listed for one edge. */
 export const RELATIONS_MAX = 1000;
 
-function parseDetailedStats(f: Fields<"ConnectionTraffic">, names: Fields<"CounterName">[]): DetailedEdgeStats {
+function parseDetailedStats(
+  f: Fields<"ConnectionTraffic">,
+  names: Fields<"CounterName">[],
+): DetailedEdgeStats {
   return {
     ...parseStats(f),
     opened: quantity(f.opened),
     rttMicros: quantity(f.rttMicros),
     counters: names.flatMap(({ id, label }) => {
-const value = quantity(record(f)?.[text(id)]);
-return value === null ? [] : { id: text(id), label: text(label), value };
-}),
+      const value = quantity(record(f)?.[text(id)]);
+      return value === null ? [] : { id: text(id), label: text(label), value };
+    }),
     firstSeenMs: timestamp(f.firstSeen),
     lastSeenMs: timestamp(f.lastSeen),
     seenBy: list(f.seenBy, nonEmptyText),
@@ -129,7 +133,7 @@ export function parseEdge(raw: unknown): EdgeDetail | null {
   const target = parseEnd(f?.target);
   if (!f || !source || !target) return null;
   const names = list(f.counters, fields<"CounterName">);
-const relations = list(f.relations, (relation) => parseRelation(relation, names));
+  const relations = list(f.relations, (relation) => parseRelation(relation, names));
   return {
     ...parseDetailedStats(f, names),
     source,

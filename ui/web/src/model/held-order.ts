@@ -12,12 +12,7 @@ export class HeldOrder {
    * Returns `sorted` if the order may change. Otherwise returns the rows in their last order, with new rows at the end. A new
    * `question` always gives a new order. It names what the user has chosen, for example the column to sort by.
    */
-  apply<Row>(
-    sorted: readonly Row[],
-    id: (row: Row) => string,
-    isHeld: boolean,
-    query = "",
-  ): readonly Row[] {
+  apply<Row>(sorted: readonly Row[], id: (row: Row) => string, isHeld: boolean, query = ""): readonly Row[] {
     const isSame = query === this.query;
     this.query = query;
     const rows = isHeld && isSame ? this.inLastOrder(sorted, id) : sorted;

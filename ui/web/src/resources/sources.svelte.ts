@@ -55,7 +55,8 @@ export class Sources {
   private async fetchPastHosts(timestamp: string, signal: AbortSignal): Promise<void> {
     const url = pathUrl(document.baseURI, "api/history/map", { topology: "hosts", timestamp });
     const response = await get(url, signal);
-    const past = response.type === "ok" && (await this.session.jobs.run(new MomentReader().apply(response.body)));
+    const past =
+      response.type === "ok" && (await this.session.jobs.run(new MomentReader().apply(response.body)));
     if (signal.aborted) return;
     this.hasFailed = !past;
     if (past) this.hosts = past.nodes;

@@ -15,7 +15,9 @@ const DISMISSED_MAX = 1000;
 export class UnwatchedMachines {
   response = $state.raw<Unwatched>(parseUnwatched(null));
   private addresses = $state.raw(stored());
-  readonly listed = $derived(this.response.machines.filter(({ address }) => !this.addresses.includes(address)));
+  readonly listed = $derived(
+    this.response.machines.filter(({ address }) => !this.addresses.includes(address)),
+  );
   readonly dismissed = $derived(
     this.response.machines.filter(({ address }) => this.addresses.includes(address)),
   );

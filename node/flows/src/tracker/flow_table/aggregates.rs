@@ -1,4 +1,4 @@
-//! Sums of flows with Internet addresses, see [`topology::cluster::aggregates`].
+//! Aggregates of flows with Internet addresses, see [`topology::cluster::aggregates`].
 //!
 //! A flow is either *published* or *aggregated*. An aggregated flow is in a table of its own, and each of its connections is also
 //! counted in its aggregate. The aggregate is a published flow. So the published flows count each connection exactly once, and a flow

@@ -30,7 +30,7 @@ pub(in crate::tracker) const AGGREGATED_KEPT: usize = 8192;
 /// Maximum number of aggregated flows, including those with open connections. Further flows are left out.
 pub(super) const AGGREGATED_MAX: usize = AGGREGATED_KEPT + FLOWS_MAX;
 
-/// A port with at most this number of aggregated flows forgets none of them early. So a busy port cannot end the sums of another.
+/// A port with at most this number of aggregated flows forgets none of them early. So a busy port cannot end the aggregates of another.
 const SMALL_PORT_MAX: usize = 256;
 
 /// For the importance of an address, one connection counts like this number of bytes.

@@ -1,4 +1,4 @@
-//! Tests of sums of flows with Internet addresses.
+//! Tests of aggregates of flows with Internet addresses.
 
 use std::ops::Range;
 
