@@ -197,7 +197,7 @@ impl Opener {
         match self {
             Self::Direct { opener, callers } => {
                 let streams = MeshStreams::new(opener, mesh);
-                (Arc::new(streams.clone()), streams.response_calls(callers).boxed())
+                (Arc::new(streams.clone()), streams.respond_to_calls(callers).boxed())
             }
             Self::Service(opener) => (Arc::new(ServiceStreams::new(opener, mesh)), async {}.boxed()),
             Self::Nothing => (Arc::new(ui::NoControls), async {}.boxed()),

@@ -39,7 +39,7 @@ impl MeshStreams {
     }
 
     /// Dials each peer that has asked for it, so that this peer can be reached. Returns when the channel is closed.
-    pub(crate) async fn response_calls(self, callers: mpsc::Receiver<PeerId>) {
+    pub(crate) async fn respond_to_calls(self, callers: mpsc::Receiver<PeerId>) {
         callers::respond(callers, |peer| self.dial_back(peer)).await;
     }
 

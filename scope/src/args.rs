@@ -147,7 +147,7 @@ pub(crate) enum CliCommand {
     /// List the open ports of all hosts, from where they can be reached, and who uses them
     ///
     /// The ports that other machines can reach come first. scope does not know your firewalls. The exit code is 3 if a host has not
-    /// served or rows are missing.
+    /// responded or rows are missing.
     ///
     /// Examples: `scope ports`; `scope ports --host db1 --since 30d`.
     Ports(PortsArgs),

@@ -86,7 +86,7 @@ pub(crate) struct Https {
 /// The kind of hosts that the map of a server shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MapHosts {
-    /// Peers, which response queries.
+    /// Peers, which respond to queries.
     Peers,
     /// The hosts of a tenant. They do not respond to the hosted service.
     OfTenant,

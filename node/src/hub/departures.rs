@@ -114,7 +114,7 @@ impl Hub {
         }
         let entry = (EntryKey::new(LEAVE_KEY).expect("the key is short"), Some(Bytes::new()));
         if let Err(error) = self.mesh.publish(self.now(), [entry]) {
-            return debug!(%error, "cannot announce its leave");
+            return debug!(%error, "cannot publish the leave message");
         }
         // A neighbour that is not a child first has to request the entry.
         let _ = tokio::time::timeout(LEAVE_FOR, async {

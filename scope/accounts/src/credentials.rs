@@ -67,7 +67,7 @@ impl Accounts {
         Ok(token)
     }
 
-    /// Creates a token of the role `view`. Returns its ID and its token, which is not stored. `note` says who gets it, and can be
+    /// Creates an invitation with the role `view`. Returns its ID and its token, which is not stored. `note` says who gets it, and can be
     /// empty.
     ///
     /// # Errors

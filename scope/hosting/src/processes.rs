@@ -71,7 +71,7 @@ impl Processes {
         self.own
     }
 
-    /// Number of processes that response, including this one.
+    /// Number of processes that respond, including this one.
     pub(crate) fn reachable(&self) -> usize {
         1 + self.others.lock().values().filter(|(other, _)| other.is_reachable()).count()
     }

@@ -128,7 +128,7 @@ pub(crate) struct LaunchArgs {
 
     /// Format of the log on standard error
     ///
-    /// $SCOPE_LOG sets the role: `info` is the default, `debug` logs more, `node=debug` logs more of one part of the
+    /// $SCOPE_LOG sets the level: `info` is the default, `debug` logs more, `node=debug` logs more of one part of the
     /// program.
     #[arg(long, value_name = "FORMAT", env = "SCOPE_LOG_FORMAT", default_value = "text")]
     pub(crate) log_format: LogFormat,

@@ -91,13 +91,13 @@ fn confirm_removal(containers: &[&Container]) -> Result<bool> {
     write!(stderr, "Remove {}, with everything written outside of volumes? [y/N] ", names.join(", "))
         .and_then(|()| stderr.flush())
         .context("cannot ask")?;
-    let mut response = String::new();
-    io::stdin().read_line(&mut response).context("cannot read the response")?;
-    Ok(is_yes(&response))
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).context("cannot read the answer")?;
+    Ok(is_yes(&answer))
 }
 
-fn is_yes(response: &str) -> bool {
-    ["y", "yes"].contains(&response.trim().to_ascii_lowercase().as_str())
+fn is_yes(answer: &str) -> bool {
+    ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str())
 }
 
 #[cfg(test)]
@@ -106,10 +106,10 @@ mod tests {
 
     #[test]
     fn only_a_clear_yes_removes_containers() {
-        for (response, want) in
+        for (answer, want) in
             [("y\n", true), ("Yes\n", true), ("\n", false), ("", false), ("n\n", false), ("yy\n", false)]
         {
-            assert_eq!(is_yes(response), want, "{response:?}");
+            assert_eq!(is_yes(answer), want, "{answer:?}");
         }
     }
 }

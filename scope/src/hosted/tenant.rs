@@ -123,7 +123,7 @@ async fn rename(accounts: &Accounts, old: &str, new: &str) -> Result<()> {
 }
 
 async fn remove(accounts: &Accounts, name: &str, is_confirmed: bool) -> Result<()> {
-    // A wrong name is reported before the query.
+    // A wrong name is reported before the question.
     when_available(|| accounts.report(name)).await?;
     let query = format!("Remove the tenant {name}? All its service tokens and invitations will end.");
     ensure!(is_confirmed || agrees(&query)?, "nothing was removed");

@@ -6,11 +6,11 @@ use anyhow::{Context, Result, ensure};
 
 use crate::output::stdout::print_line;
 
-/// Asks a query in the terminal. Everything except `y` and `yes` means no.
-pub(crate) fn agrees(query: &str) -> Result<bool> {
+/// Asks a question in the terminal. Everything except `y` and `yes` means no.
+pub(crate) fn agrees(question: &str) -> Result<bool> {
     ensure!(io::stdin().is_terminal(), "nobody can answer, because standard input is no terminal: use --yes");
-    print_line(format_args!("{query} [y/N]"))?;
-    let mut response = String::new();
-    io::stdin().lock().read_line(&mut response).context("cannot read the response")?;
-    Ok(["y", "yes"].contains(&response.trim().to_lowercase().as_str()))
+    print_line(format_args!("{question} [y/N]"))?;
+    let mut answer = String::new();
+    io::stdin().lock().read_line(&mut answer).context("cannot read the answer")?;
+    Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
 }

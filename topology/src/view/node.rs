@@ -169,7 +169,7 @@ impl Serialize for NodeId {
 impl<'de> Deserialize<'de> for NodeId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let kinds = Self::kind_of(&text).into_iter().chain([ViewKind::ProcessesByName]);
+        let kinds = Self::kind_of(&text).into_iter().chain([ViewKind::ContainersByImage, ViewKind::ProcessesByName]);
         let id = kinds.filter_map(|kind| Self::parse(kind, &text)).find(|id| id.to_string() == text);
         id.ok_or_else(|| D::Error::custom("invalid ID of a node"))
     }

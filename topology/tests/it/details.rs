@@ -478,3 +478,14 @@ fn the_details_say_how_many_open_ports_are_not_listed() {
     let detail = Detail::of(&cluster, ViewKind::Hosts, &NodeId::Host(peer("a")), NOW).expect("a host");
     assert!(detail.summary.metadata.iter().any(|row| row.value == "1000 are listed, and 3 more are open"));
 }
+
+#[test]
+fn a_client_reads_the_id_of_each_node() {
+    let names = ["web", "a;007", "a;<host>", "in-theinternet", "service-x", "pseudo:uncontained:x", "name:x"];
+    let groups = names.into_iter().flat_map(|name| [NodeId::ImageName(name.into()), NodeId::Hostname(name.into())]);
+    for id in groups.chain([NodeId::InternetIn, NodeId::Service("a;b".into())]) {
+        let read: NodeId =
+            serde_json::from_value(serde_json::json!(id)).unwrap_or_else(|error| panic!("{id}: {error}"));
+        assert_eq!(read.to_string(), id.to_string());
+    }
+}

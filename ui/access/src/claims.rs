@@ -16,7 +16,7 @@ use crate::Role;
 #[schema(value_type = String)]
 pub struct AccessTokenId(pub u64);
 
-/// Permission to act at a role, until a time.
+/// Permission to act with a role, until a time.
 ///
 /// A field that a later version adds can restrict the token. So a token with an unknown field is refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

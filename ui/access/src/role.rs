@@ -31,7 +31,7 @@ impl Role {
     /// All roles, the lowest first.
     pub const ALL: [Self; 5] = [Self::View, Self::Logs, Self::Lifecycle, Self::Exec, Self::Host];
 
-    /// The name of the role, as in `--level`.
+    /// The name of the role, as in `--role`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

@@ -43,6 +43,8 @@ pub enum ErrorCode {
     TokenRevoked,
     /// The action needs a higher role than the token has.
     RoleTooLow,
+    /// The action can control the host. It needs the role `host`, which the token lacks or the host allows to nobody.
+    HostRoleRequired,
     /// The host allows the action to nobody.
     ControlsDisabled,
     /// The connection is not encrypted.
@@ -95,6 +97,7 @@ impl ErrorCode {
                 StatusCode::UNAUTHORIZED
             }
             Self::RoleTooLow
+            | Self::HostRoleRequired
             | Self::ControlsDisabled
             | Self::NotEncrypted
             | Self::ForeignOrigin

@@ -30,9 +30,9 @@ pub struct Rpc {
     pub cluster: watch::Receiver<Cluster>,
     /// Opens the streams.
     pub streams: Arc<dyn PeerStreams>,
-    /// Gets the tasks that drive connections.
+    /// Gets the tasks that fetch and serve metrics.
     pub tasks: TaskTracker,
-    /// Ends these tasks.
+    /// Ends these tasks, and all connections.
     pub stop: CancellationToken,
 }
 

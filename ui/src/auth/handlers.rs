@@ -109,7 +109,7 @@ pub(crate) async fn create(
 ///
 /// If the token of the request is a statement that the operator key has signed, the revocation is valid on all hosts, and the body
 /// is ignored.
-#[utoipa::path(post, path = "/api/logins/revoked", request_body = Revocation, responses((status = 204)))]
+#[utoipa::path(post, path = "/api/logins/revoked", request_body = Revocation, security(("token" = ["host"])), responses((status = 204)))]
 pub(crate) async fn revoke(
     State(auth): State<Arc<Auth>>,
     request: Parts,

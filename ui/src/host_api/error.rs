@@ -41,7 +41,7 @@ impl From<ControlError> for ApiError {
     fn from(error: ControlError) -> Self {
         let code = match error {
             ControlError::NotFound(_) => ErrorCode::NotFound,
-            ControlError::Forbidden(_) => ErrorCode::RoleTooLow,
+            ControlError::Forbidden(_) => ErrorCode::HostRoleRequired,
             ControlError::NotPossible(_) => ErrorCode::NotPossible,
             ControlError::Unavailable(_) => ErrorCode::Unavailable,
             ControlError::Failed(_) => ErrorCode::Failed,

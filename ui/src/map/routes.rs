@@ -1,4 +1,4 @@
-//! The routes of the map. All need the level `view`.
+//! The routes of the map. All need the role `view`.
 
 use std::sync::Arc;
 

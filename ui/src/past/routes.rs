@@ -1,4 +1,4 @@
-//! The routes of the past. All need the level `view`.
+//! The routes of the past. All need the role `view`.
 
 use std::sync::Arc;
 

@@ -88,7 +88,8 @@ pub(crate) async fn of_node(
 }
 
 /// For peers: the stored metrics of a host, or of its `container` or `pid`.
-#[utoipa::path(get, path = "/api/hosts/{host}/history/metrics", params(Between), responses((status = 200, body = StoredMetrics)))]
+#[utoipa::path(get, path = "/api/hosts/{host}/history/metrics", responses((status = 200, body = StoredMetrics)),
+    params(Between, ("container" = Option<String>, Query), ("pid" = Option<u32>, Query)))]
 pub(crate) async fn of_this_host(
     State(api): State<Arc<PastApi>>,
     client: Client,

@@ -16,7 +16,7 @@ pub(crate) fn routes(api: &Arc<PeerApi>) -> OpenApiRouter {
         .with_state(api.clone())
 }
 
-/// The routes that concern one host. They need the level `view`.
+/// The routes that concern one host. They need the role `view`.
 pub(crate) fn host_routes(api: &Arc<PeerApi>) -> OpenApiRouter {
     OpenApiRouter::new().routes(routes!(super::aggregated_addresses)).with_state(api.clone())
 }

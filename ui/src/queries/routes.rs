@@ -1,4 +1,4 @@
-//! The routes of queries. All need the level `view`.
+//! The routes of queries. All need the role `view`.
 
 use std::sync::Arc;
 

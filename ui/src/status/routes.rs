@@ -9,7 +9,7 @@ use utoipa_axum::routes;
 use super::StatusApi;
 use crate::server::response_limit::limited;
 
-/// The routes that need the level `view`.
+/// The routes that need the role `view`.
 pub(crate) fn routes(api: &Arc<StatusApi>) -> OpenApiRouter {
     let documents = OpenApiRouter::new()
         .routes(routes!(super::about))

@@ -72,6 +72,24 @@ async fn every_route_responses() {
 }
 
 #[tokio::test]
+async fn each_error_has_a_code() {
+    let served = Served::start().await;
+    let cases = [
+        ("GET", "/api/unknown", 404, "no_route"),
+        ("GET", "/api/topology/pods", 404, "not_found"),
+        ("DELETE", "/api/peers", 405, "method_not_allowed"),
+        ("GET", "/api/topology/hosts?timestamp=soon", 400, "bad_parameter"),
+        ("GET", "/api/history", 409, "no_history"),
+        ("GET", "/api/hosts/peer-a/shell", 403, "controls_disabled"),
+        ("GET", "/api/hosts/peer-b/actions", 502, "host_unreachable"),
+    ];
+    for (method, path, status, code) in cases {
+        let response = served.ask(method, path, &[]).await;
+        assert_eq!((response.status.as_u16(), response.json()["code"].as_str()), (status, Some(code)), "{path}");
+    }
+}
+
+#[tokio::test]
 async fn the_error_for_an_unknown_topology_lists_the_known_ones() {
     let served = Served::start().await;
     let error = served.get("/api/topology/pods").await.json()["error"].as_str().expect("text").to_owned();
@@ -216,7 +234,7 @@ async fn an_error_in_a_search_has_its_position() {
         let error = "the search has an error at character 10: a number is needed here, for example port:443";
         assert_eq!(
             (response.status, response.json()),
-            (StatusCode::BAD_REQUEST, json!({ "error": error, "position": 10 }))
+            (StatusCode::BAD_REQUEST, json!({ "code": "bad_search", "error": error, "position": 10 }))
         );
     }
 }

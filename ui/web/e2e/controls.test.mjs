@@ -61,10 +61,10 @@ test("a login link also works in a tab that already shows the map", async () => 
   assert.equal(page.url(), before);
 });
 
-test("a closed mesh shows its map after a token, and hides it when the token is revoked", async () => {
+test("a closed mesh shows its map after a login, and hides it when the token is revoked", async () => {
   mock.controls.isClosed = true;
   await page.goto(url);
-  await page.getByRole("heading", { name: "This mesh shows its map only after a token" }).waitFor();
+  await page.getByRole("heading", { name: "This mesh shows its map only after you log in" }).waitFor();
   await assertAccessible();
   const token = mock.controls.createToken("view");
   await page.getByLabel("Login link").fill(`${url}#token=${token}`);
@@ -87,7 +87,7 @@ test("over plain HTTP from another machine, a token is not sent, and the page of
   const code = mock.controls.createCode("exec");
   const other = url.replace("127.0.0.1", "other-machine.test");
   await open(`#login=${code}`, other);
-  await account().getByText("The token was not used").waitFor();
+  await account().getByText("The login link was not used").waitFor();
   const link = account().getByRole("link");
   assert.equal(await link.textContent(), `https://other-machine.test:${mock.port}/`);
   assert.equal(await link.getAttribute("href"), `https://other-machine.test:${mock.port}/#login=${code}`);
@@ -120,7 +120,7 @@ test("forbidden actions are disabled and say why", async () => {
   assert.doesNotMatch(page.url(), /login/);
   await select("web");
   await panel("web")
-    .getByText(/^Stop, Restart, Pause, Kill: this needs a token with the level lifecycle/)
+    .getByText(/^Stop, Restart, Pause, Kill: this needs a token with the role lifecycle/)
     .waitFor();
   assert.equal(await action("Logs").getAttribute("aria-disabled"), "false");
   assert.deepEqual(mock.controls.changes, []);

@@ -23,7 +23,7 @@ export class MockChanges {
   }
 
   /** Returns whether the request was a query. */
-  reply(request, response, url, path) {
+  respond(request, response, url, path) {
     const kind = /^api\/(changes|ports|unused)$/.exec(path)?.[1];
     if (!kind || !this.isOn) return false;
     this.asked.push(path + url.search);

@@ -148,7 +148,7 @@ export class MockControls {
    * Responds to requests for tokens and controls. Also refuses all other API requests if the caller may not see the map.
    * Returns whether it has responded.
    */
-  async reply(request, response, url, path) {
+  async respond(request, response, url, path) {
     try {
       if (path === "api/login") await this.login(request, response);
       else {
@@ -184,7 +184,7 @@ export class MockControls {
     if (!host) return null;
     const isThis = ({ id, host: name }) => name === host || id === host;
     if (!this.mock.peers.some((peer) => isThis(peer) && peer.life === "live"))
-      throw new Refusal(502, `cannot reach ${host}: it does not reply (addresses: 192.0.2.11:4030)`);
+      throw new Refusal(502, `cannot reach ${host}: it does not respond (addresses: 192.0.2.11:4030)`);
     const route = ROUTES.find(([method, pattern]) => method === request.method && pattern.test(rest));
     if (!route) throw new Refusal(404, `/${path} does not exist; see /api/openapi.json for all routes`);
     const [, pattern, level, handler] = route;
@@ -219,7 +219,7 @@ export class MockControls {
     return isLoggedIn
       ? new Refusal(
           403,
-          `this needs a token with the level ${needed}, and yours has the level ${level}; run \`scope login --role ${needed}\``,
+          `this needs a token with the role ${needed}, and yours has the role ${level}; run \`scope login --role ${needed}\``,
         )
       : new Refusal(401, `this needs a token: run \`sudo scope login\` on ${HOST} and open the link`);
   }

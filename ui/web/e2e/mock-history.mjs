@@ -68,7 +68,7 @@ export class MockHistory {
   }
 
   /** Responds to a request that is about the past. Returns whether it was one. */
-  async reply(request, response, url, path) {
+  async respond(request, response, url, path) {
     const params = url.searchParams;
     if (!path.startsWith("api/history") && !params.has("timestamp")) return false;
     this.requests.push(url);
@@ -82,7 +82,7 @@ export class MockHistory {
     else if (path === "api/history/map") {
       const error = await this.beforeMap();
       send(error ? { error } : this.map(params), error ? 500 : 200);
-    } else await this.peerAt(Date.parse(params.get("timestamp"))).response(request, response);
+    } else await this.peerAt(Date.parse(params.get("timestamp"))).respond(request, response);
     return true;
   }
 

@@ -41,7 +41,7 @@ export class MockPeer {
 
   /** Starts the server and returns the address of the page. */
   async listen() {
-    this.server = createServer((request, response) => void this.response(request, response));
+    this.server = createServer((request, response) => void this.respond(request, response));
     const sockets = new WebSocketServer({ noServer: true, handleProtocols: selectProtocol });
     this.server.on("upgrade", async (request, socket, head) => {
       await this.controls.beforeSocket;
@@ -119,12 +119,12 @@ export class MockPeer {
     return { hosts: this.hosts, containers: [...this.nodes.values()] }[topology] ?? [];
   }
 
-  async reply(request, response) {
+  async respond(request, response) {
     const url = new URL(request.url, "http://mock");
     const path = url.pathname.slice(this.prefix.length);
     if (!/^api(\/|$)/.test(path)) return sendFile(response, path === "" ? "index.html" : path);
     for (const part of [this.controls, this.history, this.changes])
-      if (await part?.response(request, response, url, path)) return;
+      if (await part?.respond(request, response, url, path)) return;
     const body = this.bodyOf(path.split("/").slice(1).map(decodeURIComponent), url.searchParams);
     sendJson(request, response, body ? 200 : 404, body ?? { error: `/${path} does not exist` });
   }

@@ -58,7 +58,7 @@
     return () => clearInterval(clock);
   });
 
-  // A token changes what the peer sends, so all connections are opened again.
+  // A login changes what the peer sends, so all connections are opened again.
   $effect(() => {
     void account.epoch;
     if (account.isBusy || account.isShutOut) return undefined;
@@ -83,7 +83,7 @@
     });
   });
   // Without access to the map, the page shows no panes. They are closed, because their terminals would run their
-  // commands again after the next token.
+  // commands again after the next login.
   $effect(() => {
     if (account.isShutOut) panes.closeAll();
   });

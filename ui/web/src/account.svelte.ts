@@ -39,11 +39,11 @@ const SHUT_OUT: LoginStatus = {
 export class Account {
   /** `null` until the peer has responded, and for peers without tokens. */
   status = $state.raw<LoginStatus | null>(null);
-  /** Why the last token failed, or why it has ended. Empty if there is no problem. */
+  /** Why the last login failed, or why it has ended. Empty if there is no problem. */
   problem = $state("");
-  /** Increases with each token and logout. Then all connections have to be opened again. */
+  /** Increases with each login and logout. Then all connections have to be opened again. */
   epoch = $state(0);
-  /** Whether a login link is being used. The page does not request the map before the token is complete. */
+  /** Whether a login link is being used. The page does not request the map before the login is complete. */
   isBusy = $state(false);
   /** A login link that was not used, because the connection is not encrypted. */
   private unused = $state.raw<LoginLink | null>(null);

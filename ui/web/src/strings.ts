@@ -36,8 +36,8 @@ export const strings = {
   loginNobody: "Not logged in",
   loginButton: "Log in",
   loginUnreadable: "This is not a login link.",
-  loginInsecure: "The token was not used, because this connection is not encrypted.",
-  loginFailed: "The token did not work. Use a new link.",
+  loginInsecure: "The login link was not used, because this connection is not encrypted.",
+  loginFailed: "The login link did not work. Use a new one.",
 
   /** What a parent is, by its topology. */
   parentKinds: {

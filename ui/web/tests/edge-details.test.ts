@@ -29,7 +29,6 @@ test("known statistics are shown", () => {
     received: 53_000,
     rttMicros: 180,
     retransmits: 0,
-    counters: [{ id: "retransmits", label: "Retransmits" }],
     seenBy: ["eBPF"],
   });
   for (const text of ["1.17 KB/s", "51.8 KB/s", "0.18 ms", "↑ To db", "↓ From db", "120", "eBPF"])
@@ -88,6 +87,7 @@ test("relations are sorted by open connections, five are shown at first, and a c
 
 test("a relation shows address translation and the hosts that report it", () => {
   show({
+    counters: [{ id: "retransmits", label: "Retransmits" }],
     relations: [
       relation(80, {
         address: "172.18.0.3",

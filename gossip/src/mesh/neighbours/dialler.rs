@@ -1,4 +1,4 @@
-//! Decides when a known peer may be dialled: limits the number of dials, and backoffs after failures.
+//! Decides when a known peer may be dialled: limits the number of dials, and backs off after failures.
 //! [`neighbours`](super) decides which peers are needed.
 
 use std::collections::BTreeMap;

@@ -141,7 +141,7 @@ impl Trees {
         Some(pull)
     }
 
-    /// Marks the request for an origin as served, and sends requests that were waiting.
+    /// Marks the request for an origin as complete, and sends requests that were waiting.
     pub(super) fn finish_pull(&mut self, cx: &mut Context, ix: PeerIndex) {
         if let Some(pull) = self.drop_pull(cx, ix) {
             if let Some(link) = cx.links.get_mut(&pull.via) {

@@ -66,7 +66,7 @@ pub struct ConntrackEntry {
     pub reply: ConntrackTuple,
     /// Conntrack zone. Addresses are unique only within a zone.
     pub zone: u16,
-    /// Whether the server responded (`IPS_SEEN_REPLY`). A refused connection counts as served.
+    /// Whether the server responded (`IPS_SEEN_REPLY`). A refused connection counts as a response.
     pub replied: bool,
     /// Whether the kernel regards the connection as established (`IPS_ASSURED`): the TCP handshake is complete, or UDP
     /// packets went in both directions for more than two seconds.

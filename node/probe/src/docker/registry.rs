@@ -337,7 +337,7 @@ impl ContainerRegistry {
         self.waiting.first_key_value().map(|((due, _), _)| *due).filter(|_| self.asked.retries < RETRIES_MAX)
     }
 
-    /// Whether all requests have been served and none is queued.
+    /// Whether all requests have a response and none is queued.
     pub(super) fn is_settled(&self) -> bool {
         self.asked.all == 0 && self.queue.is_empty() && self.images_due.is_empty()
     }

@@ -33,8 +33,8 @@ use crate::schedule::thread_cpu_time;
 /// The first facts are published when all containers are inspected, but at the latest after this time. In this time, a few
 /// hundred containers can be inspected.
 const FIRST_LIST_PATIENCE: Duration = Duration::from_millis(200);
-/// Backoff after a message to the hub, for each fact in the message. Each message contains all facts, so many facts cost much CPU
-/// time. The backoff limits this cost to a few percent of a CPU. It is 1 ms after 50 facts and 100 ms after 5,000 facts.
+/// Pause after a message to the hub, for each fact in the message. Each message contains all facts, so many facts cost much CPU
+/// time. The pause limits this cost to a few percent of a CPU. It is 1 ms after 50 facts and 100 ms after 5,000 facts.
 const PACE_PER_FACT: Duration = Duration::from_micros(20);
 /// First and longest backoff after a list that failed.
 const LIST_BACKOFFS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(60)];
@@ -416,7 +416,7 @@ impl<'a> DaemonSession<'a> {
                 InspectRequest::Image(id) => Box::pin(inspect_image(client, id, limit)),
             });
         }
-        // A backoff is never extended, and some requests are sent between two backoffs. So the probe inspects all containers
+        // A pause is never extended, and some requests are sent between two pauses. So the probe inspects all containers
         // even of a very long list.
         if !is_resting {
             let rest = self.rest();

@@ -1,5 +1,5 @@
 //! Reads DNS questions and answers from the network, within a CPU budget. When the budget is used up, reading pauses. If the
-//! socket's buffer is full before the backoff ends, the kernel drops packets, and the status reports the loss.
+//! socket's buffer is full before the pause ends, the kernel drops packets, and the status reports the loss.
 
 use std::io;
 use std::path::Path;
@@ -155,7 +155,7 @@ impl SnoopCpuBudget {
         Self { saved: SAVED_MAX.as_secs_f64(), at: now }
     }
 
-    /// Subtracts the CPU time `used` up to `now`. Returns the backoff after which the savings are no longer negative.
+    /// Subtracts the CPU time `used` up to `now`. Returns the pause after which the savings are no longer negative.
     fn spend(&mut self, now: Instant, used: Duration) -> Duration {
         let earned = now.saturating_duration_since(self.at).as_secs_f64() * BUDGET;
         self.saved = (self.saved + earned).min(SAVED_MAX.as_secs_f64()) - used.as_secs_f64();
@@ -211,11 +211,11 @@ mod tests {
     }
 
     #[test]
-    fn use_beyond_the_savings_causes_a_backoff() {
+    fn use_beyond_the_savings_causes_a_pause() {
         let ms = Duration::from_millis;
         let start = Instant::now();
         let cases: [(&[(u64, u64)], u64); 6] = [
-            // columns, in ms: time and duration of each use, expected backoff after the last use
+            // columns, in ms: time and duration of each use, expected pause after the last use
             (&[(0, 0)], 0),
             (&[(0, 100)], 0),
             (&[(0, 102)], 100),

@@ -52,7 +52,7 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_PROCESS_ADDR", value_parser = http_addr)]
     pub(crate) process_addr: Option<SocketAddr>,
 
-    /// Format of the log on standard error; $SCOPE_LOG sets the role
+    /// Format of the log on standard error; $SCOPE_LOG sets the level
     #[arg(long, value_name = "FORMAT", env = "SCOPE_LOG_FORMAT", default_value = "text")]
     pub(crate) log_format: LogFormat,
 }

@@ -39,13 +39,13 @@ pub(crate) struct ControlArgs {
 
     /// Header in which a reverse proxy names the user who has logged in there, for example X-Forwarded-User
     ///
-    /// People who come through the proxy then need no other token. Name the proxy with --trusted-proxy. The proxy must
+    /// People who come through the proxy then need no token. Name the proxy with --trusted-proxy. The proxy must
     /// remove this header from the requests of its clients.
     #[arg(long, value_name = "NAME", env = "SCOPE_PROXY_USER_HEADER", requires = "trusted_proxy", value_parser = header_name)]
     pub(crate) proxy_user_header: Option<String>,
 
     /// Role of the users who have logged in at the reverse proxy
-    #[arg(long = "proxy-level", alias = "proxy-role", value_name = "ROLE", env = "SCOPE_PROXY_LEVEL", default_value_t = Role::View, value_parser = role())]
+    #[arg(long = "proxy-level", visible_alias = "proxy-role", value_name = "ROLE", env = "SCOPE_PROXY_LEVEL", default_value_t = Role::View, value_parser = role())]
     pub(crate) proxy_role: Role,
 }
 

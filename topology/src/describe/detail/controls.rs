@@ -34,7 +34,7 @@ pub struct Control {
     pub human: &'static str,
     /// Class of an icon in the font Font Awesome.
     pub icon: &'static str,
-    /// Query that people have to confirm. Empty if there is none.
+    /// Question that people have to confirm. Empty if there is none.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub confirmation: &'static str,
     /// Place in the list of controls.

@@ -11,7 +11,7 @@ use serde::forward_to_deserialize_any;
 
 use super::dictionary;
 
-/// Maximum nesting of maps, arrays and tags. Our own facts need six roles.
+/// Maximum nesting of maps, arrays and tags. Our own facts need six levels.
 const DEPTH_MAX: usize = 16;
 
 // The major types (section 3.1).
@@ -433,9 +433,9 @@ mod tests {
         for hex in ["", "ff", "a101", "bf01ff", "c1"] {
             assert!(read::<IgnoredAny>(hex).is_none(), "{hex}");
         }
-        for role in ["81", "c1", "a100"] {
-            let nested = |depth| read::<IgnoredAny>(&(role.repeat(depth) + "00")).is_some();
-            assert_eq!([DEPTH_MAX, DEPTH_MAX + 1, 100_000].map(nested), [true, false, false], "{role}");
+        for level in ["81", "c1", "a100"] {
+            let nested = |depth| read::<IgnoredAny>(&(level.repeat(depth) + "00")).is_some();
+            assert_eq!([DEPTH_MAX, DEPTH_MAX + 1, 100_000].map(nested), [true, false, false], "{level}");
         }
     }
 }

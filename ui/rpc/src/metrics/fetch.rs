@@ -37,8 +37,8 @@ const RETRY_REFUSED: Duration = Duration::from_secs(90);
 /// that newer peers may send.
 const BATCH_BLOCKS_MAX: usize = 5 * SAMPLES_MAX;
 
-/// Backoff for each decoded byte. It limits a host to 4 MB a second. The largest blocks every two seconds are an eighth of that.
-const BACKOFF_PER_BYTE: Duration = Duration::from_nanos(250);
+/// Pause for each decoded byte. It limits a host to 4 MB a second. The largest blocks every two seconds are an eighth of that.
+const PAUSE_PER_BYTE: Duration = Duration::from_nanos(250);
 
 /// Why the metrics of a host are missing. People see this text in the details of a node.
 #[derive(Debug, thiserror::Error)]
@@ -88,14 +88,14 @@ impl Fetcher {
         loop {
             let mut bytes = 0;
             let batch = timeout(DEADLINE, read_batch(&mut body, &mut decoder, &mut history, &mut bytes)).await;
-            let backoff = BACKOFF_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
+            let pause = PAUSE_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
             if let Err(error) = batch.unwrap_or(Err(FetchError::Silent(DEADLINE))) {
-                sleep(backoff).await;
+                sleep(pause).await;
                 return Err(error);
             }
             self.store(history.clone()).await;
             *failures = 0;
-            sleep(backoff.max(BATCH_INTERVAL / 2)).await;
+            sleep(pause.max(BATCH_INTERVAL / 2)).await;
         }
     }
 

@@ -18,20 +18,20 @@ use crate::server::clock::now;
 /// Maximum number of hosts that are polled at the same time.
 const TURNS_MAX: usize = 8;
 
-/// Minimum backoff between two polls of a host. New hosts are noticed at the same interval.
-const BACKOFF_MIN: Duration = Duration::from_secs(1);
+/// Minimum pause between two polls of a host. New hosts are noticed at the same interval.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// The backoff for each host of the cluster. So at most 33 hosts are polled in a second.
-const BACKOFF_PER_HOST: Duration = Duration::from_millis(30);
+/// The pause for each host of the cluster. So at most 33 hosts are polled in a second.
+const PAUSE_PER_HOST: Duration = Duration::from_millis(30);
 
-/// The backoff after a failure is this many times as long. Otherwise hosts that do not respond would take most of the turns.
-const BACKOFFS_AFTER_FAILURE: u32 = 5;
+/// The pause after a failure is this many times as long. Otherwise hosts that do not respond would take most of the turns.
+const PAUSES_AFTER_FAILURE: u32 = 5;
 
 /// Polls all hosts, also those that join later, for their changes after `since`. Runs until it is dropped.
 pub(super) async fn poll_hosts(api: &QueryApi, log: &watch::Sender<EventLog>, since: Timestamp) {
     let queue = Semaphore::new(TURNS_MAX);
     let (mut polled, mut polls) = (BTreeSet::new(), FuturesUnordered::new());
-    let mut beat = interval(BACKOFF_MIN);
+    let mut beat = interval(PAUSE_MIN);
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // A host that returns to the map must not repeat its changes. So it begins at the time at which the last host has left.
     let mut since = since;
@@ -65,9 +65,9 @@ impl HostPoll<'_> {
     async fn run(mut self, id: HostId) -> HostId {
         while let Some((host, hosts)) = self.look_up(&id) {
             let result = self.poll(&host).await;
-            let backoffs = if matches!(result, Ok(()) | Err(NoResponse::Lost)) { 1 } else { BACKOFFS_AFTER_FAILURE };
+            let pauses = if matches!(result, Ok(()) | Err(NoResponse::Lost)) { 1 } else { PAUSES_AFTER_FAILURE };
             self.write(|log| log.set_silence(&host, result.err().map(|reason| reason.to_string()).as_deref()));
-            sleep(BACKOFF_MIN.max(BACKOFF_PER_HOST * hosts) * backoffs).await;
+            sleep(PAUSE_MIN.max(PAUSE_PER_HOST * hosts) * pauses).await;
         }
         self.write(|log| log.forget(&id));
         id

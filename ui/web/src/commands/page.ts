@@ -29,7 +29,7 @@ export function pageCommands({ session, account }: CommandContext, keyboard: Key
     {
       id: "login",
       title: account.isLoggedIn ? texts.showLogin : strings.loginButton,
-      words: "token account",
+      words: "login token account",
       isDisabled: account.status === null || account.isShutOut || session.screen !== "",
       run: () => openPopover("account"),
     },

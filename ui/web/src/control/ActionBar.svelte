@@ -21,7 +21,7 @@
   interface Props {
     target: Target;
     jobs: Jobs;
-    /** Increases with each token and logout. */
+    /** Increases with each login and logout. */
     epoch: number;
     /** Whether no more panes can be opened. */
     isFull: boolean;
@@ -33,13 +33,13 @@
   const SIGNALS = ["TERM", "KILL", "INT", "HUP", "QUIT", "USR1", "USR2", "STOP", "CONT"];
   const SHELLS = ["bash", "zsh", "sh"];
 
-  type Query = { type: "command" } | { type: "confirm"; action: Action & { id: Change } };
+  type Question = { type: "command" } | { type: "confirm"; action: Action & { id: Change } };
 
   let actions = $state.raw<readonly Action[]>([]);
   /** Why the list of actions could not be loaded. Empty if there is no problem. */
   let problem = $state("");
-  /** What the user has to respond before the action starts. */
-  let query = $state.raw<Query | null>(null);
+  /** What the user has to answer before the action starts. */
+  let question = $state.raw<Question | null>(null);
   let command = $state("");
   let signal = $state("TERM");
   let section = $state<HTMLElement>();
@@ -58,7 +58,7 @@
     void key;
     actions = [];
     problem = "";
-    query = null;
+    question = null;
   });
   // The new details of the container show whether a slow change is complete.
   $effect(() => {
@@ -66,7 +66,7 @@
     untrack(() => jobs.update(current));
   });
 
-  // The palette does the same as the buttons, so it asks the same queries.
+  // The palette does the same as the buttons, so it asks the same questions.
   offerCommands(() =>
     actions.map((action) => ({
       id: `action-${action.id}`,
@@ -99,16 +99,16 @@
     else void jobs.run(target, { ...action, id });
   }
 
-  function ask(next: Query): void {
+  function ask(next: Question): void {
     signal = next.type === "confirm" && next.action.id === "kill" ? "KILL" : "TERM";
-    query = next;
+    question = next;
   }
 
-  function response(event: SubmitEvent): void {
+  function answer(event: SubmitEvent): void {
     event.preventDefault();
-    if (query?.type === "command") void openTerminal(splitCommand(command));
-    if (query?.type !== "confirm") return;
-    const { action } = query;
+    if (question?.type === "command") void openTerminal(splitCommand(command));
+    if (question?.type !== "confirm") return;
+    const { action } = question;
     void jobs.run(target, action, sendsSignal(action.id) ? signal : "");
     void close();
   }
@@ -119,10 +119,10 @@
     onopen({ action: "exec", target, command: words });
   }
 
-  /** Shows the buttons again. The button that opened the query gets the focus. */
+  /** Shows the buttons again. The button that opened the question gets the focus. */
   async function close(): Promise<void> {
-    const id = query?.type === "confirm" ? query.action.id : "exec";
-    query = null;
+    const id = question?.type === "confirm" ? question.action.id : "exec";
+    question = null;
     await tick();
     section?.querySelector<HTMLElement>(`[data-action="${id}"]`)?.focus();
   }
@@ -152,10 +152,10 @@
 
 {#if actions.length > 0 || problem !== ""}
   <section aria-label={actionStrings.actions} bind:this={section}>
-    {#if query}
+    {#if question}
       <!-- svelte-ignore a11y_no_noninteractive_element_interactions (Escape cancels, wherever the focus is in the form) -->
-      <form onsubmit={response} {onkeydown}>
-        {#if query.type === "command"}
+      <form onsubmit={answer} {onkeydown}>
+        {#if question.type === "command"}
           <div class="shells" role="group" aria-label={actionStrings.actionShells}>
             <button type="button" class="button" onclick={() => openTerminal([])}
               >{actionStrings.actionOwnShell}</button
@@ -177,7 +177,7 @@
           />
           <button type="submit" class="button strong">{actionStrings.actionRun}</button>
         {:else}
-          {@const { id, label } = query.action}
+          {@const { id, label } = question.action}
           <p id="question">{actionStrings.confirm[id](target.name)}</p>
           {#if sendsSignal(id)}
             <select
@@ -198,9 +198,9 @@
         <button
           type="button"
           class="button"
-          aria-describedby={query.type === "confirm" ? "question" : undefined}
+          aria-describedby={question.type === "confirm" ? "question" : undefined}
           onclick={close}
-          {@attach query.type === "confirm" && !sendsSignal(query.action.id) && focus}
+          {@attach question.type === "confirm" && !sendsSignal(question.action.id) && focus}
           >{actionStrings.actionCancel}</button
         >
       </form>
@@ -229,7 +229,7 @@
       {/each}
     {/if}
     <p class="result {job?.status ?? ''}" role="status">
-      {#if job && !query}<Prose text={job.message} />{/if}
+      {#if job && !question}<Prose text={job.message} />{/if}
     </p>
     {#if problem !== ""}<p class="failed"><Prose text={sentence(problem)} /></p>{/if}
     {#if isFull}<p class="reason">{actionStrings.actionsFull}</p>{/if}

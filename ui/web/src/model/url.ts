@@ -71,7 +71,7 @@ export interface View {
   query: string;
   /** Whether the map leaves out the nodes that the search does not find. */
   onlyFound: boolean;
-  /** Id of the metric that the fill roles of the nodes show. Empty for none. */
+  /** Id of the metric that the fill levels of the nodes show. Empty for none. */
   metricId: string;
   lines: LineMode;
   /** By what the nodes are grouped into boxes. */

@@ -81,7 +81,7 @@ export type ApiResponse =
   /** The body has not changed since the response with the given ETag. */
   | { type: "same" }
   | { type: "missing" }
-  /** The peer responds only after a token. */
+  /** The peer responds only to a valid token. */
   | { type: "denied" }
   /** The peer responded with an error or with invalid JSON. `body` is its explanation, or `null` if there is none. */
   | { type: "failed"; body: unknown }
@@ -137,11 +137,11 @@ export async function request(
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
     if (!response.ok) return { ok: false, status: response.status, message: await errorOf(response) };
-    const reply = await response.text();
+    const text = await response.text();
     return {
       ok: true,
       status: response.status,
-      body: reply === "" ? null : (JSON.parse(reply) as unknown),
+      body: text === "" ? null : (JSON.parse(text) as unknown),
     };
   } catch {
     return { ok: false, status: 0, message: "" };

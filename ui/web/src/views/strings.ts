@@ -49,7 +49,7 @@ export const viewStrings = {
   loginHow:
     "To control containers, run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
   loginHowView: "Run `sudo scope login` on the host that serves this page. Open the link, or paste it here.",
-  loginShutOut: "This mesh shows its map only after a token",
+  loginShutOut: "This mesh shows its map only after you log in",
   loginPaste: "Login link",
   invitationHow: "Ask the people who run this service for an invitation. Open its link, or paste it here.",
   invitationShutOut: "You need an invitation to see this map",

@@ -35,9 +35,9 @@ impl fmt::Display for PacketLoss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let named: Vec<_> = self.hosts.iter().take(NAMED_MAX).map(ToString::to_string).collect();
         let verb = match self.hosts.len() {
-            1 => "answers".to_owned(),
-            ..=NAMED_MAX => "answer".to_owned(),
-            count => format!("and {} more response", count - NAMED_MAX),
+            1 => "responds".to_owned(),
+            ..=NAMED_MAX => "respond".to_owned(),
+            count => format!("and {} more respond", count - NAMED_MAX),
         };
         write!(
             f,

@@ -22,7 +22,7 @@ async fn listener<F: Future<Output = io::Result<()>> + Send + 'static>(
 }
 
 /// Responds to a path MTU probe. The padding is lost unless `arrives` accepts its length.
-async fn response_if(mut socket: MeshSocket, arrives: impl FnOnce(u16) -> bool) -> io::Result<()> {
+async fn respond_if(mut socket: MeshSocket, arrives: impl FnOnce(u16) -> bool) -> io::Result<()> {
     let header = Header::read(&mut socket).await?;
     header.write(&socket).await?;
     if arrives(header.padding_bytes) {
@@ -52,7 +52,7 @@ async fn both_sides_apply_the_limit_and_then_exchange_data() {
 
 #[tokio::test]
 async fn a_path_that_loses_large_packets_is_reported_with_a_size_that_arrives() {
-    let address = listener(|_, socket| response_if(socket, |bytes| bytes < 700)).await;
+    let address = listener(|_, socket| respond_if(socket, |bytes| bytes < 700)).await;
     let loss = check_path(address).await.unwrap().unwrap();
     assert!(loss.hosts == [address.ip()] && loss.packet_bytes < 700, "{loss:?}");
 }
@@ -60,13 +60,13 @@ async fn a_path_that_loses_large_packets_is_reported_with_a_size_that_arrives() 
 #[tokio::test]
 async fn large_packets_that_are_lost_only_sometimes_are_not_reported() {
     // The dial and the first round of the check need four connections.
-    let address = listener(|number, socket| response_if(socket, move |bytes| bytes <= 1200 || number > 3)).await;
+    let address = listener(|number, socket| respond_if(socket, move |bytes| bytes <= 1200 || number > 3)).await;
     assert_eq!(check_path(address).await, Ok(None));
 }
 
 #[tokio::test]
 async fn a_peer_that_hangs_is_not_reported() {
-    let address = listener(|_, socket| response_if(socket, |_| false)).await;
+    let address = listener(|_, socket| respond_if(socket, |_| false)).await;
     let path = LimitedPath { address, segment_bytes_max: 1200 };
     assert_eq!(check::check(path, 1).await, Err(DialError::Timeout));
 }

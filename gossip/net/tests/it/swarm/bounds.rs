@@ -15,7 +15,7 @@ async fn a_neighbour_that_does_not_read_stops_only_the_sender() {
     let frame = Bytes::from(vec![1; FRAME_BYTES_MAX / 2]);
     a.send(b.id(), frame.clone()).await;
     let (mut given, mut written, mut pings_since) = (1, 0, 0);
-    // If ten pings are served and no frame is written in the meantime, the sender is blocked although the link is alive.
+    // If ten pings get a response and no frame is written in the meantime, the sender is blocked although the link is alive.
     while pings_since < 10 {
         match within("an event", a.swarm.events.recv()).await.unwrap() {
             NetworkEvent::Sent { bytes, .. } => {

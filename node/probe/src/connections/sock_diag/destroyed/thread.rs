@@ -25,9 +25,9 @@ use crate::schedule::{restart_after_panic, thread_cpu_time};
 /// Maximum number of notifications in the queue, 104 bytes each. The queue can store three seconds of notifications if 10,000
 /// connections end per second. If it is full, further notifications are dropped and counted.
 const QUEUE_MAX: usize = 30_000;
-/// Backoff after notifications were received, so that the thread reads many of them at once. The socket's buffer stores the
-/// notifications that arrive during the backoff.
-const BACKOFF: Duration = Duration::from_millis(100);
+/// Pause after notifications were received, so that the thread reads many of them at once. The socket's buffer stores the
+/// notifications that arrive during the pause.
+const PAUSE: Duration = Duration::from_millis(100);
 /// Limits for the backoff before a failed listener is opened again.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
@@ -205,7 +205,7 @@ fn listen(
         let overruns = listener.receive(QUEUE_MAX, &mut ended)?;
         let before = std::mem::replace(&mut spent, thread_cpu_time());
         shared.put(&mut ended, overruns, spent.saturating_sub(before));
-        if wait_for_stop(stop_event, BACKOFF) {
+        if wait_for_stop(stop_event, PAUSE) {
             return Ok(ListenerStopped);
         }
     }
