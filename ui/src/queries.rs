@@ -105,7 +105,12 @@ pub(crate) async fn changes(
     let until = query.get("until").map(|text| parse_time("until", text, now())).transpose()?;
     if until.is_some_and(|until| until < since) {
         let text = query.get("until").map_or("", String::as_str);
-        return Err(bad_parameter("until", text, "the period must not end before `since`, which is 10m by default"));
+        let expected = if query.contains_key("since") {
+            "the period must not end before `since`"
+        } else {
+            "the period must not end before `since`, which is 10m by default"
+        };
+        return Err(bad_parameter("until", text, expected));
     }
     match query.get("only").map(String::as_str) {
         None => run::<Change>(&api, client, HistoryQuery::Changes { since, until }, &query).await,

@@ -6,9 +6,9 @@ use std::time::Duration;
 use topology::Timestamp;
 use topology::model::units::parse_duration;
 
-/// Parses a duration such as `90d`, `12h` or `1h30m`.
+/// Parses a duration such as `90d`, `12h` or `1h30m`. The commands send whole seconds, so it must be at least one.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
-    let positive = parse_duration(text).filter(|duration| !duration.is_zero());
+    let positive = parse_duration(text).filter(|duration| duration.as_secs() > 0);
     positive.ok_or_else(|| "give a duration, as in `90d`, `12h` or `30m`".to_owned())
 }
 
@@ -67,6 +67,7 @@ mod tests {
             ("10m", Some(600)),
             ("45s", Some(45)),
             ("0s", None),
+            ("500ms", None),
             ("-1h", None),
             ("1h ago", None),
             ("90", None),

@@ -12,7 +12,10 @@ use crate::fake_peer::{FakePeer, FakeResponse};
 #[test]
 fn a_token_of_this_host_is_a_link_or_a_token() {
     let peer = FakePeer::start(|request| match request.target.as_str() {
-        "POST /api/logins" => FakeResponse::Json(200, json!({ "code": "abc", "id": "00000000000000ff" })),
+        "POST /api/logins" => FakeResponse::Json(
+            200,
+            json!({ "code": "abc", "id": "00000000000000ff", "level": "logs", "expires": "2100-01-01T00:00:00Z" }),
+        ),
         "POST /api/login" => FakeResponse::Json(200, json!({ "token": "v4.public.x" })),
         _ => FakeResponse::Json(404, json!({ "error": "no such route" })),
     });

@@ -171,6 +171,12 @@ fn an_edge_has_details_of_all_its_connections() {
         "eBPF",
         "conntrack"
       ],
+      "counters": [
+        {
+          "id": "retransmits",
+          "label": "Retransmits"
+        }
+      ],
       "relations": [
         {
           "protocol": "tcp",

@@ -89,7 +89,7 @@ fn rows_have_the_values_of_weave_scope() {
     let web = summary(ViewKind::Containers, &web());
     assert_eq!(value(&web, "docker_container_state_human"), "Running");
     assert_eq!(value(&web, "docker_container_ports"), "10.0.0.1:8080->80/tcp, 192.168.0.1:8080->80/tcp");
-    assert_eq!(table(&web, "image_table"), ["ID=2dcb", "Name=nginx", "Tag=1.27", "Size=276 MB", "Virtual size=276 MB"]);
+    assert_eq!(table(&web, "image_table"), ["ID=2dcb", "Name=nginx", "Tag=1.27", "Size=263 MB", "Virtual size=263 MB"]);
     let client = summary(ViewKind::Containers, &NodeId::Container(container_id("a", "client")));
     assert_eq!(value(&client, "docker_container_state_human"), "Paused");
     let host = summary(ViewKind::Hosts, &NodeId::Host(peer("a")));

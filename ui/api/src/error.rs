@@ -33,7 +33,7 @@ pub enum ErrorCode {
     BadSearch,
     /// The diagram would have too many nodes or edges.
     DiagramTooLarge,
-    /// The request has no token.
+    /// The request has no token. A value that does not begin with `v4.public.` is not a token of scope.
     TokenRequired,
     /// The token or the login link is not valid here, or was valid only once.
     TokenInvalid,

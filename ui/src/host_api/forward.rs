@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use access::{AccessTokenId, Role, SignedRequest, TokenClaims, TokenError, TokenKey, VerifiedToken};
 use api::control::MULTIPLEXED;
+use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::header::{
     ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_TYPE, HOST, HeaderName, HeaderValue, RETRY_AFTER, SEC_WEBSOCKET_ACCEPT,
@@ -47,7 +48,7 @@ use crate::host_api::terminal::IDLE_MAX;
 use crate::host_api::{HostApi, weave_scope};
 use crate::http::PLAIN_TEXT;
 use crate::http::client::Client;
-use crate::http::error::{ApiError, quoted};
+use crate::http::error::{ApiError, RequestError, quoted};
 use crate::http::fair_limit::Permit;
 use crate::http::source::{RequestConnection, Source};
 
@@ -71,10 +72,11 @@ const DATA: [&str; 3] = ["application/json", PLAIN_TEXT, MULTIPLEXED];
 /// Responds to requests for this host, and passes on all others. The path of the request names the host, or a pipe on it (`weave_scope`).
 pub(crate) async fn forward_to_host(
     State(api): State<Arc<HostApi>>,
-    parameters: RawPathParams,
+    parameters: Result<RawPathParams, RawPathParamsRejection>,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
+    let parameters = parameters.map_err(|rejection| RequestError::BadPath(rejection.body_text()))?;
     let host = parameters.iter().find_map(|(name, value)| match name {
         "host" => Some(value),
         "pipe" => weave_scope::host_of_pipe(value),

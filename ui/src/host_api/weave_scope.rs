@@ -87,7 +87,8 @@ pub(crate) async fn control(
     body: Bytes,
 ) -> Result<Response, ApiError> {
     let (_, node, name) = path_parameters(path)?;
-    let control = Control::parse(&name).ok_or_else(|| RequestError::NoRoute(quoted(&format!("the control {name}"))))?;
+    let control = Control::parse(&name)
+        .ok_or_else(|| ControlError::NotFound(format!("the control {:?} does not exist", quoted(&name))))?;
     caller.check_role(&api.auth, control.role())?;
     let container = || {
         let id = node.strip_suffix(";<container>").map(str::to_owned);

@@ -17,7 +17,7 @@ const JSON: &str = "application/json";
 const TEXT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 #[tokio::test]
-async fn every_route_responses() {
+async fn every_route_responds() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
     let cases: [(&str, &str, u16, &str); 36] = [
@@ -79,6 +79,7 @@ async fn each_error_has_a_code() {
         ("GET", "/api/topology/pods", 404, "not_found"),
         ("DELETE", "/api/peers", 405, "method_not_allowed"),
         ("GET", "/api/topology/hosts?timestamp=soon", 400, "bad_parameter"),
+        ("GET", "/api/hosts/%ff/access", 400, "bad_request"),
         ("GET", "/api/history", 409, "no_history"),
         ("GET", "/api/hosts/peer-a/shell", 403, "controls_disabled"),
         ("GET", "/api/hosts/peer-b/actions", 502, "host_unreachable"),

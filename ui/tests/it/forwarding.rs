@@ -131,7 +131,7 @@ async fn a_host_that_people_only_look_at_does_not_see_their_token() {
     for path in ["access", "actions", "processes/2/actions", &container] {
         let asked = response_once(&mesh, "peer-x", "HTTP/1.1 204 No Content\r\n\r\n");
         entry.served.ask("GET", &format!("/api/hosts/peer-x/{path}"), &headers).await;
-        let request = asked.await.expect("a request");
+        let request = asked.await.expect("a request").to_lowercase();
         assert!(!request.contains("v4.public") && !request.contains("cookie"), "{request}");
         assert!(request.contains("x-scope-level: lifecycle\r\n"), "{request}");
     }

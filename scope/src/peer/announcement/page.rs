@@ -39,10 +39,11 @@ impl PageAnnouncement {
         print_line("Open the map in a browser:")?;
         urls(address).iter().try_for_each(|url| print_line(format_args!("  {url}")))?;
         if self.is_public && !address.ip().is_loopback() {
-            print_line(
-                "Everyone who can reach this port sees the map and all command lines; --http-addr 127.0.0.1:4040 \
+            print_line(format_args!(
+                "Everyone who can reach this port sees the map and all command lines; --http-addr 127.0.0.1:{} \
                  prevents it.",
-            )?;
+                address.port()
+            ))?;
         }
         Ok(())
     }

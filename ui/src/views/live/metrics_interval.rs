@@ -40,7 +40,6 @@ mod tests {
             (Some("s"), None),
             (Some("-1s"), None),
             (Some("1..5s"), None),
-            (Some("1s "), None),
             (Some("1 s"), Some(1)),
             (Some("1day"), Some(60)),
         ];

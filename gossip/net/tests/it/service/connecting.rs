@@ -128,7 +128,7 @@ async fn a_revoked_or_forged_token_is_named() {
 #[tokio::test]
 async fn the_response_of_a_reverse_proxy_is_explained() {
     let cases = [
-        (200, "responses 200 OK instead of opening a WebSocket"),
+        (200, "responds with 200 OK instead of opening a WebSocket"),
         (403, "must pass /mesh/ with the headers Upgrade and Connection"),
         (301, "redirects to \"https://new.example/\""),
         (502, "load balancer responds with 502 Bad Gateway"),

@@ -11,7 +11,7 @@ use topology::model::fact::{Container, ContainerState};
 use topology::model::graph::HostGraph;
 use topology::{ContainerId, Timestamp};
 
-use super::known_container::{KnownContainer, Phase, is_tracked, source_responses};
+use super::known_container::{KnownContainer, Phase, is_tracked, source_responds};
 use super::{Comparison, START_DURATION};
 use crate::relations::change_log::{ChangeId, ChangeLog};
 use crate::relations::stored_map::StoredMap;
@@ -145,7 +145,7 @@ impl Comparer<'_> {
         let Some(mut old) = self.containers.known.get(id).cloned() else { return };
         let Comparison { graph, time, .. } = self.comparison;
         let was_seen = self.containers.seen.contains(id);
-        if source_responses(graph, &old.source).unwrap_or(was_seen || time.uptime >= START_DURATION) {
+        if source_responds(graph, &old.source).unwrap_or(was_seen || time.uptime >= START_DURATION) {
             self.containers.known.remove(id);
             if matches!(old.phase, Phase::Running | Phase::Stopped) {
                 self.end(id, &old, ChangeKind::ContainerGone, "");

@@ -15,7 +15,7 @@ pub(in crate::relations) fn is_tracked(container: &Container) -> bool {
 }
 
 /// Whether a container runtime responds, so that its list of containers is complete. `None` if there is no such source.
-pub(super) fn source_responses(graph: &HostGraph, source: &str) -> Option<bool> {
+pub(super) fn source_responds(graph: &HostGraph, source: &str) -> Option<bool> {
     let status = graph.status.sources.get(source)?;
     // A runtime that has just stopped responding is degraded, and has no mode.
     Some(status.state == SourceState::Ok || (status.state == SourceState::Degraded && !status.mode.is_empty()))
@@ -115,12 +115,12 @@ impl KnownContainer {
 /// The source has the name of the runtime. The exception is podman, which can also respond at Docker's socket.
 fn source(graph: &HostGraph, container: &Container, old: Option<&KnownContainer>) -> String {
     let of_user = |runtime: &str| container.user.map_or_else(|| runtime.to_owned(), |user| format!("{runtime}-{user}"));
-    let responses = |source: &String| source_responses(graph, source) == Some(true);
+    let responds = |source: &String| source_responds(graph, source) == Some(true);
     let own = of_user(&container.runtime);
-    if container.runtime != "podman" || responses(&own) {
+    if container.runtime != "podman" || responds(&own) {
         return own;
     }
-    old.map(|old| old.source.clone()).or_else(|| Some(of_user("docker")).filter(responses)).unwrap_or(own)
+    old.map(|old| old.source.clone()).or_else(|| Some(of_user("docker")).filter(responds)).unwrap_or(own)
 }
 
 /// The name of an image without its tag and digest.
