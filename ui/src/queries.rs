@@ -88,7 +88,7 @@ impl QueryApi {
     }
 }
 
-/// What has changed on all hosts.
+/// Lists the changes of all hosts in a period.
 #[utoipa::path(get, path = "/api/changes", responses((status = 200, body = QueryResponse)),
     params(
         Since, OfHost, OfView,

@@ -41,7 +41,7 @@ pub(crate) enum LoginCommand {
 /// Flags of `scope login` that describe the new token.
 #[derive(Debug, Args)]
 pub(crate) struct NewLoginArgs {
-    /// What the token allows
+    /// The role of the token
     ///
     /// Each host has its own limit too: see `scope launch --controls`.
     #[arg(long, alias = "level", value_name = "ROLE", default_value_t = Role::Exec, value_parser = role())]

@@ -4,7 +4,7 @@ use access::Role;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What the caller may do on a host.
+/// The role of the caller on a host.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct HostRole {
     /// The role of the caller there.

@@ -47,7 +47,7 @@ pub struct Recorded {
     pub now: Timestamp,
     /// Why the file cannot be written or read.
     pub problem: Option<String>,
-    /// How much has changed when.
+    /// The amount of change over time.
     #[schema(required = false)]
     pub activity: Activity,
     /// The periods in which the peer did not record.

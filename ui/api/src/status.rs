@@ -24,7 +24,7 @@ pub struct About {
     pub hostname: String,
     /// Always empty. Clients of Weave Scope need the field.
     pub plugins: Vec<String>,
-    /// What it can show.
+    /// The optional features that the peer has.
     pub capabilities: Capabilities,
     /// The time by its clock.
     #[serde(with = "rfc3339")]
@@ -42,7 +42,7 @@ pub struct About {
     pub file: Option<Period>,
 }
 
-/// What a peer can show.
+/// The optional features of a peer.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Capabilities {
     /// Past moments.
