@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use access::{Issuer, TokenError, TokenKey, TokenVerifier};
 use gossip::Identity;
+use gossip::identity::secret::ClusterSecret;
 use gossip::identity::state_dir::{StateDir, StateDirError};
 use gossip_net::service::UplinkRole;
 use jiff::{SignedDuration, Timestamp};
@@ -115,7 +116,7 @@ impl ControlSetup {
     ) -> (ui::Listeners, ui::Controls) {
         let operator = config.control.operator.as_ref().map(|key| {
             let mesh = match &config.mesh {
-                Membership::Peers(_) => key.join_secret().cluster_label(),
+                Membership::Peers(_) => key.join_secret().operator_label(),
                 Membership::Service(service) => service.token.tenant.operator_label(),
             };
             TokenKey::new(key.seed(), Issuer::Operator { mesh })
@@ -145,8 +146,7 @@ fn verifier(config: &Config, key: &TokenKey, peer: &HostId) -> Result<TokenVerif
     let names = vec![peer.to_string(), crate::hostname(config)];
     match &config.mesh {
         Membership::Peers(mesh) => {
-            let operator = mesh.secret.as_ref().and_then(|it| Some((it.cluster_label(), it.operator_key()?)));
-            TokenVerifier::new(key, operator, names)
+            TokenVerifier::new(key, mesh.secret.iter().flat_map(ClusterSecret::operator_keys), names)
         }
         Membership::Service(service) => match service.role {
             UplinkRole::Publisher => {

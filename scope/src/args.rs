@@ -256,6 +256,14 @@ pub(crate) enum SecretCommand {
     ///
     /// Example: `scope secret new ~/scope-keys`.
     New(NewSecretArgs),
+    /// Create a secret and an operator key that replace the current ones, host by host
+    ///
+    /// This writes the same files as `scope secret new DIR`, and `overlap.secret`. First restart each peer with
+    /// `overlap.secret`: it then accepts the old and the new secret. Then restart each peer with the new `join.secret`.
+    /// The old secret, the old operator key and its tokens work until then.
+    ///
+    /// Example: `scope secret rotate keys/join.secret new-keys`.
+    Rotate(RotateSecretArgs),
     /// Print the public half of an operator key, for `scope launch --operator`
     ///
     /// The public half is not secret. It is the same text as in the file `operator.pub`.
@@ -276,6 +284,17 @@ pub(crate) struct NewSecretArgs {
     /// Directory for the files. It is created if it does not exist
     #[arg(value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RotateSecretArgs {
+    /// The file join.secret that the hosts use now
+    #[arg(value_name = "FILE")]
+    pub(crate) secret: PathBuf,
+
+    /// Directory for the new files. It is created if it does not exist
+    #[arg(value_name = "DIR")]
+    pub(crate) dir: PathBuf,
 }
 
 #[derive(Debug, Args)]

@@ -66,6 +66,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Exec(command) => return control::exec::exec(&command).map(ExitCode::from),
         CliCommand::Container(command) => control::container::container(command)?,
         CliCommand::Secret(SecretCommand::New(wanted)) => auth::secret::new(&wanted)?,
+        CliCommand::Secret(SecretCommand::Rotate(wanted)) => auth::secret::rotate(&wanted)?,
         CliCommand::Secret(SecretCommand::Public(wanted)) => auth::secret::public(&wanted)?,
         CliCommand::Tenant(wanted) => hosted::tenant::tenant(&wanted)?,
         CliCommand::Serve(service) => hosted::serve::serve(*service)?,

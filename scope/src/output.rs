@@ -2,5 +2,6 @@
 
 pub(crate) mod age;
 pub(crate) mod confirm;
+pub(crate) mod shell;
 pub(crate) mod stdout;
 pub(crate) mod table;

@@ -12,6 +12,9 @@
 //!  join.secret    public key,  shared secret        is on every host, verifies tokens
 //!  operator.pub   public key                        is on every host of a hosted service, verifies tokens
 //! ```
+//!
+//! A **rotation** replaces the secret and the key by those of the next generation. The new secret inherits the cluster label, so the
+//! signatures of facts stay valid. During the **overlap**, a host has the secrets of two generations, and accepts both.
 
 mod operator_key;
 mod operator_public_key;
@@ -43,16 +46,45 @@ const PREFIX: &str = "scope1-";
 /// Start of the text of a secret with an operator key.
 const PREFIX_WITH_OPERATOR: &str = "scope2-";
 
+/// Start of the text of a secret that has replaced another one.
+const PREFIX_ROTATED: &str = "scope3-";
+
+/// Length of the decoded text of a rotated secret or key: two halves, the generation and the label.
+const ROTATED_BYTES: usize = 2 * KEY_BYTES + 2 + 16;
+
 /// The Noise prologue of an open mesh, whose peers have no secret.
 pub const OPEN_PROLOGUE: &[u8] = b"scope open mesh 1";
 
 /// 32 random bytes that all peers of a closed mesh share, and the public half of the operator key if there is one. The
-/// text form is `scope1-` and 52 characters of base32, or `scope2-` and 103 characters. Only [`ClusterSecret::reveal`]
-/// returns this text, so the secret does not get into logs by mistake.
+/// text form is `scope1-` and 52 characters of base32, `scope2-` and 103, or `scope3-` and 132. For an overlap, white space separates two
+/// such texts. Only [`ClusterSecret::reveal`] returns the text, so the secret does not get into logs by mistake.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClusterSecret {
     shared: [u8; SECRET_BYTES],
     operator: Option<[u8; KEY_BYTES]>,
+    rotation: Option<Rotation>,
+    previous: Option<Box<ClusterSecret>>,
+}
+
+/// Connects a secret with the ones that it has replaced.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Rotation {
+    generation: u16,
+    /// The cluster label of generation 0.
+    label: [u8; 16],
+}
+
+impl Rotation {
+    /// Splits a decoded text into its two halves and its rotation.
+    fn split(bytes: [u8; ROTATED_BYTES]) -> ([u8; 64], Option<Self>) {
+        let [high, low, label @ ..] = *bytes.last_chunk::<18>().expect("the text is longer");
+        let rotation = Self { generation: u16::from_be_bytes([high, low]), label };
+        (*bytes.first_chunk().expect("the text is longer"), Some(rotation))
+    }
+
+    fn bytes(self) -> Vec<u8> {
+        [&self.generation.to_be_bytes()[..], &self.label].concat()
+    }
 }
 
 /// Why a text was refused as a secret. The message contains at most one character of the text.
@@ -69,10 +101,15 @@ pub enum ClusterSecretError {
     OperatorKey,
     /// The prefix is missing. The text is probably a password that a person chose.
     #[error(
-        "the secret does not begin with {PREFIX:?} or {PREFIX_WITH_OPERATOR:?}: passwords are not accepted, because \
+        "the secret does not begin with {PREFIX:?} or a later version: passwords are not accepted, because \
          strangers could guess them unnoticed; create a secret with `scope secret new`"
     )]
     Prefix,
+    /// The text has several secrets that cannot overlap.
+    #[error(
+        "a peer accepts two secrets only if one has replaced the other: use the file overlap.secret from `scope secret rotate`"
+    )]
+    NoOverlap,
     /// The rest of the text is wrong.
     #[error("the secret is invalid")]
     Text(#[from] TextFormError),
@@ -95,20 +132,40 @@ impl ClusterSecret {
     /// # Errors
     /// [`NoEntropy`] if the operating system's generator fails.
     pub fn generate() -> Result<ClusterSecret, NoEntropy> {
-        Ok(ClusterSecret { shared: random()?, operator: None })
+        Ok(Self::new(random()?, None, None))
+    }
+
+    fn new(shared: [u8; SECRET_BYTES], operator: Option<[u8; KEY_BYTES]>, rotation: Option<Rotation>) -> Self {
+        Self { shared, operator, rotation, previous: None }
+    }
+
+    /// The number of rotations that have led to this secret.
+    #[must_use]
+    pub fn generation(&self) -> u16 {
+        self.rotation.map_or(0, |rotation| rotation.generation)
+    }
+
+    /// The older secret, which the host still accepts during an overlap.
+    #[must_use]
+    pub fn previous(&self) -> Option<&Self> {
+        self.previous.as_deref()
     }
 
     /// The text of the secret, to configure other peers. This is the only way to see the secret.
     #[must_use]
     pub fn reveal(&self) -> String {
-        let prefix = if self.operator.is_some() { PREFIX_WITH_OPERATOR } else { PREFIX };
-        format!("{prefix}{}", text_form::encode(&self.bytes()))
+        let prefix = match (self.rotation, self.operator) {
+            (Some(_), _) => PREFIX_ROTATED,
+            (None, Some(_)) => PREFIX_WITH_OPERATOR,
+            (None, None) => PREFIX,
+        };
+        let previous = self.previous().map(|previous| format!("\n{}", previous.reveal()));
+        format!("{prefix}{}{}", text_form::encode(&self.bytes()), previous.unwrap_or_default())
     }
 
-    /// The public half of the operator key. It verifies tokens for all hosts of the mesh.
-    #[must_use]
-    pub fn operator_key(&self) -> Option<[u8; KEY_BYTES]> {
-        self.operator
+    /// The [label](Self::operator_label) and the public half of each operator key whose tokens the host accepts.
+    pub fn operator_keys(&self) -> impl Iterator<Item = ([u8; 16], [u8; KEY_BYTES])> {
+        std::iter::once(self).chain(self.previous()).filter_map(|it| Some((it.operator_label(), it.operator?)))
     }
 
     /// The secret Noise prologue. A handshake succeeds only if both sides use the same prologue.
@@ -121,6 +178,12 @@ impl ClusterSecret {
     /// cluster cannot be replayed in another.
     #[must_use]
     pub fn cluster_label(&self) -> [u8; 16] {
+        self.rotation.map_or_else(|| self.operator_label(), |rotation| rotation.label)
+    }
+
+    /// The public label that names the operator key in tokens. Each generation has its own.
+    #[must_use]
+    pub fn operator_label(&self) -> [u8; 16] {
         self.derive(b"scope cluster label 1")
     }
 
@@ -134,30 +197,49 @@ impl ClusterSecret {
         derived
     }
 
-    /// The shared part, then the operator key if there is one.
+    /// The shared part, then the operator key and the rotation if they exist.
     fn bytes(&self) -> Vec<u8> {
-        self.shared.into_iter().chain(self.operator.into_iter().flatten()).collect()
+        let rotation = self.rotation.into_iter().flat_map(Rotation::bytes);
+        self.shared.into_iter().chain(self.operator.into_iter().flatten()).chain(rotation).collect()
+    }
+
+    fn parse_one(text: &str) -> Result<Self, ClusterSecretError> {
+        if text.is_empty() {
+            return Err(ClusterSecretError::Empty);
+        }
+        if operator_key::is_operator_key(text) {
+            return Err(ClusterSecretError::OperatorKey);
+        }
+        let (bytes, rotation) = if let Some(characters) = text.strip_prefix(PREFIX_ROTATED) {
+            Rotation::split(text_form::decode(characters)?)
+        } else if let Some(characters) = text.strip_prefix(PREFIX_WITH_OPERATOR) {
+            (text_form::decode(characters)?, None)
+        } else {
+            let characters = text.strip_prefix(PREFIX).ok_or(ClusterSecretError::Prefix)?;
+            return Ok(Self::new(text_form::decode(characters)?, None, None));
+        };
+        let (shared, operator) = operator_key::halves(&bytes);
+        Ok(Self::new(shared, Some(operator), rotation))
     }
 }
 
 impl FromStr for ClusterSecret {
     type Err = ClusterSecretError;
 
-    /// Ignores white space around the text, because files often end with a line feed.
+    /// Ignores white space around the text, because files often end with a line feed. The secrets of an overlap can have any order.
     fn from_str(text: &str) -> Result<ClusterSecret, ClusterSecretError> {
-        let text = text.trim();
-        if text.is_empty() {
-            return Err(ClusterSecretError::Empty);
+        let words: Vec<_> = text.split_whitespace().collect();
+        let mut pair = match words[..] {
+            [one, other] if other.starts_with("scope") => [Self::parse_one(one)?, Self::parse_one(other)?],
+            [_, _, third, ..] if third.starts_with("scope") => return Err(ClusterSecretError::NoOverlap),
+            _ => return Self::parse_one(text.trim()),
+        };
+        pair.sort_by_key(Self::generation);
+        let [older, newer] = pair;
+        if older.cluster_label() != newer.cluster_label() || older.generation() == newer.generation() {
+            return Err(ClusterSecretError::NoOverlap);
         }
-        if text.starts_with(operator_key::OPERATOR_PREFIX) {
-            return Err(ClusterSecretError::OperatorKey);
-        }
-        if let Some(characters) = text.strip_prefix(PREFIX_WITH_OPERATOR) {
-            let (shared, operator) = operator_key::halves(&text_form::decode(characters)?);
-            return Ok(ClusterSecret { shared, operator: Some(operator) });
-        }
-        let characters = text.strip_prefix(PREFIX).ok_or(ClusterSecretError::Prefix)?;
-        Ok(ClusterSecret { shared: text_form::decode(characters)?, operator: None })
+        Ok(Self { previous: Some(Box::new(older)), ..newer })
     }
 }
 
@@ -173,7 +255,7 @@ mod tests {
     use super::*;
 
     fn ones() -> ClusterSecret {
-        ClusterSecret { shared: [0xff; SECRET_BYTES], operator: None }
+        ClusterSecret::new([0xff; SECRET_BYTES], None, None)
     }
 
     #[test]
@@ -225,7 +307,7 @@ mod tests {
 
     #[test]
     fn derived_values_differ_by_purpose_by_secret_and_by_operator_key() {
-        let other = ClusterSecret { shared: [0; SECRET_BYTES], operator: None };
+        let other = ClusterSecret::new([0; SECRET_BYTES], None, None);
         let with_operator = ClusterSecret { operator: Some([1; KEY_BYTES]), ..ones() };
         assert_eq!(ones().noise_prologue(), ones().noise_prologue());
         for other in [other, with_operator] {
@@ -256,6 +338,23 @@ mod tests {
         ];
         for (secret, prologue, label) in cases {
             assert_eq!((hex(&secret.noise_prologue()), hex(&secret.cluster_label())), (prologue.into(), label.into()));
+        }
+    }
+
+    #[test]
+    fn only_two_generations_of_one_mesh_overlap() {
+        let old = ClusterSecret::generate().unwrap();
+        let key = OperatorKey::replacing(&old).unwrap();
+        assert_eq!(key.reveal().parse().as_ref(), Ok(&key));
+        let (new, other) = (key.join_secret(), ClusterSecret::generate().unwrap());
+        let parse = |secrets: &[&ClusterSecret]| {
+            secrets.iter().map(|it| it.reveal() + "\n").collect::<String>().parse::<ClusterSecret>()
+        };
+        let both = parse(&[&old, new]).unwrap();
+        assert_eq!((both.generation(), both.previous(), both.cluster_label()), (1, Some(&old), old.cluster_label()));
+        assert_eq!(parse(&[&both]), Ok(both));
+        for secrets in [&[new, &other][..], &[new, new], &[&old, new, &old]] {
+            assert_eq!(parse(secrets), Err(ClusterSecretError::NoOverlap));
         }
     }
 }

@@ -3,17 +3,24 @@
 use std::fs::{DirBuilder, File};
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use node::secret::{ClusterSecret, OperatorKey};
 
-use crate::args::{NewSecretArgs, PublicKeyArgs};
+use crate::args::{NewSecretArgs, PublicKeyArgs, RotateSecretArgs};
+use crate::output::shell::quoted;
 use crate::output::stdout::print_line;
 use crate::secret_file;
 
 /// The file for every host.
 const JOIN_FILE: &str = "join.secret";
+
+/// The file for every host during a rotation.
+const OVERLAP_FILE: &str = "overlap.secret";
+
+/// The place of the secret on a host, as in `deploy/install.sh`.
+const INSTALLED: &str = "/etc/scope/join.secret";
 
 /// The file for people.
 const OPERATOR_FILE: &str = "operator.key";
@@ -43,35 +50,62 @@ pub(crate) fn public(args: &PublicKeyArgs) -> Result<()> {
 }
 
 fn new_files(dir: &Path) -> Result<()> {
-    let key = OperatorKey::generate()?;
+    write_keys(dir, &OperatorKey::generate()?, None)?;
+    let [join, operator, public] = [JOIN_FILE, OPERATOR_FILE, PUBLIC_FILE].map(|name| argument(dir, name));
+    print_line(format_args!(
+        "\
+Created {join} for the hosts. Copy it to each HOST, and start its peer there. PEER is another host:
+  scp {join} HOST:
+  sudo install -D -m 600 {JOIN_FILE} {INSTALLED} && rm {JOIN_FILE}
+  sudo scope launch --secret-file {INSTALLED} PEER
+Created {operator} for people. It can control all hosts, so keep it on this machine. Open the map here:
+  scope open HOST --key {operator}
+Or create a link to the page of any host, for you or a colleague:
+  scope login --key {operator} --for NAME
+Created {public}, the public half of that key. Only the hosts of a hosted service need it:
+  sudo scope launch --service-token-file FILE --operator {PUBLIC_FILE}"
+    ))
+}
+
+/// Creates the next generation of a secret.
+pub(crate) fn rotate(args: &RotateSecretArgs) -> Result<()> {
+    let old: ClusterSecret =
+        secret_file::shared_secret(&args.secret).with_context(|| secret_file::shown(&args.secret))?;
+    ensure!(old.previous().is_none(), "this file has two secrets: finish that rotation, and then use its {JOIN_FILE}");
+    write_keys(&args.dir, &OperatorKey::replacing(&old)?, Some(&old))?;
+    let [overlap, join, operator] = [OVERLAP_FILE, JOIN_FILE, OPERATOR_FILE].map(|name| argument(&args.dir, name));
+    print_line(format_args!(
+        "\
+Created the new secret and operator key. Upgrade hosts with scope 0.1.0 first.
+1. On each host, replace the secret by {overlap}, and restart the peer.
+2. When all hosts have it, do the same with {join}.
+The old secret, the old operator key and its tokens work until step 2 is complete. After step 1, use the new key:
+  scope open HOST --key {operator}"
+    ))
+}
+
+/// The path of a file as one word for a shell.
+fn argument(dir: &Path, name: &str) -> String {
+    quoted(&dir.join(name).to_string_lossy()).into_owned()
+}
+
+/// Writes the files of a key. `replaced` is the secret of the previous generation.
+fn write_keys(dir: &Path, key: &OperatorKey, replaced: Option<&ClusterSecret>) -> Result<()> {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
     created.with_context(|| format!("cannot create the directory {}", dir.display()))?;
-    let [join, operator, public] = [JOIN_FILE, OPERATOR_FILE, PUBLIC_FILE].map(|name| dir.join(name));
-    write_all_or_none(&[
-        (&join, key.join_secret().reveal(), PRIVATE),
-        (&operator, key.reveal(), PRIVATE),
-        (&public, key.public().to_string(), PUBLIC),
-    ])?;
-    print_line(format_args!(
-        "Created {} for the hosts. Copy it to each of them, and start their peers with it:",
-        join.display()
-    ))?;
-    print_line(format_args!("  sudo scope launch --secret-file {JOIN_FILE} [PEER]"))?;
-    print_line(format_args!(
-        "Created {} for people. It can control all hosts. Keep it on your own machine, and open the map there:",
-        operator.display()
-    ))?;
-    print_line(format_args!("  scope open HOST --key {OPERATOR_FILE}"))?;
-    print_line(format_args!(
-        "Created {}, the public half of that key. Only the hosts of a hosted service need it:",
-        public.display()
-    ))?;
-    print_line(format_args!("  sudo scope launch --service-token-file FILE --operator {PUBLIC_FILE}"))
+    let join = key.join_secret().reveal();
+    let overlap = replaced.map(|old| (dir.join(OVERLAP_FILE), format!("{join}\n{}", old.reveal()), PRIVATE));
+    let files = [
+        (dir.join(JOIN_FILE), join, PRIVATE),
+        (dir.join(OPERATOR_FILE), key.reveal(), PRIVATE),
+        (dir.join(PUBLIC_FILE), key.public().to_string(), PUBLIC),
+    ];
+    write_all_or_none(&[&files, overlap.as_slice()].concat())
 }
 
 /// Writes new files, each with its text and mode. After an error, none of them is left. The join secret alone would look complete, but
 /// nobody could control its hosts.
-fn write_all_or_none(files: &[(&Path, String, u32)]) -> Result<()> {
+fn write_all_or_none(files: &[(PathBuf, String, u32)]) -> Result<()> {
     for (written, (path, text, mode)) in files.iter().enumerate() {
         if let Err(error) = write_new(path, text, *mode) {
             files[..written].iter().for_each(|(path, ..)| drop(std::fs::remove_file(path)));

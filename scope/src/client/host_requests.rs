@@ -98,7 +98,7 @@ impl RequestSigner {
 
 /// The key that signs tokens for all hosts of a mesh.
 pub(crate) fn token_key(key: &OperatorKey) -> TokenKey {
-    TokenKey::new(key.seed(), Issuer::Operator { mesh: key.join_secret().cluster_label() })
+    TokenKey::new(key.seed(), Issuer::Operator { mesh: key.join_secret().operator_label() })
 }
 
 /// A new random ID.

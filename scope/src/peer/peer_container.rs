@@ -17,7 +17,6 @@ mod readiness;
 mod service;
 mod upgrade;
 
-use std::borrow::Cow;
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
@@ -30,6 +29,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::args::{GivenFlags, LaunchArgs};
 use crate::client::local_peer::block_on;
+use crate::output::shell::quoted;
 use crate::output::stdout::print_line;
 use crate::peer::announcement::Announcement;
 use crate::peer::launch::listen;
@@ -127,16 +127,6 @@ pub(crate) fn print_commands(launch: &LaunchArgs) -> Result<()> {
     print_line(format_args!("{program} {}", quoted(options.run_arguments())))
 }
 
-/// Quotes a word for a shell, if this is necessary. The crate `shlex` would also quote each word with a `=`, which makes long
-/// commands hard to read.
-fn quoted(word: &str) -> Cow<'_, str> {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:=,@%+".contains(&byte);
-    if !word.is_empty() && word.bytes().all(is_plain) {
-        return word.into();
-    }
-    format!("'{}'", word.replace('\'', r"'\''")).into()
-}
-
 /// The secret or the service token, if it is given as a text, and the flag that reads it from a file instead.
 fn secret_text(launch: &LaunchArgs) -> Option<(&'static str, &str)> {
     let secret = launch.mesh.secret_text().map(|text| ("--secret-file", text));
@@ -220,23 +210,4 @@ async fn wait_until_serving(daemon: &ContainerDaemon, endpoint: &PeerEndpoint) -
 fn progress(step: &str) {
     // If standard error is closed, nobody needs this.
     let _ = writeln!(io::stderr(), "{}…", escaped_lines(step));
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn words_with_special_characters_are_quoted() {
-        let cases = [
-            ("--mount=type=bind,source=/a", "--mount=type=bind,source=/a"),
-            ("", "''"),
-            ("a b", "'a b'"),
-            ("$(x)", "'$(x)'"),
-            ("it's", r"'it'\''s'"),
-        ];
-        for (word, want) in cases {
-            assert_eq!(quoted(word), want);
-        }
-    }
 }

@@ -23,7 +23,7 @@ fn operator_key(peer: &FakePeer) -> (OperatorKey, std::path::PathBuf) {
 fn other_host(key: &OperatorKey) -> TokenVerifier {
     let own = TokenKey::new(&[1; 32], Issuer::Host(OTHER_HOST.to_owned()));
     let secret = key.join_secret();
-    let operator = secret.operator_key().map(|public| (secret.cluster_label(), public));
+    let operator = secret.operator_keys().next();
     TokenVerifier::new(&own, operator, vec![OTHER_HOST.to_owned()]).expect("a valid key")
 }
 

@@ -46,7 +46,7 @@ fn a_token_of_the_operator_needs_no_peer_and_can_be_revoked_everywhere() {
     let token = String::from_utf8(output.stdout.clone()).expect("a token");
     let host = TokenKey::new(&[1; 32], Issuer::Host("x".to_owned()));
     let secret = key.join_secret();
-    let operator = secret.operator_key().map(|public| (secret.cluster_label(), public));
+    let operator = secret.operator_keys().next();
     let verifier = |name: &str| TokenVerifier::new(&host, operator, vec![name.to_owned()]).expect("a valid key");
     let login = verifier("db1").verify(token.trim(), Timestamp::now()).expect("a valid token").claims;
     assert_eq!(login.role, Role::View);

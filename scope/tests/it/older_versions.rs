@@ -125,7 +125,7 @@ fn older_keys_and_tokens_stay_valid() {
         assert_eq!(key.join_secret().reveal(), secret.reveal(), "{}", version.display());
 
         let host = TokenKey::new(&[1; 32], Issuer::Host("db1".to_owned()));
-        let operator = secret.operator_key().map(|public| (secret.cluster_label(), public));
+        let operator = secret.operator_keys().next();
         let verifier = TokenVerifier::new(&host, operator, vec!["db1".to_owned()]).expect("a valid key");
         let login = verifier.verify(text("token").trim(), jiff::Timestamp::UNIX_EPOCH).expect("a valid token").claims;
         assert_eq!((login.role, login.hosts), (Role::Logs, vec!["db1".to_owned()]), "{}", version.display());

@@ -65,7 +65,9 @@ pub enum TokenError {
     #[error("this token is valid only on the host that created it; run `sudo scope login` on this host for a new one")]
     OtherHost(String),
     /// The token comes from another mesh, or this host has no operator key.
-    #[error("this token was signed with the operator key of another mesh; use the key of this mesh")]
+    #[error(
+        "this token was signed with the operator key of another mesh, or with a replaced key; use the current key of this mesh"
+    )]
     OtherMesh,
     /// The token names other hosts.
     #[error("this token is not valid for this host, only for {0}; run `scope login` for a new one")]
@@ -132,8 +134,8 @@ fn named_key(issuer: &Issuer, public: &[u8; 32]) -> Result<(String, AsymmetricPu
 /// Verifies tokens on one host.
 #[derive(Debug)]
 pub struct TokenVerifier {
-    /// The footer of the operator's tokens, and the public operator key. `None` if this host does not know the operator key.
-    operator: Option<(String, AsymmetricPublicKey<V4>)>,
+    /// The footer and the public half of each operator key. A host has two during a rotation.
+    operators: Vec<(String, AsymmetricPublicKey<V4>)>,
     /// The footer of the tokens that this host has signed, and the public key of this host. `None` behind a service.
     host: Option<(String, AsymmetricPublicKey<V4>)>,
     /// The peer ID and the names of this host.
@@ -141,18 +143,22 @@ pub struct TokenVerifier {
 }
 
 impl TokenVerifier {
-    /// Accepts tokens of the host's own key, and of the operator key if there is one. `own_names` are the peer ID and the names of
+    /// Accepts tokens of the host's own key, and of the operator keys, each with its label. `own_names` are the peer ID and the names of
     /// this host.
     ///
     /// # Errors
-    /// [`TokenError::Invalid`] if `operator` is not a public key.
+    /// [`TokenError::Invalid`] if an operator key is not a public key.
     pub fn new(
         host: &TokenKey,
-        operator: Option<([u8; 16], [u8; 32])>,
+        operators: impl IntoIterator<Item = ([u8; 16], [u8; 32])>,
         own_names: Vec<String>,
     ) -> Result<Self, TokenError> {
-        let operator = operator.map(|(mesh, public)| named_key(&Issuer::Operator { mesh }, &public)).transpose()?;
-        Ok(Self { operator, host: Some(named_key(&host.issuer, &host.public)?), own_names })
+        let operators = operators.into_iter().map(|(mesh, public)| named_key(&Issuer::Operator { mesh }, &public));
+        Ok(Self {
+            operators: operators.collect::<Result<_, _>>()?,
+            host: Some(named_key(&host.issuer, &host.public)?),
+            own_names,
+        })
     }
 
     /// For a host that others reach only through a service. It accepts only tokens that the operator key has signed for a single
@@ -163,14 +169,14 @@ impl TokenVerifier {
     /// [`TokenError::Invalid`] if `operator` is not a public key.
     pub fn behind_service(mesh: [u8; 16], operator: Option<[u8; 32]>, peer: String) -> Result<Self, TokenError> {
         let operator = operator.map(|public| named_key(&Issuer::Operator { mesh }, &public)).transpose()?;
-        Ok(Self { operator, host: None, own_names: vec![peer] })
+        Ok(Self { operators: Vec::from_iter(operator), host: None, own_names: vec![peer] })
     }
 
     /// Why this host will refuse the actions of a caller that says it has this public operator key. Only a host
     /// [behind a service](TokenVerifier::behind_service) can tell this in advance.
     #[must_use]
     pub fn refusal_of_operator(&self, public: Option<&[u8]>) -> Option<TokenError> {
-        match (&self.host, &self.operator, public) {
+        match (&self.host, self.operators.first(), public) {
             (Some(_), ..) => None,
             (None, None, _) => Some(TokenError::NoOperator),
             (None, Some(_), None) => Some(TokenError::NotSigned),
@@ -201,10 +207,10 @@ impl TokenVerifier {
         }
         let token = UntrustedToken::<Public, V4>::try_from(token).map_err(|_| TokenError::Invalid)?;
         let issuer = str::from_utf8(token.untrusted_footer()).map_err(|_| TokenError::Invalid)?;
-        let by_operator = self.operator.as_ref().filter(|(name, _)| name == issuer);
+        let by_operator = self.operators.iter().find(|(name, _)| name == issuer);
         let (_, key) = match (by_operator, &self.host) {
             (Some(operator), _) => operator,
-            (None, None) if self.operator.is_none() => return Err(TokenError::NoOperator),
+            (None, None) if self.operators.is_empty() => return Err(TokenError::NoOperator),
             (None, None) => return Err(TokenError::NotSigned),
             (None, Some(host)) if issuer == host.0 => host,
             (None, Some(_)) if issuer.starts_with("mesh:") => return Err(TokenError::OtherMesh),

@@ -103,8 +103,9 @@ impl RevokedTokens {
         for statement in self.unknown(statements) {
             match read_statement(statement, verifier) {
                 Ok(claims) => revoked.push(claims),
-                // This is normal: by the clock of the other host, the token has not expired yet, or a newer version has signed it.
-                Err(TokenError::Expired(_) | TokenError::UnknownRestriction) => {}
+                // This is normal: by the clock of the other host, the token has not expired yet, or a newer version has signed it,
+                // or the operator key was rotated.
+                Err(TokenError::Expired(_) | TokenError::OtherMesh | TokenError::UnknownRestriction) => {}
                 // Honest hosts send only valid statements. A hostile host could send thousands of invalid ones, and checking them would
                 // take seconds.
                 Err(_) => break,

@@ -28,7 +28,6 @@ mod tests;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use libp2p::noise;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -48,7 +47,8 @@ pub(crate) use received::{MonitoredSocket, ReceivedData};
 pub use stream::RequestStream;
 
 use super::path::{MeshSocket, Paths};
-use super::{Config, SwarmStartError, setup};
+use super::{Config, SwarmStartError};
+use crate::swarm::transport::mesh_noise::MeshNoise;
 use gossip::PeerId;
 
 /// Maximum number of pending handshakes of connections that other peers have dialled.
@@ -70,7 +70,7 @@ pub struct IncomingRequestStream {
 
 /// Accepts connections for requests.
 pub(super) struct RequestService {
-    noise: noise::Config,
+    noise: MeshNoise,
     /// Connections that other peers have dialled, before their handshake.
     sockets: mpsc::Receiver<(MeshSocket, SocketAddr)>,
     /// Connections on which other peers will open streams, whichever side has dialled.
@@ -100,7 +100,7 @@ impl RequestService {
         paths: Paths,
         stop: CancellationToken,
     ) -> Result<RequestParts, SwarmStartError> {
-        let noise = setup::noise(&config.keypair, config.secret.as_ref())
+        let noise = MeshNoise::new(&config.keypair, config.secret.as_ref())
             .map_err(|error| SwarmStartError::Noise(error.to_string()))?;
         let (acceptor, sockets) = ConnectionAcceptor::new();
         let (to_serve, connections) = mpsc::channel(CONNECTIONS_MAX);

@@ -1,16 +1,14 @@
-//! The timeouts, Noise settings and errors of a connection's set-up. Links and connections for requests both use them.
+//! The timeouts and errors of a connection's set-up. Links and connections for requests both use them.
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use gossip::identity::key_conflict::KeyConflict;
-use gossip::identity::secret::{ClusterSecret, OPEN_PROLOGUE};
 use libp2p::core::transport::timeout::TransportTimeoutError;
 use libp2p::core::upgrade::NegotiationError;
 use libp2p::swarm::derive_prelude::Either;
 use libp2p::{TransportError, noise};
-use libp2p_identity::Keypair;
 
 /// Timeout for one step of setting up a connection, such as the TCP connection with its path MTU probe. While a host is unreachable, TCP
 /// repeats the first packet after 1, 3 and 7 s. This timeout ends the dial before the long pause, and a new dial starts with
@@ -19,12 +17,6 @@ pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 
 /// Timeout for all steps of a link together. They take about four round trips, and a slow path can need two seconds for each.
 pub(super) const LINK_SETUP_MAX: Duration = HANDSHAKE_MAX.saturating_mul(2);
-
-/// The settings of the Noise handshake, for links and for requests.
-pub(super) fn noise(keypair: &Keypair, secret: Option<&ClusterSecret>) -> Result<noise::Config, noise::Error> {
-    let prologue = secret.map_or_else(|| OPEN_PROLOGUE.to_vec(), |it| it.noise_prologue().to_vec());
-    Ok(noise::Config::new(keypair)?.with_prologue(prologue))
-}
 
 /// The step that failed. libp2p returns this value inside an `io::Error`.
 #[derive(Debug, thiserror::Error)]

@@ -1,6 +1,7 @@
 //! Sets up connections: TCP with its [path MTU probe](super::path), then Noise, then Yamux. If a step fails, the error
 //! names the step. Incoming connections for [requests](super::requests) leave the transport after the first step.
 
+pub(super) mod mesh_noise;
 pub(super) mod mux;
 pub(super) mod same_key;
 pub(crate) mod secret_check;
@@ -16,9 +17,9 @@ use libp2p_identity::Keypair;
 use super::address::socket_address;
 use super::path::{PathTransport, Paths};
 use super::requests::ConnectionAcceptor;
-use super::setup::{LINK_SETUP_MAX, TransportFailure, noise};
+use super::setup::{LINK_SETUP_MAX, TransportFailure};
+use super::transport::mesh_noise::MeshNoise;
 use super::transport::same_key::LocalRun;
-use super::transport::secret_check::SecretCheck;
 
 /// A TCP transport. On each connection, the other side has proven that it has the private key of its peer id, and that it
 /// knows our secret. Incoming connections for requests go to `requests` and fail with [`TransportFailure::HandedOver`].
@@ -32,7 +33,7 @@ pub(super) fn transport(
     Ok(PathTransport::new(paths.clone())
         .and_then(move |socket, endpoint| requests.filter(socket, endpoint))
         .upgrade(Version::V1Lazy)
-        .authenticate(SecretCheck(noise(keypair, secret)?))
+        .authenticate(MeshNoise::new(keypair, secret)?)
         .multiplex_ext(move |peer, _| run.multiplexer(peer))
         .timeout(LINK_SETUP_MAX)
         .map(move |(peer, muxer), endpoint| {

@@ -6,11 +6,14 @@ use std::str::FromStr;
 use libp2p_identity::ed25519;
 
 use super::text_form::{self, TextFormError};
-use super::{ClusterSecret, KEY_BYTES, NoEntropy, OperatorPublicKey, SECRET_BYTES, random};
+use super::{ClusterSecret, KEY_BYTES, NoEntropy, OperatorPublicKey, Rotation, SECRET_BYTES, random};
 
 /// Start of an operator key's text. The operator key contains the join secret, so the digit is the same as in the text
 /// of the join secret.
-pub(super) const OPERATOR_PREFIX: &str = "scope-operator2-";
+const OPERATOR_PREFIX: &str = "scope-operator2-";
+
+/// Start of the text of a key that has replaced another one. The rotation follows the usual bytes.
+const ROTATED_PREFIX: &str = "scope-operator3-";
 
 /// Length of the decoded text: the seed of the private key, then the shared part of the join secret.
 const TEXT_BYTES: usize = KEY_BYTES + SECRET_BYTES;
@@ -56,19 +59,30 @@ impl OperatorKey {
     /// # Errors
     /// [`NoEntropy`] if the operating system's generator fails.
     pub fn generate() -> Result<Self, NoEntropy> {
-        Ok(Self::new(random()?, random()?))
+        Ok(Self::new(random()?, random()?, None))
     }
 
-    fn new(seed: [u8; KEY_BYTES], shared: [u8; SECRET_BYTES]) -> Self {
+    /// Like [`Self::generate`], for the next generation of the mesh that uses `old`.
+    ///
+    /// # Errors
+    /// [`NoEntropy`] if the operating system's generator fails.
+    pub fn replacing(old: &ClusterSecret) -> Result<Self, NoEntropy> {
+        let rotation = Rotation { generation: old.generation().saturating_add(1), label: old.cluster_label() };
+        Ok(Self::new(random()?, random()?, Some(rotation)))
+    }
+
+    fn new(seed: [u8; KEY_BYTES], shared: [u8; SECRET_BYTES], rotation: Option<Rotation>) -> Self {
         let private = ed25519::SecretKey::try_from_bytes(seed).expect("every seed is a private key");
         let public = ed25519::Keypair::from(private).public().to_bytes();
-        Self { seed, join: ClusterSecret { shared, operator: Some(public) } }
+        Self { seed, join: ClusterSecret::new(shared, Some(public), rotation) }
     }
 
     /// The text of the key.
     #[must_use]
     pub fn reveal(&self) -> String {
-        format!("{OPERATOR_PREFIX}{}", text_form::encode(&[self.seed, self.join.shared].concat()))
+        let (prefix, rotation) =
+            self.join.rotation.map_or((OPERATOR_PREFIX, Vec::new()), |it| (ROTATED_PREFIX, it.bytes()));
+        format!("{prefix}{}", text_form::encode(&[&self.seed[..], &self.join.shared, &rotation].concat()))
     }
 
     /// The secret for the hosts of this mesh.
@@ -96,7 +110,11 @@ impl FromStr for OperatorKey {
     /// Ignores white space around the text, because files often end with a line feed.
     fn from_str(text: &str) -> Result<Self, OperatorKeyError> {
         let text = text.trim();
-        let Some(characters) = text.strip_prefix(OPERATOR_PREFIX) else {
+        let (bytes, rotation) = if let Some(characters) = text.strip_prefix(ROTATED_PREFIX) {
+            Rotation::split(text_form::decode(characters)?)
+        } else if let Some(characters) = text.strip_prefix(OPERATOR_PREFIX) {
+            (text_form::decode::<TEXT_BYTES>(characters)?, None)
+        } else {
             return Err(match text.parse::<ClusterSecret>() {
                 Ok(secret) if secret.operator.is_none() => OperatorKeyError::NoOperator,
                 Ok(_) => OperatorKeyError::JoinSecret,
@@ -104,10 +122,14 @@ impl FromStr for OperatorKey {
                 Err(_) => OperatorKeyError::Prefix,
             });
         };
-        let bytes: [u8; TEXT_BYTES] = text_form::decode(characters)?;
         let (seed, shared) = halves(&bytes);
-        Ok(Self::new(seed, shared))
+        Ok(Self::new(seed, shared, rotation))
     }
+}
+
+/// Whether the text begins like an operator key.
+pub(super) fn is_operator_key(text: &str) -> bool {
+    [OPERATOR_PREFIX, ROTATED_PREFIX].iter().any(|prefix| text.starts_with(prefix))
 }
 
 /// The first and the last 32 bytes.
@@ -145,7 +167,7 @@ mod tests {
         let hex = |text: &str| data_encoding::HEXLOWER.decode(text.as_bytes()).unwrap().try_into().unwrap();
         let seed = hex("9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60");
         let public = hex("d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a");
-        assert_eq!(OperatorKey::new(seed, [0; 32]).join_secret().operator_key(), Some(public));
+        assert_eq!(OperatorKey::new(seed, [0; 32], None).join_secret().operator, Some(public));
     }
 
     #[test]

@@ -3,9 +3,9 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::operator_key::OPERATOR_PREFIX;
+use super::operator_key::is_operator_key;
 use super::text_form::{self, TextFormError};
-use super::{KEY_BYTES, PREFIX, PREFIX_WITH_OPERATOR};
+use super::{KEY_BYTES, PREFIX, PREFIX_ROTATED, PREFIX_WITH_OPERATOR};
 
 /// Start of the text of a public key.
 const PUBLIC_PREFIX: &str = "scope-operator-public1-";
@@ -43,10 +43,10 @@ impl FromStr for OperatorPublicKey {
     /// Ignores white space around the text, because files often end with a line feed.
     fn from_str(text: &str) -> Result<Self, OperatorPublicKeyError> {
         let text = text.trim();
-        if text.starts_with(OPERATOR_PREFIX) {
+        if is_operator_key(text) {
             return Err(OperatorPublicKeyError::PrivateKey);
         }
-        if text.starts_with(PREFIX) || text.starts_with(PREFIX_WITH_OPERATOR) {
+        if [PREFIX, PREFIX_WITH_OPERATOR, PREFIX_ROTATED].iter().any(|prefix| text.starts_with(prefix)) {
             return Err(OperatorPublicKeyError::JoinSecret);
         }
         let characters = text.strip_prefix(PUBLIC_PREFIX).ok_or(OperatorPublicKeyError::Prefix)?;
@@ -71,7 +71,7 @@ mod tests {
         let text = key.public().to_string();
         let short = TextFormError::Length { count: 51, expected: 52 };
         let cases = [
-            (format!(" {text}\n"), Ok(OperatorPublicKey(key.join_secret().operator_key().unwrap()))),
+            (format!(" {text}\n"), Ok(OperatorPublicKey(key.join_secret().operator.unwrap()))),
             (key.reveal(), Err(OperatorPublicKeyError::PrivateKey)),
             (key.join_secret().reveal(), Err(OperatorPublicKeyError::JoinSecret)),
             (ClusterSecret::generate().unwrap().reveal(), Err(OperatorPublicKeyError::JoinSecret)),

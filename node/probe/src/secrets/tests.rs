@@ -101,10 +101,13 @@ fn secrets_are_masked_and_everything_else_stays_visible() {
 fn mesh_secrets_are_masked_everywhere_in_a_word() {
     let without_operator = gossip::identity::secret::ClusterSecret::generate().expect("random bytes").reveal();
     let operator = gossip::identity::secret::OperatorKey::generate().expect("random bytes");
+    let rotated = gossip::identity::secret::OperatorKey::replacing(operator.join_secret()).expect("random bytes");
     let secrets = [
         ("scope1-", without_operator),
         ("scope2-", operator.join_secret().reveal()),
         ("scope-operator2-", operator.reveal()),
+        ("scope3-", rotated.join_secret().reveal()),
+        ("scope-operator3-", rotated.reveal()),
         ("scope-service1-", format!("scope-service1-{}", "abcdefgh".repeat(16))),
     ];
     for (prefix, secret) in secrets {

@@ -5,7 +5,8 @@ use std::sync::LazyLock;
 use self::Body::{Alphanumeric, Any, Hex};
 
 /// Prefixes of the secrets and keys of this program, see `gossip::identity::secret` and `gossip_net::service`. The scanner finds them at any position in a word.
-const MESH_PREFIXES: [&str; 4] = ["scope1-", "scope2-", "scope-operator2-", "scope-service1-"];
+const MESH_PREFIXES: [&str; 6] =
+    ["scope1-", "scope2-", "scope3-", "scope-operator2-", "scope-operator3-", "scope-service1-"];
 
 /// Some harmless words begin with the prefix of a token. So after such a prefix, a token must have at least this number of
 /// letters and digits. If a text was cut, its last token can have fewer characters. Then it stays visible, but so few

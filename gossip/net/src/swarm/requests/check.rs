@@ -16,14 +16,14 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant, SystemTime};
 
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
-use libp2p::noise;
 use libp2p_identity::Keypair;
 use tokio::time::timeout;
 
 use super::handshake::{self, AuthenticatedConnection, Purpose, broken, in_time};
 use crate::swarm::dial::DialError;
 use crate::swarm::path;
-use crate::swarm::setup::{self, HANDSHAKE_MAX};
+use crate::swarm::setup::HANDSHAKE_MAX;
+use crate::swarm::transport::mesh_noise::MeshNoise;
 use gossip::PeerId;
 use gossip::identity::secret::ClusterSecret;
 
@@ -60,11 +60,11 @@ impl PeerCheck {
     /// # Errors
     /// The reason for which a peer with this secret could not dial the address either.
     pub async fn connect(address: SocketAddr, secret: Option<&ClusterSecret>) -> Result<PeerCheck, DialError> {
-        let noise = setup::noise(&Keypair::generate_ed25519(), secret);
+        let noise = MeshNoise::new(&Keypair::generate_ed25519(), secret);
         PeerCheck::connect_with(noise.map_err(|error| DialError::Other(error.to_string()))?, address).await
     }
 
-    async fn connect_with(noise: noise::Config, address: SocketAddr) -> Result<PeerCheck, DialError> {
+    async fn connect_with(noise: MeshNoise, address: SocketAddr) -> Result<PeerCheck, DialError> {
         // All messages are small, so this works on a path that loses large packets.
         let socket = in_time(async { path::connect(address, None).await.map_err(broken) }).await?;
         let local = socket.stream().local_addr().map_err(broken)?;
@@ -120,7 +120,7 @@ impl PeerCheck {
 }
 
 /// Responds to the queries on a connection for checks, until it ends.
-pub(super) async fn respond(noise: noise::Config, mut connection: AuthenticatedConnection) {
+pub(super) async fn respond(noise: MeshNoise, mut connection: AuthenticatedConnection) {
     let responses = async {
         loop {
             match receive(&mut connection).await? {

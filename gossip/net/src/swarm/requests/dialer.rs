@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryFutureExt as _};
-use libp2p::noise;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::handshake::{self, AuthenticatedConnection, Purpose, broken, in_time};
 use crate::swarm::dial::DialError;
 use crate::swarm::path::{MeshSocket, Paths};
+use crate::swarm::transport::mesh_noise::MeshNoise;
 use gossip::PeerId;
 
 /// Time after which the next address is dialled, although the previous one has not responded yet. The value is from Happy
@@ -25,7 +25,7 @@ const HEAD_START_OF_HANDSHAKE: Duration = Duration::from_secs(2);
 
 /// Dials other peers.
 pub(super) struct RequestDialer {
-    pub(super) noise: noise::Config,
+    pub(super) noise: MeshNoise,
     /// The addresses that this peer listens on.
     pub(super) own_addresses: watch::Receiver<Vec<SocketAddr>>,
     pub(super) paths: Paths,

@@ -1,5 +1,8 @@
 //! The start of a connection for requests. The side that has dialled sends [`PREFACE`] and one byte for the [`Purpose`]. The
 //! other side responds with the preface. Then both do the same Noise handshake as for a link.
+//!
+//! After a rotation of the secret, the purpose has the bit [`WITH_OFFER`], and the offered generation follows in two bytes (big-endian).
+//! The other side adds one byte to its preface: 1 if it accepts the offer. See [`MeshNoise`].
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,10 +15,14 @@ use libp2p::noise;
 use crate::swarm::dial::{DenialReason, DialError};
 use crate::swarm::path::MeshSocket;
 use crate::swarm::setup::{HANDSHAKE_MAX, TransportFailure};
+use crate::swarm::transport::mesh_noise::MeshNoise;
 use gossip::PeerId;
 
 /// The first bytes in each direction. The connection of a link begins with another byte, 0x13.
 pub(super) const PREFACE: &[u8; 16] = b"/scope/request/1";
+
+/// Marks a purpose that an offer follows.
+const WITH_OFFER: u8 = 0x80;
 
 /// Why a peer has dialled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,33 +49,42 @@ pub(super) struct AuthenticatedConnection {
 
 /// Does the handshake of the side that has dialled.
 pub(super) async fn initiate(
-    noise: noise::Config,
+    noise: MeshNoise,
     mut socket: MeshSocket,
     address: SocketAddr,
     purpose: Purpose,
 ) -> Result<AuthenticatedConnection, DialError> {
     in_time(async {
-        socket.write_all(&[&PREFACE[..], &[purpose as u8]].concat()).await.map_err(broken)?;
+        let offer = noise.offer().map(u16::to_be_bytes);
+        let start = offer.map_or(vec![purpose as u8], |[high, low]| vec![purpose as u8 | WITH_OFFER, high, low]);
+        socket.write_all(&[&PREFACE[..], &start].concat()).await.map_err(broken)?;
         read_preface(&mut socket).await?;
-        authenticated(noise.upgrade_outbound(socket, "").await, address)
+        let is_accepted = offer.is_some() && read(&mut socket).await? == [1];
+        authenticated(noise.select(is_accepted).upgrade_outbound(socket, "").await, address)
     })
     .await
 }
 
 /// Does the handshake of the side that listens.
 pub(super) async fn respond(
-    noise: noise::Config,
+    noise: MeshNoise,
     mut socket: MeshSocket,
     address: SocketAddr,
 ) -> Result<(AuthenticatedConnection, Purpose), DialError> {
     in_time(async {
         read_preface(&mut socket).await?;
-        let mut byte = [0];
-        socket.read_exact(&mut byte).await.map_err(broken)?;
-        let purpose = [Purpose::Request, Purpose::DialBack, Purpose::Check].into_iter().find(|it| [*it as u8] == byte);
+        let [byte] = read(&mut socket).await?;
+        let purpose = [Purpose::Request, Purpose::DialBack, Purpose::Check]
+            .into_iter()
+            .find(|it| *it as u8 == byte & !WITH_OFFER);
         let purpose = purpose.ok_or(DialError::NotScope)?;
-        socket.write_all(PREFACE).await.map_err(broken)?;
-        Ok((authenticated(noise.upgrade_inbound(socket, "").await, address)?, purpose))
+        let offer = if byte & WITH_OFFER == 0 { None } else { Some(u16::from_be_bytes(read(&mut socket).await?)) };
+        let is_accepted = offer.map(|offer| noise.offer() == Some(offer));
+        socket.write_all(&[PREFACE, is_accepted.map(u8::from).as_slice()].concat()).await.map_err(broken)?;
+        Ok((
+            authenticated(noise.select(is_accepted == Some(true)).upgrade_inbound(socket, "").await, address)?,
+            purpose,
+        ))
     })
     .await
 }
@@ -82,10 +98,14 @@ pub(super) fn broken(error: io::Error) -> DialError {
     DialError::from_failure(&TransportFailure::Tcp(error))
 }
 
+async fn read<const BYTES: usize>(socket: &mut MeshSocket) -> Result<[u8; BYTES], DialError> {
+    let mut bytes = [0; BYTES];
+    socket.read_exact(&mut bytes).await.map_err(broken)?;
+    Ok(bytes)
+}
+
 async fn read_preface(socket: &mut MeshSocket) -> Result<(), DialError> {
-    let mut preface = [0; PREFACE.len()];
-    socket.read_exact(&mut preface).await.map_err(broken)?;
-    if preface == *PREFACE { Ok(()) } else { Err(DialError::NotScope) }
+    if read(socket).await? == *PREFACE { Ok(()) } else { Err(DialError::NotScope) }
 }
 
 fn authenticated(

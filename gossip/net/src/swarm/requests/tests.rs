@@ -42,7 +42,7 @@ fn frame(kind: u8, flags: u16, stream: u32, length: u32, body: &[u8]) -> Vec<u8>
 /// A connection for requests to an honest peer, without Yamux.
 async fn rogue(honest: &SwarmHandle) -> Box<dyn Socket> {
     let dialer = RequestDialer {
-        noise: setup::noise(&Keypair::generate_ed25519(), None).unwrap(),
+        noise: MeshNoise::new(&Keypair::generate_ed25519(), None).unwrap(),
         own_addresses: watch::channel(Vec::new()).1,
         paths: Paths::default(),
     };
@@ -112,7 +112,7 @@ async fn streams_beyond_the_limit_are_refused() {
 /// A peer that accepts connections for requests, and then sends `response` instead of speaking Yamux.
 async fn rogue_listener(response: Vec<u8>) -> (PeerId, SocketAddr) {
     let keypair = Keypair::generate_ed25519();
-    let noise = setup::noise(&keypair, None).unwrap();
+    let noise = MeshNoise::new(&keypair, None).unwrap();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {

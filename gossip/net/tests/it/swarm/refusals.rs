@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip::PeerId;
-use gossip::identity::secret::ClusterSecret;
+use gossip::identity::secret::{ClusterSecret, OperatorKey};
 use gossip_net::swarm::{self, Config, DialError, NetworkCommand, NetworkEvent, SwarmStartError};
 use libp2p_identity::Keypair;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -43,6 +43,29 @@ async fn peers_with_different_secrets_get_no_link_and_both_report_the_reason() {
     }
     let with = || Config { secret: Some(one.clone()), ..config() };
     SwarmPeer::with(with()).await.link(&mut SwarmPeer::with(with()).await).await;
+}
+
+#[tokio::test]
+async fn peers_connect_if_they_share_one_generation_of_the_secret() {
+    let next = |old: &ClusterSecret| OperatorKey::replacing(old).unwrap().join_secret().clone();
+    let mut secrets = vec![ClusterSecret::generate().unwrap()];
+    (0..2).for_each(|old| secrets.push(next(&secrets[old])));
+    let start = async |generations: &[usize]| {
+        let text: String = generations.iter().map(|&it| secrets[it].reveal() + "\n").collect();
+        SwarmPeer::with(Config { secret: Some(text.parse().unwrap()), ..config() }).await
+    };
+    for steps in [[&[0][..], &[0, 1], &[1]], [&[1], &[1, 2], &[2]]] {
+        for (ours, theirs) in steps.into_iter().flat_map(|ours| steps.map(|theirs| (ours, theirs))) {
+            let (mut a, mut b) = (start(ours).await, start(theirs).await);
+            if ours.iter().any(|generation| theirs.contains(generation)) {
+                a.link(&mut b).await;
+                a.swarm.requests.open(b.id(), vec![b.address()]).await.unwrap();
+            } else {
+                a.dial(b.address()).await;
+                assert_eq!(failed(&mut a).await.1, DialError::Secret, "{ours:?} dials {theirs:?}");
+            }
+        }
+    }
 }
 
 #[tokio::test]
