@@ -2,6 +2,7 @@
 
 use access::Role;
 use gossip::identity::secret::OperatorKey;
+use ui::ProxyLogin;
 
 /// The limits of what people can do on this host, and the ways to log in.
 #[derive(Clone, Debug)]
@@ -33,13 +34,4 @@ impl std::fmt::Debug for PemCertificate {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("PemCertificate").field("certificate", &self.certificate).finish_non_exhaustive()
     }
-}
-
-/// Lets a reverse proxy log people in.
-#[derive(Clone, Debug)]
-pub struct ProxyLogin {
-    /// The header in which the proxy names the user.
-    pub header: String,
-    /// The role of all users who log in at the proxy.
-    pub role: Role,
 }

@@ -15,7 +15,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use topology::HostId;
 use tracing::warn;
-use ui::{AuditLog, CertificateError, RevokedTokens, Tls};
+use ui::{AuditLog, CertificateError, KnownTokens, RevokedTokens, Tls};
 
 use crate::control::Controls;
 use crate::{Config, Membership, PemCertificate};
@@ -24,8 +24,8 @@ use crate::{Config, Membership, PemCertificate};
 /// host.
 pub const CONTROL_SOCKET: &str = "control.sock";
 
-/// The audit log. It has one line of JSON for each action on this host. The second file has the actions that only read.
-const AUDIT_FILES: [&str; 2] = ["audit.log", "audit.reads.log"];
+/// The tokens that this peer has issued or seen, as JSON.
+const KNOWN_FILE: &str = "tokens.json";
 
 /// The revoked tokens, as JSON.
 const REVOKED_FILE: &str = "revoked.json";
@@ -56,9 +56,6 @@ pub enum ControlSetupError {
     /// The certificate of the web page cannot be used.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
-    /// The name of the header in which a proxy names the user is malformed.
-    #[error("{0:?} is not the name of a header")]
-    Header(String),
     /// The public half of the operator key in the join secret is not valid.
     #[error("the secret is damaged: it contains no valid operator key")]
     OperatorKey,
@@ -73,7 +70,6 @@ pub(crate) struct ControlSetup {
     audit: AuditLog,
     certificate: Option<Tls>,
     local: UnixListener,
-    proxy_login: Option<ui::ProxyLogin>,
 }
 
 impl ControlSetup {
@@ -89,10 +85,6 @@ impl ControlSetup {
         };
         let key = TokenKey::new(&seed, Issuer::Host(issuer));
         let verifier = verifier(config, &key, peer).map_err(|_| ControlSetupError::OperatorKey)?;
-        let proxy_login = config.control.proxy_login.clone().map(|proxy| match proxy.header.parse() {
-            Ok(header) => Ok(ui::ProxyLogin { header, role: proxy.role }),
-            Err(_) => Err(ControlSetupError::Header(proxy.header)),
-        });
         Ok(Self {
             key,
             verifier: Arc::new(verifier),
@@ -101,7 +93,6 @@ impl ControlSetup {
             // A peer that uses a service has no page, or shows it only on this machine.
             certificate: matches!(config.mesh, Membership::Peers(_)).then(|| certificate(config)).transpose()?,
             local: listen_locally(&config.state_dir)?,
-            proxy_login: proxy_login.transpose()?,
         })
     }
 
@@ -131,9 +122,10 @@ impl ControlSetup {
             key: self.key,
             limit: config.control.limit,
             view_without_login: config.control.view_without_login || config.mesh.is_open(),
-            proxy_login: self.proxy_login,
+            proxy_login: config.control.proxy_login.clone(),
             operator,
             revoked: self.revoked,
+            known: KnownTokens::open(config.state_dir.path_of(KNOWN_FILE)),
             audit: Some(self.audit),
         };
         let listeners = ui::Listeners { http, tls: self.certificate, local: Some(self.local), peers: from_peers };
@@ -164,13 +156,12 @@ fn revoked_tokens(state_dir: &StateDir) -> Result<RevokedTokens, ControlSetupErr
 }
 
 fn audit_log(state_dir: &StateDir) -> Result<AuditLog, StateDirError> {
-    for file in AUDIT_FILES {
+    for file in AuditLog::FILES {
         drop(state_dir.append(file)?); // refuses a file that another user controls
     }
-    let [changes, reads] = AUDIT_FILES.map(|file| state_dir.path_of(file));
-    AuditLog::open(changes.clone(), reads).map_err(|source| StateDirError::Io {
+    AuditLog::open(state_dir.path()).map_err(|source| StateDirError::Io {
         action: "write",
-        path: changes,
+        path: state_dir.path().to_owned(),
         source,
     })
 }

@@ -74,6 +74,7 @@ impl ExportedHistory {
             proxy_login: None,
             operator: None,
             revoked: ui::RevokedTokens::default(),
+            known: ui::KnownTokens::default(),
             audit: None,
         };
         // The server takes a closed channel as the end of the peer.

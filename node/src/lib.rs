@@ -24,7 +24,7 @@ pub mod services_file;
 mod shared_identity;
 pub mod tenant;
 
-pub use control_config::{ControlConfig, PemCertificate, ProxyLogin};
+pub use control_config::{ControlConfig, PemCertificate};
 pub use control_setup::{CONTROL_SOCKET, ControlSetupError};
 pub use exported_history::{ExportedHistory, ExportedHistoryError};
 pub use gossip::identity::{secret, state_dir};
@@ -36,7 +36,7 @@ pub use probe;
 pub use probes::ProbeConfig;
 pub use redaction::Redaction;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
-pub use ui::{Access, EmbedOrigin, RevokedTokens, has_page};
+pub use ui::{Access, EmbedOrigin, ProxyLogin, RevokedTokens, has_page};
 
 use std::io;
 use std::net::SocketAddr;

@@ -18,21 +18,27 @@ pub(crate) mod audit;
 pub(crate) mod credentials;
 pub(crate) mod failed_logins;
 mod handlers;
+pub(crate) mod known_tokens;
 pub(crate) mod nonces;
 pub(crate) mod one_time_codes;
+pub(crate) mod proxy_login;
+pub(crate) mod refusals;
 pub(crate) mod revoked;
 pub(crate) mod routes;
+mod stored_list;
 pub(crate) mod token_end;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use access::{AccessTokenId, Role, TokenClaims, TokenError, TokenKey, TokenVerifier, VerifiedToken};
+use access::{AccessTokenId, Role, TOKEN_DURATION_MAX, TokenError, TokenForm, TokenKey, TokenVerifier, VerifiedToken};
+use api::auth::{PERSON_CHARS_MAX, PERSON_HEADER};
+use api::peers::ReportedLiveness;
 use axum::extract::{FromRequestParts, Request, State};
+use axum::http::Method;
 use axum::http::header::{HeaderName, HeaderValue, UPGRADE};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use data_encoding::HEXLOWER;
@@ -46,14 +52,16 @@ pub(crate) use access_error::AccessError;
 use crate::auth::audit::AuditLog;
 use crate::control::HostAccess;
 use crate::http::client::Client;
-use crate::http::error::{ApiError, quoted};
+use crate::http::error::ApiError;
 use crate::http::source::Source;
-use crate::server::clock::token_time;
+use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
 use crate::server::random::random_bytes;
 use crate::server::{Server, host_check};
 use failed_logins::FailedLogins;
+use known_tokens::KnownTokens;
 use nonces::Nonces;
 use one_time_codes::OneTimeCodes;
+use proxy_login::ProxyLogin;
 use revoked::RevokedTokens;
 
 /// Names the address of the client in a forwarded request. The target host uses it only for its audit log, because a peer can write any
@@ -68,15 +76,6 @@ pub(crate) const ROLE_HEADER: HeaderName = HeaderName::from_static("x-scope-leve
 /// decides which buttons a page enables.
 pub(crate) const OPERATOR_HEADER: HeaderName = HeaderName::from_static("x-scope-operator");
 
-/// Lets a reverse proxy log people in. Such a token is valid on this host only, because other hosts cannot verify it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProxyLogin {
-    /// The header in which the proxy names the user. Only proxies in [`Access::trusted_proxies`](crate::Access) may send it.
-    pub header: HeaderName,
-    /// The role of all users who log in at the proxy.
-    pub role: Role,
-}
-
 /// Everything that is needed to check tokens.
 pub(crate) struct Auth {
     pub(crate) server: Arc<Server>,
@@ -86,6 +85,7 @@ pub(crate) struct Auth {
     pub(crate) view_without_login: bool,
     pub(crate) proxy_login: Option<ProxyLogin>,
     pub(crate) revoked: RevokedTokens,
+    pub(crate) known: KnownTokens,
     pub(crate) codes: OneTimeCodes,
     pub(crate) nonces: Nonces,
     pub(crate) failed: FailedLogins,
@@ -95,10 +95,9 @@ pub(crate) struct Auth {
 }
 
 impl Auth {
-    /// A token with a new number.
-    pub(crate) fn create(role: Role, expires: Timestamp) -> TokenClaims {
-        let id = AccessTokenId(u64::from_be_bytes(random_bytes()));
-        TokenClaims { id, role, expires, hosts: Vec::new(), request: None }
+    /// The ID for a new token.
+    pub(crate) fn new_id() -> AccessTokenId {
+        AccessTokenId::new(token_time(), random_bytes())
     }
 
     /// The claims in a token.
@@ -106,16 +105,8 @@ impl Auth {
     /// # Errors
     /// If this host does not accept the token. Forged tokens count as failures of the client.
     pub(crate) fn verify(&self, token: &str, client: Client) -> Result<VerifiedToken, AccessError> {
-        self.check(self.verifier.verify(token, token_time()), client)
-    }
-
-    /// Like [`Auth::verify`], for a request to another host. `names` are the peer ID and the name of that host.
-    pub(crate) fn verify_for(&self, names: &[&str], token: &str, client: Client) -> Result<VerifiedToken, AccessError> {
-        self.check(self.verifier.verify_for(names, token, token_time()), client)
-    }
-
-    fn check(&self, verified: Result<VerifiedToken, TokenError>, client: Client) -> Result<VerifiedToken, AccessError> {
-        let verified = verified.map_err(|error| {
+        let now = token_time();
+        let mut verified = self.verifier.verify(token, now).map_err(|error| {
             // Only this error can come from an attempt to guess a token.
             if error == TokenError::Invalid {
                 self.failed.count(client);
@@ -125,11 +116,33 @@ impl Auth {
             }
             AccessError::BadToken(error)
         })?;
-        if self.revoked.contains(verified.claims.id) {
+        if self.revoked.contains(&verified.claims) {
             return Err(AccessError::Revoked);
+        }
+        if matches!(&verified.claims.hosts[..], [name] if self.is_shared_name(name)) {
+            verified.reduce_if_bearer();
+        }
+        // A proof of the operator key has no expiry, and belongs to no token.
+        if verified.claims.request.is_none() || verified.form == TokenForm::DelegatedProof {
+            if is_too_late(verified.claims.expires) {
+                return Err(AccessError::TooLong);
+            }
+            self.known.note(&verified.claims, verified.by_operator, Some(now));
         }
         Ok(verified)
     }
+
+    /// Whether `name` also means another host.
+    fn is_shared_name(&self, name: &str) -> bool {
+        let mesh = self.server.peers.borrow();
+        let mut others = mesh.peers.iter().filter(|peer| !peer.is_self && peer.life != ReportedLiveness::Gone);
+        name != self.server.about.id && others.any(|peer| peer.host.eq_ignore_ascii_case(name))
+    }
+}
+
+/// Whether a token with this end would last too long.
+fn is_too_late(expires: Timestamp) -> bool {
+    token_time().checked_add(TOKEN_DURATION_MAX + CLOCK_SKEW_MAX).is_ok_and(|latest| expires > latest)
 }
 
 /// The identity of the caller, and how the caller has proved it.
@@ -145,12 +158,26 @@ pub(crate) enum Identity {
     ProxyUser(String),
 }
 
+impl Identity {
+    fn without_token(auth: &Auth, request: &Parts) -> Self {
+        match (Source::of(&request.extensions), &auth.proxy_login) {
+            (Source::LocalSocket, _) => Self::Root,
+            (source, Some(proxy)) => {
+                proxy.user(&auth.server.proxies, source, &request.headers).map_or(Self::Nobody, Self::ProxyUser)
+            }
+            (_, None) => Self::Nobody,
+        }
+    }
+}
+
 /// The sender of a request.
 #[derive(Clone, Debug)]
 pub(crate) struct Caller {
     pub(crate) source: Source,
     pub(crate) client: Client,
     pub(crate) identity: Identity,
+    /// The name in the token, the user of the proxy, or the user who has called `sudo`.
+    pub(crate) person: Option<String>,
     /// The role of the caller, before the limit of this host. `None` if the caller may do nothing.
     pub(crate) granted: Option<Role>,
     /// Address of the client according to the peer that has forwarded the request.
@@ -170,7 +197,7 @@ impl Caller {
         let headers = &request.headers;
         let source = Source::of(&request.extensions);
         let identity = match (source, credentials::token(headers)?) {
-            (Source::LocalSocket, _) => Identity::Root,
+            (Source::LocalSocket, _) | (_, None) => Identity::without_token(auth, request),
             (_, Some(token)) => {
                 let verified = auth.verify(&token, source.client(&auth.server.proxies, headers))?;
                 if verified.claims.role > Role::View {
@@ -179,10 +206,6 @@ impl Caller {
                 one_time_number(&verified, request)?;
                 Identity::Token(verified)
             }
-            (_, None) => match proxy_user(auth, source, headers) {
-                Some(user) => Identity::ProxyUser(user),
-                None => Identity::Nobody,
-            },
         };
         Ok(Self::new(auth, request, identity))
     }
@@ -197,12 +220,19 @@ impl Caller {
             Identity::ProxyUser(_) => auth.proxy_login.as_ref().map(|proxy| proxy.role),
             Identity::Nobody => anonymous_role(auth, &source),
         };
+        let person = match &identity {
+            Identity::Root => request.headers.get(PERSON_HEADER).and_then(|name| name.to_str().ok()),
+            Identity::Token(verified) => verified.claims.person.as_deref(),
+            Identity::ProxyUser(user) => Some(user.as_str()),
+            Identity::Nobody => None,
+        };
+        let person = person.map(|name| name.chars().take(PERSON_CHARS_MAX).collect());
         let is_forwarded = matches!(source, Source::Peer { .. });
         let by_peer = |name| request.headers.get(name).filter(|_| is_forwarded)?.to_str().ok();
         let forwarded_for = by_peer(CLIENT_HEADER).and_then(|address| address.parse().ok());
         let forwarded_role = by_peer(ROLE_HEADER).and_then(|role| role.parse().ok());
         let forwarded_operator = by_peer(OPERATOR_HEADER).and_then(|key| HEXLOWER.decode(key.as_bytes()).ok());
-        Self { source, client, identity, granted, forwarded_for, forwarded_role, forwarded_operator }
+        Self { source, client, identity, person, granted, forwarded_for, forwarded_role, forwarded_operator }
     }
 
     /// The role of the caller on this host.
@@ -212,8 +242,18 @@ impl Caller {
 
     /// Checks that the caller has the role `needed` on this host.
     pub(crate) fn check_role(&self, auth: &Auth, needed: Role) -> Result<(), AccessError> {
-        let has_token = matches!(self.identity, Identity::Token(_) | Identity::ProxyUser(_));
-        check_role(auth, self.granted, has_token, needed)
+        check_limit(auth, needed)?;
+        self.check_granted(auth, needed)
+    }
+
+    /// Like [`Caller::check_role`], whatever the limit of this host is.
+    pub(crate) fn check_granted(&self, auth: &Auth, needed: Role) -> Result<(), AccessError> {
+        match &self.identity {
+            _ if self.granted >= Some(needed) => Ok(()),
+            Identity::Token(verified) if verified.form == TokenForm::Reduced => Err(AccessError::Reduced { needed }),
+            Identity::Nobody => Err(lack_of_role(auth, self.forwarded_role.filter(|role| *role < needed), needed)),
+            _ => Err(lack_of_role(auth, self.granted, needed)),
+        }
     }
 
     /// The role that a page shows for the caller on this host. It is not verified, see [`ROLE_HEADER`].
@@ -233,7 +273,8 @@ impl Caller {
         match self.forwarded_role {
             Some(role) => match self.refusal_of_operator(auth) {
                 Some(refusal) => Err(AccessError::BadToken(refusal)),
-                None => check_role(auth, Some(role), true, needed),
+                None if role >= needed => check_limit(auth, needed),
+                None => check_limit(auth, needed).and(Err(lack_of_role(auth, Some(role), needed))),
             },
             None => self.check_role(auth, needed),
         }
@@ -259,10 +300,10 @@ impl Caller {
             Identity::Nobody => "nobody".to_owned(),
             Identity::Root => "root".to_owned(),
             Identity::ProxyUser(user) => format!("proxy user {user}"),
-            Identity::Token(VerifiedToken { claims, by_operator: true }) => {
+            Identity::Token(VerifiedToken { claims, by_operator: true, .. }) => {
                 format!("login {} of the operator", claims.id)
             }
-            Identity::Token(VerifiedToken { claims, by_operator: false }) => format!("login {}", claims.id),
+            Identity::Token(VerifiedToken { claims, by_operator: false, .. }) => format!("login {}", claims.id),
         }
     }
 
@@ -280,20 +321,22 @@ impl Caller {
     }
 }
 
-/// Checks that a caller with the role `granted` may do what needs the role `needed`.
-fn check_role(auth: &Auth, granted: Option<Role>, has_token: bool, needed: Role) -> Result<(), AccessError> {
-    let host = || auth.server.hostname();
-    let limit = auth.limit;
-    if needed > limit {
-        return Err(AccessError::SwitchedOff { host: host(), limit, needed });
+/// Checks that this host allows the role `needed`.
+fn check_limit(auth: &Auth, needed: Role) -> Result<(), AccessError> {
+    if needed > auth.limit {
+        return Err(AccessError::SwitchedOff { host: auth.server.hostname(), limit: auth.limit, needed });
     }
-    match granted {
-        Some(role) if role >= needed => Ok(()),
-        Some(role) if has_token => Err(AccessError::RoleTooLow { needed, role }),
-        _ => Err(match auth.verifier.refusal_of_operator(None) {
-            Some(refusal) => AccessError::BadToken(refusal),
-            None => AccessError::NeedsToken { host: host() },
-        }),
+    Ok(())
+}
+
+/// The error for a caller without the role `needed`. `role` is that of the caller's token.
+fn lack_of_role(auth: &Auth, role: Option<Role>, needed: Role) -> AccessError {
+    let (host, has_operator) = (auth.server.hostname(), auth.verifier.has_operator());
+    match (role, auth.verifier.refusal_of_operator(None)) {
+        (Some(role), _) => AccessError::RoleTooLow { host, needed, role, has_operator },
+        (None, Some(refusal)) => AccessError::BadToken(refusal),
+        (None, None) if needed == Role::View => AccessError::NeedsToken { host },
+        (None, None) => AccessError::NeedsRole { host, needed, has_operator },
     }
 }
 
@@ -306,18 +349,6 @@ fn one_time_number<'a>(verified: &'a VerifiedToken, request: &Parts) -> Result<O
 fn anonymous_role(auth: &Auth, source: &Source) -> Option<Role> {
     let may_view = matches!(source, Source::Peer { .. }) || auth.view_without_login;
     may_view.then_some(Role::View)
-}
-
-/// The user according to a reverse proxy. Proxies on this machine count only if they are configured, because other programs on this
-/// machine could send the header too.
-fn proxy_user(auth: &Auth, source: &Source, headers: &HeaderMap) -> Option<String> {
-    let proxy = auth.proxy_login.as_ref()?;
-    let Source::Network { address, .. } = source else { return None };
-    let mut users = headers.get_all(&proxy.header).into_iter();
-    // A second header may come from the client.
-    let (Some(user), None) = (users.next(), users.next()) else { return None };
-    let user = user.to_str().ok().filter(|user| !user.is_empty())?;
-    auth.server.proxies.is_configured(*address).then(|| quoted(user))
 }
 
 /// Checks that nobody can read the request on its way.
@@ -344,10 +375,12 @@ pub(crate) fn check_origin(auth: &Auth, request: &Parts) -> Result<(), ApiError>
     host_check::check_origin(&request.uri, &request.headers, source.is_https(&auth.server.proxies, &request.headers))
 }
 
-/// Checks that a request does not come from another peer. Peers need no token, so they must not read the recording of this peer, or make
-/// it ask all hosts.
+/// Checks that a request to a guarded route does not come from another peer without a token. Such a peer must not read the recording of
+/// this peer, or make it ask all hosts.
 pub(crate) fn check_not_peer(request: &Parts) -> Result<(), AccessError> {
-    if matches!(Source::of(&request.extensions), Source::Peer { .. }) { Err(AccessError::NotForPeers) } else { Ok(()) }
+    let has_token = matches!(request.extensions.get(), Some(Caller { identity: Identity::Token(_), .. }));
+    let is_peer = matches!(Source::of(&request.extensions), Source::Peer { .. });
+    if is_peer && !has_token { Err(AccessError::NotForPeers) } else { Ok(()) }
 }
 
 /// Applies [`check_not_peer`] to a route.

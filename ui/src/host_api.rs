@@ -7,9 +7,11 @@ mod error;
 mod forward;
 mod log_socket;
 mod logs;
+mod remote_past;
 pub(crate) mod routes;
 mod signals;
 mod terminal;
+mod tokens;
 mod weave_scope;
 
 use std::sync::Arc;
@@ -101,7 +103,7 @@ pub(crate) async fn access(State(api): State<Arc<HostApi>>, caller: Caller) -> J
 /// A number for one signed request.
 #[utoipa::path(get, path = "/api/hosts/{host}/nonce", responses((status = 200, body = Nonce)))]
 pub(crate) async fn nonce(State(api): State<Arc<HostApi>>) -> Json<Nonce> {
-    Json(Nonce { nonce: api.auth.nonces.create() })
+    Json(Nonce { nonce: api.auth.nonces.create(), accepts_delegation: true })
 }
 
 /// The actions that are possible with a host.
@@ -140,7 +142,7 @@ pub(crate) async fn inspect(
     path: ContainerPath,
 ) -> Result<Json<Value>, ApiError> {
     let id = container_id(path)?;
-    let action = AuditedAction::new(api.auth.audit.as_ref(), &caller, "inspect", &id);
+    let action = AuditedAction::new(&api.auth, &caller, "inspect", &id)?;
     Ok(Json(action.record(api.host.inspect(&id).await)?))
 }
 
@@ -178,7 +180,7 @@ pub(crate) async fn change_container(
     name: &'static str,
     change: ContainerChange,
 ) -> Result<Response, ApiError> {
-    let action = AuditedAction::new(api.auth.audit.as_ref(), caller, name, &id);
+    let action = AuditedAction::new(&api.auth, caller, name, &id)?;
     let running = match api.changes.begin(&id, name, change) {
         Ok(running) => running,
         Err(refused) => return Ok(action.record(Err(refused))?),
@@ -216,8 +218,7 @@ pub(crate) async fn signal(
     let start = started.parse().map_err(|_| {
         bad_parameter("started", started, "it is the number `started` from the list of the process's actions")
     })?;
-    let action =
-        AuditedAction::new(api.auth.audit.as_ref(), &caller, "signal", &format!("{} to process {pid}", signal.0));
+    let action = AuditedAction::new(&api.auth, &caller, "signal", &format!("{} to process {pid}", signal.0))?;
     let process = ProcessId { pid, start };
     action.record(api.host.signal(process, signal, caller.host_access(&api.auth)).await)?;
     Ok(StatusCode::NO_CONTENT)

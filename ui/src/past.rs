@@ -36,6 +36,7 @@ pub(crate) use playback::play;
 pub(crate) use replays::ReplayLease;
 
 use crate::History;
+use crate::auth::Auth;
 use crate::http::client::Client;
 use crate::http::error::{ApiError, bad_parameter};
 use crate::http::fair_limit::FairLimit;
@@ -53,6 +54,7 @@ const WORKERS_MAX: usize = 2;
 /// The state of the routes that show the past.
 pub(crate) struct PastApi {
     server: Arc<Server>,
+    auth: Arc<Auth>,
     rpc: Arc<Rpc>,
     history: History,
     /// `None` if there is no recording.
@@ -60,9 +62,9 @@ pub(crate) struct PastApi {
 }
 
 impl PastApi {
-    pub(crate) fn new(server: &Arc<Server>, rpc: &Arc<Rpc>, history: History) -> Self {
-        let past = Past::new(&history, server.metrics.clone()).map(Arc::new);
-        Self { server: server.clone(), rpc: rpc.clone(), history, past }
+    pub(crate) fn new(auth: &Arc<Auth>, rpc: &Arc<Rpc>, history: History) -> Self {
+        let past = Past::new(&history, auth.server.metrics.clone()).map(Arc::new);
+        Self { server: auth.server.clone(), auth: auth.clone(), rpc: rpc.clone(), history, past }
     }
 
     /// The recording, or the error for requests that need one.

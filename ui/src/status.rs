@@ -28,6 +28,8 @@ pub(crate) struct StatusApi {
     pub(crate) server: Arc<Server>,
     pub(crate) live: Arc<LiveViews>,
     pub(crate) history: History,
+    /// Whether this peer shows the recording of another host, as `scope open` does.
+    pub(crate) has_remote_past: bool,
     /// See [`History::file_period`].
     pub(crate) file_period: Option<(Timestamp, Timestamp)>,
     pub(crate) store_metrics: StoreMetrics,
@@ -44,7 +46,7 @@ async fn about(State(api): State<Arc<StatusApi>>) -> Json<About> {
         hostname: server.hostname(),
         plugins: Vec::new(),
         capabilities: Capabilities {
-            historic_reports: api.history.recording.is_some(),
+            historic_reports: api.history.recording.is_some() || (api.has_remote_past && peers.mesh.service.is_none()),
             changes: server.hosts == MapHosts::Peers,
         },
         time: server.clock.now(),

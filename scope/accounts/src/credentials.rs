@@ -81,14 +81,12 @@ impl Accounts {
         if session.value::<i64>(count).await? >= from_limit(INVITATIONS_MAX) {
             return Err(AccountsError::TooManyInvitations);
         }
-        let login = TokenClaims {
-            id: AccessTokenId(u64::from_le_bytes(random_bytes())),
-            role: Role::View,
+        let login = TokenClaims::new(
+            AccessTokenId(u64::from_le_bytes(random_bytes())),
+            Role::View,
             // The database stores whole seconds.
-            expires: to_time(expires.as_second())?,
-            hosts: Vec::new(),
-            request: None,
-        };
+            to_time(expires.as_second())?,
+        );
         insert_invitation(&mut session, tenant.id, &login, note).await?;
         session.commit().await?;
         Ok((login.id, tenant.token_key().sign(&login)))

@@ -3,10 +3,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use access::{AccessTokenId, Role};
+use access::{AccessTokenId, Role, TOKEN_DURATION_MAX};
+use api::auth::PERSON_CHARS_MAX;
 use clap::{Args, Subcommand};
 use node::discovery::PeerAddress;
 
+use super::container::ReachArgs;
 use super::hosted::service::{self, ServiceArgs};
 use super::key::KeyArgs;
 use super::launch::host_name;
@@ -30,12 +32,19 @@ pub(crate) struct LoginArgs {
 pub(crate) enum LoginCommand {
     /// Revoke a token before it expires
     ///
-    /// The page shows the ID of the token. `scope login --key` prints the ID too. With --key, this revokes a token
-    /// that the operator key has signed. All hosts then refuse the token. This needs a running peer on this machine,
-    /// for example from `scope open`. Without --key, this revokes a token that this host has created.
+    /// `scope login list` and the page show the IDs. Without --key, only this host refuses the token afterwards. With --key,
+    /// this waits for all live hosts, and fails unless they confirm. Other hosts learn it when they return. This needs a
+    /// running peer on this machine, for example from `scope open`.
     ///
-    /// Example: `sudo scope login revoke 4f5e6a7b8c9d0e1f`.
+    /// Examples: `sudo scope login revoke 4f5e6a7b8c9d0e1f`; `scope login revoke --all --key operator.key`.
     Revoke(RevokeArgs),
+    /// List the tokens that this host has issued or seen; with --key, those of all hosts
+    ///
+    /// A token of the operator key appears after its first use. This needs a running peer on this machine, for example
+    /// from `scope open`.
+    ///
+    /// Example: `scope login list --key operator.key`.
+    List(ReachArgs),
 }
 
 /// Flags of `scope login` that describe the new token.
@@ -52,10 +61,16 @@ pub(crate) struct NewLoginArgs {
     pub(crate) expires: Duration,
 
     /// Print only the token, for scripts, which send it in the header `Authorization: Bearer TOKEN`
+    ///
+    /// Above the role view, such a token is valid on one host only. With --key, name this host with --host.
     #[arg(long)]
     pub(crate) token: bool,
 
-    /// Host on which the token is valid, by its name on the map; can be given several times [default: all hosts]
+    /// The person or the script that gets the token, for the audit log and `scope login list`
+    #[arg(long = "for", value_name = "NAME", value_parser = person)]
+    pub(crate) person: Option<String>,
+
+    /// Host on which the token is valid, by its full name or its peer ID; can be given several times [default: all hosts]
     #[arg(long, value_name = "HOST", requires = "key", value_parser = login_host)]
     pub(crate) host: Vec<String>,
 
@@ -70,14 +85,15 @@ pub(crate) struct NewLoginArgs {
 #[derive(Debug, Args)]
 pub(crate) struct RevokeArgs {
     /// ID of the token, 16 hexadecimal digits
-    #[arg(value_name = "ID")]
-    pub(crate) id: AccessTokenId,
+    #[arg(value_name = "ID", required_unless_present = "all")]
+    pub(crate) id: Option<AccessTokenId>,
+
+    /// Revoke all tokens that exist now
+    #[arg(long, conflicts_with = "id")]
+    pub(crate) all: bool,
 
     #[command(flatten)]
-    pub(crate) key: KeyArgs,
-
-    #[command(flatten)]
-    pub(crate) running: RunningPeerArgs,
+    pub(crate) reach: ReachArgs,
 }
 
 /// Flags of `scope open`.
@@ -104,8 +120,10 @@ pub(crate) struct OpenArgs {
 /// Default time until a token expires, as in `--expires`.
 pub(crate) const TOKEN_DURATION: Duration = Duration::from_secs(30 * 86_400);
 
-/// Longest time until a token expires. Hosts remember revoked tokens for this time.
-pub(crate) const TOKEN_DURATION_MAX: Duration = Duration::from_secs(366 * 86_400);
+fn person(text: &str) -> Result<String, String> {
+    let is_valid = (1..=PERSON_CHARS_MAX).contains(&text.chars().count()) && !text.contains(char::is_control);
+    if is_valid { Ok(text.to_owned()) } else { Err(format!("give a name of at most {PERSON_CHARS_MAX} characters")) }
+}
 
 /// Parses the name of a host. A host looks for its own name or peer ID in the token, not for its address.
 fn login_host(text: &str) -> Result<String, String> {

@@ -1,33 +1,34 @@
-//! `scope login`: creates tokens for the web page and for scripts, and revokes them.
+//! `scope login`: creates tokens for the web page and for scripts, lists them, and revokes them.
 
+mod all_hosts;
 mod links;
+mod list;
+mod revoke;
 
 use std::io::{self, Write as _};
-use std::time::Duration;
 
-use access::{AccessTokenId, MAX_TOKEN_BYTES, TokenClaims};
+use access::{AccessTokenId, Delegation, MAX_TOKEN_BYTES, Role, TokenClaims};
 use anyhow::{Context, Result, ensure};
-use api::auth::{LoginLink, NewToken, OneTimeCode, Revocation};
+use api::auth::{LoginLink, NewLogin, NewToken, OneTimeCode};
 use api::client::{ApiRequest, LocalPeer};
-use jiff::Timestamp;
-use node::RevokedTokens;
 use node::secret::OperatorKey;
 
-use crate::args::{HTTP_PORT, LoginArgs, LoginCommand, NewLoginArgs, RevokeArgs, TOKEN_DURATION_MAX};
-use crate::client::host_requests::{new_token_id, token_key};
+use crate::args::{HTTP_PORT, LoginArgs, LoginCommand, NewLoginArgs};
+use crate::client::host_requests::{new_token_id, random_bytes, token_key};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::output::stdout::print_line;
 
-pub(crate) use links::{create_link, link_at, login_links};
+pub(crate) use links::{create_link, end_of_token, link_at, login_links, new_login};
 
-/// The route that revokes tokens.
-const REVOKE_ROUTE: &str = "/api/logins/revoked";
+/// Room in a token for the proof of a delegated key.
+const PROOF_BYTES_MAX: usize = 1024;
 
-/// Creates or revokes a token.
+/// Creates, lists or revokes tokens.
 pub(crate) fn login(args: &LoginArgs) -> Result<()> {
     match &args.command {
-        Some(LoginCommand::Revoke(args)) => revoke(args),
+        Some(LoginCommand::Revoke(args)) => block_on(revoke::revoke(args)),
+        Some(LoginCommand::List(args)) => block_on(list::list(args)),
         None => new(&args.new),
     }
 }
@@ -41,25 +42,31 @@ fn new(args: &NewLoginArgs) -> Result<()> {
          to the map, and `scope open` controls hosts",
     )?;
     let peer = local_peer::in_state_dir(&args.running.state_dir()?);
+    let login = new_login(args.role, args.expires, args.person.clone())?;
     if args.token {
-        return token_of_this_host(args, &peer);
+        return token_of_this_host(&login, &peer);
     }
-    let lines = block_on(login_links(&peer, address, args.role, args.expires))?;
+    let lines = block_on(login_links(&peer, address, &login))?;
     print_line("Open one of these links in a browser to log in. Each works once, within 24 hours:")?;
     lines.iter().try_for_each(print_line)
 }
 
 /// Prints a token that the operator key signs. This needs no peer.
 fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
-    let login = TokenClaims {
-        id: new_token_id()?,
-        role: args.role,
-        expires: end_of_token(args.expires)?,
-        hosts: args.host.clone(),
-        request: None,
+    ensure!(
+        !args.token || args.role == Role::View || args.host.len() == 1,
+        "a token with the role {} is valid on one host only, because each host could use it on the others: name one with --host, \
+         or use --role view. For all hosts, people use a link (without --token), and scripts use commands with --key",
+        args.role
+    );
+    let login = TokenClaims::new(new_token_id()?, args.role, end_of_token(args.expires)?);
+    let login = TokenClaims { hosts: args.host.clone(), person: args.person.clone(), ..login };
+    let (parameter, token) = if args.token || args.role == Role::View {
+        ("token", token_key(key).sign(&login))
+    } else {
+        ("login", Delegation::new(&token_key(key), login.clone(), random_bytes()?).reveal())
     };
-    let token = token_key(key).sign(&login);
-    ensure!(token.len() <= MAX_TOKEN_BYTES, "too many hosts for one token: create several");
+    ensure!(token.len() + PROOF_BYTES_MAX <= MAX_TOKEN_BYTES, "too many hosts for one token: create several");
     if args.token {
         print_id(login.id);
         return print_line(token);
@@ -67,11 +74,11 @@ fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
     let placeholder = ["HOST".to_owned()];
     let hosts = if args.host.is_empty() { &placeholder } else { &args.host[..] };
     print_line(match args.host.len() {
-        0 => "This link logs in on every host. Replace HOST by the name or address of one that you can reach:",
+        0 => "This link logs in on every host. Replace HOST by the name or address of one that you trust:",
         1 => "This link logs in on the host:",
         _ => "These links log in on the hosts:",
     })?;
-    hosts.iter().try_for_each(|host| print_line(format_args!("  https://{host}:{HTTP_PORT}/#token={token}")))?;
+    hosts.iter().try_for_each(|host| print_line(format_args!("  https://{host}:{HTTP_PORT}/#{parameter}={token}")))?;
     print_line(format_args!(
         "Everyone who has the link can use the token until {:.0}, so send it only in private. To revoke it, run this \
          while `scope open` runs:",
@@ -81,9 +88,9 @@ fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
 }
 
 /// Prints a token that only this host accepts.
-fn token_of_this_host(args: &NewLoginArgs, peer: &LocalPeer) -> Result<()> {
+fn token_of_this_host(login: &NewLogin, peer: &LocalPeer) -> Result<()> {
     let (id, NewToken { token }) = block_on(async {
-        let LoginLink { code, id, .. } = create_link(peer, args.role, args.expires).await?;
+        let LoginLink { code, id, .. } = create_link(peer, login).await?;
         Ok((id, peer.json(ApiRequest::post("/api/login", &OneTimeCode { code })).await?))
     })?;
     print_id(id);
@@ -94,22 +101,4 @@ fn token_of_this_host(args: &NewLoginArgs, peer: &LocalPeer) -> Result<()> {
 fn print_id(id: AccessTokenId) {
     // An error here is ignored, because the user still needs the token.
     let _ = writeln!(io::stderr(), "Token {id}. `scope login revoke {id}` revokes it.");
-}
-
-fn revoke(args: &RevokeArgs) -> Result<()> {
-    let key = args.key.read()?;
-    let peer = local_peer::find(&args.running)?;
-    // This command does not know when the token expires, so it gives the latest possible time.
-    let expires = end_of_token(TOKEN_DURATION_MAX)?;
-    let statement = key.as_ref().map(|key| token_key(key).sign(&RevokedTokens::statement(args.id, expires)));
-    let place = if statement.is_some() { "all hosts" } else { "this host" };
-    let body = Revocation { id: args.id, expires: Some(expires) };
-    let request = ApiRequest { token: statement, ..ApiRequest::post(REVOKE_ROUTE, &body) };
-    block_on(async { Ok(peer.send(request).await?) })?;
-    print_line(format_args!("Token {} is no longer valid on {place}.", args.id))
-}
-
-/// The time at which a token ends that is valid from now on.
-pub(crate) fn end_of_token(valid: Duration) -> Result<Timestamp> {
-    Timestamp::now().checked_add(valid).context("the clock of this machine is wrong")
 }

@@ -20,7 +20,7 @@ use crate::client::local_peer;
 #[derive(Debug)]
 pub(crate) struct HostRequests {
     pub(crate) peer: LocalPeer,
-    about: About,
+    pub(crate) about: About,
     uses_service: bool,
     signer: Option<RequestSigner>,
 }
@@ -49,8 +49,15 @@ impl HostRequests {
         let path = format!("/api/hosts/{host}/{path}");
         let token = match self.signer.as_ref().filter(|_| host != self.about.id) {
             Some(signer) => {
-                let Nonce { nonce } = self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
-                Some(signer.sign(host, SignedRequest::new(&nonce, method.as_str(), &path)))
+                let Nonce { nonce, accepts_delegation } = self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
+                let proof =
+                    TokenClaims::proof(signer.id, Role::Host, host, SignedRequest::new(&nonce, method.as_str(), &path));
+                Some(
+                    signer.key.sign(&TokenClaims {
+                        person: self.peer.person.clone().filter(|_| accepts_delegation),
+                        ..proof
+                    }),
+                )
             }
             None => None,
         };
@@ -81,19 +88,6 @@ impl RequestSigner {
     fn new(key: &OperatorKey) -> Result<Self> {
         Ok(Self { key: token_key(key), id: new_token_id()? })
     }
-
-    fn sign(&self, host: &str, request: SignedRequest) -> String {
-        // The host accepts each signed request only once and for a short time. So the token needs no time of expiry,
-        // and the clocks of both hosts may differ.
-        let expires = Timestamp::MAX;
-        self.key.sign(&TokenClaims {
-            id: self.id,
-            role: Role::Host,
-            expires,
-            hosts: vec![host.to_owned()],
-            request: Some(request),
-        })
-    }
 }
 
 /// The key that signs tokens for all hosts of a mesh.
@@ -101,7 +95,14 @@ pub(crate) fn token_key(key: &OperatorKey) -> TokenKey {
     TokenKey::new(key.seed(), Issuer::Operator { mesh: key.join_secret().operator_label() })
 }
 
-/// A new random ID.
+/// The ID for a new token.
 pub(crate) fn new_token_id() -> Result<AccessTokenId> {
-    SysRng.try_next_u64().map(AccessTokenId).context("the operating system provides no random bytes")
+    Ok(AccessTokenId::new(Timestamp::now(), random_bytes()?))
+}
+
+/// Bytes for an ID or a key.
+pub(crate) fn random_bytes<const BYTES: usize>() -> Result<[u8; BYTES]> {
+    let mut bytes = [0; BYTES];
+    SysRng.try_fill_bytes(&mut bytes).context("the operating system provides no random bytes")?;
+    Ok(bytes)
 }

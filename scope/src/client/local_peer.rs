@@ -19,7 +19,10 @@ pub(crate) fn find(running: &RunningPeerArgs) -> Result<LocalPeer> {
 
 /// The peer with this state directory.
 pub(crate) fn in_state_dir(state_dir: &Path) -> LocalPeer {
-    LocalPeer { socket: state_dir.join(CONTROL_SOCKET) }
+    let person = ["SUDO_USER", "USER", "LOGNAME"]
+        .into_iter()
+        .find_map(|name| std::env::var(name).ok().filter(|it| !it.is_empty()));
+    LocalPeer { socket: state_dir.join(CONTROL_SOCKET), person }
 }
 
 /// Whether this user may open the socket of the peer.

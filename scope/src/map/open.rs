@@ -20,7 +20,7 @@ use tracing::level_filters::LevelFilter;
 use tracing::warn;
 
 use crate::args::{HTTP_PORT, LogFormat, OpenArgs, RunningPeerArgs};
-use crate::auth::login::{create_link, link_at};
+use crate::auth::login::{create_link, link_at, new_login};
 use crate::client::map_address::local_url;
 use crate::client::service_connection::ServiceConnection;
 use crate::output::stdout::print_line;
@@ -68,7 +68,7 @@ async fn run(args: OpenArgs) -> Result<()> {
                 discovery: discovery::Config { peers: args.hosts, dns: None },
             }),
         },
-        // The map of other people's hosts does not stay on this machine.
+        // The map of other people's hosts does not stay on this machine. The peer asks a host for the past.
         history: node::HistoryConfig::default(),
         demo: None,
         version: env!("CARGO_PKG_VERSION"),
@@ -108,7 +108,7 @@ pub(crate) async fn listen() -> std::io::Result<TcpListener> {
 /// `login` is the command that creates another link.
 async fn greet(peer: &LocalPeer, address: SocketAddr, opens_browser: bool, login: &str) -> Result<()> {
     let url = local_url(address).context("the page has no local address")?;
-    let code = create_link(peer, Role::Host, TOKEN_DURATION).await?;
+    let code = create_link(peer, &new_login(Role::Host, TOKEN_DURATION, peer.person.clone())?).await?;
     if opens_browser && browser::open(link_at(&url, &code)).await {
         print_line(format_args!("The map opens in your browser, at {url}. Ctrl-C closes it."))?;
         return print_line(format_args!("If no browser appears, run `{login}` for a link."));

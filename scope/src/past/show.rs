@@ -10,7 +10,7 @@ use tracing::level_filters::LevelFilter;
 
 use crate::args::{LogFormat, ShowArgs};
 use crate::auth::login::end_of_token;
-use crate::client::host_requests::new_token_id;
+use crate::client::host_requests::{new_token_id, random_bytes};
 use crate::client::map_address::local_url;
 use crate::map::open::{browser, listen};
 use crate::output::stdout::print_line;
@@ -35,9 +35,9 @@ async fn serve(file: ExportedHistory, opens_browser: bool) -> Result<()> {
     let listener = listen().await.context("cannot listen on this machine")?;
     let url = listener.local_addr().ok().and_then(local_url).context("the page has no local address")?;
     // Other users of this machine can reach the port too, so the page needs a token.
-    let key = TokenKey::new(&random_seed()?, Issuer::Host("file".to_owned()));
+    let key = TokenKey::new(&random_bytes()?, Issuer::Host("file".to_owned()));
     let expires = end_of_token(TOKEN_DURATION)?;
-    let login = TokenClaims { id: new_token_id()?, role: Role::View, expires, hosts: Vec::new(), request: None };
+    let login = TokenClaims::new(new_token_id()?, Role::View, expires);
     let link = format!("{url}#token={}", key.sign(&login));
     let stop = CancellationToken::new();
     tokio::spawn(stop_on_signal(stop.clone())?);
@@ -47,10 +47,4 @@ async fn serve(file: ExportedHistory, opens_browser: bool) -> Result<()> {
         tokio::spawn(browser::open(link));
     }
     file.serve(listener, key, env!("CARGO_PKG_VERSION"), stop).await.context("the HTTP server failed")
-}
-
-fn random_seed() -> Result<[u8; 32]> {
-    let mut seed = [0; 32];
-    rand::TryRng::try_fill_bytes(&mut rand::rngs::SysRng, &mut seed).context("the system has no random numbers")?;
-    Ok(seed)
 }

@@ -98,7 +98,7 @@ async fn run(launch: LaunchArgs) -> Result<()> {
         hostname: launch.hostname.clone(),
         probes,
         access: access(&launch, &hostname),
-        control: launch.control.config()?,
+        control: launch.control.config(&launch.access.trusted_proxy)?,
         mesh: match launch.service.config()? {
             Some(service) => Membership::Service(service),
             None => Membership::Peers(mesh(&launch, &hostname)?),

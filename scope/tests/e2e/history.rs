@@ -240,7 +240,7 @@ fn fill_disk(host: &Host) {
 
 /// Waits for a time at which the file has the live host `alpha`.
 #[track_caller]
-fn recorded_host(api: &Api) -> Timestamp {
+pub(crate) fn recorded_host(api: &Api) -> Timestamp {
     wait_for("a recorded host", MAP_BOUND, || {
         // A query about the past writes the changes up to that time.
         let time = Timestamp::from_second(Timestamp::now().as_second() - 1).expect("a valid time");

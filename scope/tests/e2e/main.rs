@@ -24,6 +24,7 @@ mod kernels;
 mod large_packets;
 mod launch;
 mod link_local_peers;
+mod logins;
 mod matrix;
 mod mesh;
 mod metrics;

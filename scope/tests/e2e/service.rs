@@ -162,7 +162,8 @@ fn check_that_the_service_refuses_controls(world: &World) {
         ])
         .collect();
 
-    let login = world.laptop.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", "host", "--token"]);
+    let login =
+        world.laptop.run(binary(), &["login", "--key", OPERATOR_KEY, "--level", "host", "--token", "--host", "alpha"]);
     let operator = world.service.api("acme").with_token(Some(login));
     for (who, api) in [("the invitation", &world.tenant.api), ("the operator's token", &operator)] {
         for (method, path) in &requests {

@@ -32,7 +32,7 @@ fn a_token_of_this_host_is_a_link_or_a_token() {
 }
 
 #[test]
-fn a_token_of_the_operator_needs_no_peer_and_can_be_revoked_everywhere() {
+fn a_token_of_the_operator_needs_no_peer() {
     let peer = FakePeer::start(|_| FakeResponse::Json(200, Value::Null));
     let path = peer.state_dir().join("operator.key");
     let key = OperatorKey::generate().expect("random bytes");
@@ -54,21 +54,8 @@ fn a_token_of_the_operator_needs_no_peer_and_can_be_revoked_everywhere() {
     assert!(verifier("db2").verify(token.trim(), Timestamp::now()).is_err());
     assert!(said(&output).contains(&login.id.to_string()), "the ID is needed to revoke it: {}", said(&output));
 
-    let mut revoke = std::process::Command::new(env!("CARGO_BIN_EXE_scope"));
-    revoke
-        .args(["login", "revoke", &login.id.to_string(), "--state-dir"])
-        .arg(peer.state_dir())
-        .arg("--key")
-        .arg(&path);
-    let revoked = run(&mut revoke);
-    assert_eq!(revoked.status.code(), Some(0), "{}", said(&revoked));
-    let request = &peer.requests()[0];
-    let body: Value = serde_json::from_str(&request.body).expect("JSON");
-    assert_eq!((&*request.target, &body["id"]), ("POST /api/logins/revoked", &json!(login.id)));
-    let statement = request.headers["authorization"].strip_prefix("Bearer ").expect("a token");
-    let statement = verifier("any").verify(statement, Timestamp::now()).expect("all hosts accept it");
-    assert_eq!(statement.nonce_for("POST", "/api/logins/revoked"), Ok(Some("revoke")));
-    assert!(statement.nonce_for("GET", "/api").is_err(), "it allows nothing else");
+    let for_all = run(scope("login", peer.state_dir()).args(["--token", "--key"]).arg(&path));
+    assert!(for_all.stdout.is_empty() && said(&for_all).contains("name one with --host"), "{}", said(&for_all));
 }
 
 #[test]

@@ -333,8 +333,10 @@ fn commands_reach_a_host_through_scope_open_with_and_without_their_own_key() {
         let input = fs::File::open(write(operator_dir, "input", "exit\n")).expect("a new file");
         let shell = run(scope("exec", operator_dir).args(own_key).args(["--interactive", "web1/"]).stdin(input));
         // Whether a shell can start depends on the machine. The audit log shows that the host has accepted the request.
-        let audit = host.file("audit.log");
-        let accepted = audit.lines().filter(|line| line.contains("of the operator") && line.contains("started"));
+        let audit = host.file("audit.log") + &host.file("audit.failures.log");
+        let accepted = audit.lines().filter(|line| {
+            line.contains("of the operator") && line.contains(r#""action":"shell""#) && line.contains("durationMs")
+        });
         assert_eq!(accepted.count(), earlier + 1, "{own_key:?}: {}", printed(&shell));
     }
 }

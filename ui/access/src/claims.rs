@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use jiff::Timestamp;
@@ -11,10 +12,28 @@ use utoipa::ToSchema;
 
 use crate::Role;
 
+/// Longest time until a token expires. Hosts remember revoked tokens for this time.
+pub const TOKEN_DURATION_MAX: Duration = Duration::from_secs(366 * 86_400);
+
 /// The number of a token. People need it to revoke the token. The text form is 16 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ToSchema)]
 #[schema(value_type = String)]
 pub struct AccessTokenId(pub u64);
+
+impl AccessTokenId {
+    /// An ID that begins with its creation time, like a UUID of version 7 (RFC 9562): 48 bits of milliseconds since 1970. A claim for
+    /// this time is not possible, because version 0.1.0 refuses unknown claims.
+    #[must_use]
+    pub fn new(now: Timestamp, random: [u8; 2]) -> Self {
+        Self(now.as_millisecond().cast_unsigned() << 16 | u64::from(u16::from_be_bytes(random)))
+    }
+
+    /// The creation time. The IDs of version 0.1.0 are random, so they give a time within 8,000 years.
+    #[must_use]
+    pub fn created(self) -> Timestamp {
+        Timestamp::from_millisecond((self.0 >> 16).cast_signed()).unwrap_or(Timestamp::MAX)
+    }
+}
 
 /// Permission to act with a role, until a time.
 ///
@@ -22,7 +41,7 @@ pub struct AccessTokenId(pub u64);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TokenClaims {
-    /// The number of this token. It must be random.
+    /// The number of this token.
     #[serde(rename = "jti")]
     pub id: AccessTokenId,
     /// The actions that the token allows.
@@ -38,6 +57,40 @@ pub struct TokenClaims {
     /// The only request for which the token can be used. `None`: any request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<SignedRequest>,
+    /// The person or the script that uses the token.
+    #[serde(rename = "sub", default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
+    /// The public half of a [delegated key](crate::Delegation), in Base64 for URLs. Without the private half, the token is worthless.
+    #[serde(rename = "cnf", default, skip_serializing_if = "Option::is_none")]
+    pub delegate: Option<String>,
+}
+
+impl TokenClaims {
+    /// A token without further restrictions.
+    #[must_use]
+    pub fn new(id: AccessTokenId, role: Role, expires: Timestamp) -> Self {
+        Self { id, role, expires, hosts: Vec::new(), request: None, person: None, delegate: None }
+    }
+
+    /// A proof for one request to the peer `host`. It needs no time of expiry, because the host accepts the nonce only once and for a
+    /// short time. So the clocks of the hosts need not agree.
+    #[must_use]
+    pub fn proof(id: AccessTokenId, role: Role, host: &str, request: SignedRequest) -> Self {
+        Self { hosts: vec![host.to_owned()], request: Some(request), ..Self::new(id, role, Timestamp::MAX) }
+    }
+
+    /// Whether the token is meant for the host with this peer ID and these names.
+    #[must_use]
+    pub fn is_for(&self, names: &[impl AsRef<str>]) -> bool {
+        let is_named = |host: &String| names.iter().any(|name| is_host_called(name.as_ref(), host));
+        self.hosts.is_empty() || self.hosts.iter().any(is_named)
+    }
+
+    /// Whether the token is certainly newer than `id`. An ID with an impossible time is from version 0.1.0.
+    #[must_use]
+    pub fn is_newer_than(&self, id: AccessTokenId) -> bool {
+        self.id.created() > id.created() && self.id.created() <= self.expires
+    }
 }
 
 /// Binds a token to one request.

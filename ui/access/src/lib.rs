@@ -8,19 +8,19 @@
 //!   names other hosts.
 //! - the **key of a host**. Only this host accepts the token.
 //!
-//! ```text
-//!  LoginKey ── sign ──▶ token ── browser, script or other peer ──▶ LoginVerifier ── verify ──▶ Token
-//! ```
-//!
-//! Anyone who has a token can use it until it expires. A token for a **single request** can be used only once. It contains a hash
-//! of the request, and a number that the target host has created for it ([`SignedRequest`]).
+//! A token that a host has seen must be useless to this host elsewhere. So a bearer token above `view` is valid on one host only. Other
+//! hosts get a **proof**: a token for a single request, with a hash of the request and a nonce of the target host ([`SignedRequest`]).
+//! The operator key signs proofs itself, or lets another key sign them ([`Delegation`]).
+
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
 mod claims;
+mod delegation;
 mod role;
 mod token;
 
-pub use claims::{AccessTokenId, SignedRequest, TokenClaims, is_host_called};
+pub use claims::{AccessTokenId, SignedRequest, TOKEN_DURATION_MAX, TokenClaims, is_host_called};
+pub use delegation::Delegation;
 pub use role::{Role, UnknownRole};
-pub use token::{Issuer, MAX_TOKEN_BYTES, TokenError, TokenKey, TokenVerifier, VerifiedToken};
+pub use token::{Issuer, MAX_TOKEN_BYTES, TokenError, TokenForm, TokenKey, TokenVerifier, VerifiedToken};

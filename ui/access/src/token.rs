@@ -1,11 +1,13 @@
 //! Signs and verifies tokens.
 
 use jiff::Timestamp;
-use pasetors::keys::{AsymmetricPublicKey, AsymmetricSecretKey};
+use pasetors::keys::{AsymmetricPublicKey, AsymmetricSecretKey, SymmetricKey};
 use pasetors::token::{Public, UntrustedToken};
 use pasetors::version4::{PublicToken, V4};
+use sha2::{Digest as _, Sha256};
 
-use crate::{SignedRequest, TokenClaims, is_host_called};
+use crate::delegation::{SEPARATOR, read_proof, read_session};
+use crate::{Delegation, Role, SignedRequest, TokenClaims};
 
 /// Maximum length of a token in bytes. Longer ones are refused without decoding them.
 pub const MAX_TOKEN_BYTES: usize = 4096;
@@ -20,6 +22,8 @@ pub enum Issuer {
     },
     /// The key of the host with this peer ID.
     Host(String),
+    /// The key of a [`Delegation`].
+    Delegate,
 }
 
 impl Issuer {
@@ -28,6 +32,7 @@ impl Issuer {
         match self {
             Self::Operator { mesh } => format!("mesh:{}", data_encoding::HEXLOWER.encode(mesh)),
             Self::Host(peer) => format!("host:{peer}"),
+            Self::Delegate => "delegate".to_owned(),
         }
     }
 }
@@ -47,6 +52,21 @@ pub struct VerifiedToken {
     pub claims: TokenClaims,
     /// Whether the operator key has signed the token. Otherwise, the key of this host has signed it.
     pub by_operator: bool,
+    /// How the caller has shown the claims.
+    pub form: TokenForm,
+}
+
+/// The kinds of valid tokens.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TokenForm {
+    /// The issuer has signed the claims as they are.
+    Direct,
+    /// A bearer token for several hosts. Its role was reduced to `view`.
+    Reduced,
+    /// A proof of a delegated key.
+    DelegatedProof,
+    /// A session on this host. The host signs requests to other hosts with its key.
+    Session(Delegation),
 }
 
 /// Why a token is refused. Each text says what to do about it.
@@ -60,10 +80,9 @@ pub enum TokenError {
         "this token has a restriction that this version of scope does not know; upgrade this host, or create a token without it"
     )]
     UnknownRestriction,
-    /// The token comes from a host that is not this one. The value is the peer ID of that host, as the token names it. It is not
-    /// verified.
+    /// The token comes from a host that is not this one.
     #[error("this token is valid only on the host that created it; run `sudo scope login` on this host for a new one")]
-    OtherHost(String),
+    OtherHost,
     /// The token comes from another mesh, or this host has no operator key.
     #[error(
         "this token was signed with the operator key of another mesh, or with a replaced key; use the current key of this mesh"
@@ -111,6 +130,12 @@ impl TokenKey {
         self.public
     }
 
+    /// The key that encrypts the sessions of this issuer.
+    pub(crate) fn sealing_key(&self) -> SymmetricKey<V4> {
+        let hash = Sha256::new().chain_update("scope session 1").chain_update(self.secret.as_bytes());
+        SymmetricKey::from(&hash.chain_update(self.issuer.footer()).finalize()).expect("the hash has 32 bytes")
+    }
+
     /// The token with these claims.
     #[must_use]
     pub fn sign(&self, login: &TokenClaims) -> String {
@@ -138,6 +163,8 @@ pub struct TokenVerifier {
     operators: Vec<(String, AsymmetricPublicKey<V4>)>,
     /// The footer of the tokens that this host has signed, and the public key of this host. `None` behind a service.
     host: Option<(String, AsymmetricPublicKey<V4>)>,
+    /// Decrypts the sessions of this host. `None` behind a service.
+    sealing_key: Option<SymmetricKey<V4>>,
     /// The peer ID and the names of this host.
     own_names: Vec<String>,
 }
@@ -157,6 +184,7 @@ impl TokenVerifier {
         Ok(Self {
             operators: operators.collect::<Result<_, _>>()?,
             host: Some(named_key(&host.issuer, &host.public)?),
+            sealing_key: Some(host.sealing_key()),
             own_names,
         })
     }
@@ -169,7 +197,13 @@ impl TokenVerifier {
     /// [`TokenError::Invalid`] if `operator` is not a public key.
     pub fn behind_service(mesh: [u8; 16], operator: Option<[u8; 32]>, peer: String) -> Result<Self, TokenError> {
         let operator = operator.map(|public| named_key(&Issuer::Operator { mesh }, &public)).transpose()?;
-        Ok(Self { operators: Vec::from_iter(operator), host: None, own_names: vec![peer] })
+        Ok(Self { operators: Vec::from_iter(operator), host: None, sealing_key: None, own_names: vec![peer] })
+    }
+
+    /// Whether this host accepts an operator key.
+    #[must_use]
+    pub fn has_operator(&self) -> bool {
+        !self.operators.is_empty()
     }
 
     /// Why this host will refuse the actions of a caller that says it has this public operator key. Only a host
@@ -205,6 +239,35 @@ impl TokenVerifier {
         if token.len() > MAX_TOKEN_BYTES {
             return Err(TokenError::Invalid);
         }
+        let (signed, evidence) =
+            token.split_once(SEPARATOR).map_or((token, None), |(signed, rest)| (signed, Some(rest)));
+        let mut verified = self.verify_signature(signed)?;
+        let claims = &mut verified.claims;
+        match (&claims.delegate, evidence, &self.sealing_key) {
+            (None, None, _) => {}
+            (Some(delegate), Some(evidence), Some(sealing_key)) => match read_proof(evidence, delegate) {
+                Some(proof) if is_only_for(&proof, names) => {
+                    (claims.role, claims.request) = (claims.role.min(proof.role), proof.request);
+                    verified.form = TokenForm::DelegatedProof;
+                }
+                Some(_) => return Err(TokenError::OtherRequest),
+                None => verified.form = TokenForm::Session(read_session(signed, evidence, delegate, sealing_key)?),
+            },
+            _ => return Err(TokenError::Invalid),
+        }
+        if claims.expires <= now {
+            return Err(TokenError::Expired(claims.expires));
+        }
+        if !claims.is_for(names) {
+            return Err(TokenError::NotThisHost(claims.hosts.join(", ")));
+        }
+        if !is_only_for(claims, names) {
+            verified.reduce_if_bearer();
+        }
+        Ok(verified)
+    }
+
+    fn verify_signature(&self, token: &str) -> Result<VerifiedToken, TokenError> {
         let token = UntrustedToken::<Public, V4>::try_from(token).map_err(|_| TokenError::Invalid)?;
         let issuer = str::from_utf8(token.untrusted_footer()).map_err(|_| TokenError::Invalid)?;
         let by_operator = self.operators.iter().find(|(name, _)| name == issuer);
@@ -214,10 +277,8 @@ impl TokenVerifier {
             (None, None) => return Err(TokenError::NotSigned),
             (None, Some(host)) if issuer == host.0 => host,
             (None, Some(_)) if issuer.starts_with("mesh:") => return Err(TokenError::OtherMesh),
-            (None, Some(_)) => {
-                let peer = issuer.strip_prefix("host:").ok_or(TokenError::Invalid)?;
-                return Err(TokenError::OtherHost(peer.to_owned()));
-            }
+            (None, Some(_)) if issuer.starts_with("host:") => return Err(TokenError::OtherHost),
+            (None, Some(_)) => return Err(TokenError::Invalid),
         };
         // Behind a service, all operator keys of a tenant have the same footer.
         let is_behind_service = self.host.is_none();
@@ -227,18 +288,24 @@ impl TokenVerifier {
         if is_behind_service && (login.request.is_none() || login.hosts.is_empty()) {
             return Err(TokenError::NotSigned);
         }
-        if login.expires <= now {
-            return Err(TokenError::Expired(login.expires));
-        }
-        let is_named = |host: &String| names.iter().any(|name| is_host_called(name.as_ref(), host));
-        if !login.hosts.is_empty() && !login.hosts.iter().any(is_named) {
-            return Err(TokenError::NotThisHost(login.hosts.join(", ")));
-        }
-        Ok(VerifiedToken { claims: login, by_operator: by_operator.is_some() })
+        Ok(VerifiedToken { claims: login, by_operator: by_operator.is_some(), form: TokenForm::Direct })
     }
 }
 
+/// Whether a token names nothing but one of `names`. A name without its domain does not count, because it can mean several hosts.
+fn is_only_for(claims: &TokenClaims, names: &[impl AsRef<str>]) -> bool {
+    matches!(&claims.hosts[..], [host] if names.iter().any(|name| name.as_ref().eq_ignore_ascii_case(host)))
+}
+
 impl VerifiedToken {
+    /// For a token that names several hosts: reduces its role to `view` if one of them could use it on the others.
+    pub fn reduce_if_bearer(&mut self) {
+        let is_bearer = self.by_operator && self.form == TokenForm::Direct && self.claims.request.is_none();
+        if is_bearer && self.claims.role > Role::View {
+            (self.claims.role, self.form) = (Role::View, TokenForm::Reduced);
+        }
+    }
+
     /// Checks that the token can be used for this request. The caller must also check that the nonce in the result, if there is one,
     /// is used for the first time.
     ///
@@ -256,12 +323,12 @@ impl VerifiedToken {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AccessTokenId, Role};
+    use crate::AccessTokenId;
 
     const MESH: [u8; 16] = [7; 16];
 
     fn login(role: Role) -> TokenClaims {
-        TokenClaims { id: AccessTokenId(1), role, expires: at(1000), hosts: Vec::new(), request: None }
+        TokenClaims::new(AccessTokenId(1), role, at(1000))
     }
 
     fn at(second: i64) -> Timestamp {
@@ -288,7 +355,7 @@ mod tests {
         };
         assert_eq!(of(&host("db1"), &login(Role::Exec)), Ok(false));
         assert_eq!(of(&operator(MESH), &login(Role::Exec)), Ok(true));
-        assert_eq!(of(&host("web12"), &login(Role::Exec)), Err(TokenError::OtherHost("web12".to_owned())));
+        assert_eq!(of(&host("web12"), &login(Role::Exec)), Err(TokenError::OtherHost));
         assert_eq!(of(&operator([8; 16]), &login(Role::Exec)), Err(TokenError::OtherMesh));
         let for_web = TokenClaims { hosts: vec!["web12".to_owned()], ..login(Role::Exec) };
         assert_eq!(of(&operator(MESH), &for_web), Err(TokenError::NotThisHost("web12".to_owned())));
@@ -357,8 +424,11 @@ mod tests {
     #[test]
     fn a_signed_request_is_valid_only_for_this_request() {
         let request = SignedRequest::new("n1", "POST", "/api/hosts/a/x?y");
-        let verified =
-            VerifiedToken { claims: TokenClaims { request: Some(request), ..login(Role::Exec) }, by_operator: true };
+        let verified = VerifiedToken {
+            claims: TokenClaims { request: Some(request), ..login(Role::Exec) },
+            by_operator: true,
+            form: TokenForm::Direct,
+        };
         assert_eq!(verified.nonce_for("POST", "/api/hosts/a/x?y"), Ok(Some("n1")));
         for (method, path) in [("GET", "/api/hosts/a/x?y"), ("POST", "/api/hosts/a/x?z"), ("POST", "/api/hosts/b/x?y")]
         {
@@ -382,5 +452,49 @@ mod tests {
             let token = PublicToken::sign(&key.secret, message.as_bytes(), Some(footer.as_bytes()), None).unwrap();
             assert_eq!(verifier("db1").verify(&token, at(0)).err(), want, "{field}");
         }
+    }
+
+    #[test]
+    fn a_bearer_token_keeps_its_role_only_if_it_names_exactly_one_host() {
+        let cases: [(&[&str], _); 4] = [
+            (&["DB1.example.org"], Role::Exec),
+            (&[], Role::View),
+            (&["db1"], Role::View),
+            (&["db1.example.org", "web"], Role::View),
+        ];
+        for (hosts, want) in cases {
+            let claims =
+                TokenClaims { hosts: hosts.iter().map(|&host| host.to_owned()).collect(), ..login(Role::Exec) };
+            let verified = verifier("db1.example.org").verify(&operator(MESH).sign(&claims), at(0));
+            assert_eq!(verified.unwrap().claims.role, want, "{hosts:?}");
+        }
+    }
+
+    #[test]
+    fn a_certificate_needs_its_key_and_limits_it() {
+        let delegation = Delegation::new(&operator(MESH), login(Role::Logs), [5; 32]);
+        let code = delegation.reveal();
+        let certificate = code.split_once(SEPARATOR).unwrap().0;
+        let with_seed = |digit: &str| Delegation::parse(&format!("{certificate}~{}", digit.repeat(43)));
+        let thief = with_seed("E").unwrap();
+        let proof = |host| TokenClaims::proof(AccessTokenId(9), Role::Host, host, SignedRequest::new("n", "GET", "/"));
+        let granted = Ok((AccessTokenId(1), Role::Logs, at(1000)));
+        let cases = [
+            (delegation.session(&host("db1")), granted.clone()),
+            (delegation.sign(&proof("db1")), granted),
+            (delegation.session(&host("web12")), Err(TokenError::OtherHost)),
+            (delegation.sign(&proof("web12")), Err(TokenError::OtherRequest)),
+            (delegation.sign(&TokenClaims { request: None, ..proof("db1") }), Err(TokenError::Invalid)),
+            (certificate.to_owned(), Err(TokenError::Invalid)),
+            (code.clone(), Err(TokenError::Invalid)),
+            (thief.session(&host("db1")), Err(TokenError::Invalid)),
+            (thief.sign(&proof("db1")), Err(TokenError::Invalid)),
+        ];
+        for (row, (token, want)) in cases.into_iter().enumerate() {
+            let claims =
+                verifier("db1").verify(&token, at(0)).map(|it| (it.claims.id, it.claims.role, it.claims.expires));
+            assert_eq!(claims, want, "row {row}");
+        }
+        assert_eq!(with_seed("A"), None, "a seed of zeros");
     }
 }

@@ -6,6 +6,12 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+/// Maximum length of the name of a person, in characters.
+pub const PERSON_CHARS_MAX: usize = 64;
+
+/// The header that names the user of the local socket, for the audit log.
+pub const PERSON_HEADER: &str = "x-scope-person";
+
 /// The identity of the caller.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -46,8 +52,10 @@ pub struct NewLogin {
     /// The role.
     #[serde(rename = "level")]
     pub role: Role,
-    /// The end of the token. The default is in 30 days.
+    /// The end of the token. The default is in 30 days, the limit in 366 days.
     pub expires: Option<Timestamp>,
+    /// The person or the script that gets the token, in at most 64 characters.
+    pub person: Option<String>,
 }
 
 /// A login link for this host, without the address of the page.
@@ -76,4 +84,27 @@ pub struct Revocation {
     pub id: AccessTokenId,
     /// Its end, if the caller knows it.
     pub expires: Option<Timestamp>,
+    /// Revokes all tokens that exist now instead.
+    #[serde(default)]
+    pub all: bool,
+}
+
+/// A token that a host has issued or seen.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct KnownToken {
+    /// Its ID.
+    pub id: AccessTokenId,
+    /// The name from `--for`.
+    pub person: Option<String>,
+    /// Its role.
+    pub role: Role,
+    /// Its end.
+    pub expires: Timestamp,
+    /// Whether the operator key has signed it. Otherwise the host has issued it.
+    pub by_operator: bool,
+    /// Its last use on the host. After a restart of the peer, this can be up to an hour too early.
+    pub last_used: Option<Timestamp>,
+    /// Whether the host refuses it.
+    pub is_revoked: bool,
 }

@@ -23,6 +23,7 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::client::generate_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
+use crate::auth::PERSON_HEADER;
 use crate::printable::{REASON_COLUMNS_MAX, fitted};
 use crate::{Error, ErrorCode};
 
@@ -43,6 +44,8 @@ const MESSAGE_BYTES_MAX: usize = 1 << 20;
 pub struct LocalPeer {
     /// The socket in its state directory.
     pub socket: PathBuf,
+    /// The user who runs the command, for the audit log.
+    pub person: Option<String>,
 }
 
 /// A request to the peer on this host.
@@ -159,7 +162,10 @@ impl LocalPeer {
         Ok(WebSocketStream::from_raw_socket(stream, Role::Client, Some(limits)).await)
     }
 
-    async fn exchange(&self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, ClientError> {
+    async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Incoming>, ClientError> {
+        if let Some(person) = self.person.as_ref().and_then(|person| person.parse().ok()) {
+            request.headers_mut().insert(PERSON_HEADER, person);
+        }
         let stream = UnixStream::connect(&self.socket).await.map_err(|error| match error.kind() {
             ErrorKind::PermissionDenied => ClientError::NoPermission(self.socket.clone()),
             ErrorKind::NotFound | ErrorKind::ConnectionRefused => ClientError::NoSocket(self.socket.clone()),

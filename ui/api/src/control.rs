@@ -16,9 +16,13 @@ pub struct HostRole {
 
 /// The number for one signed request.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct Nonce {
     /// Valid for 60 s.
     pub nonce: String,
+    /// Whether the host accepts proofs of delegated keys, and names of people in proofs. Version 0.1.0 does not.
+    #[serde(default)]
+    pub accepts_delegation: bool,
 }
 
 /// An action that is possible in the current state.

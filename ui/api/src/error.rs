@@ -71,6 +71,10 @@ pub enum ErrorCode {
     WebsocketRequired,
     /// The client has sent too many invalid tokens.
     TooManyFailures,
+    /// The token has done too many actions in a short time.
+    RateLimited,
+    /// The other host runs a version that cannot do it safely.
+    UpgradeRequired,
     /// Another host does not respond.
     HostUnreachable,
     /// A limit of the peer is reached. The request may work later.
@@ -105,10 +109,10 @@ impl ErrorCode {
             | Self::NotAvailableHere => StatusCode::FORBIDDEN,
             Self::NoRoute | Self::NotFound => StatusCode::NOT_FOUND,
             Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
-            Self::NotPossible | Self::NoHistory => StatusCode::CONFLICT,
+            Self::NotPossible | Self::NoHistory | Self::UpgradeRequired => StatusCode::CONFLICT,
             Self::Misdirected => StatusCode::MISDIRECTED_REQUEST,
             Self::WebsocketRequired => StatusCode::UPGRADE_REQUIRED,
-            Self::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+            Self::TooManyFailures | Self::RateLimited => StatusCode::TOO_MANY_REQUESTS,
             Self::HostUnreachable => StatusCode::BAD_GATEWAY,
             Self::LimitReached | Self::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
             Self::NoSpace => StatusCode::INSUFFICIENT_STORAGE,

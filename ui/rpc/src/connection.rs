@@ -83,12 +83,11 @@ impl<'a> PeerConnection<'a> {
     }
 
     /// Gets a number from the other peer, for a signed request.
-    pub async fn nonce(&mut self) -> Result<String, RpcError> {
+    pub async fn nonce(&mut self) -> Result<Nonce, RpcError> {
         let response = self.get(&format!("/api/hosts/{}/nonce", self.host)).await?;
         let body = to_bytes(response.into_body(), NONCE_BYTES_MAX).await;
         let body = body.map_err(|error| no_response(self.host, &error))?;
-        let Nonce { nonce } = serde_json::from_slice(&body).map_err(|error| no_response(self.host, &error))?;
-        Ok(nonce)
+        serde_json::from_slice(&body).map_err(|error| no_response(self.host, &error))
     }
 }
 

@@ -7,8 +7,9 @@ use access::{Issuer, Role, TokenKey, TokenVerifier};
 use rpc::streams::PeerStreams;
 
 use crate::PeerAbout;
-use crate::auth::ProxyLogin;
 use crate::auth::audit::AuditLog;
+use crate::auth::known_tokens::KnownTokens;
+use crate::auth::proxy_login::ProxyLogin;
 use crate::auth::revoked::RevokedTokens;
 use crate::control::HostControls;
 use crate::control::no_controls::NoControls;
@@ -35,6 +36,8 @@ pub struct Controls {
     pub operator: Option<TokenKey>,
     /// Tokens that were revoked before their end.
     pub revoked: RevokedTokens,
+    /// Tokens that this host has issued or seen.
+    pub known: KnownTokens,
     /// Where to record the actions. `None`: nowhere.
     pub audit: Option<AuditLog>,
 }
@@ -56,6 +59,7 @@ impl Controls {
             proxy_login: None,
             operator: None,
             revoked: RevokedTokens::default(),
+            known: KnownTokens::default(),
             audit: None,
         }
     }

@@ -14,6 +14,7 @@ use tokio_util::task::TaskTracker;
 use crate::App;
 use crate::app::config::Controls;
 use crate::auth::Auth;
+use crate::auth::audit::AuditLog;
 use crate::host_api::HostApi;
 use crate::http::client::TrustedProxies;
 use crate::http::fair_limit::FairLimit;
@@ -87,7 +88,7 @@ impl Features {
         let auth = Arc::new(auth(server.clone(), controls));
         let exchange = Arc::new(MetricExchange::new(rpc.clone(), live.clone(), app.fetched_metrics, app.viewed_at));
         let aggregated_addresses = Arc::new(AggregatedAddressLists::new(rpc.clone(), app.aggregated_addresses));
-        let past = Arc::new(PastApi::new(&server, &rpc, history.clone()));
+        let past = Arc::new(PastApi::new(&auth, &rpc, history.clone()));
         let embed_origins = access.embed_origins.into();
         Self {
             queries: Arc::new(QueryApi::new(&auth, &rpc, history.relations.clone())),
@@ -101,6 +102,7 @@ impl Features {
             status: Arc::new(StatusApi {
                 server: server.clone(),
                 live: live.clone(),
+                has_remote_past: auth.operator.is_some() && history.recording.is_none(),
                 history,
                 file_period,
                 store_metrics,
@@ -138,12 +140,14 @@ impl Features {
             self.map.aggregated_addresses.sweep();
             self.map.past.sweep();
             self.queries.sweep();
+            self.auth.audit.iter().for_each(AuditLog::sweep);
         }
     }
 }
 
 fn auth(server: Arc<Server>, controls: Controls) -> Auth {
-    let Controls { verifier, key, limit, view_without_login, proxy_login, operator, revoked, audit, .. } = controls;
+    let Controls { verifier, key, limit, view_without_login, proxy_login, operator, revoked, known, audit, .. } =
+        controls;
     let (codes, nonces, failed) = Default::default();
     Auth {
         server,
@@ -153,6 +157,7 @@ fn auth(server: Arc<Server>, controls: Controls) -> Auth {
         view_without_login,
         proxy_login,
         revoked,
+        known,
         codes,
         nonces,
         failed,

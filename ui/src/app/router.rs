@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout};
 use utoipa_axum::router::OpenApiRouter;
 
 use crate::app::features::Features;
+use crate::auth::refusals::record_refusals;
 use crate::auth::{self, guarded};
 use crate::http::error::{ApiError, RequestError, missing, quoted};
 use crate::page::{self, CSP};
@@ -40,6 +41,7 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 /// The router of a peer.
 pub(crate) fn router(features: &Features) -> Router {
     let routes = with_limits(routes(features).into())
+        .layer(from_fn_with_state(features.auth.clone(), record_refusals))
         .layer(from_fn_with_state(features.server.clone(), check_host))
         .layer(map_response(add_security_headers));
     measured(routes, &features.server)
@@ -58,10 +60,12 @@ pub(super) fn routes(features: &Features) -> OpenApiRouter {
 
 /// The routes that a peer and a tenant of the hosted service both have. Only the page and the health check need no token.
 pub(crate) fn reading_routes(features: &Features) -> OpenApiRouter {
-    let routes = map::routes::routes(&features.map)
-        .merge(past::routes::routes(&features.map.past))
-        .merge(queries::routes::routes(&features.queries))
-        .merge(status::routes::routes(&features.status));
+    let mut routes = map::routes::routes(&features.map).merge(past::routes::routes(&features.map.past));
+    if features.status.has_remote_past {
+        routes = host_api::routes::with_remote_past(routes, &features.host_api);
+    }
+    let routes =
+        routes.merge(queries::routes::routes(&features.queries)).merge(status::routes::routes(&features.status));
     guarded(routes, &features.auth, Role::View)
         .merge(status::routes::open_routes(&features.status))
         .merge(page::routes::routes(&features.status.embed_origins).into())

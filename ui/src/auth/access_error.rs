@@ -10,6 +10,17 @@ use crate::http::error::ApiError;
 pub(crate) enum AccessError {
     #[error("this needs a token: run `sudo scope login` on {host} and open the link")]
     NeedsToken { host: String },
+    #[error("this needs a token with the role {needed} for {host}: {}", how_to_log_in(.host, *.needed, *.has_operator))]
+    NeedsRole { host: String, needed: Role, has_operator: bool },
+    #[error(
+        "this token is valid on several hosts, so it allows only viewing; run `scope login --key operator.key --role {needed}` for a \
+         link, or add `--token --host PEER_ID` for a script"
+    )]
+    Reduced { needed: Role },
+    #[error("a token can last at most 366 days; run `scope login` for a new one, or correct the clock of this host")]
+    TooLong,
+    #[error("this token has done too many actions on this host; try again in {seconds} s")]
+    RateLimited { seconds: u64 },
     #[error(transparent)]
     BadToken(TokenError),
     #[error("this token was revoked; run `scope login` for a new one")]
@@ -21,9 +32,9 @@ pub(crate) enum AccessError {
     #[error("this login link was used before, or is older than a day; run `sudo scope login` for a new one")]
     UnknownCode,
     #[error(
-        "this needs a token with the role {needed}, and yours has the role {role}; run `scope login --role {needed}`"
+        "this needs a token with the role {needed}, and yours has the role {role}; {}", how_to_log_in(.host, *.needed, *.has_operator)
     )]
-    RoleTooLow { needed: Role, role: Role },
+    RoleTooLow { host: String, needed: Role, role: Role, has_operator: bool },
     #[error(
         "{host} allows nobody more than the role {limit}; to change this, start its peer with `--controls {needed}`"
     )]
@@ -43,7 +54,7 @@ pub(crate) enum AccessError {
     CodeExposed,
     #[error("only root can do this, on the host itself, through the socket in the state directory")]
     OnlyLocal,
-    #[error("peers may ask only for the history of one host, below /api/hosts/{{host}}/history/")]
+    #[error("without a token, peers may ask only for the history of one host, below /api/hosts/{{host}}/history/")]
     NotForPeers,
     #[error("too many invalid tokens from your address; try again in a minute")]
     TooManyFailures,
@@ -56,11 +67,14 @@ impl From<AccessError> for ApiError {
             AccessError::BadToken(TokenError::NoOperator | TokenError::OtherOperator | TokenError::NotSigned) => {
                 ErrorCode::OperatorRefused
             }
-            AccessError::NeedsToken { .. } => ErrorCode::TokenRequired,
+            AccessError::RateLimited { .. } => ErrorCode::RateLimited,
+            AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } => ErrorCode::TokenRequired,
             AccessError::BadToken(TokenError::Expired(_)) => ErrorCode::TokenExpired,
-            AccessError::BadToken(_) | AccessError::Replayed | AccessError::UnknownCode => ErrorCode::TokenInvalid,
+            AccessError::BadToken(_) | AccessError::Replayed | AccessError::UnknownCode | AccessError::TooLong => {
+                ErrorCode::TokenInvalid
+            }
             AccessError::Revoked => ErrorCode::TokenRevoked,
-            AccessError::RoleTooLow { .. } => ErrorCode::RoleTooLow,
+            AccessError::RoleTooLow { .. } | AccessError::Reduced { .. } => ErrorCode::RoleTooLow,
             AccessError::SwitchedOff { .. } => ErrorCode::ControlsDisabled,
             AccessError::NotEncrypted { .. } | AccessError::CodeExposed => ErrorCode::NotEncrypted,
             AccessError::NotForPeers | AccessError::OnlyLocal => ErrorCode::NotAvailableHere,
@@ -70,10 +84,20 @@ impl From<AccessError> for ApiError {
     }
 }
 
+/// The commands that give a role on a host.
+fn how_to_log_in(host: &str, role: Role, has_operator: bool) -> String {
+    let here = format!("`sudo scope login --role {role}` on {host}");
+    if has_operator {
+        format!("open a link from `scope login --key operator.key --role {role}`, or from {here}")
+    } else {
+        format!("open a link from {here}; `scope secret new DIR` sets up one login for all hosts")
+    }
+}
+
 /// A solution for scripts, because they cannot open a link.
 fn for_scripts(error: &AccessError) -> &'static str {
     match error {
-        AccessError::NeedsToken { .. } => {
+        AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } => {
             "; scripts send the header `Authorization: Bearer TOKEN`, with a token from `sudo scope login --token`"
         }
         _ => "",

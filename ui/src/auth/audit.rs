@@ -2,43 +2,51 @@
 //! contains tokens, or what people typed and saw in a terminal.
 //!
 //! The log has a maximum size, so new lines replace old ones. People must not be able to remove the lines about their actions by causing
-//! many new lines. So actions that only read have a file of their own, and repeated lines of one person are combined (`repetitions`).
+//! many new lines. So changes, reads and failures have separate files, successful actions have a rate limit (`rates`), and repeated lines
+//! of one person are combined (`repetitions`). Each line also goes to the log of the peer.
 
+mod rates;
 mod repetitions;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
 use serde::Serialize;
 use topology::HostId;
-use tracing::warn;
+use tracing::{info, warn};
 
-use crate::auth::Caller;
-use crate::control::ControlError;
+use crate::auth::{AccessError, Auth, Caller, Identity};
 use crate::server::clock::now;
+use rates::ActionRates;
 use repetitions::Repetitions;
 
 /// Maximum size of the file with all actions that do more than read. A full file gets the ending `old`, and replaces the previous file
-/// with this ending. A line has about 300 bytes, so the log always has at least the last 13,000 lines.
-const CHANGES_BYTES_MAX: u64 = 4 << 20;
+/// with this ending. A line has about 300 bytes, so the log always has at least the last 50,000 lines.
+const CHANGES_BYTES_MAX: u64 = 16 << 20;
 
 /// Maximum size of the file with the actions that only read.
-const READS_BYTES_MAX: u64 = 1 << 20;
+const READS_BYTES_MAX: u64 = 4 << 20;
+
+/// Maximum size of the file with failed actions and refused requests.
+const FAILURES_BYTES_MAX: u64 = 1 << 20;
 
 /// The actions that only read.
-const READS: [&str; 2] = ["inspect", "logs"];
+const READS: [&str; 3] = ["export", "inspect", "logs"];
 
 /// Result of an action that has succeeded.
 const OK: &str = "ok";
 
-/// Maximum number of characters of one value. Names of containers and reasons of errors come from outside.
-const VALUE_CHARS_MAX: usize = 300;
+/// Result of an action whose client has left. It may have had an effect, so it does not count as a failure.
+const INTERRUPTED: &str = "interrupted";
+
+/// Maximum number of bytes of one value. Names of containers and reasons of errors come from outside.
+const VALUE_BYTES_MAX: usize = 300;
 
 /// The audit log. All clones write to the same files.
 #[derive(Clone, Debug)]
@@ -48,7 +56,9 @@ pub struct AuditLog(Arc<Mutex<AuditFiles>>);
 struct AuditFiles {
     changes: AuditFile,
     reads: AuditFile,
+    failures: AuditFile,
     repetitions: Repetitions,
+    rates: ActionRates,
 }
 
 #[derive(Debug)]
@@ -60,24 +70,42 @@ struct AuditFile {
 }
 
 impl AuditLog {
-    /// Opens the log. It writes actions that only read to the file `reads`, and all others to `changes`. Creates the files if necessary.
-    /// Only their owner can read them.
+    /// The names of the files for changes, for actions that only read, and for failures.
+    pub const FILES: [&str; 3] = ["audit.log", "audit.reads.log", "audit.failures.log"];
+
+    /// Opens the [files](Self::FILES) in a directory, and creates them if necessary. Only their owner can read them.
     ///
     /// # Errors
     /// If a file cannot be written.
-    pub fn open(changes: PathBuf, reads: PathBuf) -> io::Result<Self> {
-        Ok(Self::new(AuditFile::open(changes, CHANGES_BYTES_MAX)?, AuditFile::open(reads, READS_BYTES_MAX)?))
+    pub fn open(directory: &Path) -> io::Result<Self> {
+        Self::with_sizes(directory, [CHANGES_BYTES_MAX, READS_BYTES_MAX, FAILURES_BYTES_MAX])
     }
 
-    fn new(changes: AuditFile, reads: AuditFile) -> Self {
-        Self(Arc::new(Mutex::new(AuditFiles { changes, reads, repetitions: Repetitions::default() })))
+    fn with_sizes(directory: &Path, bytes_max: [u64; 3]) -> io::Result<Self> {
+        let open = |file: usize| AuditFile::open(directory.join(Self::FILES[file]), bytes_max[file]);
+        let (repetitions, rates) = Default::default();
+        Ok(Self(Arc::new(Mutex::new(AuditFiles {
+            changes: open(0)?,
+            reads: open(1)?,
+            failures: open(2)?,
+            repetitions,
+            rates,
+        }))))
+    }
+
+    /// Writes the combined lines whose minute is over.
+    pub(crate) fn sweep(&self) {
+        let mut files = self.0.lock();
+        for line in files.repetitions.end(false) {
+            files.write(&line);
+        }
     }
 
     /// Writes at once and not in a task of its own, so that the line exists before the client gets its response. This takes little time,
     /// because the system only copies the line to its cache.
-    fn write(&self, line: AuditLine, is_refused: bool) {
+    fn write(&self, line: AuditLine) {
         let mut files = self.0.lock();
-        for line in files.repetitions.combine(line, is_refused) {
+        for line in files.repetitions.combine(line) {
             files.write(&line);
         }
     }
@@ -85,9 +113,18 @@ impl AuditLog {
 
 impl AuditFiles {
     fn write(&mut self, line: &AuditLine) {
+        let AuditLine { action, target, who, person, address, result, times, .. } = line;
+        let through = line.through.as_ref().map(HostId::as_str);
+        info!(action, object = target, who, person, %address, through, result, times, "audit");
         let mut bytes = serde_json::to_vec(line).expect("plain data");
         bytes.push(b'\n');
-        let file = if READS.contains(&line.action) { &mut self.reads } else { &mut self.changes };
+        let file = if line.has_failed {
+            &mut self.failures
+        } else if line.is_read() {
+            &mut self.reads
+        } else {
+            &mut self.changes
+        };
         if let Err(error) = file.append(&bytes) {
             warn!(%error, path = %file.path.display(), "cannot write the audit log");
         }
@@ -136,8 +173,11 @@ struct AuditLine {
     action: &'static str,
     /// The container, process or token.
     target: String,
-    /// The person: a token, a user of a proxy, or root.
+    /// The credential: a token, a user of a proxy, or root.
     who: String,
+    /// The name of its owner.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    person: Option<String>,
     /// Address of the client. If another peer has forwarded the request, the address comes from this peer.
     address: IpAddr,
     /// The peer that forwarded the request.
@@ -152,6 +192,15 @@ struct AuditLine {
     /// action.
     #[serde(skip_serializing_if = "Option::is_none")]
     times: Option<u32>,
+    /// Whether the action had no effect.
+    #[serde(skip)]
+    has_failed: bool,
+}
+
+impl AuditLine {
+    fn is_read(&self) -> bool {
+        READS.contains(&self.action)
+    }
 }
 
 /// An action that has not ended. If it is dropped, the file says that the action was interrupted.
@@ -160,37 +209,64 @@ pub(crate) struct AuditedAction {
     log: Option<AuditLog>,
     line: AuditLine,
     started: Instant,
+    /// Whose rate limit the action uses if it succeeds.
+    account: Option<String>,
     /// Whether the log says that the action has started.
     has_start: bool,
     has_ended: bool,
 }
 
 impl AuditedAction {
-    /// An action that takes little time. The file gets one line, when the action ends.
-    pub(crate) fn new(log: Option<&AuditLog>, caller: &Caller, action: &'static str, target: &str) -> Self {
+    /// Begins an action. The file gets one line when the action ends.
+    ///
+    /// # Errors
+    /// If the caller has reached the rate limit.
+    pub(crate) fn new(auth: &Auth, caller: &Caller, action: &'static str, target: &str) -> Result<Self, AccessError> {
+        Self::check_rate(auth, caller, action)?;
+        let mut action = Self::unlimited(auth, caller, action, target);
+        action.account = account(caller);
+        Ok(action)
+    }
+
+    /// Fails if [`Self::new`] would.
+    pub(crate) fn check_rate(auth: &Auth, caller: &Caller, action: &str) -> Result<(), AccessError> {
+        let limited = auth.audit.as_ref().zip(account(caller));
+        limited.map_or(Ok(()), |(log, account)| log.0.lock().rates.check(&account, READS.contains(&action)))
+    }
+
+    /// Like [`Self::new`], without a rate limit.
+    pub(super) fn unlimited(auth: &Auth, caller: &Caller, action: &'static str, target: &str) -> Self {
         let line = AuditLine {
             time: String::new(),
             action,
             target: shortened(target),
             who: shortened(&caller.name()),
+            person: caller.person.as_deref().map(shortened),
             address: caller.address(),
             through: caller.forwarded_by().cloned(),
             result: String::new(),
             duration_ms: None,
             times: None,
+            has_failed: false,
         };
-        Self { log: log.cloned(), line, started: Instant::now(), has_start: false, has_ended: false }
+        Self {
+            log: auth.audit.clone(),
+            line,
+            account: None,
+            started: Instant::now(),
+            has_start: false,
+            has_ended: false,
+        }
     }
 
     /// Also writes a line now, for an action that can take hours. If the peer is killed, this line remains.
-    pub(crate) fn with_start(mut self) -> Self {
+    pub(crate) fn record_start(&mut self) {
         self.has_start = true;
         self.write("started", None);
-        self
     }
 
-    /// Writes the result of a control, and returns it.
-    pub(crate) fn record<T>(self, result: Result<T, ControlError>) -> Result<T, ControlError> {
+    /// Writes the result, and returns it.
+    pub(crate) fn record<T, E: ToString>(self, result: Result<T, E>) -> Result<T, E> {
         let reason = result.as_ref().err().map(ToString::to_string);
         self.end(reason.as_deref().map_or(Ok(()), Err));
         result
@@ -211,26 +287,38 @@ impl AuditedAction {
         self.line.time = now().to_string();
         self.line.result = shortened(result);
         self.line.duration_ms = duration_ms;
-        log.write(self.line.clone(), !self.has_start && result != OK);
+        self.line.has_failed = !self.has_start && ![OK, INTERRUPTED].contains(&result);
+        if let Some(account) = self.account.take().filter(|_| !self.line.has_failed) {
+            log.0.lock().rates.count(account, self.line.is_read());
+        }
+        log.write(self.line.clone());
     }
 }
 
 impl Drop for AuditedAction {
     fn drop(&mut self) {
         if !self.has_ended {
-            self.write_end("interrupted");
+            self.write_end(INTERRUPTED);
         }
     }
 }
 
+/// The key of a caller's rate limit. Root has none, because root can delete the files.
+fn account(caller: &Caller) -> Option<String> {
+    match caller.identity {
+        Identity::Root => None,
+        Identity::Nobody => Some(caller.client.address().to_string()),
+        Identity::Token(_) | Identity::ProxyUser(_) => Some(caller.name()),
+    }
+}
+
+/// Replaces control characters too, because JSON needs six bytes for each.
 fn shortened(text: &str) -> String {
-    text.chars().take(VALUE_CHARS_MAX).collect()
+    text[..text.floor_char_boundary(VALUE_BYTES_MAX)].replace(char::is_control, "?")
 }
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use serde_json::Value;
 
     use super::*;
@@ -241,18 +329,19 @@ mod tests {
             action,
             target: target.to_owned(),
             who: who.to_owned(),
+            person: None,
             address: [127, 0, 0, 1].into(),
             through: None,
             result: "ok".to_owned(),
             duration_ms: Some(3),
             times: None,
+            has_failed: false,
         }
     }
 
     /// A log whose files have this maximum size.
     fn log(directory: &Path, bytes_max: u64) -> AuditLog {
-        let open = |name: &str| AuditFile::open(directory.join(name), bytes_max).expect("a file");
-        AuditLog::new(open("audit.log"), open("audit.reads.log"))
+        AuditLog::with_sizes(directory, [bytes_max; 3]).expect("files")
     }
 
     /// The lines of a file.
@@ -268,7 +357,7 @@ mod tests {
             // A restart of the peer continues the file.
             let log = log(directory.path(), 1000);
             for number in 0..10 {
-                log.write(line("root", "stop", &format!("{run}-{number}")), false);
+                log.write(line("root", "stop", &format!("{run}-{number}")));
             }
         }
         let files = ["audit.log.old", "audit.log"].map(|name| directory.path().join(name));
@@ -282,19 +371,21 @@ mod tests {
     fn nobody_can_push_old_lines_out_by_repeating_requests() {
         let directory = tempfile::tempdir().expect("a directory");
         let log = log(directory.path(), 20_000);
-        log.write(line("token a", "remove", "db"), false);
+        log.write(line("token a", "remove", "db"));
         for number in 0..5000 {
-            log.write(line("token a", "logs", &(number % 50).to_string()), false);
-            log.write(line("token a", "stop", &number.to_string()), true);
-            log.write(line("token a", "kill", "web"), false);
+            log.write(line("token a", "logs", &(number % 50).to_string()));
+            log.write(AuditLine { has_failed: true, ..line("token a", "stop", &number.to_string()) });
+            log.write(line("token a", "kill", "web"));
         }
-        log.write(line("token a", "stop", "web"), false);
+        log.write(line("token a", "stop", "web"));
         drop(log);
         let lines = read(&directory.path().join("audit.log"));
         assert_eq!((&lines[0]["action"], &lines[0]["target"]), (&"remove".into(), &"db".into()));
         assert!(lines.iter().any(|line| line["target"] == "web" && line["action"] == "stop"));
-        let refused = lines.iter().filter(|line| line["action"] == "stop" && line["target"] != "web");
-        let times: u64 = refused.map(|line| line["times"].as_u64().unwrap_or(1)).sum();
+        let times: u64 = read(&directory.path().join("audit.failures.log"))
+            .iter()
+            .map(|line| line["times"].as_u64().unwrap_or(1))
+            .sum();
         assert_eq!(times, 5000, "each request counts");
         assert!(!read(&directory.path().join("audit.reads.log")).is_empty());
     }

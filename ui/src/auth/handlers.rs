@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Role;
+use access::{Delegation, Role, TOKEN_DURATION_MAX, TokenClaims};
 use api::ErrorCode;
-use api::auth::{LoginLink, LoginStatus, NewLogin, NewToken, OneTimeCode, Revocation};
+use api::auth::{LoginLink, LoginStatus, NewLogin, NewToken, OneTimeCode, PERSON_CHARS_MAX, Revocation};
 use axum::Json;
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
@@ -16,9 +16,9 @@ use jiff::Timestamp;
 use crate::auth::audit::AuditedAction;
 use crate::auth::revoked::{RevokedToken, RevokedTokens, read_statement};
 use crate::auth::{self, AccessError, Auth, Caller, Identity, credentials};
-use crate::http::error::{ApiError, RequestError};
+use crate::http::error::{ApiError, RequestError, bad_parameter};
 use crate::http::source::Source;
-use crate::server::clock::token_time;
+use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
 
 /// Validity of a token if its creator gives no time.
 const TOKEN_VALID: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -55,7 +55,7 @@ pub(crate) async fn hosted_status(auth: State<Arc<Auth>>, request: Parts) -> Res
     status(auth, request).await.map(|Json(status)| Json(LoginStatus { hosted: true, ..status }))
 }
 
-/// Exchanges the one-time code of a login link for a token.
+/// Exchanges the code of a login link for a token. Only this host accepts the token.
 #[utoipa::path(post, path = "/api/login", request_body = OneTimeCode, responses((status = 200, body = NewToken)))]
 pub(crate) async fn exchange(
     State(auth): State<Arc<Auth>>,
@@ -67,6 +67,13 @@ pub(crate) async fn exchange(
     let client = Source::of(&request.extensions).client(&auth.server.proxies, &request.headers);
     if auth.failed.must_wait(client) {
         return Err(AccessError::TooManyFailures.into());
+    }
+    if let Some(delegation) = Delegation::parse(&code) {
+        auth::check_privacy(&auth, &request)?;
+        let token = delegation.session(&auth.key);
+        let caller = Caller::new(&auth, &request, Identity::Token(auth.verify(&token, client)?));
+        AuditedAction::new(&auth, &caller, "log in", "this host")?.end(Ok(()));
+        return Ok(Json(NewToken { token }));
     }
     let Some(claims) = auth.codes.redeem(&code) else {
         auth.failed.count(client);
@@ -90,11 +97,19 @@ pub(crate) async fn create(
     if caller.identity != Identity::Root {
         return Err(AccessError::OnlyLocal.into());
     }
-    let NewLogin { role, expires } = read(body)?;
+    let NewLogin { role, expires, person } = read(body)?;
     let expires = expires.unwrap_or_else(|| token_time().saturating_add(TOKEN_VALID).unwrap_or(Timestamp::MAX));
-    let claims = Auth::create(role, expires);
-    AuditedAction::new(auth.audit.as_ref(), &caller, "create login", &format!("{} with the level {role}", claims.id))
+    if auth::is_too_late(expires) {
+        return Err(bad_parameter("expires", &expires.to_string(), "a token can last at most 366 days"));
+    }
+    if let Some(person) = person.as_ref().filter(|person| person.chars().count() > PERSON_CHARS_MAX) {
+        return Err(bad_parameter("person", person, "a name has at most 64 characters"));
+    }
+    let owner = person.as_ref().map(|person| format!(" for {person}")).unwrap_or_default();
+    let claims = TokenClaims { person, ..TokenClaims::new(Auth::new_id(), role, expires) };
+    AuditedAction::new(&auth, &caller, "create login", &format!("{} with the level {role}{owner}", claims.id))?
         .end(Ok(()));
+    auth.known.note(&claims, false, None);
     Ok(Json(LoginLink {
         id: claims.id,
         role,
@@ -119,7 +134,7 @@ pub(crate) async fn revoke(
     let token = credentials::token(&request.headers)?;
     let statement = token.as_deref().and_then(|token| read_statement(token, &auth.verifier).ok());
     let (caller, revoked) = match statement {
-        Some(revoked) => (Caller::new(&auth, &request, Identity::Nobody), revoked),
+        Some(revoked) => (Caller::new(&auth, &request, Identity::without_token(&auth, &request)), revoked),
         None => {
             let caller = Caller::of(&auth, &request)?;
             if caller.identity != Identity::Root {
@@ -127,20 +142,19 @@ pub(crate) async fn revoke(
                 caller.spend_token(&auth, &request)?;
             } else if let Some(token) = token {
                 // Root needs no token for this host. So the token is a statement for all hosts, and root must learn why it is not valid.
-                auth.verify(&token, caller.client)?;
+                read_statement(&token, &auth.verifier).map_err(AccessError::BadToken)?;
             }
             (caller, revocation_here(&auth, &read(body)?))
         }
     };
-    let target = match revoked.statement {
-        Some(_) => format!("{} on all hosts, signed by the operator", revoked.id),
-        None => revoked.id.to_string(),
-    };
+    let tokens = if revoked.all { "all tokens".to_owned() } else { revoked.id.to_string() };
+    let target =
+        if revoked.statement.is_some() { format!("{tokens} on all hosts, signed by the operator") } else { tokens };
     let result = auth.revoked.add(revoked, token_time()).map_err(|error| error.to_string());
     // Anyone can send a statement again. This changes nothing, so it is not recorded.
     if result != Ok(false) {
         // The name of the action is part of the format of the audit log.
-        let action = AuditedAction::new(auth.audit.as_ref(), &caller, "withdraw login", &target);
+        let action = AuditedAction::unlimited(&auth, &caller, "withdraw login", &target);
         action.end(result.as_ref().map(|_| ()).map_err(String::as_str));
     }
     result.map_err(|error| ApiError::new(ErrorCode::Failed, &error)).map(|_| StatusCode::NO_CONTENT)
@@ -148,8 +162,13 @@ pub(crate) async fn revoke(
 
 /// The revocation of a token. It is valid on all hosts if this peer has the operator key.
 fn revocation_here(auth: &Auth, claims: &Revocation) -> RevokedToken {
-    let Revocation { id, expires } = *claims;
-    let expires = expires.unwrap_or(Timestamp::MAX);
-    let statement = auth.operator.as_ref().map(|key| key.sign(&RevokedTokens::statement(id, expires)));
-    RevokedToken { id, expires, statement }
+    let Revocation { id, expires, all } = *claims;
+    let latest = token_time().checked_add(TOKEN_DURATION_MAX + CLOCK_SKEW_MAX).unwrap_or(Timestamp::MAX);
+    let claims = if all {
+        RevokedTokens::statement_for_all(Auth::new_id(), latest)
+    } else {
+        RevokedTokens::statement(id, expires.unwrap_or(latest))
+    };
+    let statement = auth.operator.as_ref().map(|key| key.sign(&claims));
+    RevokedToken { id: claims.id, expires: claims.expires, statement, all }
 }

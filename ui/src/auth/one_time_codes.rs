@@ -56,13 +56,7 @@ mod tests {
     use super::*;
 
     fn login() -> TokenClaims {
-        TokenClaims {
-            id: AccessTokenId(1),
-            role: Role::Exec,
-            expires: Timestamp::MAX,
-            hosts: Vec::new(),
-            request: None,
-        }
+        TokenClaims::new(AccessTokenId(1), Role::Exec, Timestamp::MAX)
     }
 
     #[tokio::test(start_paused = true)]

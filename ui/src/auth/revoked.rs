@@ -5,24 +5,22 @@
 //! other hosts. Anyone may pass a statement on, so it also reaches hosts that were switched off.
 //!
 //! ```text
-//! POST /api/logins/revoked ─▶ RevokedLogins ─ changes ─▶ facts of this host ══ mesh ══ facts of other hosts ─ learn ─▶ RevokedLogins
+//! POST /api/logins/revoked ─▶ RevokedTokens ─ changes ─▶ facts of this host ══ mesh ══ facts of other hosts ─ learn ─▶ RevokedTokens
 //! ```
 
 use std::collections::{BTreeMap, HashSet};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use access::{AccessTokenId, Role, SignedRequest, TokenClaims, TokenError, TokenVerifier, VerifiedToken};
+use access::{AccessTokenId, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenVerifier, VerifiedToken};
 use jiff::Timestamp;
-use parking_lot::Mutex;
-use rustix::fs::OFlags;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tracing::warn;
 
-use crate::server::clock::token_time;
+use super::stored_list::StoredList;
+use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
 
 /// Maximum number of revoked tokens that have not expired. A revocation needs a token with the role `host`, the operator key or root. So
 /// only a faulty script reaches this limit.
@@ -34,6 +32,9 @@ pub(crate) const REVOKE_ROUTE: &str = "/api/logins/revoked";
 /// A statement has this text instead of the nonce of a signed request, because it can be used any number of times.
 const STATEMENT: &str = "revoke";
 
+/// The same for a statement that revokes all older tokens.
+const STATEMENT_FOR_ALL: &str = "revoke all";
+
 /// A revoked token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokedToken {
@@ -44,13 +45,16 @@ pub struct RevokedToken {
     /// The statement that revokes the token on other hosts. `None` if the token is valid on this host only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
+    /// Whether all tokens that are older than `id` are revoked too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub all: bool,
 }
 
 /// Why a token cannot be revoked.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RevokeError {
     #[error(
-        "{REVOKED_MAX} tokens are revoked, which is the limit; create a new secret with `scope secret new` instead"
+        "{REVOKED_MAX} tokens are revoked, which is the limit; use `scope login revoke --all` or `scope secret rotate` instead"
     )]
     Full,
     #[error("the token is revoked until the peer restarts, but it cannot be stored: {0}")]
@@ -59,19 +63,11 @@ pub(crate) enum RevokeError {
 
 type Entries = BTreeMap<AccessTokenId, RevokedToken>;
 
-/// The revoked tokens. All clones share them.
-#[derive(Clone, Debug)]
+/// The revoked tokens. All clones share them. The default is only in memory.
+#[derive(Clone, Debug, Default)]
 pub struct RevokedTokens {
     entries: Arc<watch::Sender<Entries>>,
-    /// A writer of the file holds the lock.
-    file: Option<Arc<Mutex<PathBuf>>>,
-}
-
-impl Default for RevokedTokens {
-    /// An empty list that is only in memory.
-    fn default() -> Self {
-        Self { entries: Arc::new(watch::Sender::new(Entries::new())), file: None }
-    }
+    file: StoredList,
 }
 
 impl RevokedTokens {
@@ -80,20 +76,24 @@ impl RevokedTokens {
     /// # Errors
     /// If the file exists but cannot be read. A peer must not start without the list, because revoked tokens would be valid again.
     pub fn open(file: PathBuf) -> io::Result<Self> {
-        let entries = match std::fs::read(&file) {
-            Ok(bytes) => serde_json::from_slice::<Vec<RevokedToken>>(&bytes)?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            Err(error) => return Err(error),
-        };
-        let entries = entries.into_iter().map(|entry| (entry.id, entry)).collect();
-        Ok(Self { entries: Arc::new(watch::Sender::new(entries)), file: Some(Arc::new(Mutex::new(file))) })
+        let file = StoredList::at(file);
+        let entries = file.read::<RevokedToken>()?.into_iter().map(|entry| (entry.id, entry)).collect();
+        Ok(Self { entries: Arc::new(watch::Sender::new(entries)), file })
     }
 
     /// The statement that revokes a token on all hosts, if the operator key signs it. `expires` is the end of the token, or a later time.
     #[must_use]
     pub fn statement(id: AccessTokenId, expires: Timestamp) -> TokenClaims {
         let request = SignedRequest::new(STATEMENT, "POST", REVOKE_ROUTE);
-        TokenClaims { id, role: Role::View, expires, hosts: Vec::new(), request: Some(request) }
+        TokenClaims { request: Some(request), ..TokenClaims::new(id, Role::View, expires) }
+    }
+
+    /// The statement that revokes all tokens that are older than the new ID `id`.
+    #[must_use]
+    pub fn statement_for_all(id: AccessTokenId, expires: Timestamp) -> TokenClaims {
+        let request = Some(SignedRequest::new(STATEMENT_FOR_ALL, "POST", REVOKE_ROUTE));
+        // Version 0.1.0 does not know this claim, so it skips the statement, and does not take its sender for hostile.
+        TokenClaims { request, person: Some("everybody".to_owned()), ..Self::statement(id, expires) }
     }
 
     /// Adds statements that another host has sent, up to the first one that the operator key has not signed. `verifier` is that of this
@@ -135,8 +135,14 @@ impl RevokedTokens {
         self.entries.subscribe()
     }
 
-    pub(crate) fn contains(&self, id: AccessTokenId) -> bool {
-        self.entries.borrow().contains_key(&id)
+    pub(crate) fn contains(&self, token: &TokenClaims) -> bool {
+        is_revoked(&self.entries.borrow(), token)
+    }
+
+    /// Waits until the token is revoked.
+    pub(crate) async fn wait_for(&self, token: &TokenClaims) {
+        // `self` holds the sender, so the channel does not close.
+        let _ = self.changes().wait_for(|entries| is_revoked(entries, token)).await;
     }
 
     /// Revokes a token. Returns whether this has changed the list.
@@ -157,7 +163,7 @@ impl RevokedTokens {
                 };
                 match entries.get(&revoked.id) {
                     Some(known) if !is_better(known) => {}
-                    None if entries.len() >= REVOKED_MAX => is_full = true,
+                    None if entries.len() >= REVOKED_MAX + usize::from(revoked.all) => is_full = true,
                     _ => {
                         entries.insert(revoked.id, revoked);
                         added += 1;
@@ -166,24 +172,16 @@ impl RevokedTokens {
             }
             added > 0
         });
-        if added > 0 {
-            self.store().map_err(RevokeError::NotStored)?;
+        // A repeated revocation must not succeed while the file lacks it.
+        if added > 0 || self.file.is_behind() {
+            self.file.write(|| self.entries.borrow().values().cloned().collect()).map_err(RevokeError::NotStored)?;
         }
         if is_full { Err(RevokeError::Full) } else { Ok(added) }
     }
+}
 
-    /// Writes the list to a new file and then replaces the old one, so that a crash or a power failure leaves a complete list.
-    fn store(&self) -> io::Result<()> {
-        let Some(file) = &self.file else { return Ok(()) };
-        // Reads the list only after taking the lock, so that the last writer writes the newest list.
-        let file = file.lock();
-        let list = serde_json::to_vec(&self.entries.borrow().values().collect::<Vec<_>>())?;
-        let new = file.with_extension("new");
-        let on_disk = OFlags::DSYNC.bits().cast_signed();
-        let mut options = std::fs::OpenOptions::new();
-        options.write(true).create(true).truncate(true).custom_flags(on_disk).open(&new)?.write_all(&list)?;
-        std::fs::rename(&new, &*file)
-    }
+fn is_revoked(entries: &Entries, token: &TokenClaims) -> bool {
+    entries.contains_key(&token.id) || entries.values().any(|entry| entry.all && !token.is_newer_than(entry.id))
 }
 
 /// The token that a [statement](RevokedTokens::statement) revokes.
@@ -191,12 +189,16 @@ impl RevokedTokens {
 /// # Errors
 /// If the text is no statement that is valid here.
 pub(crate) fn read_statement(statement: &str, verifier: &TokenVerifier) -> Result<RevokedToken, TokenError> {
-    let VerifiedToken { claims, by_operator } = verifier.verify(statement, token_time())?;
+    let VerifiedToken { claims, by_operator, form } = verifier.verify(statement, token_time())?;
     let TokenClaims { id, expires, request, .. } = claims;
-    if !by_operator || request != Some(SignedRequest::new(STATEMENT, "POST", REVOKE_ROUTE)) {
+    let [one, all] =
+        [STATEMENT, STATEMENT_FOR_ALL].map(|text| request == Some(SignedRequest::new(text, "POST", REVOKE_ROUTE)));
+    // A statement from the future would also revoke all new tokens, even after a rotation of the key.
+    let is_future = all && token_time().checked_add(CLOCK_SKEW_MAX).is_ok_and(|latest| id.created() > latest);
+    if !by_operator || form != TokenForm::Direct || !(one || all) || is_future {
         return Err(TokenError::Invalid);
     }
-    Ok(RevokedToken { id, expires, statement: Some(statement.to_owned()) })
+    Ok(RevokedToken { id, expires, statement: Some(statement.to_owned()), all })
 }
 
 #[cfg(test)]
@@ -212,7 +214,11 @@ mod tests {
     }
 
     fn revoked(id: u64, expires: i64) -> RevokedToken {
-        RevokedToken { id: AccessTokenId(id), expires: at(expires), statement: None }
+        RevokedToken { id: AccessTokenId(id), expires: at(expires), statement: None, all: false }
+    }
+
+    fn token(id: u64) -> TokenClaims {
+        TokenClaims::new(AccessTokenId(id), Role::Exec, at(1000))
     }
 
     #[test]
@@ -223,9 +229,9 @@ mod tests {
         assert!(logins.add(revoked(1, 100), at(0)).expect("stored"));
         assert!(!logins.add(revoked(1, 100), at(0)).expect("known"));
         let again = RevokedTokens::open(file.clone()).expect("the stored list");
-        assert!(again.contains(AccessTokenId(1)));
+        assert!(again.contains(&token(1)));
         assert!(again.add(revoked(2, 300), at(200)).expect("stored"));
-        assert!(!again.contains(AccessTokenId(1)), "expired");
+        assert!(!again.contains(&token(1)), "expired");
         std::fs::write(&file, "broken").expect("written");
         assert!(RevokedTokens::open(file).is_err());
     }
@@ -241,10 +247,10 @@ mod tests {
         let signed = operator(2).sign(&statement);
         for other in [host.sign(&statement), operator(3).sign(&statement), "x".to_owned(), claims] {
             logins.learn([&*other, &*signed], &verifier);
-            assert!(!logins.contains(AccessTokenId(5)), "the rest of a hostile host's statements is not checked");
+            assert!(!logins.contains(&token(5)), "the rest of a hostile host's statements is not checked");
         }
         logins.learn([&*signed], &verifier);
-        assert!(logins.contains(AccessTokenId(5)));
+        assert!(logins.contains(&token(5)));
         assert!(logins.unknown([&*signed]).is_empty());
         let sent: Vec<_> = logins.changes().borrow().values().map(|entry| entry.statement.clone()).collect();
         assert_eq!(sent, [Some(signed)]);
@@ -261,7 +267,7 @@ mod tests {
         let batch = (0..100).map(|id| revoked(id, 100)).collect();
         let writer = std::thread::spawn(move || writer.add_all(batch, at(0)));
         changes.wait_for(|entries| entries.len() == 100).await.expect("the list exists");
-        assert!(logins.contains(AccessTokenId(99)));
+        assert!(logins.contains(&token(99)));
         let written: Vec<RevokedToken> = serde_json::from_slice(&std::fs::read(&new).expect("a list")).expect("JSON");
         assert_eq!((written.len(), writer.join().expect("no panic").expect("stored")), (100, 100));
         let is_pipe = std::fs::metadata(&file).expect("a file").file_type().is_fifo();
@@ -275,6 +281,31 @@ mod tests {
             assert!(logins.add(revoked(id as u64, 100), at(0)).expect("room"));
         }
         assert!(matches!(logins.add(revoked(u64::MAX, 100), at(0)), Err(RevokeError::Full)));
-        assert!(logins.contains(AccessTokenId(0)));
+        assert!(logins.contains(&token(0)));
+    }
+
+    #[test]
+    fn revoking_all_tokens_spares_only_newer_ones() {
+        let (logins, id) = (RevokedTokens::default(), |second| AccessTokenId::new(at(second), [0, 7]).0);
+        logins.add(RevokedToken { all: true, ..revoked(id(50), 2000) }, at(50)).expect("room");
+        let random = 0x4f5e_6a7b_8c9d_0e1f;
+        assert_eq!(
+            [id(49), id(50) + 1, random, id(51)].map(|id| logins.contains(&token(id))),
+            [true, true, true, false]
+        );
+    }
+
+    #[test]
+    fn a_delegated_key_cannot_sign_statements() {
+        let operator = TokenKey::new(&[2; 32], Issuer::Operator { mesh: [7; 16] });
+        let host = TokenKey::new(&[1; 32], Issuer::Host("a".to_owned()));
+        let verifier =
+            TokenVerifier::new(&host, Some(([7; 16], operator.public())), vec!["a".to_owned()]).expect("a key");
+        let delegation =
+            access::Delegation::new(&operator, TokenClaims { expires: Timestamp::MAX, ..token(5) }, [3; 32]);
+        let statement = RevokedTokens::statement_for_all(AccessTokenId(5), Timestamp::MAX);
+        let statement = TokenClaims { hosts: vec!["a".to_owned()], ..statement };
+        assert!(read_statement(&operator.sign(&statement), &verifier).is_ok());
+        assert_eq!(read_statement(&delegation.sign(&statement), &verifier), Err(TokenError::Invalid));
     }
 }

@@ -1,19 +1,16 @@
 //! Waits for the end of a token, to close the terminals, logs and WebSockets that were opened with it.
 
-use std::collections::BTreeMap;
 use std::future::pending;
 use std::io;
 use std::time::Duration;
 
-use access::{AccessTokenId, TokenError};
+use access::{TokenClaims, TokenError};
 use futures_util::{Stream, StreamExt as _, stream};
 use jiff::Timestamp;
-use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::revoked::RevokedToken;
+use super::revoked::RevokedTokens;
 use super::{AccessError, Auth, Caller, Identity};
-use crate::control::{Output, OutputStream};
 use crate::server::clock::token_time;
 
 /// Maximum time between two checks of the clock. People may change the clock, or the machine may sleep.
@@ -22,32 +19,26 @@ const CLOCK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// The end of a caller's token.
 #[derive(Clone, Debug)]
 pub(crate) struct TokenEnd {
-    /// Number and time of expiry. `None` if the caller has no token.
-    claims: Option<(AccessTokenId, Timestamp)>,
-    revoked: watch::Receiver<BTreeMap<AccessTokenId, RevokedToken>>,
+    /// `None` if the caller has no token.
+    claims: Option<TokenClaims>,
+    revoked: RevokedTokens,
 }
 
 impl TokenEnd {
     pub(crate) fn of(caller: &Caller, auth: &Auth) -> Self {
         let claims = match &caller.identity {
-            Identity::Token(verified) => Some((verified.claims.id, verified.claims.expires)),
+            Identity::Token(verified) => Some(verified.claims.clone()),
             Identity::Nobody | Identity::Root | Identity::ProxyUser(_) => None,
         };
-        Self { claims, revoked: auth.revoked.changes() }
+        Self { claims, revoked: auth.revoked.clone() }
     }
 
     /// Waits until the token has expired or was revoked. Returns the reason. Waits for ever if the caller has no token.
-    pub(crate) async fn reached(mut self) -> AccessError {
-        let Some((id, expires)) = self.claims else { return pending().await };
-        let revoked = async {
-            // Fails if the list of revoked tokens no longer exists. Then the server is about to end.
-            if self.revoked.wait_for(|revoked| revoked.contains_key(&id)).await.is_err() {
-                pending::<()>().await;
-            }
-        };
+    pub(crate) async fn reached(self) -> AccessError {
+        let Some(claims) = self.claims else { return pending().await };
         tokio::select! {
-            () = expiry(expires) => AccessError::BadToken(TokenError::Expired(expires)),
-            () = revoked => AccessError::Revoked,
+            () = expiry(claims.expires) => AccessError::BadToken(TokenError::Expired(claims.expires)),
+            () = self.revoked.wait_for(&claims) => AccessError::Revoked,
         }
     }
 }
@@ -64,10 +55,10 @@ async fn expiry(expires: Timestamp) {
 
 /// The output until the token of its reader ends. Then the stream returns an error, so that the reader does not think that the
 /// output is complete.
-pub(crate) fn until_token_ends(
-    output: OutputStream,
+pub(crate) fn until_token_ends<T: Send + 'static>(
+    output: impl Stream<Item = io::Result<T>> + Send + Unpin + 'static,
     end: TokenEnd,
-) -> impl Stream<Item = io::Result<Output>> + Send + 'static {
+) -> impl Stream<Item = io::Result<T>> + Send + 'static {
     stream::try_unfold((output, Box::pin(end.reached())), async |(mut output, mut end)| {
         tokio::select! {
             reason = &mut end => Err(io::Error::other(reason)),
@@ -85,7 +76,10 @@ mod tests {
     #[tokio::test]
     async fn a_token_ends_when_it_expires() {
         let expires = Timestamp::now() + SignedDuration::from_millis(50);
-        let end = TokenEnd { claims: Some((AccessTokenId(1), expires)), revoked: watch::Sender::default().subscribe() };
+        let end = TokenEnd {
+            claims: Some(TokenClaims::new(Auth::new_id(), access::Role::View, expires)),
+            revoked: RevokedTokens::default(),
+        };
         assert_eq!(end.reached().await, AccessError::BadToken(TokenError::Expired(expires)));
         assert!(Timestamp::now() >= expires);
     }

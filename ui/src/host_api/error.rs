@@ -11,6 +11,12 @@ use crate::http::error::ApiError;
 pub(crate) enum HostApiError {
     #[error("{0:?} is not the ID of a host")]
     NoHost(String),
+    #[error("{0} runs an older version of scope, which could misuse your login; upgrade it, or use `scope open`")]
+    NeedsUpgrade(String),
+    #[error(
+        "no host has shown its history: a peer stores it unless it runs with --history 0, and version 0.1.0 needs an upgrade"
+    )]
+    NoRecording,
     #[error("unknown pipe {0:?}; it has been closed, or nobody has opened it for a minute")]
     NoPipe(String),
     #[error("a peer forwards only requests of its own clients, and this one is for the host {0}")]
@@ -29,6 +35,8 @@ impl From<HostApiError> for ApiError {
     fn from(error: HostApiError) -> Self {
         let code = match error {
             HostApiError::NoHost(_) | HostApiError::NoPipe(_) => ErrorCode::NotFound,
+            HostApiError::NeedsUpgrade(_) => ErrorCode::UpgradeRequired,
+            HostApiError::NoRecording => ErrorCode::NoHistory,
             HostApiError::ForwardedTwice(_) => ErrorCode::Misdirected,
             HostApiError::NeedsWebSocket(_) => ErrorCode::WebsocketRequired,
             HostApiError::TooManyLogs(_) | HostApiError::TooManyTerminals { .. } => ErrorCode::LimitReached,

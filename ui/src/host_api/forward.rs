@@ -11,46 +11,49 @@
 //! For a browser, the response comes from this peer. If the other host is hostile, scripts in its response could control all hosts. So this
 //! peer lets through only data: it removes most headers, and allows only media types that browsers do not execute.
 //!
-//! The other host gets the caller's token only if it has to act. A page that shows a container regularly asks which actions are possible.
-//! For these requests, the other host gets only the role of the token.
+//! The other host never gets the caller's token. If it has to act, it gets a proof for this one request. A page that shows a container
+//! regularly asks which actions are possible. For these requests, the other host gets only the role of the token.
 
+use std::io;
 use std::sync::Arc;
 
-use access::{AccessTokenId, Role, SignedRequest, TokenClaims, TokenError, TokenKey, VerifiedToken};
-use api::control::MULTIPLEXED;
+use access::{AccessTokenId, Delegation, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenKey};
+use api::control::{MULTIPLEXED, Nonce};
+use axum::body::{Body, HttpBody as _};
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::header::{
-    ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_TYPE, HOST, HeaderName, HeaderValue, RETRY_AFTER, SEC_WEBSOCKET_ACCEPT,
-    SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE, WWW_AUTHENTICATE,
+    ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, HeaderName, HeaderValue,
+    RETRY_AFTER, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
+    WWW_AUTHENTICATE,
 };
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
 use data_encoding::HEXLOWER;
+use futures_util::TryStreamExt as _;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use jiff::Timestamp;
-use rpc::connection::{PeerConnection, RpcError};
-use rpc::streams::PeerUnreachable;
+use rpc::connection::PeerConnection;
 use tokio::io::copy_bidirectional_with_sizes;
 use tokio_util::sync::CancellationToken;
 use topology::{ContainerId, HostId, HostLiveness};
 use tracing::debug;
 
+use crate::auth::token_end::{TokenEnd, until_token_ends};
 use crate::auth::{
-    self, AccessError, CLIENT_HEADER, Caller, Identity, OPERATOR_HEADER, ROLE_HEADER, client_header, credentials,
+    self, AccessError, Auth, CLIENT_HEADER, Caller, Identity, OPERATOR_HEADER, ROLE_HEADER, client_header, credentials,
 };
 use crate::control::ControlError;
 use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::IDLE_MAX;
 use crate::host_api::{HostApi, weave_scope};
 use crate::http::PLAIN_TEXT;
-use crate::http::client::Client;
 use crate::http::error::{ApiError, RequestError, quoted};
 use crate::http::fair_limit::Permit;
 use crate::http::source::{RequestConnection, Source};
+use crate::server::clock::token_time;
 
 /// Size of the buffers for each direction of an upgraded connection.
 const COPY_BYTES: usize = 32 * 1024;
@@ -67,7 +70,11 @@ const READING: [&str; 7] =
     ["/access", "/actions", "/nonce", "/summed-addresses", "/history/metrics", "/history/answer", "/history/events"];
 
 /// Media types of data. Browsers execute none of them.
-const DATA: [&str; 3] = ["application/json", PLAIN_TEXT, MULTIPLEXED];
+const DATA: [&str; 5] = ["application/json", "application/vnd.sqlite3", "text/event-stream", PLAIN_TEXT, MULTIPLEXED];
+
+/// Content security policy for the routes of a host. The content of their responses comes from containers and from other hosts. If a browser
+/// shows such a response as a page, `sandbox` gives it an origin of its own, so that it cannot act as the page of this peer.
+const DATA_CSP: &str = "default-src 'none'; frame-ancestors 'none'; sandbox";
 
 /// Responds to requests for this host, and passes on all others. The path of the request names the host, or a pipe on it (`weave_scope`).
 pub(crate) async fn forward_to_host(
@@ -90,59 +97,60 @@ pub(crate) async fn forward_to_host(
     match host {
         Some(host) if host != api.server.about.id => {
             let host = HostId::new(host).map_err(|_| HostApiError::NoHost(quoted(host)))?;
-            forward(&api, &host, container, request).await
+            let (parts, body) = request.into_parts();
+            let (caller, credential) = check(&api, &host, &parts)?;
+            if let (Credential::Proof(_) | Credential::Signed(..), Some(container)) = (&credential, container) {
+                check_owner(&api, &host, container)?;
+            }
+            forward(&api, &host, &caller, credential, Request::from_parts(parts, body)).await
         }
         _ => Ok(next.run(request).await),
     }
 }
 
-async fn forward(
-    api: &Arc<HostApi>,
+/// Sends the request of a checked caller to a host. The response ends when the token of the caller does.
+pub(super) async fn forward(
+    api: &HostApi,
     host: &HostId,
-    container: Option<&str>,
+    caller: &Caller,
+    credential: Credential<'_>,
     mut request: Request,
 ) -> Result<Response, ApiError> {
     let client_upgrade = hyper::upgrade::on(&mut request);
-    let (mut parts, body) = request.into_parts();
-    let source = Source::of(&parts.extensions);
-    if matches!(source, Source::Peer { .. }) {
-        return Err(HostApiError::ForwardedTwice(quoted(host.as_str())).into());
-    }
-    let client = source.client(&api.server.proxies, &parts.headers);
-    let claims = check(api, host, client, &parts)?;
-    if let (ForwardedToken::Token(_) | ForwardedToken::Signed { .. }, Some(container)) = (&claims, container) {
-        check_owner(api, host, container)?;
-    }
+    let ((mut parts, body), client) = (request.into_parts(), caller.client);
     let is_upgrade = parts.headers.contains_key(UPGRADE);
     // An upgraded connection no longer counts in the limit for HTTP connections, so it counts as a WebSocket.
     let permit = is_upgrade.then(|| api.server.admit_socket(client));
     let permit = permit.transpose()?;
-    let mut peer = match PeerConnection::open(&api.rpc, host).await {
-        // The full reason contains addresses of the mesh, which this client may not see.
-        Err(_) if !may_view(api, &parts) => {
-            return Err(RpcError::from(PeerUnreachable(format!("cannot reach {host}"))).into());
-        }
-        opened => opened?,
-    };
+    let mut peer = PeerConnection::open(&api.rpc, host).await?;
     parts.headers =
         selected(&parts.headers, |name, _| OF_REQUESTS.contains(name) || (is_upgrade && OF_WEBSOCKETS.contains(name)));
     credentials::remove_token(&mut parts.headers);
-    match claims {
-        ForwardedToken::Nothing => {}
-        ForwardedToken::Role(role) => {
+    match credential {
+        Credential::Nothing => {}
+        Credential::Role(role) => {
             parts.headers.insert(ROLE_HEADER, HeaderValue::from_static(role.name()));
             if let Some(key) = &api.auth.operator {
                 let public = HeaderValue::try_from(HEXLOWER.encode(&key.public())).expect("digits are ASCII");
                 parts.headers.insert(OPERATOR_HEADER, public);
             }
         }
-        ForwardedToken::Token(token) => {
+        Credential::Proof(token) => {
             parts.headers.insert(AUTHORIZATION, authorization(&token)?);
         }
-        ForwardedToken::Signed { key, id, role } => {
+        Credential::Signed(signer, role) => {
+            let Nonce { nonce, accepts_delegation } = peer.nonce().await?;
             let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-            let request = SignedRequest::new(&peer.nonce().await?, parts.method.as_str(), path);
-            parts.headers.insert(AUTHORIZATION, authorization(&sign_for(key, host, id, role, request))?);
+            let request = SignedRequest::new(&nonce, parts.method.as_str(), path);
+            let claims = TokenClaims::proof(token_id(caller), role, host.as_str(), request);
+            let proof = match signer {
+                Signer::Operator(key) => {
+                    key.sign(&TokenClaims { person: caller.person.clone().filter(|_| accepts_delegation), ..claims })
+                }
+                Signer::Delegate(key) if accepts_delegation => key.sign(&claims),
+                Signer::Delegate(_) => return Err(HostApiError::NeedsUpgrade(quoted(&name_of(api, host))).into()),
+            };
+            parts.headers.insert(AUTHORIZATION, authorization(&proof)?);
         }
     }
     parts.headers.insert(CLIENT_HEADER, client_header(client));
@@ -150,15 +158,28 @@ async fn forward(
     RequestConnection::of(&parts.extensions).write_limit.set(IDLE_MAX);
     parts.extensions.clear();
     let mut response = peer.send(Request::from_parts(parts, body)).await?;
+    let token_end = TokenEnd::of(caller, &api.auth);
     match permit {
         Some(permit) if response.status() == StatusCode::SWITCHING_PROTOCOLS => {
             let peer_upgrade = hyper::upgrade::on(&mut response);
-            api.server.tasks.spawn(copy(api.server.stop.clone(), client_upgrade, peer_upgrade, permit));
+            api.server.tasks.spawn(copy(api.server.stop.clone(), client_upgrade, peer_upgrade, permit, token_end));
             *response.headers_mut() = selected(response.headers(), |name, _| OF_WEBSOCKETS.contains(name));
         }
-        _ => *response.headers_mut() = headers_of_data(response.headers()),
+        _ => {
+            *response.headers_mut() = headers_of_data(response.headers());
+            if response.body().size_hint().exact().is_none() {
+                let parts = |body: Body| body.into_data_stream().map_err(io::Error::other);
+                response = response.map(|body| Body::from_stream(until_token_ends(parts(body), token_end)));
+            }
+        }
     }
     Ok(response)
+}
+
+/// Adds [`DATA_CSP`].
+pub(super) fn isolated(mut response: Response) -> Response {
+    response.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(DATA_CSP));
+    response
 }
 
 /// The headers that a response of another host may have. Unknown media types become plain text. The router adds the headers that
@@ -180,72 +201,92 @@ fn selected(headers: &HeaderMap, is_selected: impl Fn(&HeaderName, &HeaderValue)
     selected.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// The part of the caller's token that the other host learns.
-enum ForwardedToken<'a> {
+/// What the other host learns about the caller's token.
+pub(super) enum Credential<'a> {
     /// Nothing, because the token is valid on this host only.
     Nothing,
-    /// The role that this peer has verified.
+    /// The role that this peer has verified. It allows nothing.
     Role(Role),
-    /// The token, because the other host has to check it.
-    Token(String),
-    /// This peer signs the request for the caller, who has this role here.
-    Signed { key: &'a TokenKey, id: AccessTokenId, role: Role },
+    /// A text that the client has signed for this request.
+    Proof(String),
+    /// This peer signs the request for the caller, with this role.
+    Signed(Signer<'a>, Role),
+}
+
+/// A key that signs proofs.
+pub(super) enum Signer<'a> {
+    /// The key of `scope open`.
+    Operator(&'a TokenKey),
+    /// The key in the caller's session.
+    Delegate(Delegation),
 }
 
 /// Checks that a client may send a request to `host` through this peer.
-fn check<'a>(api: &'a HostApi, host: &HostId, client: Client, request: &Parts) -> Result<ForwardedToken<'a>, ApiError> {
+fn check<'a>(api: &'a HostApi, host: &HostId, request: &Parts) -> Result<(Caller, Credential<'a>), ApiError> {
+    if matches!(Source::of(&request.extensions), Source::Peer { .. }) {
+        return Err(HostApiError::ForwardedTwice(quoted(host.as_str())).into());
+    }
     auth::check_origin(&api.auth, request)?;
     // Terminals are as secret as tokens, and the other host cannot see whether the client's connection is encrypted. The checks of tokens
     // below are not enough, because the pipe of a terminal needs only the role `view`.
     if request.headers.contains_key(UPGRADE) {
         auth::check_privacy(&api.auth, request)?;
     }
-    let route = request.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    let is_reading = READING.iter().any(|end| route.ends_with(end));
+    let names = [host.to_string(), name_of(api, host)];
     if let Some(token) = credentials::token(&request.headers)? {
-        let mesh = api.server.peers.borrow().clone();
-        let name = mesh.peers.iter().find(|peer| peer.id == *host).map_or("", |peer| &peer.host);
-        match api.auth.verify_for(&[host.as_str(), name], &token, client) {
-            Ok(VerifiedToken { claims, by_operator: true }) => {
-                if claims.role > Role::View {
-                    auth::check_privacy(&api.auth, request)?;
-                }
-                // A token for a single request is always sent, because the other host has to check that it was not used before. Nobody
-                // can use such a token a second time.
-                let hides_token = is_reading && claims.request.is_none();
-                return Ok(if hides_token { ForwardedToken::Role(claims.role) } else { ForwardedToken::Token(token) });
-            }
-            // Only the other host can verify its own tokens.
-            Err(AccessError::BadToken(TokenError::OtherHost(issuer))) if issuer == host.as_str() => {
+        match api.auth.verifier.verify_for(&names, &token, token_time()) {
+            // The other host checks that the proof fits the request, and was not used before.
+            Ok(proof) if proof.by_operator && proof.claims.request.is_some() => {
                 auth::check_privacy(&api.auth, request)?;
-                return Ok(ForwardedToken::Token(token));
+                return Ok((Caller::new(&api.auth, request, Identity::Nobody), Credential::Proof(token)));
             }
-            // The token is not valid on the other host. If the client may see the map here, it may still read the list of actions there.
-            // The list says that no action is allowed, and why.
-            Err(AccessError::BadToken(TokenError::NotThisHost(_))) if is_reading => {
-                Caller::of(&api.auth, request)?.check_role(&api.auth, Role::View)?;
-                return Ok(ForwardedToken::Nothing);
+            // Root needs no token here, but must learn why the key is wrong.
+            Err(error) if *Source::of(&request.extensions) == Source::LocalSocket => {
+                return Err(AccessError::BadToken(error).into());
             }
-            Err(error) => return Err(error.into()),
-            Ok(_) => {}
+            _ => {}
         }
     }
     let caller = Caller::of(&api.auth, request)?;
     caller.check_role(&api.auth, Role::View)?;
-    let id = match &caller.identity {
-        Identity::Root => AccessTokenId(0),
-        Identity::Token(verified) => verified.claims.id,
-        Identity::Nobody | Identity::ProxyUser(_) => return Ok(ForwardedToken::Nothing),
+    caller.spend_token(&api.auth, request)?;
+    let route = request.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    let credential = match credential(&api.auth, &caller, &names) {
+        Credential::Signed(_, role) if READING.iter().any(|end| route.ends_with(end)) => Credential::Role(role),
+        credential => credential,
     };
-    Ok(match (&api.auth.operator, caller.granted) {
-        (Some(_), Some(role)) if is_reading => ForwardedToken::Role(role),
-        (Some(key), Some(role)) => ForwardedToken::Signed { key, id, role },
-        _ => ForwardedToken::Nothing,
-    })
+    Ok((caller, credential))
+}
+
+/// How this peer can vouch for the caller to the host with these names.
+fn credential<'a>(auth: &'a Auth, caller: &Caller, names: &[String]) -> Credential<'a> {
+    match (&caller.identity, &auth.operator) {
+        (Identity::Root, Some(key)) => Credential::Signed(Signer::Operator(key), Role::Host),
+        (Identity::Token(token), Some(key)) if !token.by_operator => {
+            Credential::Signed(Signer::Operator(key), token.claims.role)
+        }
+        (Identity::Token(token), _) if token.by_operator && token.claims.is_for(names) => match &token.form {
+            TokenForm::Session(key) => Credential::Signed(Signer::Delegate(key.clone()), token.claims.role),
+            _ => Credential::Role(Role::View),
+        },
+        _ => Credential::Nothing,
+    }
+}
+
+/// The ID of the caller's token. Root gets a new one, which no earlier revocation affects.
+fn token_id(caller: &Caller) -> AccessTokenId {
+    if let Identity::Token(token) = &caller.identity { token.claims.id } else { Auth::new_id() }
+}
+
+/// The name that a host has given itself, or its peer ID.
+fn name_of(api: &HostApi, host: &HostId) -> String {
+    let mesh = api.server.peers.borrow();
+    let named = mesh.peers.iter().find(|peer| peer.id == *host && !peer.host.is_empty());
+    named.map_or_else(|| host.to_string(), |peer| peer.host.clone())
 }
 
 /// Checks that no other host says that it runs the container too. If two hosts say this, the map shows the container on only one of them.
-/// A hostile host could claim the containers of other hosts in this way. It would then get the tokens and the input of people who want to
+/// A hostile host could claim the containers of other hosts in this way. It would then get the input of people who want to
 /// control them.
 ///
 /// A host that knows no name for the container does not count. The container then runs inside of another container of that host, and that
@@ -266,18 +307,6 @@ fn check_owner(api: &HostApi, host: &HostId, container: &str) -> Result<(), ApiE
     Err(ControlError::NotPossible(reason).into())
 }
 
-/// Whether the client may see the map of this host. It may not if it has a token that only another host can verify.
-fn may_view(api: &HostApi, request: &Parts) -> bool {
-    let caller = Caller::of(&api.auth, request);
-    api.auth.view_without_login || caller.is_ok_and(|caller| caller.check_role(&api.auth, Role::View).is_ok())
-}
-
-/// A token for a single request to a host. It needs no time of expiry, because the host accepts the number in it only once and for a
-/// short time. So the clocks of the hosts need not agree.
-fn sign_for(key: &TokenKey, host: &HostId, id: AccessTokenId, role: Role, request: SignedRequest) -> String {
-    key.sign(&TokenClaims { id, role, expires: Timestamp::MAX, hosts: vec![host.to_string()], request: Some(request) })
-}
-
 /// The value of the header with a token.
 fn authorization(token: &str) -> Result<HeaderValue, AccessError> {
     let value = HeaderValue::try_from(format!("Bearer {token}"));
@@ -286,8 +315,8 @@ fn authorization(token: &str) -> Result<HeaderValue, AccessError> {
     Ok(value)
 }
 
-/// Copies the bytes of an upgraded connection until both ends have closed it, or another client needs the permit.
-async fn copy(stop: CancellationToken, client: OnUpgrade, peer: OnUpgrade, permit: Permit) {
+/// Copies the bytes of an upgraded connection until both ends have closed it, the token ends, or another client needs the permit.
+async fn copy(stop: CancellationToken, client: OnUpgrade, peer: OnUpgrade, permit: Permit, token_end: TokenEnd) {
     let copied = async {
         let (client, peer) = tokio::try_join!(client, peer)?;
         let (mut client, mut peer) = (TokioIo::new(client), TokioIo::new(peer));
@@ -297,6 +326,7 @@ async fn copy(stop: CancellationToken, client: OnUpgrade, peer: OnUpgrade, permi
     tokio::select! {
         copied = copied => debug!(?copied, "forwarded connection closed"),
         () = permit.lost() => debug!("closed a forwarded connection, because another client needs it"),
+        reason = token_end.reached() => debug!(%reason, "closed a forwarded connection"),
         () = stop.cancelled() => {}
     }
 }

@@ -63,7 +63,7 @@ pub(crate) async fn logs(
         return Err(HostApiError::TooManyLogs(LOGS_PER_PEER_MAX).into());
     }
     let permit = api.logs.take_until(caller.client, end.clone()).ok_or(HostApiError::TooManyLogs(api.logs.max()))?;
-    let action = AuditedAction::new(api.auth.audit.as_ref(), &caller, "logs", &id);
+    let action = AuditedAction::new(&api.auth, &caller, "logs", &id)?;
     let output = action.record(api.host.logs(&id, options).await)?;
     // People may read slowly, for example with a pager.
     write_limit.set(IDLE_MAX);

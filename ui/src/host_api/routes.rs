@@ -3,19 +3,13 @@
 use std::sync::Arc;
 
 use access::Role;
-use axum::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use axum::middleware::{from_fn_with_state, map_response};
-use axum::response::Response;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{HostApi, forward, logs, terminal, weave_scope};
+use super::{HostApi, forward, logs, remote_past, terminal, tokens, weave_scope};
 use crate::auth::guarded;
 use crate::server::response_limit::limited;
-
-/// Content security policy for the routes of a host. The content of their responses comes from containers and from other hosts. If a browser
-/// shows such a response as a page, `sandbox` gives it an origin of its own, so that it cannot act as the page of this peer.
-const DATA_CSP: &str = "default-src 'none'; frame-ancestors 'none'; sandbox";
 
 /// The routes below `/api/hosts/{host}`. `reading` are those of other features; they need the role `view`. The peer of the host responds.
 /// The responses are not compressed, because compression would delay the lines of logs.
@@ -24,6 +18,7 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
     let actions = OpenApiRouter::new()
         .routes(routes!(super::access))
         .routes(routes!(super::nonce))
+        .routes(routes!(tokens::list))
         .routes(routes!(super::of_host))
         .routes(routes!(super::of_process))
         .routes(routes!(super::of_container))
@@ -45,10 +40,11 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
         // The role depends on the control, so the handler checks it.
         .merge(needs(Role::View, weave_scope))
         .route_layer(from_fn_with_state(api.clone(), forward::forward_to_host))
-        .route_layer(map_response(isolate))
+        .merge(OpenApiRouter::new().routes(routes!(tokens::pass_revocation)).with_state(api.clone()))
+        .route_layer(map_response(async |response| forward::isolated(response)))
 }
 
-async fn isolate(mut response: Response) -> Response {
-    response.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(DATA_CSP));
-    response
+/// Lets another host respond to the requests of these routes that need a recording. The caller must guard the result.
+pub(crate) fn with_remote_past(routes: OpenApiRouter, api: &Arc<HostApi>) -> OpenApiRouter {
+    routes.route_layer(from_fn_with_state((api.clone(), Arc::default()), remote_past::forward_past))
 }

@@ -159,6 +159,8 @@ pub(crate) fn start(
     options: TerminalOptions,
     mut request: Request,
 ) -> Result<Response, ApiError> {
+    let (name, target) = describe(&wanted.target);
+    AuditedAction::check_rate(&api.auth, caller, name)?;
     let permit = api.terminals.take(&caller.name(), &api.server.hostname())?;
     let upgrade = hyper::upgrade::on(&mut request);
     let request = request.map(|_| ());
@@ -166,8 +168,7 @@ pub(crate) fn start(
     let accepted =
         create_response(&request).ok().filter(|_| is_expected).ok_or(HostApiError::NeedsWebSocket(PROTOCOL))?;
     RequestConnection::of(request.extensions()).write_limit.set(IDLE_MAX);
-    let (name, target) = describe(&wanted.target);
-    let action = AuditedAction::new(api.auth.audit.as_ref(), caller, name, &target).with_start();
+    let action = AuditedAction::new(&api.auth, caller, name, &target)?;
     let host_access = caller.host_access(&api.auth);
     let token_end = TokenEnd::of(caller, &api.auth);
     let client = caller.client;

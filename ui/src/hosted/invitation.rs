@@ -63,7 +63,7 @@ pub(super) fn verify(
 ) -> Result<(), InvitationError> {
     let verified = verifier(key).verify(token, token_time()).map_err(|error| match error {
         TokenError::Invalid | TokenError::UnknownRestriction => InvitationError::Invalid,
-        TokenError::OtherHost(_) => InvitationError::OtherTenant,
+        TokenError::OtherHost => InvitationError::OtherTenant,
         TokenError::Expired(at) => InvitationError::Expired(at),
         TokenError::OtherMesh
         | TokenError::NotThisHost(_)

@@ -76,8 +76,11 @@ impl TenantSite {
     /// Closes the live views of revoked invitations. Each has its number and its end.
     pub fn revoke(&self, invitations: &[(AccessTokenId, Timestamp)]) {
         let (revoked, now) = (&self.features.auth.revoked, token_time());
-        for &(id, expires) in invitations.iter().filter(|(id, expires)| *expires > now && !revoked.contains(*id)) {
-            if let Err(error) = revoked.add(RevokedToken { id, expires, statement: None }, now) {
+        let known = revoked.changes();
+        for &(id, expires) in
+            invitations.iter().filter(|(id, expires)| *expires > now && !known.borrow().contains_key(id))
+        {
+            if let Err(error) = revoked.add(RevokedToken { id, expires, statement: None, all: false }, now) {
                 warn!(%error, "the open pages of a revoked invitation stay open");
             }
         }

@@ -26,6 +26,8 @@ use tokio_util::sync::CancellationToken;
 use topology::Timestamp;
 
 use super::{PastError, Period};
+use crate::auth::Caller;
+use crate::auth::audit::AuditedAction;
 use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::http::fair_limit::{FairLimit, Permit};
@@ -93,18 +95,20 @@ impl Exports {
 pub(crate) async fn serve(
     State(api): State<Arc<PastApi>>,
     Extension(connection): Extension<RequestConnection>,
-    client: Client,
+    caller: Caller,
     Params(query): Params,
 ) -> Result<Response, ApiError> {
     let (past, response_at) = (api.past()?, Instant::now() + RESPONSE_AFTER);
     let period = Period::parse(&query, api.server.clock.now())?;
     let exports = past.exports.as_ref().ok_or(PastError::NoExportDirectory)?;
-    let permit = exports.permit(client, connection.end).await?;
+    let permit = exports.permit(caller.client, connection.end).await?;
+    let from = period.from.map_or("the start".to_owned(), |from| from.to_string());
+    let action = AuditedAction::new(&api.auth, &caller, "export", &format!("from {from} to {}", period.to))?;
     let (recording, directory) = (past.recording.clone(), exports.directory.clone());
     let mut writing = spawn_blocking(move || {
         let written = write(&recording, period, &directory);
         let _ = fs::remove_dir_all(&directory);
-        written.map(|(file, bytes)| ExportedFile { file, bytes, _permit: permit })
+        action.record(written).map(|(file, bytes)| ExportedFile { file, bytes, _permit: permit })
     });
     let disposition = format!("attachment; filename=\"{}\"", file_name(period.to));
     let headers = [(CONTENT_TYPE, "application/vnd.sqlite3".to_owned()), (CONTENT_DISPOSITION, disposition)];

@@ -1,8 +1,13 @@
 //! The wall clock, and the clocks of views.
 
+use std::time::Duration;
+
 pub(crate) use rpc::clocks::now;
 use tokio::time::Instant;
 use topology::Timestamp;
+
+/// By how much the clock of a machine that signs tokens may be ahead. This covers a wrong time zone.
+pub(crate) const CLOCK_SKEW_MAX: Duration = Duration::from_secs(14 * 3600);
 
 /// The time from which a view computes ages and uptimes.
 #[derive(Clone, Copy, Debug)]

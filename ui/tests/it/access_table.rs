@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite::Error;
 use super::harness::id;
 use super::hosts::{
     CONTAINED_PID, HostOptions, MESH, STARTED, TestHost, TestMesh, WEB, bearer, docs, host_key, login, operator_key,
-    terminal_protocols,
+    session, terminal_protocols,
 };
 use super::past::Stores;
 
@@ -69,7 +69,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 84] = [
+const ROWS: [Row; 86] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -109,6 +109,8 @@ const ROWS: [Row; 84] = [
     row("POST", "/api/login", Kind::Code),
     post("/api/logins"),
     row("POST", "/api/logins/revoked", Kind::AccessTokenId),
+    post("/api/logins/revoked/{host}"),
+    get("/api/hosts/{host}/logins"),
     get("/api/hosts/{host}/access"),
     get("/api/hosts/{host}/nonce"),
     get("/api/hosts/{host}/summed-addresses"),
@@ -161,6 +163,7 @@ const ROWS: [Row; 84] = [
 enum Column {
     NoToken,
     Role(Role),
+    SeveralHosts,
     Expired,
     OtherHost,
     OtherMesh,
@@ -170,13 +173,14 @@ enum Column {
     ForeignHost,
 }
 
-const COLUMNS: [Column; 13] = [
+const COLUMNS: [Column; 14] = [
     Column::NoToken,
     Column::Role(Role::View),
     Column::Role(Role::Logs),
     Column::Role(Role::Lifecycle),
     Column::Role(Role::Exec),
     Column::Role(Role::Host),
+    Column::SeveralHosts,
     Column::Expired,
     Column::OtherHost,
     Column::OtherMesh,
@@ -191,6 +195,7 @@ impl Column {
         match self {
             Self::NoToken => "no token",
             Self::Role(role) => role.name(),
+            Self::SeveralHosts => "bearer for several hosts",
             Self::Expired => "expired",
             Self::OtherHost => "of another host",
             Self::OtherMesh => "of another mesh",
@@ -207,7 +212,8 @@ impl Column {
         let all = login(Role::Host);
         match self {
             Self::NoToken => None,
-            Self::Role(role) => sign(&operator_key(MESH), &login(role)),
+            Self::Role(role) => Some(session(role)),
+            Self::SeveralHosts => sign(&operator_key(MESH), &all),
             Self::Expired => sign(&operator_key(MESH), &TokenClaims { expires: Timestamp::UNIX_EPOCH, ..all }),
             Self::OtherHost => sign(&host_key("peer-b"), &all),
             Self::OtherMesh => sign(&operator_key([8; 16]), &all),
@@ -226,7 +232,7 @@ impl Column {
                 let request = SignedRequest::new(nonce["nonce"].as_str().expect("a number"), method, path);
                 sign(&operator_key(MESH), &TokenClaims { request: Some(request), ..all })
             }
-            Self::ForeignOrigin | Self::ForeignHost => sign(&operator_key(MESH), &all),
+            Self::ForeignOrigin | Self::ForeignHost => Some(session(Role::Host)),
         }
     }
 }
@@ -284,7 +290,7 @@ impl Sender {
     /// The ID of a new pipe.
     async fn pipe(&self) -> String {
         let path = self.path("/api/control/{host}/{container}/docker_exec_container");
-        let token = bearer(&operator_key(MESH).sign(&login(Role::Exec)));
+        let token = bearer(&session(Role::Exec));
         let response = self.host.served.ask("POST", &path, &[("authorization", &token)]).await;
         response.json()["pipe"].as_str().expect("an ID").to_owned()
     }

@@ -7,13 +7,12 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::harness::Response;
 use super::hosts::{
-    CONTAINED_PID, HostOptions, MESH, PRIVILEGED, STARTED, TestHost, TestMesh, bearer, login, operator_key,
-    terminal_protocols,
+    CONTAINED_PID, HostOptions, PRIVILEGED, STARTED, TestHost, TestMesh, bearer, session, terminal_protocols,
 };
 
 /// Sends a request with a token of this role.
 async fn ask(host: &TestHost, role: Role, method: &str, path: &str) -> Response {
-    let token = bearer(&operator_key(MESH).sign(&login(role)));
+    let token = bearer(&session(role));
     host.served.ask(method, &host.path(path), &[("authorization", &token)]).await
 }
 
@@ -48,7 +47,7 @@ async fn a_terminal_in_a_container_that_controls_the_host_needs_the_role_host() 
             "{reason}"
         );
 
-        let protocols = terminal_protocols(&operator_key(MESH).sign(&login(role)));
+        let protocols = terminal_protocols(&session(role));
         let headers = [("sec-websocket-protocol", &*protocols)];
         let command = host.path(&format!("{path}/exec?command=exit&command=0"));
         let mut socket = host.served.open(&command, &headers).await.expect("a terminal");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use access::{AccessTokenId, Issuer, Role, TokenClaims, TokenKey, TokenVerifier};
+use access::{AccessTokenId, Delegation, Issuer, Role, TokenClaims, TokenKey, TokenVerifier};
 use data_encoding::BASE64URL_NOPAD;
 use futures_util::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
@@ -24,7 +24,7 @@ use ui::control::{
     Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalSession,
     TerminalSize, TerminalTarget,
 };
-use ui::{AuditLog, Controls, History, Listeners, RevokedTokens, Tls};
+use ui::{AuditLog, Controls, History, KnownTokens, Listeners, RevokedTokens, Tls};
 
 use super::harness::{Response, Served, ask_on};
 
@@ -96,7 +96,17 @@ pub(crate) fn operator_key(mesh: [u8; 16]) -> TokenKey {
 /// A token for an hour.
 pub(crate) fn login(role: Role) -> TokenClaims {
     let expires = Timestamp::now() + SignedDuration::from_hours(1);
-    TokenClaims { id: AccessTokenId(role as u64 + 1), role, expires, hosts: Vec::new(), request: None }
+    TokenClaims::new(AccessTokenId(role as u64 + 1), role, expires)
+}
+
+/// The key in a login link of the operator.
+pub(crate) fn delegation(claims: TokenClaims) -> Delegation {
+    Delegation::new(&operator_key(MESH), claims, [5; 32])
+}
+
+/// The token of a browser that has opened such a link on `peer-a`.
+pub(crate) fn session(role: Role) -> String {
+    delegation(login(role)).session(&host_key("peer-a"))
 }
 
 /// The header with a token.
@@ -119,7 +129,6 @@ impl TestHost {
         let operator = operator_key(MESH);
         let verifier = TokenVerifier::new(&key, Some((MESH, operator.public())), vec![id.to_owned()]);
         let fake = Arc::new(FakeHost::default());
-        let [changes, reads] = ["audit.log", "audit.reads.log"].map(|name| directory.path().join(name));
         let revoked = RevokedTokens::open(directory.path().join("revoked.json")).expect("an empty list");
         let controls = Controls {
             host: fake.clone(),
@@ -131,13 +140,19 @@ impl TestHost {
             proxy_login: None,
             operator: has_operator_key.then_some(operator),
             revoked: revoked.clone(),
-            audit: Some(AuditLog::open(changes, reads).expect("files")),
+            known: KnownTokens::default(),
+            audit: Some(AuditLog::open(directory.path()).expect("files")),
         };
         let local = UnixListener::bind(directory.path().join("control.sock")).expect("a socket");
         let peers = mesh.join(id);
         let listeners = |http| Listeners { http: Some(http), tls, local: Some(local), peers: Some(peers) };
         let served = Served::start_with(id, Some(controls), history, listeners).await;
         Self { served, fake, revoked, key, id: id.to_owned(), directory }
+    }
+
+    /// Like [`session`], on this host.
+    pub(crate) fn session(&self, role: Role) -> String {
+        delegation(login(role)).session(&self.key)
     }
 
     /// The path of a route below `/api/hosts/{host}/`.
@@ -164,7 +179,12 @@ impl TestHost {
 
     /// All lines of the audit file: who, what, target and result.
     pub(crate) fn audit(&self) -> Vec<[String; 4]> {
-        let text = std::fs::read_to_string(self.directory.path().join("audit.log")).expect("a file");
+        self.audit_in("audit.log")
+    }
+
+    /// The same for one of the other files.
+    pub(crate) fn audit_in(&self, file: &str) -> Vec<[String; 4]> {
+        let text = std::fs::read_to_string(self.directory.path().join(file)).expect("a file");
         let lines = text.lines().map(|line| serde_json::from_str::<Value>(line).expect("a line is JSON"));
         lines
             .map(|line| ["who", "action", "target", "result"].map(|name| line[name].as_str().expect("text").to_owned()))

@@ -20,7 +20,7 @@ use ui::{RevokedTokens, Tls};
 use super::harness::{Response, ask_on, extra};
 use super::hosts::{
     HostOptions, MESH, OLD, STUBBORN, TestHost, TestMesh, WEB, bearer, host_key, localhost, login, operator_key,
-    terminal_protocols,
+    session, terminal_protocols,
 };
 
 const JSON: (&str, &str) = ("content-type", "application/json");
@@ -70,10 +70,11 @@ async fn a_login_link_works_once_and_gives_a_token_of_its_role() {
     let who = format!("login {}", link["id"].as_str().expect("an ID"));
     let audited: Vec<_> = host.audit().into_iter().filter(|[by, ..]| *by == who).collect();
     let line = |target: &str, result: &str| [who.as_str(), "stop", target, result].map(str::to_owned);
-    assert_eq!(
-        audited,
-        [line(WEB, "ok"), line(OLD, "the container does not run"), line("none", "there is no container none")]
-    );
+    assert_eq!(audited, [line(WEB, "ok")]);
+    let failures = host.audit_in("audit.failures.log");
+    assert_eq!(failures[1..3], [line(OLD, "the container does not run"), line("none", "there is no container none")]);
+    assert_eq!(failures[0][..3], ["nobody", "refuse", "POST /api/login"]);
+    assert_eq!(failures[3][..3], [&who, "refuse", "GET /api/hosts/peer-a/containers/web0"]);
 }
 
 #[tokio::test]
@@ -90,14 +91,14 @@ async fn without_a_token_the_role_depends_on_the_mesh() {
 #[tokio::test]
 async fn the_limit_of_a_host_does_not_hide_what_a_token_allows_on_others() {
     let cases = [
-        // Columns: whether the peer signs the requests to other hosts; the key of the token; the shown role.
-        (false, host_key("peer-a"), "view"),
-        (false, operator_key(MESH), "exec"),
-        (true, host_key("peer-a"), "exec"),
+        // Columns: whether the peer signs the requests to other hosts; the token; the shown role.
+        (false, host_key("peer-a").sign(&login(Role::Exec)), "view"),
+        (false, session(Role::Exec), "exec"),
+        (true, host_key("peer-a").sign(&login(Role::Exec)), "exec"),
     ];
-    for (has_operator_key, key, role) in cases {
+    for (has_operator_key, token, role) in cases {
         let host = start(HostOptions { limit: Role::View, has_operator_key, ..HostOptions::default() }).await;
-        let token = bearer(&key.sign(&login(Role::Exec)));
+        let token = bearer(&token);
         let status = host.served.ask("GET", "/api/login", &[("authorization", &token)]).await.json();
         assert_eq!(status["level"], role, "{has_operator_key}");
     }
@@ -123,7 +124,7 @@ async fn tokens_above_view_are_refused_on_readable_connections() {
     let tls = Tls::create(&["a".to_owned()], Timestamp::now()).expect("a certificate");
     let host = start(HostOptions { tls: Some(tls), ..HostOptions::default() }).await;
     let ask = async |protocol, role| {
-        let token = bearer(&operator_key(MESH).sign(&login(role)));
+        let token = bearer(&session(role));
         let [client, protocol] = remote(protocol);
         host.served.ask("GET", "/api", &[client, protocol, ("authorization", &token)]).await
     };
@@ -244,7 +245,7 @@ async fn root_learns_that_a_revocation_for_all_hosts_is_not_valid() {
 async fn everything_that_a_token_has_opened_ends_with_it() {
     let mut host = start(HostOptions::default()).await;
     let id = login(Role::Exec).id;
-    let token = operator_key(MESH).sign(&login(Role::Exec));
+    let token = session(Role::Exec);
     let authorization = [("authorization", &*bearer(&token))];
     let mut map = host.served.open("/api/topology/containers/ws", &authorization).await.expect("a socket");
     map.next().await.expect("the view");
@@ -297,7 +298,7 @@ async fn a_slow_change_is_served_before_it_is_done() {
 #[tokio::test]
 async fn many_pages_with_the_same_container_ask_its_runtime_once_a_second() {
     let host = start(HostOptions::default()).await;
-    let token = bearer(&operator_key(MESH).sign(&login(Role::Lifecycle)));
+    let token = bearer(&session(Role::Lifecycle));
     let headers = [("authorization", &*token)];
     let [actions, stop] = ["actions", "stop"].map(|last| host.path(&format!("containers/{WEB}/{last}")));
     let asked = || host.fake.queries.load(Ordering::Relaxed);
@@ -329,4 +330,40 @@ async fn a_container_has_one_change_at_a_time() {
         response = ask("stop") => panic!("it does not stop: {response:?}"),
         () = others => {}
     }
+}
+
+#[tokio::test]
+async fn no_token_lasts_longer_than_a_year() {
+    let host = start(HostOptions::default()).await;
+    let expires = Timestamp::now() + jiff::SignedDuration::from_hours(368 * 24);
+    let link = host.ask_as_root("POST", "/api/logins", &json!({ "level": "host", "expires": expires })).await;
+    assert_eq!(link.status.as_u16(), 400);
+    for key in [&host.key, &operator_key(MESH)] {
+        let token = bearer(&key.sign(&TokenClaims { expires, ..login(Role::View) }));
+        assert!(error(&host.served.ask("GET", "/api", &[("authorization", &token)]).await).contains("366 days"));
+    }
+}
+
+#[tokio::test]
+async fn failures_stay_out_of_the_audit_file_and_successes_have_a_rate_limit() {
+    let host = start(HostOptions::default()).await;
+    let protocols = terminal_protocols(&session(Role::Exec));
+    for command in 0..30 {
+        let path = host.path(&format!("containers/none/exec?command={command}"));
+        let mut terminal = host.served.open(&path, &[("sec-websocket-protocol", &protocols)]).await.expect("a socket");
+        while let Some(Ok(_)) = terminal.0.next().await {}
+    }
+    assert_eq!(host.audit().len(), 0);
+
+    let stop = async |role| {
+        let path = host.path(&format!("containers/{WEB}/stop"));
+        host.served.ask("POST", &path, &[("authorization", &bearer(&session(role)))]).await.status.as_u16()
+    };
+    for done in 0.. {
+        match stop(Role::Exec).await {
+            204 => assert!(done < 1000, "there is no limit"),
+            status => break assert_eq!((status, done >= 300), (429, true)),
+        }
+    }
+    assert_eq!(stop(Role::Lifecycle).await, 204, "another token");
 }

@@ -9,8 +9,10 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, pause, sleep, timeout};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-use super::harness::{Served, Socket};
-use super::hosts::{HostOptions, MESH, TestHost, TestMesh, WEB, bearer, login, operator_key, terminal_protocols};
+use super::harness::Socket;
+use super::hosts::{
+    HostOptions, MESH, TestHost, TestMesh, WEB, bearer, login, operator_key, session, terminal_protocols,
+};
 
 async fn start() -> (TestHost, TestHost) {
     let mesh = TestMesh::default();
@@ -19,9 +21,9 @@ async fn start() -> (TestHost, TestHost) {
     (entry, acting)
 }
 
-async fn open(served: &Served, path: &str) -> Result<Socket, Error> {
-    let protocols = terminal_protocols(&operator_key(MESH).sign(&login(Role::Host)));
-    served.open(path, &[("sec-websocket-protocol", &protocols)]).await
+async fn open(host: &TestHost, path: &str) -> Result<Socket, Error> {
+    let protocols = terminal_protocols(&host.session(Role::Host));
+    host.served.open(path, &[("sec-websocket-protocol", &protocols)]).await
 }
 
 fn exec(host: &TestHost, query: &str) -> String {
@@ -53,7 +55,7 @@ fn result(message: &Bytes) -> Value {
 async fn people_type_into_a_program_and_see_its_output() {
     let (entry, acting) = start().await;
     for through in [&acting, &entry] {
-        let mut socket = open(&through.served, &exec(&acting, "tty=1&columns=80&rows=24")).await.expect("a terminal");
+        let mut socket = open(through, &exec(&acting, "tty=1&columns=80&rows=24")).await.expect("a terminal");
         send(&mut socket, b"\0hello").await;
         assert_eq!(next(&mut socket).await.expect("the echo"), &b"\x01hello"[..]);
         send(&mut socket, b"\x04{\"Width\":100,\"Height\":30}").await;
@@ -74,11 +76,11 @@ async fn people_type_into_a_program_and_see_its_output() {
 #[tokio::test]
 async fn the_exit_code_and_the_reason_of_a_failure_reach_the_client() {
     let (entry, acting) = start().await;
-    let mut socket = open(&entry.served, &exec(&acting, "command=exit&command=3")).await.expect("a terminal");
+    let mut socket = open(&entry, &exec(&acting, "command=exit&command=3")).await.expect("a terminal");
     let end = result(&next(&mut socket).await.expect("the result"));
     assert_eq!((&end["reason"], &end["details"]["causes"][0]["message"]), (&json!("NonZeroExitCode"), &json!("3")));
     let path = acting.path("containers/none/exec");
-    let mut socket = open(&entry.served, &path).await.expect("a WebSocket");
+    let mut socket = open(&entry, &path).await.expect("a WebSocket");
     let end = result(&next(&mut socket).await.expect("the result"));
     assert_eq!(end, json!({ "status": "Failure", "message": "there is no container none" }));
 }
@@ -86,11 +88,11 @@ async fn the_exit_code_and_the_reason_of_a_failure_reach_the_client() {
 #[tokio::test]
 async fn the_program_ends_when_the_client_or_the_entry_host_disappears() {
     let (entry, acting) = start().await;
-    let socket = open(&entry.served, &exec(&acting, "")).await.expect("a terminal");
+    let socket = open(&entry, &exec(&acting, "")).await.expect("a terminal");
     acting.fake.wait_for_programs(1).await;
     drop(socket);
     acting.fake.wait_for_programs(0).await;
-    let _socket = open(&entry.served, &exec(&acting, "")).await.expect("a terminal");
+    let _socket = open(&entry, &exec(&acting, "")).await.expect("a terminal");
     acting.fake.wait_for_programs(1).await;
     entry.served.task.abort();
     entry.served.stop.cancel();
@@ -108,7 +110,7 @@ async fn read(socket: &mut Socket, bytes: usize) {
 #[tokio::test]
 async fn a_client_that_acknowledges_no_output_stops_the_program() {
     let (entry, acting) = start().await;
-    let mut socket = open(&entry.served, &exec(&acting, "command=yes&window=50000")).await.expect("a terminal");
+    let mut socket = open(&entry, &exec(&acting, "command=yes&window=50000")).await.expect("a terminal");
     // The program writes 10,000 bytes at once.
     read(&mut socket, 50_000).await;
     let written = *acting.fake.written.borrow();
@@ -122,7 +124,7 @@ async fn a_client_that_acknowledges_no_output_stops_the_program() {
 #[tokio::test]
 async fn input_that_waits_for_the_program_does_not_block_its_output() {
     let (_entry, acting) = start().await;
-    let mut socket = open(&acting.served, &exec(&acting, "window=1000")).await.expect("a terminal");
+    let mut socket = open(&acting, &exec(&acting, "window=1000")).await.expect("a terminal");
     // The program echoes everything. The acknowledgements come after the input.
     echo_a_megabyte(&mut socket).await;
 }
@@ -150,7 +152,7 @@ async fn echo_a_megabyte(socket: &mut Socket) {
 #[tokio::test]
 async fn a_program_can_let_its_input_wait_for_hours() {
     let (_entry, acting) = start().await;
-    let mut socket = open(&acting.served, &exec(&acting, "command=sleep")).await.expect("a terminal");
+    let mut socket = open(&acting, &exec(&acting, "command=sleep")).await.expect("a terminal");
     acting.fake.wait_for_programs(1).await;
     pause(); // so the test does not have to wait
     let woken = async {
@@ -164,7 +166,7 @@ async fn a_program_can_let_its_input_wait_for_hours() {
 async fn a_program_that_does_not_read_its_input_ends_soon_after_the_client_has_left() {
     let (entry, acting) = start().await;
     for through in [&acting, &entry] {
-        let mut socket = open(&through.served, &exec(&acting, "command=sleep")).await.expect("a terminal");
+        let mut socket = open(through, &exec(&acting, "command=sleep")).await.expect("a terminal");
         acting.fake.wait_for_programs(1).await;
         for _ in 0..30 {
             send(&mut socket, &[0; 10_000]).await;
@@ -176,17 +178,17 @@ async fn a_program_that_does_not_read_its_input_ends_soon_after_the_client_has_l
 }
 
 /// Requests a terminal that is refused, with and without a WebSocket. Returns the status and the reason.
-async fn refusal(served: &Served, path: &str, role: Role) -> (u16, String) {
-    let token = operator_key(MESH).sign(&login(role));
+async fn refusal(host: &TestHost, path: &str, role: Role) -> (u16, String) {
+    let token = host.session(role);
     let protocols = terminal_protocols(&token);
-    let refused = match served.open(path, &[("sec-websocket-protocol", &protocols)]).await {
+    let refused = match host.served.open(path, &[("sec-websocket-protocol", &protocols)]).await {
         Err(Error::Http(response)) => {
             (response.status().as_u16(), Bytes::from(response.body().clone().expect("a body")))
         }
         other => panic!("{:?}", other.map(|_| "a terminal")),
     };
     // A page learns the reason only from this response, because browsers do not show why a WebSocket was refused.
-    let reply = served.ask("GET", path, &[("authorization", &bearer(&token))]).await;
+    let reply = host.served.ask("GET", path, &[("authorization", &bearer(&token))]).await;
     assert_eq!((reply.status.as_u16(), &reply.body), (refused.0, &refused.1));
     (refused.0, reply.json()["error"].as_str().expect("text").to_owned())
 }
@@ -196,10 +198,10 @@ async fn the_number_of_terminals_is_limited() {
     let (entry, acting) = start().await;
     let mut sockets = Vec::new();
     for _ in 0..12 {
-        sockets.push(open(&acting.served, &exec(&acting, "")).await.expect("a terminal"));
+        sockets.push(open(&acting, &exec(&acting, "")).await.expect("a terminal"));
     }
     for through in [&acting, &entry] {
-        let (status, reason) = refusal(&through.served, &exec(&acting, ""), Role::Host).await;
+        let (status, reason) = refusal(through, &exec(&acting, ""), Role::Host).await;
         assert_eq!((status, &*reason), (503, "b has 12 open terminals, which is the limit for one token; close one"));
     }
     drop(sockets);
@@ -210,14 +212,14 @@ async fn the_number_of_terminals_is_limited() {
 async fn a_page_can_find_out_why_a_terminal_was_refused() {
     let (entry, acting) = start().await;
     for through in [&acting, &entry] {
-        let ask = async |query, role| refusal(&through.served, &exec(&acting, query), role).await;
+        let ask = async |query, role| refusal(through, &exec(&acting, query), role).await;
         assert_eq!(ask("", Role::Logs).await.0, 403);
         assert_eq!(
             ask("rows=0", Role::Exec).await,
             (400, "rows=\"0\" is not valid; it is a positive number".to_owned())
         );
         // If everything else is right, a proxy may have removed the headers of the WebSocket.
-        let token = bearer(&operator_key(MESH).sign(&login(Role::Exec)));
+        let token = bearer(&through.session(Role::Exec));
         let response = through.served.ask("GET", &exec(&acting, ""), &[("authorization", &token)]).await;
         assert_eq!(response.status.as_u16(), 426);
         assert!(response.json()["error"].as_str().expect("text").contains("a proxy in between"));
@@ -228,7 +230,7 @@ async fn a_page_can_find_out_why_a_terminal_was_refused() {
 #[tokio::test(start_paused = true)]
 async fn an_idle_session_ends_after_a_warning() {
     let (_entry, acting) = start().await;
-    let mut socket = open(&acting.served, &exec(&acting, "tty=1")).await.expect("a terminal");
+    let mut socket = open(&acting, &exec(&acting, "tty=1")).await.expect("a terminal");
     acting.fake.wait_for_programs(1).await;
     let started = Instant::now();
     let warning = next(&mut socket).await.expect("a warning");
@@ -240,7 +242,7 @@ async fn an_idle_session_ends_after_a_warning() {
     acting.fake.wait_for_programs(0).await;
 
     // A program without a terminal may be silent for hours.
-    let mut socket = open(&acting.served, &exec(&acting, "")).await.expect("a session");
+    let mut socket = open(&acting, &exec(&acting, "")).await.expect("a session");
     let end = timeout(Duration::from_secs(3 * 3600), next(&mut socket)).await;
     assert!(end.is_err(), "{end:?}");
 }
@@ -248,7 +250,7 @@ async fn an_idle_session_ends_after_a_warning() {
 #[tokio::test]
 async fn clients_of_weave_scope_can_open_terminals_on_other_hosts() {
     let (entry, _acting) = start().await;
-    let token = bearer(&operator_key(MESH).sign(&login(Role::Exec)));
+    let token = bearer(&session(Role::Exec));
     let headers = [("authorization", &*token)];
     let control = |name: &str| format!("/api/control/peer-b/{WEB}%3B%3Ccontainer%3E/{name}");
     let opened = entry.served.ask("POST", &control("docker_exec_container"), &headers).await.json();

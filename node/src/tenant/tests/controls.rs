@@ -90,13 +90,7 @@ fn token_key(key: &OperatorKey) -> TokenKey {
 }
 
 fn lasting_token(key: &OperatorKey) -> String {
-    let login = TokenClaims {
-        id: AccessTokenId(1),
-        role: Role::Host,
-        expires: jiff::Timestamp::MAX,
-        hosts: vec![],
-        request: None,
-    };
+    let login = TokenClaims::new(AccessTokenId(1), Role::Host, jiff::Timestamp::MAX);
     token_key(key).sign(&login)
 }
 

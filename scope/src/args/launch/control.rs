@@ -3,12 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use access::Role;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 use clap::builder::FalseyValueParser;
+use hyper::header::HeaderName;
+use ipnet::IpNet;
 use node::{ControlConfig, PemCertificate, ProxyLogin};
 
 use crate::args::role::role;
+use crate::secret_file;
 
 /// Flags for controls and tokens.
 #[derive(Debug, Args)]
@@ -39,10 +42,15 @@ pub(crate) struct ControlArgs {
 
     /// Header in which a reverse proxy names the user who has logged in there, for example X-Forwarded-User
     ///
-    /// People who come through the proxy then need no token. Name the proxy with --trusted-proxy. The proxy must
+    /// People who come through the proxy then need no token. Name the proxy with --trusted-proxy: by its single
+    /// address, or by its network together with --proxy-secret-file. The proxy must
     /// remove this header from the requests of its clients.
     #[arg(long, value_name = "NAME", env = "SCOPE_PROXY_USER_HEADER", requires = "trusted_proxy", value_parser = header_name)]
-    pub(crate) proxy_user_header: Option<String>,
+    pub(crate) proxy_user_header: Option<HeaderName>,
+
+    /// File with a random text that the proxy sends in the header X-Scope-Proxy-Secret; `openssl rand -hex 32` creates one
+    #[arg(long, value_name = "FILE", env = "SCOPE_PROXY_SECRET_FILE", requires = "proxy_user_header")]
+    pub(crate) proxy_secret_file: Option<PathBuf>,
 
     /// Role of the users who have logged in at the reverse proxy
     #[arg(long = "proxy-level", visible_alias = "proxy-role", value_name = "ROLE", env = "SCOPE_PROXY_LEVEL", default_value_t = Role::View, value_parser = role())]
@@ -53,10 +61,10 @@ impl ControlArgs {
     /// The configuration of a peer without an operator key.
     ///
     /// # Errors
-    /// If the certificate or its key cannot be read.
-    pub(crate) fn config(&self) -> Result<ControlConfig> {
+    /// If the certificate or its key cannot be read, or if a login at one of the `proxies` would be unsafe.
+    pub(crate) fn config(&self, proxies: &[IpNet]) -> Result<ControlConfig> {
         let certificate = read_certificate(self.tls_cert.as_deref(), self.tls_key.as_deref())?;
-        let proxy_login = self.proxy_user_header.clone().map(|header| ProxyLogin { header, role: self.proxy_role });
+        let proxy_login = self.proxy_user_header.clone().map(|header| self.proxy_login(header, proxies)).transpose()?;
         Ok(ControlConfig {
             limit: self.controls,
             view_without_login: self.view_without_login,
@@ -64,6 +72,25 @@ impl ControlArgs {
             proxy_login,
             operator: None,
         })
+    }
+
+    fn proxy_login(&self, header: HeaderName, proxies: &[IpNet]) -> Result<ProxyLogin> {
+        let Some(path) = &self.proxy_secret_file else {
+            ensure!(
+                proxies.iter().any(|proxy| proxy.prefix_len() == proxy.max_prefix_len()),
+                "every machine and container in the network of --trusted-proxy could be any user: name the proxy by its single \
+                 address, or add --proxy-secret-file"
+            );
+            return Ok(ProxyLogin::new(header, self.proxy_role, None));
+        };
+        let flag = format!("--proxy-secret-file {}", secret_file::shown(path));
+        let text: String = secret_file::shared_secret(path).context(flag.clone())?;
+        let secret = text.trim();
+        ensure!(
+            secret.len() >= PROXY_SECRET_BYTES_MIN && secret.bytes().all(|byte| byte.is_ascii_graphic()),
+            "{flag} needs one word of at least {PROXY_SECRET_BYTES_MIN} characters: create it with `openssl rand -hex 32`"
+        );
+        Ok(ProxyLogin::new(header, self.proxy_role, Some(secret)))
     }
 }
 
@@ -76,15 +103,9 @@ pub(crate) fn read_certificate(certificate: Option<&Path>, key: Option<&Path>) -
     Ok(Some(PemCertificate { certificate: read(certificate, "--tls-cert")?, key: read(key, "--tls-key")? }))
 }
 
-/// Longest name of a header, in bytes.
-const HEADER_BYTES_MAX: usize = 100;
+/// Clients can try secrets without a limit, so a short one could be guessed.
+const PROXY_SECRET_BYTES_MIN: usize = 16;
 
-/// Parses the name of an HTTP header (RFC 9110, section 5.6.2).
-fn header_name(text: &str) -> std::result::Result<String, String> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
-    if (1..=HEADER_BYTES_MAX).contains(&text.len()) && text.bytes().all(is_allowed) {
-        Ok(text.to_owned())
-    } else {
-        Err("give the name of a header, as in `X-Forwarded-User`".to_owned())
-    }
+fn header_name(text: &str) -> std::result::Result<HeaderName, String> {
+    text.parse().map_err(|_| "give the name of a header, as in `X-Forwarded-User`".to_owned())
 }

@@ -4,18 +4,26 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use access::Role;
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use api::auth::{LoginLink, NewLogin};
 use api::client::{ApiRequest, LocalPeer};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use crate::client::map_address::{local_url, remote_url};
 
-/// Asks the peer on this host for a one-time code. The token ends at the time `valid` from now.
-pub(crate) async fn create_link(peer: &LocalPeer, role: Role, valid: Duration) -> Result<LoginLink> {
-    let valid = SignedDuration::try_from(valid).unwrap_or(SignedDuration::MAX);
-    let expires = Some(Timestamp::now().saturating_add(valid)?);
-    Ok(peer.json(ApiRequest::post("/api/logins", &NewLogin { role, expires })).await?)
+/// The request for a token that ends at the time `valid` from now.
+pub(crate) fn new_login(role: Role, valid: Duration, person: Option<String>) -> Result<NewLogin> {
+    Ok(NewLogin { role, expires: Some(end_of_token(valid)?), person })
+}
+
+/// The time at which a token ends that is valid from now on.
+pub(crate) fn end_of_token(valid: Duration) -> Result<Timestamp> {
+    Timestamp::now().checked_add(valid).context("the clock of this machine is wrong")
+}
+
+/// Asks the peer on this host for a one-time code.
+pub(crate) async fn create_link(peer: &LocalPeer, login: &NewLogin) -> Result<LoginLink> {
+    Ok(peer.json(ApiRequest::post("/api/logins", login)).await?)
 }
 
 /// A link that opens the page at `url` and logs in. Browsers do not send the part after `#` to servers, so the code is in no log.
@@ -25,19 +33,14 @@ pub(crate) fn link_at(url: &str, link: &LoginLink) -> String {
 
 /// Creates a link for browsers on this machine, and a link for browsers on other machines. Leaves out a link if these
 /// browsers cannot reach the page. Returns lines to print.
-pub(crate) async fn login_links(
-    peer: &LocalPeer,
-    address: SocketAddr,
-    role: Role,
-    valid: Duration,
-) -> Result<Vec<String>> {
+pub(crate) async fn login_links(peer: &LocalPeer, address: SocketAddr, login: &NewLogin) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     if let Some(url) = local_url(address) {
-        let code = create_link(peer, role, valid).await?;
+        let code = create_link(peer, login).await?;
         lines.push(format!("  on this machine:      {}", link_at(&url, &code)));
     }
     if let Some(url) = remote_url(address) {
-        let code = create_link(peer, role, valid).await?;
+        let code = create_link(peer, login).await?;
         lines.push(format!("  on another machine:   {}", link_at(&url, &code)));
         if let Some(fingerprint) = code.fingerprint {
             lines.push("If the browser warns about the certificate, compare its SHA-256 fingerprint:".to_owned());

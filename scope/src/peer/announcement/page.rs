@@ -9,7 +9,7 @@ use api::client::LocalPeer;
 use node::probe::host::is_in_container;
 
 use crate::args::{LaunchArgs, TOKEN_DURATION};
-use crate::auth::login::login_links;
+use crate::auth::login::{login_links, new_login};
 use crate::client::local_peer;
 use crate::client::map_address::urls;
 use crate::output::stdout::print_line;
@@ -62,7 +62,7 @@ impl PageAnnouncement {
         if !io::stdout().is_terminal() || is_in_container() || !local_peer::is_accessible(peer) {
             return print_line(format_args!("To {purpose}, log in with a link from `{command}`."));
         }
-        let lines = login_links(peer, address, self.limit, TOKEN_DURATION).await?;
+        let lines = login_links(peer, address, &new_login(self.limit, TOKEN_DURATION, peer.person.clone())?).await?;
         print_line(format_args!(
             "To {purpose}, log in with a link. Each works once, within 24 hours; `{command}` prints new ones:"
         ))?;

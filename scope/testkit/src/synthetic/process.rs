@@ -140,7 +140,7 @@ fn add_certificate(serve: &mut Command, directory: &Path) -> String {
 pub fn view_login() -> TokenClaims {
     let (id, expires) =
         (AccessTokenId(u64::from_le_bytes(random())), Timestamp::now() + SignedDuration::from_hours(24));
-    TokenClaims { id, role: Role::View, expires, hosts: Vec::new(), request: None }
+    TokenClaims::new(id, Role::View, expires)
 }
 
 impl TestTenant {

@@ -31,9 +31,9 @@ struct SimilarLines {
 
 impl Repetitions {
     /// Counts a line. Returns the lines to write now.
-    pub(super) fn combine(&mut self, line: AuditLine, is_refused: bool) -> Vec<AuditLine> {
+    pub(super) fn combine(&mut self, line: AuditLine) -> Vec<AuditLine> {
         let mut lines = self.end(self.0.len() >= KINDS_MAX);
-        let kind = (line.who.clone(), (!is_refused).then(|| (line.action, line.target.clone())));
+        let kind = (line.who.clone(), (!line.has_failed).then(|| (line.action, line.target.clone())));
         let similar = self.0.entry(kind);
         let similar = similar.or_insert_with(|| SimilarLines { since: Instant::now(), number: 0, last: line.clone() });
         similar.number += 1;

@@ -93,11 +93,11 @@ struct ClientProgress {
 impl TerminalSession {
     /// Runs the program until it ends or the client leaves.
     pub(super) async fn run(self, upgraded: Upgraded) {
-        let Self { api, client, wanted, host_access, options, permit, action, token_end } = self;
+        let Self { api, client, wanted, host_access, options, permit, mut action, token_end } = self;
         let (mut to_client, mut from_client) = websocket::open(upgraded, MESSAGE_BYTES_MAX).await.split();
         // In all cases, the program is killed before the client learns about the end.
         let end = tokio::select! {
-            end = converse(&api, wanted, host_access, &options, &mut to_client, &mut from_client) => end,
+            end = converse(&api, wanted, host_access, &options, &mut action, &mut to_client, &mut from_client) => end,
             reason = token_end.reached() => SessionEnd::Failed(reason.to_string()),
             () = options.end.cancelled() => SessionEnd::Left("the client has closed the pipe"),
             () = api.server.stop.cancelled() => SessionEnd::Failed("the peer is shutting down".to_owned()),
@@ -140,6 +140,7 @@ async fn converse(
     wanted: TerminalRequest,
     host_access: HostAccess,
     options: &TerminalOptions,
+    action: &mut AuditedAction,
     to_client: &mut SplitSink<Socket, Message>,
     from_client: &mut SplitStream<Socket>,
 ) -> SessionEnd {
@@ -149,6 +150,7 @@ async fn converse(
         Ok(Err(error)) => return SessionEnd::Failed(error.to_string()),
         Err(_) => return SessionEnd::Failed(format!("nothing has started within {} s", START_DEADLINE.as_secs())),
     };
+    action.record_start();
     let Terminal { input, output, session } = terminal;
     let now = Instant::now();
     let progress = ClientProgress { heard: now, typed: now, processed: 0, is_input_waiting: false };

@@ -1,0 +1,52 @@
+//! `scope login revoke`.
+
+use access::TOKEN_DURATION_MAX;
+use anyhow::{Context as _, Result};
+use api::auth::Revocation;
+use api::client::ApiRequest;
+use api::peers::PeerReport;
+use node::RevokedTokens;
+
+use super::all_hosts::ask_all;
+use super::links::end_of_token;
+use super::list::tokens_of;
+use crate::args::RevokeArgs;
+use crate::client::host_requests::{HostRequests, new_token_id, token_key};
+use crate::output::stdout::print_line;
+
+const ROUTE: &str = "/api/logins/revoked";
+
+/// Revokes tokens on this host or, with the operator key, on all hosts.
+pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
+    let requests = HostRequests::new(&args.reach).await?;
+    let (peer, id) = (&requests.peer, args.id.map_or_else(new_token_id, Ok)?);
+    // This command does not know when the token expires, so it gives the latest possible time.
+    let expires = end_of_token(TOKEN_DURATION_MAX)?;
+    let request = ApiRequest::post(ROUTE, &Revocation { id, expires: Some(expires), all: args.all });
+    let done = if args.all { "All tokens are revoked".to_owned() } else { format!("Token {id} is revoked") };
+    let Some(key) = args.reach.key.read()? else {
+        peer.send(request).await?;
+        // Version 0.1.0 has no list, and ignores `all`.
+        let known = tokens_of(&requests, &requests.about.id).await.context("cannot confirm the revocation")?;
+        print_line(format_args!("{done} on this host."))?;
+        return match known.iter().find(|token| token.id == id) {
+            Some(token) if !token.by_operator => Ok(()),
+            None if !args.all => {
+                print_line("This host has never seen it: check the ID, and add --key to reach all hosts.")
+            }
+            _ => print_line("To reach all hosts, add --key."),
+        };
+    };
+    let statement = if args.all { RevokedTokens::statement_for_all } else { RevokedTokens::statement };
+    let request = ApiRequest { token: Some(token_key(&key).sign(&statement(id, expires))), ..request };
+    peer.send(request.clone()).await?;
+    let hosts = ask_all(peer, async |host: &PeerReport| {
+        if !host.is_self {
+            peer.send(ApiRequest { path: format!("{ROUTE}/{}", host.id), ..request.clone() }).await?;
+        }
+        Ok(())
+    })
+    .await?;
+    print_line(format_args!("{done} on {}.", hosts.share()))?;
+    hosts.check().context("the revocation is not complete, so repeat this command later")
+}

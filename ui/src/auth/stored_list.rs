@@ -1,0 +1,56 @@
+//! A list in a file of JSON.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rustix::fs::OFlags;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// The file, and whether the last write has failed. A writer holds the lock. The default stores nothing.
+#[derive(Clone, Debug, Default)]
+pub(super) struct StoredList(Option<Arc<Mutex<(PathBuf, bool)>>>);
+
+impl StoredList {
+    pub(super) fn at(file: PathBuf) -> Self {
+        Self(Some(Arc::new(Mutex::new((file, false)))))
+    }
+
+    /// Without the file, the list is empty.
+    pub(super) fn read<T: DeserializeOwned>(&self) -> io::Result<Vec<T>> {
+        match self.0.as_ref().map(|file| fs::read(&file.lock().0)) {
+            Some(Ok(bytes)) => Ok(serde_json::from_slice(&bytes)?),
+            Some(Err(error)) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Writes a new file and then replaces the old one, so that a crash or a power failure leaves a complete list. Calls `list` after it
+    /// has taken the lock, so that the last writer writes the newest list.
+    pub(super) fn write<T: Serialize>(&self, list: impl FnOnce() -> Vec<T>) -> io::Result<()> {
+        let Some(file) = &self.0 else { return Ok(()) };
+        let (file, is_behind) = &mut *file.lock();
+        *is_behind = true;
+        let (new, bytes) = (file.with_extension("new"), serde_json::to_vec(&list())?);
+        let on_disk = OFlags::DSYNC.bits().cast_signed();
+        let mut options = OpenOptions::new();
+        options
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o600)
+            .custom_flags(on_disk)
+            .open(&new)?
+            .write_all(&bytes)?;
+        fs::rename(&new, file).map(|()| *is_behind = false)
+    }
+
+    /// Whether the last write has failed. Waits for a write in progress.
+    pub(super) fn is_behind(&self) -> bool {
+        self.0.as_ref().is_some_and(|file| file.lock().1)
+    }
+}
