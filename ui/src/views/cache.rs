@@ -1,5 +1,8 @@
 //! Cache of rendered views for plain HTTP requests, without WebSocket. A cached view is updated when it is requested
 //! again. Only the hosts that changed are rendered again, so polling is cheap.
+//!
+//! A render holds the lock of its view, or that of the report, for up to seconds. So the methods that render must run in
+//! [`RenderLimiter::run`](crate::server::render_limiter::RenderLimiter::run). Async code may call only `cluster`, `version` and `sweep`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -229,16 +232,21 @@ impl ViewCache {
         Some((cluster.version(), EdgeDetail::of_view(&kept.view, &cluster, &source, &target, fetched)?))
     }
 
-    /// Removes views that have not been used for [`VIEW_IDLE_MAX`], and the report if it is old.
+    /// Removes views that have not been used for [`VIEW_IDLE_MAX`], and the report if it is old. It leaves locked parts to the next
+    /// sweep, because its task also accepts the connections.
     pub(crate) fn sweep(&self) {
-        self.slots.lock().retain(|_, slot| slot.used.elapsed() < VIEW_IDLE_MAX);
-        self.report.lock().sweep();
+        if let Some(mut slots) = self.slots.try_lock() {
+            slots.retain(|_, slot| slot.used.elapsed() < VIEW_IDLE_MAX);
+        }
+        if let Some(mut report) = self.report.try_lock() {
+            report.sweep();
+        }
     }
 
     /// Removes the texts that clients share. They contain ages, which are wrong after the time has jumped.
-    pub(crate) fn forget_texts(&self) {
-        *self.report.lock() = RecentJson::default();
-        for slot in self.slots.lock().values() {
+    pub(crate) fn forget_texts(&mut self) {
+        *self.report.get_mut() = RecentJson::default();
+        for slot in self.slots.get_mut().values() {
             let mut kept = slot.kept.lock();
             (kept.nodes, kept.edges) = Default::default();
         }
@@ -289,5 +297,29 @@ impl Serialize for NodesById<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let nodes = self.nodes.iter().map(|node| (&node.id, Summary::of(node, self.cluster, self.now)));
         serializer.collect_map(nodes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use prometheus_client::registry::Registry;
+
+    use super::*;
+    use crate::PeerAbout;
+
+    #[test]
+    fn the_methods_for_async_code_do_not_wait_for_a_render() {
+        let about = PeerAbout { id: "peer-a".into(), hostname: "a".into(), version: "1" };
+        let metrics = Arc::new(HttpMetrics::new(Registry::default(), &about));
+        let cache = Arc::new(ViewCache::new(watch::channel(Cluster::default()).1, metrics, VIEWS_MAX));
+        let view = cache.slot(ViewKind::Containers, ViewOptions::default());
+        let _rendering = (view.lock(), cache.report.lock(), cache.slots.lock());
+        let (shared, (done, result)) = (cache.clone(), std::sync::mpsc::channel());
+        std::thread::spawn(move || {
+            shared.sweep();
+            done.send(shared.cluster().version() == shared.version())
+        });
+        // The limit only turns a deadlock into a failure.
+        assert_eq!(result.recv_timeout(Duration::from_secs(60)), Ok(true));
     }
 }
