@@ -63,6 +63,8 @@ impl Meaning {
             // The hash of a password is enough to guess the password. Keys and tokens are too long for this.
             b"checksum" | b"digest" | b"md" | b"sha" if meaning >= Self::Secret && is_guessable => meaning,
             b"auth" if !previous.is_empty() => Self::Secret, // `BASIC_AUTH`
+            b"pin" => Self::Password,
+            b"root" if previous == b"db" => Self::Password,
             _ if IS_PROPERTY.contains(last) => Self::Public,
             _ => meaning,
         }
@@ -116,7 +118,7 @@ fn stem(word: &[u8]) -> &[u8] {
 
 /// The meaning that a single word gives to a name. `is_alone` is true if the name has no other words.
 fn noun(word: &[u8], is_alone: bool) -> Meaning {
-    const PASSWORDS: [&[u8]; 5] = [b"password", b"passwd", b"passphrase", b"passcode", b"mnemonic"];
+    const PASSWORDS: [&[u8]; 4] = [b"passw", b"passphrase", b"passcode", b"mnemonic"];
     const NO_PASSWORDS: [&[u8]; 10] = [
         b"bypass",
         b"compass",
@@ -132,7 +134,7 @@ fn noun(word: &[u8], is_alone: bool) -> Meaning {
     const NO_KEYS: [&[u8]; 7] = [b"donkey", b"hockey", b"hotkey", b"jockey", b"monkey", b"turkey", b"whiskey"];
     let contains = |part: &[u8]| word.windows(part.len()).any(|window| window == part);
     match word {
-        b"pw" | b"psk" | b"cred" | b"phrase" | b"seedphrase" => Meaning::Password,
+        b"pw" | b"passw" | b"pincode" | b"dbroot" | b"psk" | b"cred" | b"phrase" | b"seedphrase" => Meaning::Password,
         b"key" if is_alone => Meaning::Doubtful,
         b"auth" | b"code" | b"otp" | b"seed" | b"session" | b"sessid" | b"sid" => Meaning::Doubtful,
         b"authorization" | b"basicauth" | b"masterauth" | b"bearer" | b"jwt" | b"pepper" | b"salt" | b"sig"
