@@ -34,8 +34,8 @@ pub use membership::{Membership, ServiceConfig};
 pub use network::MeshConfig;
 pub use probe;
 pub use probes::ProbeConfig;
-pub use redaction::Redaction;
 pub use topology::demo::CONTAINERS_MAX as DEMO_CONTAINERS_MAX;
+pub use topology::model::redaction::Redaction;
 pub use ui::{Access, EmbedOrigin, ProxyLogin, RevokedTokens, has_page};
 
 use std::io;

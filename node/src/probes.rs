@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{SourceState, SourceStatus};
 
-use crate::Redaction;
+use crate::{Redaction, redaction};
 
 /// Which sources of facts a peer reads, and where it finds them.
 #[derive(Clone, Debug)]
@@ -70,7 +70,7 @@ pub(crate) fn start(
     let updates = if config.redaction == Redaction::default() {
         updates
     } else {
-        let (updates, redacting) = config.redaction.in_front_of(updates);
+        let (updates, redacting) = redaction::in_front_of(updates, config.redaction);
         tasks.spawn(stop.clone().run_until_cancelled_owned(redacting).map(|_| Ok(())));
         updates
     };

@@ -10,6 +10,7 @@ pub mod image_name;
 pub(crate) mod key;
 pub(crate) mod liveness;
 pub mod metrics;
+pub mod redaction;
 pub mod rfc3339;
 pub mod services;
 pub mod units;

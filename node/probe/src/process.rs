@@ -32,7 +32,7 @@ use topology::model::fact::{Container, Fact};
 use topology::model::metrics::MetricBlock;
 use topology::{ContainerId, FactKey};
 
-pub use display_name::{COMMAND_LINE_BYTES_MAX, NAME_BYTES_MAX};
+pub use display_name::COMMAND_LINE_BYTES_MAX;
 pub use living_thread::living_thread;
 pub use scan::{Config, ProcessScanResult, ProcessScanner};
 pub use stat::ProcessStat;

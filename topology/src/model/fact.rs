@@ -411,6 +411,9 @@ pub struct Process {
 }
 
 impl Process {
+    /// Maximum length of a name, in bytes. A daemon can replace its arguments with a title of any length.
+    pub const NAME_BYTES_MAX: usize = 64;
+
     /// A process of which only the id is known.
     #[must_use]
     pub fn new(id: ProcessId) -> Self {

@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 
+use topology::model::fact::Process;
+
 use crate::limits::shortened;
 use crate::secrets::masked;
 
-/// Maximum length of a name, in bytes. A daemon can replace its arguments with a title of any length.
-pub const NAME_BYTES_MAX: usize = 64;
+const NAME_BYTES_MAX: usize = Process::NAME_BYTES_MAX;
 
 /// Maximum length of a command line, in bytes.
 pub const COMMAND_LINE_BYTES_MAX: usize = 4096;

@@ -1,0 +1,140 @@
+//! Removes environment variables, arguments and labels from facts.
+//!
+//! The patterns in this file name every fact and every field. A new one does not compile until somebody decides whether it can
+//! contain such a text.
+
+use std::collections::BTreeMap;
+
+use super::fact::{Container, Fact, Image, OmittedEntries, Process};
+
+/// The texts to remove. The default removes nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Redaction {
+    /// Names and values of the environment variables of containers.
+    pub env: bool,
+    /// Command lines of processes and containers. A process keeps only the name of its program.
+    pub args: bool,
+    /// Labels of containers and images. The name of a container can still show its pod or its Compose project.
+    pub labels: bool,
+}
+
+impl Redaction {
+    /// Removes all three kinds of texts.
+    pub const ALL: Self = Self { env: true, args: true, labels: true };
+
+    /// Removes the texts from a fact.
+    pub fn redact_fact(self, fact: &mut Fact) {
+        match fact {
+            Fact::Container(container) => self.redact_container(container),
+            Fact::Image(image) => self.redact_image(image),
+            Fact::Process(process) => self.redact_process(process),
+            // These facts come from the kernel, from DNS and from the settings of a peer.
+            Fact::Host(_)
+            | Fact::Listener(_)
+            | Fact::Flow(_)
+            | Fact::Namespace(_)
+            | Fact::RemoteName(_)
+            | Fact::Services(_)
+            | Fact::Summary(_)
+            | Fact::Status(_) => {}
+        }
+    }
+
+    fn redact_container(self, container: &mut Container) {
+        let Container {
+            command,
+            labels,
+            env,
+            omitted: OmittedEntries { labels: more_labels, env: more_env, networks: _, ports: _, mounts: _, tags: _ },
+            id: _,
+            name: _,
+            image: _,
+            image_id: _,
+            created_at: _,
+            started_at: _,
+            state: _,
+            health: _,
+            oom_killed: _,
+            restart_count: _,
+            hostname: _,
+            network_mode: _,
+            networks: _,
+            ports: _,
+            mounts: _,
+            runtime: _,
+            user: _,
+            init_pid: _,
+        } = container;
+        if self.env {
+            (*env, *more_env) = (BTreeMap::new(), 0);
+        }
+        if self.args {
+            *command = String::new();
+        }
+        if self.labels {
+            (*labels, *more_labels) = (BTreeMap::new(), 0);
+        }
+    }
+
+    fn redact_image(self, image: &mut Image) {
+        let Image { labels, omitted, id: _, tags: _, size_bytes: _ } = image;
+        if self.labels {
+            (*labels, omitted.labels) = (BTreeMap::new(), 0);
+        }
+    }
+
+    fn redact_process(self, process: &mut Process) {
+        let Process {
+            name,
+            command_line,
+            id: _,
+            parent: _,
+            container: _,
+            user: _,
+            threads: _,
+            netns: _,
+            open_files_max: _,
+        } = process;
+        if self.args {
+            *name = program_name(name, &std::mem::take(command_line)).to_owned();
+        }
+    }
+}
+
+/// The name of a process without any part of its arguments.
+///
+/// The usual name is not safe. A process can replace its arguments with one title, such as `sshd: anna@pts/0` or
+/// `node app.js --dir=/a/b`. The usual name is then the whole title, or its end. Only the first word always names the program.
+fn program_name<'a>(name: &'a str, command_line: &'a str) -> &'a str {
+    let first_word = |text: &'a str| text.split(' ').next().unwrap_or_default();
+    let program = match first_word(command_line) {
+        // The name is from the kernel. It can still be the beginning of a title.
+        "" => first_word(name),
+        path => path.rsplit('/').next().unwrap_or_default(),
+    };
+    // A login shell begins with a dash.
+    let program = program.trim_start_matches('-').trim_end_matches(':');
+    &program[..program.floor_char_boundary(Process::NAME_BYTES_MAX)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_keeps_only_the_name_of_its_program() {
+        // Columns: the usual name, the command line, the name without arguments.
+        let cases = [
+            ("python3", "/usr/bin/python3 app.py", "python3"),
+            ("bash", "-bash", "bash"),
+            ("sshd: anna@pts/0", "sshd: anna@pts/0", "sshd"),
+            ("private", "node app.js --dir=/srv/private", "node"),
+            ("private", "/proc/self/exe --dir=/srv/private", "exe"),
+            ("npm run private", "", "npm"),
+            ("[kworker/0:1]", "", "[kworker/0:1]"),
+        ];
+        for (name, command_line, want) in cases {
+            assert_eq!(program_name(name, command_line), want, "{command_line:?}");
+        }
+    }
+}
