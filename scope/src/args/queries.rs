@@ -135,6 +135,12 @@ pub(crate) struct ExportArgs {
     #[arg(value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 
+    /// Leave out environment variables, arguments and labels
+    ///
+    /// Names of containers, images, programs, users and hosts stay in the file, and so do addresses and the paths of mounts.
+    #[arg(long)]
+    pub(crate) redact: bool,
+
     /// Replace the file if it exists
     #[arg(long)]
     pub(crate) force: bool,

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use api::client::{ApiRequest, LocalPeer};
+use api::past::REDACTED_HEADER;
 use http_body_util::BodyExt as _;
 use hyper::Method;
 use hyper::body::Body as _;
@@ -32,18 +33,18 @@ pub(crate) fn export(args: &ExportArgs) -> Result<ExitCode> {
     let peer = local_peer::find(&args.running)?;
     let default_name = || jiff::Timestamp::now().strftime("scope-%Y%m%dT%H%M%SZ.sqlite").to_string().into();
     let target = args.file.clone().unwrap_or_else(default_name);
-    let path = format!("/api/history/export?from={}{}", args.from, parameter("to", args.to));
     block_on(async {
         let ended = end_signal()?;
         let mut file = PartialFile::create(&target, args.force)?;
         let bytes = tokio::select! {
-            bytes = download(&peer, path, &mut file.file) => bytes?,
+            bytes = download(&peer, args, &mut file.file) => bytes?,
             code = ended => return Ok(u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from)),
         };
         file.finish()?;
         print_line(target.display())?;
+        let except = if args.redact { " except variables, arguments and labels" } else { "" };
         note(&format!(
-            "wrote {}, with all that the map shows of all hosts; `scope show FILE` opens it",
+            "wrote {}, with all that the map shows of all hosts{except}; `scope show FILE` opens it",
             whole_size(bytes)
         ));
         Ok(ExitCode::SUCCESS)
@@ -51,10 +52,16 @@ pub(crate) fn export(args: &ExportArgs) -> Result<ExitCode> {
 }
 
 /// Writes the response to `file`. Returns its size.
-async fn download(peer: &LocalPeer, path: String, file: &mut File) -> Result<u64> {
+async fn download(peer: &LocalPeer, args: &ExportArgs, file: &mut File) -> Result<u64> {
     let progress = ProgressLine { is_shown: io::stderr().is_terminal() };
     progress.show("The peer writes the file …");
-    let mut body = peer.send(ApiRequest::new(Method::GET, path)).await?.into_body();
+    let path = format!("/api/history/export?from={}{}&redact={}", args.from, parameter("to", args.to), args.redact);
+    let response = peer.send(ApiRequest::new(Method::GET, path)).await?;
+    ensure!(
+        !args.redact || response.headers().get(REDACTED_HEADER).is_some_and(|value| value == "true"),
+        "the running peer is too old for --redact: restart it with this version of scope"
+    );
+    let mut body = response.into_body();
     let (total, mut received) = (body.size_hint().exact(), 0);
     while let Some(frame) = timeout(SILENCE_MAX, body.frame()).await.context("the peer stopped responding")? {
         let frame = frame.context("the peer has not sent the whole file; its log may say why")?;

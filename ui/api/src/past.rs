@@ -5,6 +5,9 @@ use topology::model::rfc3339;
 use topology::{MetricSample, Timestamp};
 use utoipa::ToSchema;
 
+/// Header of an export: `true` if it is redacted. Release 0.1.0 ignores the parameter `redact`, and does not send this header.
+pub const REDACTED_HEADER: &str = "x-scope-redacted";
+
 /// A period of time.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Period {

@@ -25,7 +25,7 @@ use crate::host_api::error::HostApiError;
 use crate::host_api::terminal::IDLE_MAX;
 use crate::http::PLAIN_TEXT;
 use crate::http::error::{ApiError, bad_parameter};
-use crate::http::params::Params;
+use crate::http::params::{Params, flag};
 use crate::http::source::RequestConnection;
 use crate::server::clock::token_time;
 
@@ -106,11 +106,6 @@ fn since(query: &Params, now: i64) -> Result<i64, ApiError> {
     let expected = "it is a time in seconds since 1970, or a negative number of seconds before now";
     let since = number::<i64>(query, "since", expected)?.unwrap_or_default();
     Ok(if since < 0 { now.saturating_add(since).max(1) } else { since })
-}
-
-/// Whether the query contains a flag, as in `?follow`, `?follow=1` or `?follow=true`.
-pub(crate) fn flag(Params(query): &Params, name: &str) -> bool {
-    query.get(name).is_some_and(|value| !["0", "false"].contains(&value.as_str()))
 }
 
 fn number<T: FromStr>(

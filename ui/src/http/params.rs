@@ -31,6 +31,11 @@ pub(crate) fn query_of(uri: &Uri) -> BTreeMap<String, String> {
     Query::try_from_uri(uri).map(|Query(params)| params).unwrap_or_default()
 }
 
+/// Whether the query contains a flag, as in `?follow`, `?follow=1` or `?follow=true`.
+pub(crate) fn flag(Params(query): &Params, name: &str) -> bool {
+    query.get(name).is_some_and(|value| !["0", "false"].contains(&value.as_str()))
+}
+
 /// The parameters in a path.
 pub(crate) fn path_parameters<T>(path: Result<Path<T>, PathRejection>) -> Result<T, ApiError> {
     path.map(|Path(taken)| taken).map_err(|rejection| RequestError::BadPath(rejection.body_text()).into())

@@ -12,10 +12,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::past::REDACTED_HEADER;
 use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::State;
-use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, TryStreamExt as _, stream};
 use history::recording::{ExportError, Recording};
@@ -24,6 +25,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 use topology::Timestamp;
+use topology::model::redaction::Redaction;
 
 use super::{PastError, Period};
 use crate::auth::Caller;
@@ -31,7 +33,7 @@ use crate::auth::audit::AuditedAction;
 use crate::http::client::Client;
 use crate::http::error::ApiError;
 use crate::http::fair_limit::{FairLimit, Permit};
-use crate::http::params::Params;
+use crate::http::params::{Params, flag};
 use crate::http::shared_params::Between;
 use crate::http::source::RequestConnection;
 use crate::past::PastApi;
@@ -91,27 +93,34 @@ impl Exports {
 }
 
 /// A period of the recording as one file, for `scope show`.
-#[utoipa::path(get, path = "/api/history/export", params(Between), responses((status = 200, content_type = "application/vnd.sqlite3")))]
+#[utoipa::path(get, path = "/api/history/export", responses((status = 200, content_type = "application/vnd.sqlite3")),
+    params(Between, ("redact" = Option<bool>, Query, description = "Leaves out environment variables, arguments and labels.")))]
 pub(crate) async fn serve(
     State(api): State<Arc<PastApi>>,
     Extension(connection): Extension<RequestConnection>,
     caller: Caller,
-    Params(query): Params,
+    params: Params,
 ) -> Result<Response, ApiError> {
     let (past, response_at) = (api.past()?, Instant::now() + RESPONSE_AFTER);
-    let period = Period::parse(&query, api.server.clock.now())?;
+    let period = Period::parse(&params.0, api.server.clock.now())?;
+    let is_redacted = flag(&params, "redact");
+    let redaction = if is_redacted { Redaction::ALL } else { Redaction::default() };
     let exports = past.exports.as_ref().ok_or(PastError::NoExportDirectory)?;
     let permit = exports.permit(caller.client, connection.end).await?;
     let from = period.from.map_or("the start".to_owned(), |from| from.to_string());
     let action = AuditedAction::new(&api.auth, &caller, "export", &format!("from {from} to {}", period.to))?;
     let (recording, directory) = (past.recording.clone(), exports.directory.clone());
     let mut writing = spawn_blocking(move || {
-        let written = write(&recording, period, &directory);
+        let written = write(&recording, period, redaction, &directory);
         let _ = fs::remove_dir_all(&directory);
         action.record(written).map(|(file, bytes)| ExportedFile { file, bytes, _permit: permit })
     });
     let disposition = format!("attachment; filename=\"{}\"", file_name(period.to));
-    let headers = [(CONTENT_TYPE, "application/vnd.sqlite3".to_owned()), (CONTENT_DISPOSITION, disposition)];
+    let headers = [
+        (CONTENT_TYPE, "application/vnd.sqlite3".to_owned()),
+        (CONTENT_DISPOSITION, disposition),
+        (HeaderName::from_static(REDACTED_HEADER), is_redacted.to_string()),
+    ];
     if let Ok(written) = timeout_at(response_at, &mut writing).await {
         let file = written.map_err(failed)??;
         return Ok((headers, [(CONTENT_LENGTH, file.bytes)], Body::from_stream(file.parts())).into_response());
@@ -121,7 +130,12 @@ pub(crate) async fn serve(
 }
 
 /// Writes the file and opens it. Also returns its size.
-fn write(recording: &Recording, period: Period, directory: &Path) -> Result<(File, u64), PastError> {
+fn write(
+    recording: &Recording,
+    period: Period,
+    redaction: Redaction,
+    directory: &Path,
+) -> Result<(File, u64), PastError> {
     let status = recording.status();
     let from = period.start(status.from);
     DirBuilder::new().mode(0o700).create(directory).map_err(failed)?;
@@ -131,7 +145,7 @@ fn write(recording: &Recording, period: Period, directory: &Path) -> Result<(Fil
         return Err(PastError::NoSpace { needed_mib: needed.div_ceil(1 << 20) });
     }
     let path = directory.join("export");
-    recording.export(from, period.to, &path).map_err(|error| match error {
+    recording.export(from, period.to, redaction, &path).map_err(|error| match error {
         ExportError::Empty { .. } => PastError::EmptyPeriod,
         error => failed(error),
     })?;

@@ -12,6 +12,7 @@ use topology::cluster::ClusterWriter;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::fact::Fact;
 use topology::model::graph::FactChange;
+use topology::model::redaction::Redaction;
 use topology::model::usage::FlowUsage;
 use topology::{HostId, Timestamp};
 
@@ -86,7 +87,7 @@ pub(super) fn record(version: &Path) {
         relations.observe(now, &writer.cluster(), usage);
         recording.commit(now).and(relations.commit(now)).expect("the source code is writable");
     }
-    recording.export(START, END, &version.join(EXPORT)).expect("the source code is writable");
+    recording.export(START, END, Redaction::default(), &version.join(EXPORT)).expect("the source code is writable");
     drop((recording, relations));
     write_json(&version.join(CONTENT), &content(version));
 }

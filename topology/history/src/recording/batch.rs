@@ -2,7 +2,10 @@
 
 use std::ops::Range;
 
+use topology::model::redaction::Redaction;
+
 use super::bytes::{self, Reader, put_bytes, put_signed};
+use super::entries;
 use super::pending::{PendingRun, Row};
 use super::schema::Offset;
 
@@ -26,9 +29,7 @@ impl BatchWriter {
             self.first = run.last;
         }
         self.last = run.last;
-        put_signed(&mut self.records, stay);
-        put_signed(&mut self.records, self.last - self.first);
-        put_bytes(&mut self.records, entries);
+        put_record(&mut self.records, stay, self.last - self.first, entries);
         if self.records.len() >= BATCH_BYTES {
             self.finish(run);
         }
@@ -66,4 +67,19 @@ pub(super) fn read(batch: &[u8]) -> impl Iterator<Item = Record> {
         let end = batch.len() - reader.0.len();
         Some(Record { stay, delay, entries: end - length..end })
     })
+}
+
+/// A batch without some texts in its facts.
+pub(super) fn redacted(batch: &[u8], redaction: Redaction) -> Vec<u8> {
+    let mut redacted = Vec::new();
+    for record in read(batch) {
+        put_record(&mut redacted, record.stay, record.delay, &entries::redacted(&batch[record.entries], redaction));
+    }
+    redacted
+}
+
+fn put_record(batch: &mut Vec<u8>, stay: i64, delay: i64, entries: &[u8]) {
+    put_signed(batch, stay);
+    put_signed(batch, delay);
+    put_bytes(batch, entries);
 }

@@ -1,7 +1,7 @@
 //! Copies a period of the recording into a file of its own, and opens such a file.
 //!
-//! Rows are copied as they are. So the file also has the snapshots and records before the period that its first moment needs, and
-//! the rest of the batch at its end.
+//! Whole rows are copied. So the file also has the snapshots and records before the period that its first moment needs, and
+//! the rest of the batch at its end. A row is redacted before it is written, so the free pages of the file have no removed texts.
 
 use std::path::{Path, PathBuf};
 
@@ -9,12 +9,14 @@ use parking_lot::Mutex;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params_from_iter};
 use topology::Timestamp;
+use topology::model::redaction::Redaction;
 
+use super::bytes::{self, PLAIN_BYTES_MAX, Unpacker};
 use super::retention::FirstRows;
 use super::schema::{self, Position};
 use super::store::Store;
 use super::timeline::{Run, Timeline};
-use super::{Recording, SCHEMA};
+use super::{Recording, SCHEMA, batch, entries};
 use crate::database::{Database, DatabaseError, PortableFile};
 
 /// Number of rows that are copied at once. The recorder can take the lock between two such steps.
@@ -58,17 +60,17 @@ struct Rows {
 }
 
 impl Recording {
-    /// Writes the moments from `from` to `to` into a new file that only its owner can read.
+    /// Writes the moments from `from` to `to` into a new file that only its owner can read. Leaves out the texts of `redaction`.
     ///
     /// # Errors
     /// [`ExportError`], also if the file exists. No new file remains after an error.
-    pub fn export(&self, from: Timestamp, to: Timestamp, path: &Path) -> Result<(), ExportError> {
+    pub fn export(&self, from: Timestamp, to: Timestamp, redaction: Redaction, path: &Path) -> Result<(), ExportError> {
         let timeline = self.store().query(to, |_, timeline| Ok(timeline))?;
         let mut file = Database::create_portable(path, &SCHEMA)?;
         let mut periods = timeline.runs.iter().filter_map(|run| run.within(from, to));
         let copied = periods.try_fold(false, |has_moments, period| {
             let (first, last) = (period.run.position(period.from), period.run.position(period.to));
-            Ok(self.copy_run(&Run { first, last, ..period.run.clone() }, &mut file)? || has_moments)
+            Ok(self.copy_run(&Run { first, last, ..period.run.clone() }, redaction, &mut file)? || has_moments)
         });
         let result = copied.and_then(|has_moments| has_moments.then_some(()).ok_or(ExportError::Empty { from, to }));
         result.inspect_err(|_| _ = std::fs::remove_file(path))
@@ -85,9 +87,9 @@ impl Recording {
     }
 
     /// Returns `false` if the size limit has deleted all these moments in the meantime.
-    fn copy_run(&self, run: &Run, file: &mut PortableFile) -> Result<bool, DatabaseError> {
+    fn copy_run(&self, run: &Run, redaction: Redaction, file: &mut PortableFile) -> Result<bool, DatabaseError> {
         let needed = self.store().database.read(|connection| needed_rows(connection, run))?;
-        needed.into_iter().try_for_each(|rows| self.copy_rows(rows, file))?;
+        needed.into_iter().try_for_each(|rows| self.copy_rows(rows, redaction, file))?;
         // A deletion keeps the rows that later moments need. So the copy is complete from the current beginning of the run.
         let sql = "SELECT max(first, ?1) FROM runs WHERE start = ?2 AND first <= ?3";
         let find = |it: &Connection| it.query_row(sql, [run.first, run.start, run.last], |row| row.get(0)).optional();
@@ -97,9 +99,12 @@ impl Recording {
         Ok(true)
     }
 
-    fn copy_rows(&self, mut rows: Rows, file: &mut PortableFile) -> Result<(), DatabaseError> {
+    fn copy_rows(&self, mut rows: Rows, redaction: Redaction, file: &mut PortableFile) -> Result<(), DatabaseError> {
         loop {
-            let values = self.store().database.read(|connection| rows.read_first(connection))?;
+            let mut values = self.store().database.read(|connection| rows.read_first(connection))?;
+            if redaction != Redaction::default() {
+                values.iter_mut().for_each(|row| rows.redact(row, redaction));
+            }
             file.write(|connection| values.iter().try_for_each(|row| rows.insert(connection, row)))?;
             match values.get(ROWS_AT_ONCE - 1).and_then(|row| row.first()) {
                 Some(Value::Integer(key)) if *key < rows.range[1] => rows.range[0] = key + 1,
@@ -143,6 +148,21 @@ impl Rows {
         ))?;
         let columns = statement.column_count();
         statement.query_map(*range, |row| (0..columns).map(|column| row.get(column)).collect())?.collect()
+    }
+
+    fn redact(&self, row: &mut [Value], redaction: Redaction) {
+        let redacted = match self.table {
+            "snapshots" => entries::redacted,
+            "log" => batch::redacted,
+            // The other tables have only numbers, IDs and the names of hosts.
+            _ => return,
+        };
+        for value in row {
+            let Value::Blob(packed) = value else { continue };
+            // A damaged blob becomes an empty one, which readers also treat as damaged.
+            let plain = Unpacker::new(PLAIN_BYTES_MAX).unpack(packed);
+            *packed = plain.map(|plain| bytes::pack(&redacted(&plain, redaction))).unwrap_or_default();
+        }
     }
 
     fn insert(&self, connection: &Connection, values: &[Value]) -> rusqlite::Result<()> {

@@ -6,8 +6,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use history::recording::{Direction, ExportError, Measured};
-use topology::ViewKind;
 use topology::demo::synthetic::SyntheticHost;
+use topology::model::fact::{Image, Process};
+use topology::model::redaction::Redaction;
+use topology::{ImageId, ProcessId, ViewKind};
 
 use super::*;
 
@@ -38,7 +40,7 @@ fn incident() -> Peer {
 
 fn export(peer: &Peer, from: u64, to: u64) -> PathBuf {
     let path = peer.directory.path().join("incident.scope");
-    peer.recording.export(minute(from), minute(to), &path).unwrap();
+    peer.recording.export(minute(from), minute(to), Redaction::default(), &path).unwrap();
     path
 }
 
@@ -50,7 +52,7 @@ fn query_all(recording: Recording) -> String {
     let _ =
         [Direction::Earlier, Direction::Later].map(|it| recording.nearest_change(minute(18), it, ViewKind::Containers));
     let directory = tempfile::tempdir().unwrap();
-    let _ = recording.export(all.0, all.1, &directory.path().join("copy"));
+    let _ = recording.export(all.0, all.1, Redaction::default(), &directory.path().join("copy"));
     let mut replay = Replay::new(recording);
     let _ = [all.0, all.1, minute(26)].map(|at| replay.go_to(at));
     replay.go_to(minute(18)).map_or_else(|error| error.to_string(), |moment| describe(&moment))
@@ -87,13 +89,53 @@ fn an_export_has_the_moments_of_its_period_and_no_others() {
 }
 
 #[test]
+fn a_redacted_export_has_all_moments_but_no_variables_arguments_or_labels() {
+    let mut peer = Peer::with_hosts(&["a", "b"], 64 * MIB);
+    for number in 1..=12 {
+        let (name, text) = (format!("c{number}"), format!("PRIVATE-{number}"));
+        let (command, labels) = (format!("server {text}"), BTreeMap::from([(text.clone(), text.clone())]));
+        let process = Process { command_line: command.clone(), ..Process::new(ProcessId { pid: 7, start: 1 }) };
+        let image = Image { labels: labels.clone(), ..Image::new(ImageId::new("bbbb").unwrap()) };
+        let env = [(text.clone(), Some(text))].into();
+        let container = Container { command, labels, env, ..Container::new(ContainerId::new(&name).unwrap()) };
+        peer.remove("b", container_key(&format!("c{}", number - 1)));
+        peer.put("b", [Fact::Container(container), Fact::Image(image), Fact::Process(process)]);
+        peer.run_for(MINUTE);
+    }
+    peer.change(|writer| writer.set_life(&id("b"), HostLiveness::Gone { since: minute(13) }));
+    peer.run_for(MINUTE);
+    let path = peer.directory.path().join("redacted");
+    peer.recording.export(minute(8), minute(14), Redaction::ALL, &path).unwrap();
+
+    let has_texts = |path: &Path| {
+        let file = rusqlite::Connection::open(path).unwrap();
+        ["SELECT entries FROM snapshots", "SELECT records FROM log"].map(|sql| {
+            let mut statement = file.prepare(sql).unwrap();
+            let mut blobs = statement.query_map([], |row| row.get::<_, Vec<u8>>(0)).unwrap().map(Result::unwrap);
+            blobs.any(|blob| String::from_utf8_lossy(&zstd::decode_all(&*blob).unwrap()).contains("PRIVATE"))
+        })
+    };
+    assert_eq!((has_texts(&export(&peer, 8, 14)), has_texts(&path)), ([true; 2], [false; 2]));
+    let mut replay = Replay::new(Arc::new(Recording::open_export(&path).unwrap()));
+    for at in (8..=14).map(minute) {
+        assert_eq!(describe(&replay.go_to(at).unwrap()), peer.map(at));
+    }
+}
+
+#[test]
 fn an_export_of_a_gap_or_onto_another_file_fails_and_leaves_nothing() {
     let peer = incident();
     let path = peer.directory.path().join("incident.scope");
-    assert!(matches!(peer.recording.export(minute(21), minute(24), &path), Err(ExportError::Empty { .. })));
+    assert!(matches!(
+        peer.recording.export(minute(21), minute(24), Redaction::default(), &path),
+        Err(ExportError::Empty { .. })
+    ));
     assert!(!path.exists());
     fs::write(&path, "precious").unwrap();
-    assert!(matches!(peer.recording.export(minute(1), minute(9), &path), Err(ExportError::File(_))));
+    assert!(matches!(
+        peer.recording.export(minute(1), minute(9), Redaction::default(), &path),
+        Err(ExportError::File(_))
+    ));
     assert_eq!(fs::read(&path).unwrap(), b"precious");
 }
 
