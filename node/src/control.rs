@@ -30,8 +30,8 @@ use probe::{RuntimeContainers, SourceId};
 use tokio::sync::watch;
 use topology::{ContainerId, ProcessId};
 use ui::control::{
-    ContainerChange, ContainerState, ControlError, ControlFuture, HostAccess, HostControls, LogOptions, OutputStream,
-    ProcessState, Signal, Terminal, TerminalRequest, TerminalTarget,
+    ContainerChange, ContainerState, ControlError, ControlFuture, Environment, HostAccess, HostControls, LogOptions,
+    OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalTarget,
 };
 
 pub use self::docker::frames::{OutputDecoder, OutputPiece};
@@ -172,6 +172,14 @@ impl HostControls for Controls {
         Box::pin(async move {
             let (runtime, id) = self.container(&id).await?;
             runtime.inspect(id).await
+        })
+    }
+
+    fn environment(&self, id: &str) -> ControlFuture<'_, Environment> {
+        let id = id.to_owned();
+        Box::pin(async move {
+            let (runtime, id) = self.container(&id).await?;
+            runtime.environment(id).await
         })
     }
 

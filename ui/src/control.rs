@@ -11,6 +11,7 @@ use serde::Serialize;
 use tokio::io::AsyncWrite;
 use topology::ProcessId;
 
+pub use api::control::Environment;
 pub use api::terminal::{Output, OutputChannel, TerminalSize};
 
 /// Maximum number of terminal sessions on a host at the same time. Each needs a connection, up to 400 KB of memory, and processes.
@@ -52,6 +53,9 @@ pub trait HostControls: Send + Sync + 'static {
 
     /// Everything that the runtime knows of a container, as JSON, with masked secrets.
     fn inspect(&self, id: &str) -> ControlFuture<'_, serde_json::Value>;
+
+    /// The environment variables of a container, with masked secrets.
+    fn environment(&self, id: &str) -> ControlFuture<'_, Environment>;
 
     /// The logs of a container. With [`LogOptions::follow`], the stream ends when the container is removed.
     fn logs(&self, id: &str, options: LogOptions) -> ControlFuture<'_, OutputStream>;

@@ -17,7 +17,7 @@ mod weave_scope;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::control::{Action, HostRole, Nonce, StillWorking};
+use api::control::{Action, Environment, HostRole, Nonce, StillWorking};
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
@@ -144,6 +144,20 @@ pub(crate) async fn inspect(
     let id = container_id(path)?;
     let action = AuditedAction::new(&api.auth, &caller, "inspect", &id)?;
     Ok(Json(action.record(api.host.inspect(&id).await)?))
+}
+
+/// The environment variables of a container, with masked secrets.
+///
+/// The status is 409 if the host runs with `--show-env names` or `none`.
+#[utoipa::path(get, path = "/api/hosts/{host}/containers/{id}/environment", responses((status = 200, body = Environment)))]
+pub(crate) async fn environment(
+    State(api): State<Arc<HostApi>>,
+    caller: Caller,
+    path: ContainerPath,
+) -> Result<Json<Environment>, ApiError> {
+    let id = container_id(path)?;
+    let action = AuditedAction::new(&api.auth, &caller, "environment", &id)?;
+    Ok(Json(action.record(api.host.environment(&id).await)?))
 }
 
 /// Changes the state of a container.

@@ -106,8 +106,10 @@ pub enum ShownVariables {
     None,
     /// Their names.
     Names,
-    /// Their names and values, without secrets.
+    /// Their names. The controls return the values, without secrets.
     #[default]
+    OnRequest,
+    /// Their names and values, without secrets.
     Masked,
 }
 

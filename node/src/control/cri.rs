@@ -22,13 +22,13 @@ use probe::secrets::masked;
 use serde_json::{Value, json};
 use topology::ContainerId;
 use ui::control::{
-    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, HostAccess, LogOptions, OutputStream,
-    Terminal, TerminalSize,
+    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions,
+    OutputStream, Terminal, TerminalSize,
 };
 
 use self::logs::ContainerEnd;
 use super::host_reach::HostReach;
-use super::masked_json::masked_inspection;
+use super::masked_json::{masked_environment, masked_inspection};
 use super::processes::HostProcesses;
 use super::runtime::{ContainerRuntime, ExecRequest};
 use super::sessions::TerminalSessions;
@@ -172,6 +172,13 @@ impl ContainerRuntime for Cri {
                 "runtimeSpec": raw_spec,
             });
             Ok(masked_inspection(description, self.config.variables))
+        })
+    }
+
+    fn environment(&self, id: ContainerId) -> ControlFuture<'_, Environment> {
+        Box::pin(async move {
+            let spec = self.find(&id).await?.raw_spec;
+            masked_environment(&spec["process"]["env"], self.config.variables)
         })
     }
 

@@ -24,13 +24,13 @@ use probe::docker::{Config, ShownVariables};
 use serde_json::Value;
 use topology::ContainerId;
 use ui::control::{
-    ContainerChange, ContainerState, ControlError, ControlFuture, HostAccess, LogOptions, OutputStream, Signal,
-    Terminal, TerminalSize,
+    ContainerChange, ContainerState, ControlError, ControlFuture, Environment, HostAccess, LogOptions, OutputStream,
+    Signal, Terminal, TerminalSize,
 };
 
 use self::client::{DockerClient, DockerRequest};
 use self::container::InspectedContainer;
-use super::masked_json::masked_inspection;
+use super::masked_json::{masked_environment, masked_inspection};
 use super::runtime::{ContainerRuntime, ExecRequest};
 use super::sessions::TerminalSessions;
 
@@ -76,6 +76,13 @@ impl ContainerRuntime for Docker {
         Box::pin(async move {
             let response: Value = self.client.inspect(&id).await?;
             Ok(masked_inspection(response, self.variables))
+        })
+    }
+
+    fn environment(&self, id: ContainerId) -> ControlFuture<'_, Environment> {
+        Box::pin(async move {
+            let response: Value = self.client.inspect(&id).await?;
+            masked_environment(&response["Config"]["Env"], self.variables)
         })
     }
 

@@ -6,6 +6,7 @@ use std::mem::take;
 use probe::docker::ShownVariables;
 use probe::secrets::{MASK, masked, masked_value};
 use serde_json::Value;
+use ui::control::{ControlError, Environment};
 
 /// Pairs of fields that form one command line. Which argument is a password depends on the program, so the program and
 /// its arguments are checked together.
@@ -19,6 +20,27 @@ const VARIABLES: &str = "Env";
 pub(super) fn masked_inspection(mut response: Value, variables: ShownVariables) -> Value {
     mask("", &mut response, variables);
     response
+}
+
+/// The masked variables in a list of `NAME=value`. If a name is set twice, the last value counts.
+///
+/// # Errors
+/// [`ControlError::NotPossible`] if the operator hides the values.
+pub(super) fn masked_environment(rows: &Value, variables: ShownVariables) -> Result<Environment, ControlError> {
+    if !shows_values(variables) {
+        let reason =
+            "this host hides the values of variables; to see them, start its peer with `--show-env on-request`";
+        return Err(ControlError::NotPossible(reason.to_owned()));
+    }
+    let rows = rows.as_array().into_iter().flatten().filter_map(Value::as_str).map(|row| {
+        let (name, value) = row.split_once('=').unwrap_or((row, ""));
+        (masked(name).into_owned(), masked_value(name, value).into_owned())
+    });
+    Ok(Environment { variables: rows.collect() })
+}
+
+fn shows_values(variables: ShownVariables) -> bool {
+    matches!(variables, ShownVariables::OnRequest | ShownVariables::Masked)
 }
 
 /// Masks the value of the field `name`. Numbers are not masked. They come from the runtime, and secrets that people have
@@ -58,7 +80,7 @@ fn mask_variables(rows: &mut Vec<Value>, variables: ShownVariables) {
     }
     for row in rows.iter_mut().flat_map(texts) {
         let (name, value) = row.split_once('=').unwrap_or((row, ""));
-        let value = if variables == ShownVariables::Masked { masked_value(name, value) } else { MASK.into() };
+        let value = if shows_values(variables) { masked_value(name, value) } else { MASK.into() };
         *row = format!("{}={value}", masked(name));
     }
 }
@@ -141,10 +163,14 @@ mod tests {
         let cases = [
             (ShownVariables::None, json!([])),
             (ShownVariables::Names, json!(["MODE=***", "TOKEN=***"])),
+            (ShownVariables::OnRequest, json!(["MODE=production", "TOKEN=***"])),
             (ShownVariables::Masked, json!(["MODE=production", "TOKEN=***"])),
         ];
         for (variables, want) in cases {
             assert_eq!(masked_inspection(response.clone(), variables)["Config"]["Env"], want, "{variables:?}");
+            let values = masked_environment(&response["Config"]["Env"], variables).ok().map(|it| json!(it.variables));
+            let want = (want[0] == "MODE=production").then(|| json!({ "MODE": "production", "TOKEN": MASK }));
+            assert_eq!(values, want, "{variables:?}");
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use topology::ContainerId;
 use ui::control::{
-    ContainerChange, ContainerState, ControlFuture, HostAccess, LogOptions, OutputStream, Terminal, TerminalSize,
+    ContainerChange, ContainerState, ControlFuture, Environment, HostAccess, LogOptions, OutputStream, Terminal,
+    TerminalSize,
 };
 
 /// A program that runs containers, such as Docker. Its methods do the same as the methods of [`ui::control::HostControls`] with
@@ -16,6 +17,9 @@ pub(super) trait ContainerRuntime: Send + Sync {
 
     /// Everything that the runtime knows of a container, with masked secrets.
     fn inspect(&self, id: ContainerId) -> ControlFuture<'_, serde_json::Value>;
+
+    /// The environment variables of a container, with masked secrets.
+    fn environment(&self, id: ContainerId) -> ControlFuture<'_, Environment>;
 
     /// The logs of a container.
     fn logs(&self, id: ContainerId, options: LogOptions) -> ControlFuture<'_, OutputStream>;

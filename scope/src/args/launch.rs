@@ -93,7 +93,7 @@ pub(crate) struct LaunchArgs {
     /// What to show of the environment variables of containers
     ///
     /// Secrets in command lines and labels are always masked. scope recognises most secrets, but not all.
-    #[arg(long, value_name = "WHAT", env = "SCOPE_SHOW_ENV", default_value = "masked")]
+    #[arg(long, value_name = "WHAT", env = "SCOPE_SHOW_ENV", default_value = "on-request")]
     pub(crate) show_env: ShowEnv,
 
     /// Do not load an eBPF program into the kernel: short connections may be missed, and their process is unknown
@@ -210,7 +210,9 @@ pub(crate) enum ShowEnv {
     None,
     /// Only the names
     Names,
-    /// Names and values, with *** in place of secrets
+    /// The names; the role logs can fetch the masked values from this host
+    OnRequest,
+    /// Names and values, with *** in place of secrets; all peers store them
     Masked,
 }
 
@@ -219,6 +221,7 @@ impl From<ShowEnv> for ShownVariables {
         match show {
             ShowEnv::None => Self::None,
             ShowEnv::Names => Self::Names,
+            ShowEnv::OnRequest => Self::OnRequest,
             ShowEnv::Masked => Self::Masked,
         }
     }

@@ -179,6 +179,7 @@ fn a_container_of_a_pod_has_logs_and_can_be_stopped() {
         assert_eq!(controls.container(&id).await.unwrap().phase, ContainerPhase::Running);
         let inspected = controls.inspect(&id).await.unwrap();
         assert_eq!(inspected["runtimeSpec"]["process"]["args"][0], "sh", "{inspected}");
+        assert_eq!(controls.environment(&id).await.unwrap().variables["PATH"], "/bin");
 
         controls.change(&id, ContainerChange::Stop).await.unwrap();
         assert_eq!(controls.container(&id).await.unwrap().phase, ContainerPhase::Exited);

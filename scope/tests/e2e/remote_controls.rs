@@ -74,9 +74,18 @@ fn a_browser_controls_a_container_through_the_page_of_another_host() {
 
     wait_state(&cluster.mesh.peers[1].api(), "Exited");
     assert_eq!(cluster.docker[2].engine().inspect(&cluster.web)["State"]["Running"], false);
+    // The browser has seen the value of the variable. A viewer gets only its name, from any peer.
+    let gamma = cluster.mesh.peers[0].api().wait_member("gamma").id;
+    for api in cluster.mesh.apis() {
+        let report = api.json("/api/report").expect("a report").to_string();
+        assert!(report.contains("docker_env_SETUP") && !report.contains("only-on-its-host"), "{report}");
+        let refused = api.get(&format!("/api/hosts/{gamma}/containers/{}/environment", cluster.web));
+        assert!(matches!(refused, Ok((401 | 403, _))), "{refused:?}");
+    }
     // The audit files of the controlled host say who acted, and through which peer the request came.
     let through = cluster.mesh.peers[0].api().wait_member("alpha").id;
-    for (action, result) in [("logs", "ok"), ("exec", "started"), ("exec", "ok"), ("stop", "ok")] {
+    for (action, result) in [("environment", "ok"), ("logs", "ok"), ("exec", "started"), ("exec", "ok"), ("stop", "ok")]
+    {
         let lines = audit(cluster.gamma());
         let line = lines.iter().find(|line| line["action"] == action && line["result"] == result);
         let line = line.unwrap_or_else(|| panic!("no {action} with the result {result} in {lines:#?}"));
@@ -191,7 +200,11 @@ fn a_machine_without_a_probe_controls_hosts_with_requests_that_work_only_once() 
 
 /// Starts the container that the tests control, and returns its ID. Its main process ignores SIGTERM.
 fn start_web(docker: &Dockerd) -> String {
-    docker.run("web", &["--stop-timeout=1"], &["sh", "-c", "echo listening; exec sleep 100000"])
+    docker.run(
+        "web",
+        &["--stop-timeout=1", "--env=SETUP=only-on-its-host"],
+        &["sh", "-c", "echo listening; exec sleep 100000"],
+    )
 }
 
 /// Runs [`SCRIPT`] for the container `web`.

@@ -137,7 +137,7 @@ pub(super) static FIELDS: [Field; 36] = [
     text("network", TextField::Network, "network:bridge", "network of the container"),
     text("user", TextField::User, "user:root", "user of the process"),
     text("mount", TextField::Mount, "mount:docker.sock", "path or volume that the container uses"),
-    text("env", TextField::Environment, "env:DEBUG=1", "environment variable of the container"),
+    text("env", TextField::Environment, "env:DEBUG", "environment variable of the container"),
     text("os", TextField::OperatingSystem, "os:debian", "operating system and kernel of the host"),
     text("label", TextField::Label, "label:team=shop", "label of the container"),
 ];

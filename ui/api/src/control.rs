@@ -1,5 +1,7 @@
 //! Actions on containers, processes and hosts.
 
+use std::collections::BTreeMap;
+
 use access::Role;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -42,6 +44,13 @@ pub struct Action {
     /// For a process: its start time in clock ticks since boot. A signal needs it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started: Option<u64>,
+}
+
+/// The environment variables of a container.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Environment {
+    /// The values by name, with `***` in place of secrets.
+    pub variables: BTreeMap<String, String>,
 }
 
 /// The response to a change that continues after 15 s.

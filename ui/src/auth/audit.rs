@@ -37,7 +37,7 @@ const READS_BYTES_MAX: u64 = 4 << 20;
 const FAILURES_BYTES_MAX: u64 = 1 << 20;
 
 /// The actions that only read.
-const READS: [&str; 3] = ["export", "inspect", "logs"];
+const READS: [&str; 4] = ["environment", "export", "inspect", "logs"];
 
 /// Result of an action that has succeeded.
 const OK: &str = "ok";

@@ -6,8 +6,8 @@ use rpc::streams::{PeerStreamFuture, PeerStreams, PeerUnreachable};
 use topology::{HostId, ProcessId};
 
 use crate::control::{
-    ContainerChange, ContainerState, ControlError, ControlFuture, HostAccess, HostControls, LogOptions, OutputStream,
-    ProcessState, Signal, Terminal, TerminalRequest,
+    ContainerChange, ContainerState, ControlError, ControlFuture, Environment, HostAccess, HostControls, LogOptions,
+    OutputStream, ProcessState, Signal, Terminal, TerminalRequest,
 };
 
 /// Controls of a peer that does not act on its host, and that reaches no other peers.
@@ -29,6 +29,10 @@ impl HostControls for NoControls {
     }
 
     fn inspect(&self, _: &str) -> ControlFuture<'_, serde_json::Value> {
+        refuse()
+    }
+
+    fn environment(&self, _: &str) -> ControlFuture<'_, Environment> {
         refuse()
     }
 

@@ -33,7 +33,7 @@ pub(crate) fn routes(api: &Arc<HostApi>, reading: OpenApiRouter) -> OpenApiRoute
         .routes(routes!(weave_scope::open_pipe, weave_scope::close_pipe))
         .routes(routes!(weave_scope::check_pipe));
     guarded(limited(actions.merge(reading), &api.server), &api.auth, Role::View)
-        .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(logs::logs))))
+        .merge(needs(Role::Logs, OpenApiRouter::new().routes(routes!(logs::logs)).routes(routes!(super::environment))))
         .merge(needs(Role::Lifecycle, OpenApiRouter::new().routes(routes!(super::change))))
         .merge(needs(Role::Exec, exec))
         .merge(needs(Role::Host, OpenApiRouter::new().routes(routes!(terminal::shell))))

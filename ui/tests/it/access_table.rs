@@ -69,7 +69,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 86] = [
+const ROWS: [Row; 87] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -120,6 +120,7 @@ const ROWS: [Row; 86] = [
     get("/api/hosts/{host}/actions"),
     get("/api/hosts/{host}/containers/{id}/actions"),
     get("/api/hosts/{host}/processes/{pid}/actions"),
+    get("/api/hosts/{host}/containers/{id}/environment"),
     get("/api/hosts/{host}/containers/{id}/logs"),
     row("GET", "/api/hosts/{host}/containers/{id}/logs", Kind::Socket),
     post("/api/hosts/{host}/containers/{id}/start"),

@@ -20,9 +20,9 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{mpsc, watch};
 use topology::{HostId, ProcessId};
 use ui::control::{
-    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, HostAccess, HostControls, LogOptions,
-    Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest, TerminalSession,
-    TerminalSize, TerminalTarget,
+    ContainerChange, ContainerPhase, ContainerState, ControlError, ControlFuture, Environment, HostAccess,
+    HostControls, LogOptions, Output, OutputChannel, OutputStream, ProcessState, Signal, Terminal, TerminalRequest,
+    TerminalSession, TerminalSize, TerminalTarget,
 };
 use ui::{AuditLog, Controls, History, KnownTokens, Listeners, RevokedTokens, Tls};
 
@@ -318,6 +318,11 @@ impl HostControls for FakeHost {
     fn inspect(&self, id: &str) -> ControlFuture<'_, Value> {
         let known = Self::check(id);
         Box::pin(async move { known.map(|()| json!({ "Name": "/web" })) })
+    }
+
+    fn environment(&self, id: &str) -> ControlFuture<'_, Environment> {
+        let known = Self::check(id);
+        Box::pin(async move { known.map(|()| Environment { variables: [("MODE".into(), "test".into())].into() }) })
     }
 
     fn logs(&self, id: &str, options: LogOptions) -> ControlFuture<'_, OutputStream> {

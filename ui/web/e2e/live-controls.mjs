@@ -3,8 +3,8 @@
  *
  *   node e2e/live-controls.mjs --link 'https://HOST:4040/#token=…' --container web --screenshot out.png
  *
- * The script logs in with the link, follows the logs, works in a shell, and stops the container.
- * The container needs busybox, and its logs must contain the line `listening`.
+ * The script logs in with the link, reads a variable, follows the logs, works in a shell, and stops the container.
+ * The container needs busybox and a variable with the value `only-on-its-host`, and its logs must contain the line `listening`.
  *
  * The exit code is 0 if everything works. Otherwise it is 1, and the script prints the step that failed.
  */
@@ -41,7 +41,7 @@ async function logIn() {
   await page.goto(link);
   await page.locator(`[aria-label="Nodes"] [data-label="${name}"] button`).first().focus();
   await page.keyboard.press("Enter");
-  await details().waitFor();
+  await details().getByText("only-on-its-host").waitFor();
 }
 
 async function followLogs() {

@@ -561,7 +561,8 @@ mod tests {
         let masked = [row("MODE", Some("production")), row("TOKEN", None), row("URL", Some("redis://:***@db"))];
         let cases = [
             (ShownVariables::None, BTreeMap::new()),
-            (ShownVariables::Names, names.into()),
+            (ShownVariables::Names, names.clone().into()),
+            (ShownVariables::default(), names.into()),
             (ShownVariables::Masked, masked.into()),
         ];
         for (shown, want) in cases {

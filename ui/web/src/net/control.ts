@@ -39,6 +39,11 @@ export function logsUrl(page: string, target: Target, range: LogRange, follow: b
   });
 }
 
+/** The values of a container's environment variables. */
+export function environmentUrl(page: string, target: Target): string {
+  return targetUrl(page, target, "environment", {});
+}
+
 /** The raw description of a container. */
 export function inspectUrl(page: string, target: Target): string {
   return targetUrl(page, target, "", {});

@@ -16,8 +16,10 @@
   import { strings } from "../strings";
   import { targetOf } from "../model/control";
   import type { EdgeEnd } from "../model/edge-details";
+  import { includes } from "../model/login";
   import { statusOf } from "../model/status";
   import { cardKey } from "../model/url";
+  import { environmentUrl } from "../net/control";
   import type { MapView } from "../scene/map";
   import { outlineOf } from "../scene/shapes";
   import type { Theme } from "../theme.svelte";
@@ -70,6 +72,15 @@
   const isDemo = $derived(
     session.state.probes?.some(({ id, sources }) => id === target?.host && sources[0]?.mode === "demo"),
   );
+  const values = $derived.by(() => {
+    if (!target || isDemo) return null;
+    let obstacle = "";
+    if (session.isPast || session.state.peer?.fileEnd || detail.status === "gone")
+      obstacle = panelStrings.values.past;
+    else if (account.isHosted) obstacle = panelStrings.values.hosted;
+    else if (!includes(account.status?.level ?? null, "logs")) obstacle = panelStrings.values.login;
+    return { url: environmentUrl(document.baseURI, target), obstacle, epoch: account.epoch };
+  });
   const status = $derived(summary && statusOf(summary, nowMs));
   const ends = $derived(
     edgeCard && {
@@ -245,6 +256,7 @@
             {node}
             {nowMs}
             {charts}
+            {values}
             onchart={() => (wantsMap = width === 0)}
             onopen={(next) => session.go.open(next)}
           >

@@ -11,6 +11,7 @@
   import Conditions from "./Conditions.svelte";
   import { portsOf, serversOf } from "./connections";
   import ConnectionTable from "./ConnectionTable.svelte";
+  import Environment from "./Environment.svelte";
   import MetricCard from "./MetricCard.svelte";
   import NodeTable from "./NodeTable.svelte";
   import PropertyTable from "./PropertyTable.svelte";
@@ -24,13 +25,15 @@
     nowMs: number;
     /** The open charts, and the node and the moment of these details. With a history, the user can ask for stored metrics. */
     charts?: { open: OpenCharts; card: NodeCard; moment: string; hasHistory: boolean } | undefined;
+    /** The address of the values of environment variables, and why the page cannot use it. `epoch` changes with the login. */
+    values?: { url: string; obstacle: string; epoch: number } | null;
     /** Called when the user has opened a chart. */
     onchart?: () => void;
     onopen: (card: Card) => void;
     /** Further sections, below the connections. */
     history?: Snippet;
   }
-  let { node, nowMs, charts, onchart, onopen, history }: Props = $props();
+  let { node, nowMs, charts, values, onchart, onopen, history }: Props = $props();
 
   /** Number of metrics that are shown until the user asks for more. */
   const METRICS_SHOWN = 6;
@@ -136,7 +139,11 @@
 
 {#each tables as table (table.id)}
   <Section title={table.label} count={table.rows.length}>
-    <PropertyTable {table} {nowMs} />
+    {#if values && table.id === "docker_env_"}
+      {#key values.epoch}<Environment {table} url={values.url} obstacle={values.obstacle} {nowMs} />{/key}
+    {:else}
+      <PropertyTable {table} {nowMs} />
+    {/if}
   </Section>
 {/each}
 

@@ -7,6 +7,14 @@ import type { ListeningPort } from "../model/ports";
 export const panelStrings = {
   uses: "Uses",
   usedBy: "Used by",
+  /** Why the values of environment variables are missing. */
+  values: {
+    login: "The values stay on the host. To see them, log in with `scope login --role logs`.",
+    past: "The values are not recorded. Only the host of an existing container has them.",
+    hosted: "The values stay on the host. `scope open` with the operator key shows them.",
+    oldHost: "To see the values, upgrade scope on this host.",
+    unreachable: "The values are missing, because the peer does not respond.",
+  },
   connectionColumns: { name: "Name", count: "In 15 s", open: "Open", sent: "Sent", received: "Received" },
   port: (protocol: string, port: number): string =>
     protocol === "tcp" ? `:${port}` : `:${port}/${protocol}`,

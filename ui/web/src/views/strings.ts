@@ -36,7 +36,7 @@ export const viewStrings = {
 
   loginLevels: {
     view: "may see the map",
-    logs: "may read logs",
+    logs: "may read logs and variables",
     lifecycle: "may start, stop and remove containers",
     exec: "may open terminals in containers",
     host: "may do everything, also on the hosts",
