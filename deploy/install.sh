@@ -3,7 +3,7 @@
 #   deploy/install.sh [--secret-file FILE] HOST...
 # HOST is a name or address that ssh accepts, for example db1 or root@10.0.0.7. The other hosts must be able to reach it too. On
 # each host, you must log in as root, or be able to use sudo without a password.
-#   --secret-file FILE   the secret of the mesh: join.secret from `scope secret new DIR`. Without a secret, everyone can join
+#   --secret-file FILE   the secret of the mesh: join.secret from `scope secret new DIR`. Hosts with public addresses need it
 # Environment variables and their defaults:
 #   SCOPE=target/dist/scope    the program, from `make dist`
 #   SSH=ssh                    the command that connects to a host, with its options

@@ -9,7 +9,7 @@ use ui::ProxyLogin;
 pub struct ControlConfig {
     /// The highest role on this host, whatever a token allows.
     pub limit: Role,
-    /// Whether people can see the map without a token. If the mesh has no secret, they always can.
+    /// Whether people can see the map without a token. If the mesh has no secret, all except strangers can.
     pub view_without_login: bool,
     /// The certificate of the web page. `None`: the peer creates one.
     pub certificate: Option<PemCertificate>,

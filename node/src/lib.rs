@@ -30,6 +30,7 @@ pub use exported_history::{ExportedHistory, ExportedHistoryError};
 pub use gossip::identity::{secret, state_dir};
 pub use gossip_net::{discovery, service};
 pub use history_thread::HistoryConfig;
+pub use limits::Strangers;
 pub use membership::{Membership, ServiceConfig};
 pub use network::MeshConfig;
 pub use probe;

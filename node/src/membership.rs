@@ -103,7 +103,7 @@ impl Membership {
         }
     }
 
-    /// Whether anyone who can reach a peer can join the mesh.
+    /// Whether anyone except strangers can join the mesh.
     pub(crate) fn is_open(&self) -> bool {
         matches!(self, Self::Peers(MeshConfig { secret: None, .. }))
     }
@@ -125,6 +125,7 @@ impl Joiner {
         let swarm = swarm::Config {
             listen: config.listen.clone(),
             secret: config.secret.clone(),
+            strangers: config.strangers.clone(),
             agent: self.agent,
             ..swarm::Config::new(self.keypair)
         };

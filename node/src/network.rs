@@ -6,6 +6,7 @@ mod join_history;
 mod join_problem;
 mod links;
 mod own_addresses;
+mod refusals;
 mod status;
 mod uplink;
 mod zones;
@@ -14,6 +15,7 @@ use std::future::pending;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::thread;
+use std::time::Instant;
 
 use gossip::identity::key_conflict::KeyConflict;
 use gossip::mesh::{Input, Output, PeerStatus};
@@ -26,6 +28,7 @@ use tracing::{debug, info};
 pub(crate) use direct::DirectNetwork;
 pub use direct::MeshConfig;
 pub(crate) use links::Links;
+pub(crate) use own_addresses::read_interfaces;
 pub(crate) use status::LocalMeshStatus;
 pub(crate) use uplink::UplinkWatch;
 pub(crate) use zones::Zones;
@@ -155,6 +158,7 @@ impl NetworkChannels {
             Route::Direct(direct) => {
                 direct.update_discovery(peers);
                 direct.update_former_neighbours(peers, &self.links);
+                direct.refusals.update(Instant::now(), peers);
                 direct.describe(status);
             }
             Route::Service(uplink) => uplink.describe(status),

@@ -205,7 +205,7 @@ pub(crate) enum CliCommand {
     Container(ContainerCommand),
     /// Create a secret, so that only your own peers can connect to each other
     ///
-    /// Without a secret, everyone who can reach port 4030 of a peer can join and see all hosts.
+    /// Without a secret, everyone with a private address who can reach port 4030 of a peer can join and see all hosts.
     #[command(subcommand)]
     Secret(SecretCommand),
     /// Manage the tenants of a hosted service, their service tokens and their invitations

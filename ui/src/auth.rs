@@ -180,6 +180,8 @@ pub(crate) struct Caller {
     pub(crate) person: Option<String>,
     /// The role of the caller, before the limit of this host. `None` if the caller may do nothing.
     pub(crate) granted: Option<Role>,
+    /// The address of the client, if it is a stranger.
+    stranger: Option<IpAddr>,
     /// Address of the client according to the peer that has forwarded the request.
     forwarded_for: Option<IpAddr>,
     /// Role of the token according to the peer that has forwarded the request, see [`ROLE_HEADER`].
@@ -214,11 +216,12 @@ impl Caller {
     pub(crate) fn new(auth: &Auth, request: &Parts, identity: Identity) -> Self {
         let source = Source::of(&request.extensions).clone();
         let client = source.client(&auth.server.proxies, &request.headers);
+        let stranger = auth.server.stranger(request);
         let granted = match &identity {
             Identity::Root => Some(Role::Host),
             Identity::Token(verified) => Some(verified.claims.role),
             Identity::ProxyUser(_) => auth.proxy_login.as_ref().map(|proxy| proxy.role),
-            Identity::Nobody => anonymous_role(auth, &source),
+            Identity::Nobody => anonymous_role(auth, &source).filter(|_| stranger.is_none()),
         };
         let person = match &identity {
             Identity::Root => request.headers.get(PERSON_HEADER).and_then(|name| name.to_str().ok()),
@@ -232,7 +235,7 @@ impl Caller {
         let forwarded_for = by_peer(CLIENT_HEADER).and_then(|address| address.parse().ok());
         let forwarded_role = by_peer(ROLE_HEADER).and_then(|role| role.parse().ok());
         let forwarded_operator = by_peer(OPERATOR_HEADER).and_then(|key| HEXLOWER.decode(key.as_bytes()).ok());
-        Self { source, client, identity, person, granted, forwarded_for, forwarded_role, forwarded_operator }
+        Self { source, client, identity, person, granted, stranger, forwarded_for, forwarded_role, forwarded_operator }
     }
 
     /// The role of the caller on this host.
@@ -242,6 +245,9 @@ impl Caller {
 
     /// Checks that the caller has the role `needed` on this host.
     pub(crate) fn check_role(&self, auth: &Auth, needed: Role) -> Result<(), AccessError> {
+        if let (None, Some(stranger)) = (self.granted, self.stranger) {
+            return Err(AccessError::Stranger(stranger));
+        }
         check_limit(auth, needed)?;
         self.check_granted(auth, needed)
     }

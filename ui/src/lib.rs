@@ -98,6 +98,8 @@ pub struct Access {
     pub trusted_proxies: Vec<IpNet>,
     /// The sites that may show the page in a frame.
     pub embed_origins: Vec<EmbedOrigin>,
+    /// The clients that need a token in spite of [`Controls::view_without_login`].
+    pub strangers: limits::Strangers,
 }
 
 /// The data that the server shows: the peer, its cluster and the mesh.

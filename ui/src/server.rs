@@ -10,6 +10,7 @@ pub(crate) mod response_limit;
 
 use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -118,6 +119,7 @@ pub(crate) struct Server {
     /// `None` if the peer has no certificate.
     pub(crate) https: Option<Https>,
     pub(crate) proxies: TrustedProxies,
+    pub(crate) strangers: limits::Strangers,
     /// Connections, WebSockets and tasks of live views. The server waits for them at shutdown.
     pub(crate) tasks: TaskTracker,
     pub(crate) stop: CancellationToken,
@@ -136,6 +138,13 @@ impl Server {
         let own = HostId::new(&self.about.id).ok().and_then(|id| cluster.host(&id));
         let name = own.map(|entry| &entry.graph.host.name).filter(|name| !name.is_empty());
         name.unwrap_or(&self.about.hostname).clone()
+    }
+
+    /// The address of the client of a request, if it is a stranger. The mesh has already checked the address of a peer.
+    pub(crate) fn stranger(&self, request: &Parts) -> Option<IpAddr> {
+        let Source::Network { address, .. } = Source::of(&request.extensions) else { return None };
+        let client = self.proxies.client_address(*address, &request.headers);
+        self.strangers.contains(client).then_some(client)
     }
 
     /// Counts a WebSocket or an event stream of this client.

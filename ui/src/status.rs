@@ -12,6 +12,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
+use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use topology::Timestamp;
 
@@ -66,9 +67,10 @@ async fn peers(State(api): State<Arc<StatusApi>>, headers: HeaderMap) -> Respons
 
 /// Responds while the peer works.
 #[utoipa::path(get, path = "/healthz", responses((status = 200, body = Health)))]
-async fn health(State(api): State<Arc<StatusApi>>) -> Json<Health> {
-    let cluster = api.server.cluster.borrow().clone();
-    Json(Health { status: "ok".to_owned(), cluster_version: cluster.version(), hosts: cluster.hosts().len() })
+async fn health(State(api): State<Arc<StatusApi>>, request: Parts) -> Json<Health> {
+    let cluster = api.server.stranger(&request).is_none().then(|| api.server.cluster.borrow().clone());
+    let (cluster_version, hosts) = cluster.map(|cluster| (cluster.version(), cluster.hosts().len())).unzip();
+    Json(Health { status: "ok".to_owned(), cluster_version, hosts })
 }
 
 /// The metrics of the peer, for Prometheus.

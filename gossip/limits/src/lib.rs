@@ -1,12 +1,14 @@
-//! Limits how often something happens, and how much happens at once. No IO and no clock: time is an argument.
+//! Limits how often something happens, how much happens at once, and which addresses may connect. No IO and no clock: time is an argument.
 #![forbid(unsafe_code)]
 
 pub mod backoff;
 mod keyed_limit;
 mod network;
+mod strangers;
 mod token_bucket;
 
 pub use backoff::Backoff;
 pub use keyed_limit::{Holders, KeyedLimit, Permit};
 pub use network::network;
+pub use strangers::{Strangers, is_private};
 pub use token_bucket::{Rate, TokenBucket};

@@ -21,6 +21,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use limits::Strangers;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -97,8 +98,11 @@ pub(crate) async fn resolve_host(
 /// which of the addresses are already dialled. A slow lookup also sends its first addresses before it ends.
 /// If the receiver is slow, the lookups wait for it. If the receiver is
 /// dropped, the lookups of a name end when they next find addresses.
+///
+/// The addresses of [`Config::peers`] become exceptions of `strangers` before they are sent.
 pub async fn run(
     config: Config,
+    strangers: Strangers,
     found: mpsc::Sender<Vec<SocketAddr>>,
     view: watch::Receiver<MeshAddresses>,
     status: watch::Sender<DiscoveryStatus>,
@@ -106,7 +110,7 @@ pub async fn run(
 ) {
     let targets = lookup::targets(&config);
     status.send_replace(DiscoveryStatus { names: lookup::pending(&targets), ..DiscoveryStatus::default() });
-    let look_up = stop.run_until_cancelled(lookup::follow_all(&targets, &found, &status, &view));
+    let look_up = stop.run_until_cancelled(lookup::follow_all(&targets, &strangers, &found, &status, &view));
     let register = async {
         if let Some(dns) = &config.dns
             && let Some(key) = &dns.update_key

@@ -8,6 +8,7 @@ use gossip::identity::secret::ClusterSecret;
 use gossip::identity::state_dir::StateDir;
 use gossip::{Identity, PeerId};
 use gossip_net::swarm::{self, DialError, PeerCheck, SwarmHandle, SwarmStartError};
+use limits::Strangers;
 use tokio_util::sync::CancellationToken;
 
 use super::{Check, Verdict};
@@ -31,10 +32,15 @@ pub struct OwnPort {
 
 impl OwnPort {
     /// Finds the peer that listens on the addresses, or listens on them until the result is dropped. `None` if neither is possible.
-    pub async fn open(listen: &[SocketAddr], secret: Option<&ClusterSecret>) -> (Option<OwnPort>, Check) {
+    pub async fn open(
+        listen: &[SocketAddr],
+        secret: Option<&ClusterSecret>,
+        strangers: &Strangers,
+    ) -> (Option<OwnPort>, Check) {
         let config = swarm::Config {
             listen: listen.to_vec(),
             secret: secret.cloned(),
+            strangers: strangers.clone(),
             // Peers that try to join must not take the doctor for a host.
             links_max: 0,
             ..swarm::Config::with_new_key()

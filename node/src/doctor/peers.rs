@@ -8,10 +8,12 @@ use futures_util::{StreamExt as _, stream};
 use gossip::identity::secret::ClusterSecret;
 use gossip_net::discovery::{self, LookupOutcome, LookupStatus, dns::MeshName};
 use gossip_net::swarm::{DialError, PeerCheck, RemoteTime, check_path};
+use limits::Strangers;
 use topology::Timestamp;
 use topology::model::clock_offset::ClockMeasurement;
 
 use super::{Check, OwnPort, Verdict};
+use crate::network::read_interfaces;
 
 /// Maximum number of addresses that are dialled at the same time.
 const DIALS_MAX: usize = 256;
@@ -23,7 +25,9 @@ const LISTED_MAX: usize = 3;
 const CLOCK_READINGS: usize = 3;
 
 /// Looks up the PEER arguments and the mesh's name. Returns the checks, and the addresses of each name that has some.
-pub async fn check_names(config: &discovery::Config) -> (Vec<Check>, Vec<Vec<SocketAddr>>) {
+/// Adds the same exceptions to `strangers` as a peer does.
+pub async fn check_names(config: &discovery::Config, strangers: &Strangers) -> (Vec<Check>, Vec<Vec<SocketAddr>>) {
+    read_interfaces(strangers);
     // Most networks do not have the usual name. But a person who has configured DNS expects it to work.
     let needs_name = config.dns.as_ref().is_some_and(|dns| dns.server.is_some() || dns.name != MeshName::default());
     let registers = config.dns.as_ref().is_some_and(|dns| dns.update_key.is_some());
@@ -46,6 +50,9 @@ pub async fn check_names(config: &discovery::Config) -> (Vec<Check>, Vec<Vec<Soc
             }
             _ => checks.push(Verdict::Failed.of("name", format!("{text}: check the spelling, or give an address"))),
         }
+        if !is_mesh && let Some(addresses) = found.last() {
+            strangers.set_named_peer(found.len(), addresses.iter().map(SocketAddr::ip));
+        }
     }
     (checks, found)
 }
@@ -54,9 +61,13 @@ pub async fn check_names(config: &discovery::Config) -> (Vec<Check>, Vec<Vec<Soc
 pub async fn check_addresses(
     addresses: &[SocketAddr],
     secret: Option<&ClusterSecret>,
+    strangers: &Strangers,
     own: Option<&OwnPort>,
 ) -> Vec<Check> {
     let dial = |address: SocketAddr| async move {
+        if strangers.contains(address.ip()) {
+            return (address, Err(DialError::Stranger(address.ip())));
+        }
         let checks = match PeerCheck::connect(address, secret).await {
             Ok(peer) => Ok((peer.is_on_this_host(), check_peer(peer, address, secret, own).await)),
             Err(error) => Err(error),
@@ -81,7 +92,13 @@ pub async fn check_addresses(
 
 fn failed_dial(error: &DialError, addresses: &[SocketAddr], secret: Option<&ClusterSecret>, has_peer: bool) -> Check {
     let port = addresses.first().map_or(discovery::MESH_PORT, SocketAddr::port);
+    let verdict = if has_peer { Verdict::Warning } else { Verdict::Failed };
     let advice = match error {
+        DialError::Stranger(host) | DialError::NotAllowed { by: host, .. } => {
+            // A dual-stack host needs only its private address.
+            let verdict = if has_peer && host.is_ipv6() { Verdict::Unused } else { verdict };
+            return verdict.of("way there", error.to_string());
+        }
         DialError::Secret if secret.is_none() => {
             let text =
                 "has a secret, but this check has none: give the same --secret-file to all peers and to `scope doctor`";
@@ -96,7 +113,6 @@ fn failed_dial(error: &DialError, addresses: &[SocketAddr], secret: Option<&Clus
             format!("check the port, usually {}, and run the same version of scope on both hosts", discovery::MESH_PORT)
         }
     };
-    let verdict = if has_peer { Verdict::Warning } else { Verdict::Failed };
     verdict.of("way there", format!("{}: {error}: {advice}", listed(addresses)))
 }
 

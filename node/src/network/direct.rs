@@ -10,13 +10,15 @@ use gossip::identity::state_dir::StateDir;
 use gossip::mesh::{PeerLiveness, PeerStatus};
 use gossip_net::discovery::{self, DiscoveryStatus, MeshAddresses};
 use gossip_net::swarm::{DialError, NetworkCommand, NetworkEvent, Paths};
+use limits::Strangers;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::former_neighbours::FormerNeighbours;
 use super::join_history::JoinHistory;
 use super::join_problem::JoinProblem;
-use super::own_addresses::OwnAddresses;
+use super::own_addresses::{OwnAddresses, read_interfaces};
+use super::refusals::Refusals;
 use super::{Links, LocalMeshStatus, Zones};
 
 /// Maximum number of discovery results that wait for the hub. Each result is the list of addresses from one lookup.
@@ -28,6 +30,9 @@ const REJECTED_PEER_SHOWN_FOR: Duration = Duration::from_secs(300);
 /// Maximum number of rejected peers that are shown. A further one replaces the oldest.
 const REJECTED_PEERS_MAX: usize = 8;
 
+/// Interval at which the interfaces are read again. The driver reports only changes of the addresses that it listens on.
+const INTERFACES_INTERVAL: Duration = Duration::from_secs(60);
+
 /// How a peer finds and accepts other peers.
 #[derive(Clone, Debug)]
 pub struct MeshConfig {
@@ -35,8 +40,10 @@ pub struct MeshConfig {
     pub listen: Vec<SocketAddr>,
     /// Further addresses of this peer, which a router or a container runtime forwards to those in `listen`.
     pub advertise: Vec<SocketAddr>,
-    /// The secret that all peers share. Without a secret, anyone who can reach a peer can join the mesh.
+    /// The secret that all peers share. Without a secret, anyone except strangers can join the mesh.
     pub secret: Option<ClusterSecret>,
+    /// The addresses that the peer neither accepts nor dials. The peer adds its PEERs and its LANs as exceptions.
+    pub strangers: Strangers,
     /// Where the peer searches for other peers.
     pub discovery: discovery::Config,
 }
@@ -56,6 +63,9 @@ pub(crate) struct DirectNetwork {
     status: watch::Receiver<DiscoveryStatus>,
     /// At most one for each address, the newest first.
     rejected: Vec<RejectedPeer>,
+    pub(super) refusals: Refusals,
+    strangers: Strangers,
+    interfaces_read_at: Instant,
     paths: Paths,
     /// Updated by [`DirectNetwork::addresses`].
     own: OwnAddresses,
@@ -92,10 +102,13 @@ impl DirectNetwork {
             view,
             status,
             rejected: Vec::new(),
+            refusals: Refusals::default(),
+            strangers: config.strangers.clone(),
+            interfaces_read_at: Instant::now(),
             paths,
             own: OwnAddresses { advertised: config.advertise.clone(), interfaces: Vec::new() },
         };
-        (network, discovery::run(config.discovery.clone(), found_out, seen, status_out, stop))
+        (network, discovery::run(config.discovery.clone(), config.strangers.clone(), found_out, seen, status_out, stop))
     }
 
     #[cfg(test)]
@@ -110,6 +123,9 @@ impl DirectNetwork {
             view: watch::channel(MeshAddresses::default()).0,
             status: watch::channel(DiscoveryStatus::default()).1,
             rejected: Vec::new(),
+            refusals: Refusals::default(),
+            strangers: Strangers::default(),
+            interfaces_read_at: Instant::now(),
             paths: Paths::default(),
             own: OwnAddresses::default(),
         }
@@ -123,6 +139,7 @@ impl DirectNetwork {
     /// Follows the links and the failed attempts to connect.
     pub(super) fn observe(&mut self, event: &NetworkEvent) {
         self.join_problem.observe(Instant::now(), event);
+        self.refusals.observe(Instant::now(), event);
         match *event {
             NetworkEvent::Up { address, dialed, .. } => {
                 self.rejected.retain(|rejected| rejected.address != address.ip());
@@ -136,7 +153,8 @@ impl DirectNetwork {
                     self.reject_secret(*address);
                 }
             }
-            NetworkEvent::HandshakeFailed { address, .. } => self.reject_secret(address), // the driver has logged it
+            // The driver has logged it.
+            NetworkEvent::HandshakeFailed { address, reason: DialError::Secret } => self.reject_secret(address),
             NetworkEvent::OtherVersion { address, ref agent } => {
                 let own = concat!("scope/", env!("CARGO_PKG_VERSION"));
                 let problem =
@@ -161,6 +179,7 @@ impl DirectNetwork {
     /// Adds the problems of the network and the state of discovery to `status`.
     pub(super) fn describe(&self, status: &mut LocalMeshStatus) {
         status.problems.extend(self.problems());
+        status.problems.extend(self.refusals.problems());
         status.problems.extend(self.paths.packet_loss().map(|loss| loss.to_string()));
         status.discovery = self.status.borrow().clone();
     }
@@ -180,13 +199,17 @@ impl DirectNetwork {
 
     /// The addresses at which other peers reach this peer. `None` if they have not changed since the last call.
     pub(super) fn changed_addresses(&mut self) -> Option<Vec<SocketAddr>> {
+        if self.interfaces_read_at.elapsed() >= INTERFACES_INTERVAL {
+            self.interfaces_read_at = Instant::now();
+            read_interfaces(&self.strangers);
+        }
         let has_changed = self.listens.has_changed().unwrap_or(false);
         has_changed.then(|| self.addresses())
     }
 
     /// The addresses at which other peers reach this peer, in the order in which they should try them.
     pub(crate) fn addresses(&mut self) -> Vec<SocketAddr> {
-        self.own.interfaces = probe::host::networks();
+        self.own.interfaces = read_interfaces(&self.strangers);
         self.own.in_dial_order(&self.listens.borrow_and_update())
     }
 

@@ -53,8 +53,11 @@ impl JoinProblem {
 
     fn on_failure(&mut self, now: Instant, address: SocketAddr, reason: &DialError) {
         self.failures.retain(|other, (_, at)| *other != address && now < *at + SHOWN_FOR);
-        // The first host of a mesh finds only itself. A wrong secret has its own message.
-        if matches!(reason, DialError::Itself | DialError::AlreadyUp { .. } | DialError::Secret) {
+        // The first host of a mesh finds only itself. A wrong secret and a refusal have their own messages.
+        if matches!(
+            reason,
+            DialError::Itself | DialError::AlreadyUp { .. } | DialError::Secret | DialError::NotAllowed { .. }
+        ) {
             return;
         }
         if self.failures.len() < ADDRESSES_MAX {

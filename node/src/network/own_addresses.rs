@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use gossip::wire::peer_record::ADDRESSES_MAX;
+use limits::Strangers;
 use topology::model::fact::InterfaceAddress;
 
 /// How likely an address leads other hosts to this peer. The best kind is first.
@@ -68,6 +69,13 @@ impl OwnAddresses {
             None => AddressKind::Single { on_interface: usize::MAX },
         }
     }
+}
+
+/// Reads the addresses of this host's interfaces, and updates the exceptions that depend on them.
+pub(crate) fn read_interfaces(strangers: &Strangers) -> Vec<InterfaceAddress> {
+    let interfaces = probe::host::networks();
+    strangers.set_interfaces(interfaces.iter().map(|it| (it.interface.as_str(), it.address, it.prefix)));
+    interfaces
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use gossip_net::discovery::DiscoveryStatus;
 /// The parts of the report that do not come from the mesh itself.
 #[derive(Debug, Default)]
 pub(crate) struct LocalMeshStatus {
-    /// `true` if the mesh has no secret, so that anyone who can reach this peer can join.
+    /// `true` if the mesh has no secret, so that anyone except strangers can join.
     pub(crate) open: bool,
     /// Addresses on which this peer listens.
     pub(crate) listen: Vec<SocketAddr>,

@@ -43,8 +43,8 @@ pub(crate) struct LaunchArgs {
 
     /// Address and port of the web page and its API
     ///
-    /// Without a secret, everyone who can reach this address can see the map. `127.0.0.1:4040` allows only this
-    /// machine.
+    /// Without a secret, everyone with a private address can see the map. With `127.0.0.1:4040`, only this machine can
+    /// open the page, but other machines can still get the map from the mesh port.
     #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_HTTP_ADDR", default_value_t = SocketAddr::from((Ipv4Addr::UNSPECIFIED, HTTP_PORT)), value_parser = http_addr)]
     pub(crate) http_addr: SocketAddr,
 

@@ -23,6 +23,7 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 3] = [
             "hosts",
             "mesh_addr",
             "advertise_addr",
+            "allow_from",
             "secret",
             "secret_file",
             "dns_name",

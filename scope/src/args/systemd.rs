@@ -3,9 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use ipnet::IpNet;
 use node::discovery::PeerAddress;
 
 use super::hosted::service::ServiceHostArgs;
+use super::launch::web_page::network;
 
 /// Flags of `scope install`.
 #[derive(Debug, Args)]
@@ -19,6 +21,10 @@ pub(crate) struct InstallArgs {
     /// The service reads it at each start, so the file must stay where it is.
     #[arg(long, value_name = "FILE")]
     pub(crate) secret_file: Option<PathBuf>,
+
+    /// Public network or address that may join and see the map without a secret, as for `scope launch`
+    #[arg(long, value_name = "CIDR", value_delimiter = ',', value_parser = network)]
+    pub(crate) allow_from: Vec<IpNet>,
 
     /// Only print the service, and change nothing
     #[arg(long, conflicts_with = "yes")]

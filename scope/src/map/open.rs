@@ -14,7 +14,7 @@ use access::Role;
 use anyhow::{Context, Result};
 use api::client::LocalPeer;
 use node::service::UplinkRole;
-use node::{ControlConfig, Membership, discovery};
+use node::{ControlConfig, Membership, Strangers, discovery};
 use tokio::net::TcpListener;
 use tracing::level_filters::LevelFilter;
 use tracing::warn;
@@ -64,6 +64,7 @@ async fn run(args: OpenArgs) -> Result<()> {
             None => Membership::Peers(node::MeshConfig {
                 listen: Vec::new(),
                 advertise: Vec::new(),
+                strangers: if operator.is_some() { Strangers::default() } else { Strangers::public_except(Vec::new()) },
                 secret: operator.map(|key| key.join_secret().clone()),
                 discovery: discovery::Config { peers: args.hosts, dns: None },
             }),

@@ -11,6 +11,8 @@ use api::peers::MeshReport;
 use api::printable::{REASON_COLUMNS_MAX, fitted};
 use api::status::Probe;
 use futures_util::{StreamExt as _, stream};
+use node::Strangers;
+use node::discovery;
 use node::doctor::{self, Check, OwnPort, Verdict};
 use node::state_dir::StateDir;
 use rustix::fs::{Access, access};
@@ -95,14 +97,21 @@ async fn check_mesh(
     let secret = if launch.mesh.has_secret() { launch.mesh.secret()? } else { flags.mesh.secret()? };
     let peers = if launch.peers.is_empty() { &flags.peers } else { &launch.peers };
     let discovery = flags.mesh.discovery(peers.clone(), "scope-doctor".to_owned())?;
+    let strangers = if secret.is_some() { Strangers::default() } else { flags.mesh.strangers() };
 
     let listen = running.map_or(&flags.mesh.mesh_addr, |running| &running.mesh.mesh.listen);
-    let (own, check) = OwnPort::open(listen, secret.as_ref()).await;
+    let (own, check) = OwnPort::open(listen, secret.as_ref(), &strangers).await;
     let own = own.map(|own| own.with_settings(&flags.mesh.advertise_addr, state_dir));
     report.print([check])?;
 
     print_line("Other hosts")?;
-    let (checks, mut targets) = doctor::check_names(&discovery).await;
+    let (checks, mut targets) = if *peers == flags.peers {
+        doctor::check_names(&discovery, &strangers).await
+    } else {
+        // The running peer admits its own PEERs, and not those of this command.
+        doctor::check_names(&discovery::Config { peers: flags.peers.clone(), dns: None }, &strangers).await;
+        doctor::check_names(&discovery, &Strangers::default()).await
+    };
     report.print(checks)?;
     if let Some(running) = running.filter(|_| launch.peers.is_empty()) {
         targets.extend(running.other_peers());
@@ -113,7 +122,7 @@ async fn check_mesh(
     if seen.is_empty() && peers.is_empty() {
         report.print([Verdict::Unused.of("peers", "no other host is known: `scope doctor HOST` checks one")])?;
     }
-    let check = |addresses| doctor::check_addresses(addresses, secret.as_ref(), own.as_ref());
+    let check = |addresses| doctor::check_addresses(addresses, secret.as_ref(), &strangers, own.as_ref());
     let mut results = stream::iter(targets.iter().map(Vec::as_slice)).map(check).buffered(PEERS_AT_ONCE);
     while let Some(checks) = results.next().await {
         report.print(checks)?;

@@ -8,9 +8,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use api::client::LocalPeer;
 use futures_util::future::OptionFuture;
-use node::Membership;
 use node::probe::host::{is_in_container, join_host_cgroups};
 use node::state_dir::StateDirError;
+use node::{Membership, Strangers};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -93,15 +93,16 @@ async fn run(launch: LaunchArgs) -> Result<()> {
         warn!("not root: connections of other users' processes are missing; `sudo scope launch` shows all");
     }
     let hostname = launch.hostname.clone().unwrap_or_else(node::own_hostname);
+    let strangers = launch.mesh.strangers();
     let config = node::Config {
         state_dir,
         hostname: launch.hostname.clone(),
         probes,
-        access: access(&launch, &hostname),
+        access: access(&launch, &hostname, &strangers),
         control: launch.control.config(&launch.access.trusted_proxy)?,
         mesh: match launch.service.config()? {
             Some(service) => Membership::Service(service),
-            None => Membership::Peers(mesh(&launch, &hostname)?),
+            None => Membership::Peers(mesh(&launch, &hostname, strangers)?),
         },
         history: launch.history.config(),
         demo: launch.demo,
@@ -118,8 +119,8 @@ async fn run(launch: LaunchArgs) -> Result<()> {
     .await
 }
 
-/// The names under which the web page responds, its proxies, and the sites that may embed it.
-fn access(launch: &LaunchArgs, hostname: &str) -> node::Access {
+/// The names under which the web page responds, its proxies, its strangers, and the sites that may embed it.
+fn access(launch: &LaunchArgs, hostname: &str, strangers: &Strangers) -> node::Access {
     let resolv_conf = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
     let mut names = host_names::likely(hostname, &launch.peers, &launch.mesh.dns_name().to_string(), &resolv_conf);
     names.extend(host_names::likely(&node::own_hostname(), &[], "localhost", &resolv_conf));
@@ -128,15 +129,16 @@ fn access(launch: &LaunchArgs, hostname: &str) -> node::Access {
         host_names: names,
         trusted_proxies: launch.access.trusted_proxy.clone(),
         embed_origins: launch.access.allow_embed.clone(),
+        strangers: if launch.control.view_without_login { Strangers::default() } else { strangers.clone() },
     }
 }
 
 /// How the peer finds and accepts other peers.
-fn mesh(launch: &LaunchArgs, hostname: &str) -> Result<node::MeshConfig> {
+fn mesh(launch: &LaunchArgs, hostname: &str, strangers: Strangers) -> Result<node::MeshConfig> {
     let secret = launch.mesh.secret()?;
     if secret.is_none() && !launch.mesh.mesh_addr.is_empty() {
         info!(
-            "open mesh: everyone who can reach the mesh port can join and see everything; `scope secret new` creates a \
+            "open mesh: everyone with a private or allowed address can join and see everything; `scope secret new` creates a \
              secret, --secret-file gives it to a peer"
         );
     }
@@ -149,6 +151,7 @@ fn mesh(launch: &LaunchArgs, hostname: &str) -> Result<node::MeshConfig> {
         listen: launch.mesh.mesh_addr.clone(),
         advertise: launch.mesh.advertise_addr.clone(),
         secret,
+        strangers,
         discovery: launch.mesh.discovery(launch.peers.clone(), format!("scope-{hostname}"))?,
     })
 }

@@ -52,5 +52,6 @@ mod service_problems;
 mod shop;
 mod slow_dns;
 mod stock_debian;
+mod strangers;
 mod upgrade;
 mod views;

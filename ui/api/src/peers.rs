@@ -30,7 +30,7 @@ pub struct MeshReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LocalPeerReport {
-    /// `true` if the mesh has no secret, so that anyone who can reach it can join.
+    /// `true` if the mesh has no secret, so that anyone with a private or allowed address can join.
     pub open: bool,
     /// Addresses on which the peer listens.
     #[schema(value_type = Vec<String>)]

@@ -57,10 +57,12 @@ pub struct Capabilities {
 pub struct Health {
     /// Always `ok`.
     pub status: String,
-    /// The number of changes of the map since the peer started.
-    pub cluster_version: u64,
-    /// The number of hosts on the map.
-    pub hosts: usize,
+    /// The number of changes of the map since the peer started. Missing for a stranger.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster_version: Option<u64>,
+    /// The number of hosts on the map. Missing for a stranger.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hosts: Option<usize>,
 }
 
 /// A host and its sources.

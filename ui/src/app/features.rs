@@ -80,6 +80,7 @@ impl Features {
             responses: FairLimit::new(RESPONSES_MAX),
             https,
             proxies: TrustedProxies(access.trusted_proxies),
+            strangers: access.strangers,
             host_names: HostNames::new(&access.host_names),
             tasks,
             stop,

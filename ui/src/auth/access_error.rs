@@ -1,5 +1,7 @@
 //! Why somebody may not do something.
 
+use std::net::IpAddr;
+
 use access::{Role, TokenError};
 use api::ErrorCode;
 
@@ -21,6 +23,8 @@ pub(crate) enum AccessError {
     TooLong,
     #[error("this token has done too many actions on this host; try again in {seconds} s")]
     RateLimited { seconds: u64 },
+    #[error("this needs a token, because {}; or run `sudo scope login` on the host and open the link", why_stranger(*.0))]
+    Stranger(IpAddr),
     #[error(transparent)]
     BadToken(TokenError),
     #[error("this token was revoked; run `scope login` for a new one")]
@@ -68,7 +72,9 @@ impl From<AccessError> for ApiError {
                 ErrorCode::OperatorRefused
             }
             AccessError::RateLimited { .. } => ErrorCode::RateLimited,
-            AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } => ErrorCode::TokenRequired,
+            AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } | AccessError::Stranger(_) => {
+                ErrorCode::TokenRequired
+            }
             AccessError::BadToken(TokenError::Expired(_)) => ErrorCode::TokenExpired,
             AccessError::BadToken(_) | AccessError::Replayed | AccessError::UnknownCode | AccessError::TooLong => {
                 ErrorCode::TokenInvalid
@@ -84,6 +90,14 @@ impl From<AccessError> for ApiError {
     }
 }
 
+/// The reason and the way out. They reveal nothing about this host.
+fn why_stranger(address: IpAddr) -> String {
+    if address.is_unspecified() {
+        return "the proxy hides the address of the client: let it set X-Forwarded-For".to_owned();
+    }
+    format!("{address} is a public address: to admit it, start the peer with `scope launch --allow-from {address}`")
+}
+
 /// The commands that give a role on a host.
 fn how_to_log_in(host: &str, role: Role, has_operator: bool) -> String {
     let here = format!("`sudo scope login --role {role}` on {host}");
@@ -97,7 +111,7 @@ fn how_to_log_in(host: &str, role: Role, has_operator: bool) -> String {
 /// A solution for scripts, because they cannot open a link.
 fn for_scripts(error: &AccessError) -> &'static str {
     match error {
-        AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } => {
+        AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } | AccessError::Stranger(_) => {
             "; scripts send the header `Authorization: Bearer TOKEN`, with a token from `sudo scope login --token`"
         }
         _ => "",

@@ -14,9 +14,6 @@ pub(crate) struct Client(IpAddr);
 const NETWORK_BITS: u32 = 64;
 
 impl Client {
-    /// One client that stands for all clients whose address a proxy hides.
-    const HIDDEN: Self = Self(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
-
     /// The user of the local socket, which is usually root. [`Client::at`] never returns this value, so root has its own share of
     /// the limits. Other users of this machine share the address 127.0.0.1, and cannot use up the share of root.
     pub(crate) const LOCAL_SOCKET: Self = Self(IpAddr::V6(Ipv6Addr::LOCALHOST));
@@ -61,15 +58,20 @@ impl TrustedProxies {
     /// address in `X-Forwarded-For` (or `Forwarded`, RFC 7239) that is not a trusted proxy. Earlier addresses are ignored,
     /// because any client can invent them.
     pub(crate) fn client(&self, from: IpAddr, headers: &HeaderMap) -> Client {
+        Client::at(self.client_address(from, headers))
+    }
+
+    /// The full address of [`TrustedProxies::client`]. All clients whose address a proxy hides have the unspecified address.
+    pub(crate) fn client_address(&self, from: IpAddr, headers: &HeaderMap) -> IpAddr {
         let mut client = from;
         for hop in forwarded_for(headers).into_iter().rev() {
             if !self.contains(client) {
                 break;
             }
-            let Some(address) = hop else { return Client::HIDDEN };
+            let Some(address) = hop else { return Ipv4Addr::UNSPECIFIED.into() };
             client = address;
         }
-        Client::at(client)
+        client.to_canonical()
     }
 
     /// Whether the client used HTTPS, according to a trusted proxy. `None` if no trusted proxy reports it.

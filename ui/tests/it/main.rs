@@ -17,5 +17,6 @@ mod peers;
 mod queries;
 mod shutdown;
 mod sockets;
+mod strangers;
 mod terminals;
 mod unwatched;

@@ -320,7 +320,7 @@ test("the peers panel opens by click, key or link, and closes with esc", async (
   const bar = page.getByRole("button", { name: /^2 of 4 hosts not responding/ });
   await bar.click();
   const peers = page.getByRole("region", { name: "Peers of this mesh" });
-  await peers.getByText("Open mesh: anyone who can reach the mesh port can join").waitFor();
+  await peers.getByText("Open mesh: anyone with a private or allowed address can join").waitFor();
   assert.match(page.url(), /panel=peers/);
   assert.equal(await bar.getAttribute("aria-expanded"), "true");
   assert.match(await bar.textContent(), /open mesh/);

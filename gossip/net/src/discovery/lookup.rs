@@ -5,6 +5,7 @@ use std::net::{Ipv6Addr, SocketAddr, SocketAddrV6};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use limits::Strangers;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::sleep;
 use tracing::{debug, info, warn};
@@ -120,15 +121,19 @@ pub(super) async fn once(targets: &[LookupTarget]) -> Vec<LookupStatus> {
 /// a target end when they next find addresses, because sending them fails. The future can be dropped at any time.
 pub(super) async fn follow_all(
     targets: &[LookupTarget],
+    strangers: &Strangers,
     found: &mpsc::Sender<Vec<SocketAddr>>,
     status: &watch::Sender<DiscoveryStatus>,
     view: &watch::Receiver<MeshAddresses>,
 ) {
     let turns = Semaphore::new(LOOKUPS_AT_ONCE);
     let each = targets.iter().enumerate().map(async |(index, target)| match target {
-        LookupTarget::Literal(address) => repeat(*address, found).await,
+        LookupTarget::Literal(address) => {
+            strangers.set_named_peer(index, [address.ip()]);
+            repeat(*address, found).await;
+        }
         LookupTarget::Name(question) => {
-            RepeatedLookup { index, question, found, status, view, turns: &turns }.run().await;
+            RepeatedLookup { index, question, strangers, found, status, view, turns: &turns }.run().await;
         }
     });
     join_all(each).await;
@@ -144,6 +149,7 @@ struct RepeatedLookup<'a> {
     /// Index of the name in [`DiscoveryStatus::names`].
     index: usize,
     question: &'a PeerNameLookup,
+    strangers: &'a Strangers,
     found: &'a mpsc::Sender<Vec<SocketAddr>>,
     status: &'a watch::Sender<DiscoveryStatus>,
     view: &'a watch::Receiver<MeshAddresses>,
@@ -154,12 +160,21 @@ impl RepeatedLookup<'_> {
     async fn run(self) {
         let mut before = LookupOutcome::Pending;
         let mut failures: u32 = 0;
+        let mut last_found: Vec<SocketAddr> = Vec::new();
         loop {
             let looked_up = {
                 let _turn = self.turns.acquire().await;
-                // If the channel is full, the addresses arrive later, with the complete result.
-                self.question.ask(|addresses| _ = self.found.try_send(addresses)).await
+                let on_partial = |addresses: Vec<SocketAddr>| {
+                    self.admit(addresses.iter().chain(&last_found));
+                    // If the channel is full, the addresses arrive later, with the complete result.
+                    _ = self.found.try_send(addresses);
+                };
+                self.question.ask(on_partial).await
             };
+            if let Ok(answer) = &looked_up {
+                last_found.clone_from(&answer.addresses);
+                self.admit(last_found.iter());
+            }
             failures = if looked_up.is_ok() { 0 } else { failures.saturating_add(1) };
             let wait = match &looked_up {
                 Ok(answer) => lookup_schedule::after_answer(answer.ttl),
@@ -178,6 +193,13 @@ impl RepeatedLookup<'_> {
             }
             before = outcome;
             sleep(wait).await;
+        }
+    }
+
+    /// Makes the addresses of a PEER exceptions. The mesh's name gives none, because peers look it up without being asked to.
+    fn admit<'a>(&self, addresses: impl Iterator<Item = &'a SocketAddr>) {
+        if !self.question.is_mesh() {
+            self.strangers.set_named_peer(self.index, addresses.map(SocketAddr::ip));
         }
     }
 
@@ -331,7 +353,8 @@ mod tests {
             drop(received);
         };
         let view = watch::channel(MeshAddresses::default()).1;
-        tokio::join!(follow_all(&targets, &found, &status, &view), receive);
+        let strangers = Strangers::default();
+        tokio::join!(follow_all(&targets, &strangers, &found, &status, &view), receive);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
+use std::net::IpAddr;
 
 use libp2p::multiaddr::Multiaddr;
 use libp2p::{TransportError, memory_connection_limits, swarm};
@@ -21,6 +22,12 @@ pub enum DialError {
     /// No address was given.
     #[error("no address to dial")]
     NoAddress,
+    /// The address is one of [`Config::strangers`](super::Config::strangers), so this peer neither dials nor accepts it.
+    #[error(
+        "{0} is refused, because it is a public address and the mesh has no secret: if it is your host, name it as a PEER, \
+         or start this peer with `scope launch --allow-from {0}`"
+    )]
+    Stranger(IpAddr),
     /// There is no route to the address.
     #[error("no route to this address")]
     Unreachable,
@@ -37,6 +44,17 @@ pub enum DialError {
     /// The program that listens there does not speak the protocol of `scope`.
     #[error("the program that listens there is not a scope, or has an incompatible version")]
     NotScope,
+    /// This host is a stranger to the other side.
+    #[error(
+        "{by} refuses this host, because {seen} is a public address and that peer has no secret: start it with \
+         `scope launch --allow-from {seen}`, or give all hosts a secret from `scope secret new`"
+    )]
+    NotAllowed {
+        /// The address of the other side.
+        by: IpAddr,
+        /// The address of this host, as the other side sees it.
+        seen: IpAddr,
+    },
     /// The handshake failed because the secrets differ, or because only one side has a secret.
     #[error("the secrets differ, or only one side has a secret: start both peers with the same --secret-file")]
     Secret,
@@ -113,6 +131,9 @@ impl DialError {
     }
 
     fn from_tcp(error: &io::Error) -> DialError {
+        if let Some(refusal) = error.get_ref().and_then(|cause| cause.downcast_ref::<DialError>()) {
+            return refusal.clone();
+        }
         match error.kind() {
             ErrorKind::ConnectionRefused => DialError::Refused,
             ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable => DialError::Unreachable,

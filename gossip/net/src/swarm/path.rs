@@ -9,9 +9,12 @@
 //!
 //! A connection with a limit can also win because of random loss. This does no harm, but it proves nothing. So a path is reported
 //! only after a [check], and only until a later check passes.
+//!
+//! All connections of a peer begin here, so this module also [refuses](refusal) strangers.
 
 mod check;
 mod mtu_probe;
+mod refusal;
 mod report;
 mod socket;
 mod table;
@@ -23,12 +26,15 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use limits::Strangers;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
+use super::dial::DialError;
 pub use check::check_path;
 use check::{ROUNDS_TO_CONFIRM, Verdict};
+pub(super) use refusal::read_first_bytes;
 pub use report::PacketLoss;
 pub(super) use socket::{MeshSocket, connect};
 use table::{LimitedPath, PathChange, PathTable};
@@ -39,18 +45,28 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(15);
 
 /// The paths that lose large packets, or may do so. Clones share one table.
 #[derive(Clone, Debug, Default)]
-pub struct Paths(watch::Sender<PathTable>);
+pub struct Paths {
+    table: watch::Sender<PathTable>,
+    strangers: Strangers,
+}
 
 impl Paths {
+    pub(super) fn new(strangers: Strangers) -> Paths {
+        Paths { table: watch::Sender::default(), strangers }
+    }
+
     /// The paths that lose large packets now. `None` if there are none.
     #[must_use]
     pub fn packet_loss(&self) -> Option<PacketLoss> {
-        PacketLoss::of(&self.0.borrow().confirmed())
+        PacketLoss::of(&self.table.borrow().confirmed())
     }
 
     /// Opens a TCP connection, with small segments if the path is known to need them. Call [`Paths::test`] next.
     pub(super) async fn connect(&self, address: SocketAddr) -> io::Result<MeshSocket> {
-        let segment_bytes_max = self.0.borrow().segment_bytes_max(address.ip());
+        if self.strangers.contains(address.ip()) {
+            return Err(io::Error::other(DialError::Stranger(address.ip().to_canonical())));
+        }
+        let segment_bytes_max = self.table.borrow().segment_bytes_max(address.ip());
         connect(address, segment_bytes_max).await
     }
 
@@ -61,20 +77,24 @@ impl Paths {
         }
         let socket = mtu_probe::first_that_passes(socket, address).await?;
         if let Some(segment_bytes_max) = socket.segment_bytes_max() {
-            self.0.send_modify(|table| table.suspect(LimitedPath { address, segment_bytes_max }));
+            self.table.send_modify(|table| table.suspect(LimitedPath { address, segment_bytes_max }));
         }
         Ok(socket)
     }
 
     /// Responds to the path MTU probe of an accepted connection, if the connection begins with one. Has no timeout.
     async fn respond(&self, mut socket: MeshSocket) -> io::Result<MeshSocket> {
+        let mut address = socket.stream().peer_addr()?;
+        if self.strangers.contains(address.ip()) {
+            refusal::send(socket, address.ip()).await?;
+            return Err(io::Error::other(DialError::Stranger(address.ip().to_canonical())));
+        }
         mtu_probe::respond(&mut socket).await?;
         if let Some(segment_bytes_max) = socket.segment_bytes_max() {
-            let (mut address, port) = (socket.stream().peer_addr()?, socket.stream().local_addr()?.port());
-            let remote_port = address.port();
+            let (remote_port, port) = (address.port(), socket.stream().local_addr()?.port());
             // The port on which the other peer listens is unknown here. Usually all peers use the same one.
             address.set_port(port);
-            self.0.send_modify(|table| table.on_accepted(remote_port, LimitedPath { address, segment_bytes_max }));
+            self.table.send_modify(|table| table.on_accepted(remote_port, LimitedPath { address, segment_bytes_max }));
         }
         Ok(socket)
     }
@@ -82,7 +102,7 @@ impl Paths {
     /// The peer that has dialled from `remote` has proven that it knows the secret. If it has limited its segments, this peer
     /// checks the path too. So both peers report the path, but neither has to believe the other one.
     pub(super) fn on_authenticated(&self, remote: SocketAddr) {
-        self.0.send_if_modified(|table| table.on_authenticated(remote));
+        self.table.send_if_modified(|table| table.on_authenticated(remote));
     }
 
     /// Checks suspected and reported paths. Never ends. Uses no timer while there are no such paths.
@@ -103,7 +123,7 @@ impl Paths {
         loop {
             self.wait_for(|table| table.confirmed().pop()).await;
             sleep(RECHECK_INTERVAL).await;
-            let paths = self.0.borrow().confirmed();
+            let paths = self.table.borrow().confirmed();
             for path in paths {
                 if self.check(path, 1).await == Some(Verdict::LargePacketsLost) {
                     break;
@@ -116,7 +136,7 @@ impl Paths {
         let (address, result) = (path.address, check::check(path, rounds).await);
         debug!(%address, ?result, "path checked");
         let (verdict, mut change) = (result.ok(), None);
-        self.0.send_modify(|table| change = table.on_checked(address.ip(), verdict));
+        self.table.send_modify(|table| change = table.on_checked(address.ip(), verdict));
         match (change, PacketLoss::of(&[path])) {
             (Some(PathChange::Confirmed), Some(loss)) => warn!("{loss}"),
             (Some(PathChange::Repaired), _) => info!(address = %address.ip(), "large packets arrive again"),
@@ -126,7 +146,7 @@ impl Paths {
     }
 
     async fn wait_for<T>(&self, find: impl Fn(&PathTable) -> Option<T>) -> T {
-        let mut table = self.0.subscribe();
+        let mut table = self.table.subscribe();
         loop {
             if let Some(found) = find(&table.borrow_and_update()) {
                 return found;

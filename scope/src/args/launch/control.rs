@@ -23,9 +23,9 @@ pub(crate) struct ControlArgs {
     #[arg(long, value_name = "ROLE", env = "SCOPE_CONTROLS", default_value_t = Role::Exec, value_parser = role())]
     pub(crate) controls: Role,
 
-    /// Show the map to everyone who can reach the web page, although the mesh has a secret
+    /// Show the map to everyone who can reach the web page
     ///
-    /// With a secret, people need a token to see the map. Without a secret, they never do.
+    /// With a secret, people need a token to see the map. Without a secret, they need one if their address is public.
     #[arg(long, env = "SCOPE_VIEW_WITHOUT_LOGIN", value_parser = FalseyValueParser::new())]
     pub(crate) view_without_login: bool,
 

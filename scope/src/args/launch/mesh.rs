@@ -6,10 +6,13 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use clap::builder::FalseyValueParser;
+use ipnet::IpNet;
+use node::Strangers;
 use node::discovery::dns::{self, MeshName};
 use node::discovery::{self, MESH_PORT, PeerAddress, TsigKey};
 use node::secret::ClusterSecret;
 
+use super::web_page::network;
 use crate::secret_file;
 
 /// Flags for the connections between peers.
@@ -28,6 +31,13 @@ pub(crate) struct MeshArgs {
     /// Peers try this address first. It is needed only if this host does not have the address itself, for example behind a router.
     #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_ADVERTISE_ADDR", value_delimiter = ',', value_parser = advertised_addr)]
     pub(crate) advertise_addr: Vec<SocketAddr>,
+
+    /// Public network or address that may join and see the map without a secret; can be given several times
+    ///
+    /// Without a secret, scope admits only private addresses, the IPv6 network of its LAN, and each PEER. Other addresses
+    /// cannot join, are not dialled, and need a token for the web page. With a secret, this flag has no effect.
+    #[arg(long, value_name = "CIDR", env = "SCOPE_ALLOW_FROM", value_delimiter = ',', value_parser = network)]
+    allow_from: Vec<IpNet>,
 
     /// Secret from `scope secret new`: only peers with the same secret can connect
     ///
@@ -77,6 +87,11 @@ impl MeshArgs {
     /// Whether a secret is given, valid or not.
     pub(crate) fn has_secret(&self) -> bool {
         self.secret.is_some() || self.secret_file.is_some()
+    }
+
+    /// The addresses that the peer refuses. With a secret there are none.
+    pub(crate) fn strangers(&self) -> Strangers {
+        if self.has_secret() { Strangers::default() } else { Strangers::public_except(self.allow_from.clone()) }
     }
 
     /// The text of `--secret` or `$SCOPE_SECRET`, valid or not.

@@ -114,7 +114,7 @@ export const panelStrings = {
   peersNone: "This peer is not part of a mesh.",
   peersNoHost: "No host is connected to the service.",
   peersOpen:
-    "Open mesh: anyone who can reach the mesh port can join and see everything. " +
+    "Open mesh: anyone with a private or allowed address can join and see everything. " +
     "To prevent this, create a secret with `scope secret new` and start scope on every host with --secret-file.",
   peersListen: (addresses: string): string => `Listening on ${addresses}`,
   peersColumns: {

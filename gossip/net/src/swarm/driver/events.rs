@@ -188,13 +188,17 @@ impl Driver {
             ListenError::Denied { cause } => return self.warn_about_memory(&DenialReason::from_cause(cause)),
             _ => return,
         };
-        if let DialError::SameKey(conflict) = DialError::from_transport(error) {
+        let reason = DialError::from_transport(error);
+        if let DialError::SameKey(conflict) = reason {
             return self.outbox.push(NetworkEvent::SameKey { address, conflict });
         }
-        if DialError::from_transport(error) == DialError::Secret && self.complaints.is_due(address.ip(), Instant::now())
+        if matches!(reason, DialError::Secret | DialError::Stranger(_))
+            && self.complaints.is_due(address.ip(), Instant::now())
         {
-            let reason = DialError::Secret.to_string();
-            warn!(%address, "a peer at this address cannot join: {reason}");
+            // The consumer logs a stranger, unless the same peer joins with another address.
+            if reason == DialError::Secret {
+                warn!(%address, "a peer at this address cannot join: {reason}");
+            }
             self.outbox.push(NetworkEvent::HandshakeFailed { address, reason });
         }
     }

@@ -19,10 +19,11 @@ use futures::{AsyncReadExt as _, FutureExt as _, StreamExt as _};
 use socket2::SockRef;
 use tokio::time::sleep;
 
+use super::refusal::read_first_bytes;
 use super::socket::{MeshSocket, connect};
 
 /// Links and requests begin with other bytes. The line break makes most other servers respond with an error at once.
-const PREFACE: &[u8; 12] = b"size test 1\n";
+pub(super) const PREFACE: &[u8; 12] = b"size test 1\n";
 
 /// Maximum length of the padding. It is enough for jumbo frames.
 const PADDING_BYTES_MAX: u16 = 9216;
@@ -105,9 +106,7 @@ pub(super) struct Header {
 
 impl Header {
     pub(super) async fn read(socket: &mut MeshSocket) -> io::Result<Header> {
-        let mut bytes = [0; PREFACE.len() + 4];
-        socket.read_exact(&mut bytes).await?;
-        let [preface @ .., a, b, c, d] = bytes;
+        let [preface @ .., a, b, c, d] = read_first_bytes(socket).await?;
         let (padding_bytes, limit) = (u16::from_le_bytes([a, b]), u16::from_le_bytes([c, d]));
         if preface != *PREFACE || padding_bytes > PADDING_BYTES_MAX {
             return Err(ErrorKind::InvalidData.into());

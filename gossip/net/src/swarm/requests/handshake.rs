@@ -13,13 +13,13 @@ use libp2p::core::upgrade::{InboundConnectionUpgrade as _, OutboundConnectionUpg
 use libp2p::noise;
 
 use crate::swarm::dial::{DenialReason, DialError};
-use crate::swarm::path::MeshSocket;
+use crate::swarm::path::{MeshSocket, read_first_bytes};
 use crate::swarm::setup::{HANDSHAKE_MAX, TransportFailure};
 use crate::swarm::transport::mesh_noise::MeshNoise;
 use gossip::PeerId;
 
 /// The first bytes in each direction. The connection of a link begins with another byte, 0x13.
-pub(super) const PREFACE: &[u8; 16] = b"/scope/request/1";
+pub(in crate::swarm) const PREFACE: &[u8; 16] = b"/scope/request/1";
 
 /// Marks a purpose that an offer follows.
 const WITH_OFFER: u8 = 0x80;
@@ -105,7 +105,8 @@ async fn read<const BYTES: usize>(socket: &mut MeshSocket) -> Result<[u8; BYTES]
 }
 
 async fn read_preface(socket: &mut MeshSocket) -> Result<(), DialError> {
-    if read(socket).await? == *PREFACE { Ok(()) } else { Err(DialError::NotScope) }
+    let preface = read_first_bytes(socket).await.map_err(broken)?;
+    if preface == *PREFACE { Ok(()) } else { Err(DialError::NotScope) }
 }
 
 fn authenticated(

@@ -28,7 +28,14 @@ impl DiscoveryPeer {
         let (status_sender, status) = watch::channel(DiscoveryStatus::default());
         let (found_sender, found) = mpsc::channel(16);
         let stop = CancellationToken::new();
-        let task = tokio::spawn(discovery::run(config, found_sender, view_receiver, status_sender, stop.clone()));
+        let task = tokio::spawn(discovery::run(
+            config,
+            limits::Strangers::default(),
+            found_sender,
+            view_receiver,
+            status_sender,
+            stop.clone(),
+        ));
         DiscoveryPeer { view, status, found, stop, task }
     }
 

@@ -32,7 +32,7 @@ async fn peers_with_different_secrets_get_no_link_and_both_report_the_reason() {
         assert_eq!(failed(&mut a).await, (vec![b.address()], DialError::Secret));
         match b.event().await {
             NetworkEvent::HandshakeFailed { address, reason } => {
-                assert!(address.ip().is_loopback() && reason.contains("--secret-file"), "{address} {reason}");
+                assert!(address.ip().is_loopback() && reason == DialError::Secret, "{address} {reason}");
             }
             event => panic!("{event:?}"),
         }
