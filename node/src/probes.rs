@@ -118,7 +118,7 @@ pub(crate) fn start(
     if config.names {
         tasks.spawn(names::spawn(names, updates.clone(), wanted, stop.clone()).map(|_| Ok(())));
     } else {
-        let reason = "switched off by --no-names: addresses outside the cluster have no names, and services are \
+        let reason = "switched off by --no-names or --local: addresses outside the cluster have no names, and services are \
                       recognised only by their networks";
         tasks.spawn(report_disabled_source(updates.clone(), SourceId::Names, reason.to_owned()).map(Ok));
     }

@@ -41,7 +41,7 @@ fn main() -> ExitCode {
 
 fn run(command: CliCommand) -> Result<ExitCode> {
     match command {
-        CliCommand::Launch(launch) => match launch.adapted_to_demo() {
+        CliCommand::Launch(launch) => match launch.with_implied_flags() {
             launch if launch.container => peer::peer_container::launch(&launch)?,
             launch if launch.detach => peer::detach::detach(&launch)?,
             launch => peer::launch::launch(launch)?,
@@ -49,7 +49,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Command(launch) => peer::peer_container::print_commands(&launch)?,
         CliCommand::Stop(running) => peer::stop::stop(&running)?,
         CliCommand::Status(wanted) => peer::status::status(&wanted)?,
-        CliCommand::Doctor(launch) => return peer::doctor::doctor(&launch),
+        CliCommand::Doctor(launch) => return peer::doctor::doctor(&launch.with_implied_flags()),
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
         CliCommand::Ps(wanted) => map::ps::ps(&wanted)?,

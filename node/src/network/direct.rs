@@ -55,7 +55,7 @@ pub(crate) struct DirectNetwork {
     /// `None` after the first successful dial.
     history: Option<JoinHistory>,
     join_problem: JoinProblem,
-    /// `None` only in tests.
+    /// `None` if the peer stays on this machine.
     former_neighbours: Option<FormerNeighbours>,
     pub(super) zones: Zones,
     listens: watch::Receiver<Vec<SocketAddr>>,
@@ -92,10 +92,14 @@ impl DirectNetwork {
         let (found_out, found) = mpsc::channel(FOUND_MAX);
         let (view, seen) = watch::channel(MeshAddresses::default());
         let (status_out, status) = watch::channel(DiscoveryStatus::default());
+        // An earlier run may have had neighbours on other machines.
+        let is_local = config.discovery.peers.is_empty()
+            && config.listen.iter().all(|address| address.ip().to_canonical().is_loopback());
         let network = Self {
             found,
             history: Some(JoinHistory::read(state_dir.clone())),
-            former_neighbours: Some(FormerNeighbours::read(Instant::now(), state_dir.clone(), &config.discovery)),
+            former_neighbours: (!is_local)
+                .then(|| FormerNeighbours::read(Instant::now(), state_dir.clone(), &config.discovery)),
             join_problem: JoinProblem::new(Instant::now()),
             zones: Zones::default(),
             listens,

@@ -44,9 +44,16 @@ pub(crate) struct LaunchArgs {
     /// Address and port of the web page and its API
     ///
     /// Without a secret, everyone with a private address can see the map. With `127.0.0.1:4040`, only this machine can
-    /// open the page, but other machines can still get the map from the mesh port.
+    /// open the page, but other machines can still get the map from the mesh port. --local closes both.
     #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_HTTP_ADDR", default_value_t = SocketAddr::from((Ipv4Addr::UNSPECIFIED, HTTP_PORT)), value_parser = http_addr)]
     pub(crate) http_addr: SocketAddr,
+
+    /// Keep everything on this machine: accept no other machine, and connect to none
+    ///
+    /// The web page listens only on a loopback address, at the port of --http-addr. There is no mesh port and no search for
+    /// peers. This implies --no-names, because look-ups would send addresses to the DNS server.
+    #[arg(long, env = "SCOPE_LOCAL", value_parser = FalseyValueParser::new())]
+    local: bool,
 
     #[command(flatten)]
     pub(crate) access: AccessArgs,
@@ -154,17 +161,25 @@ impl LaunchArgs {
     pub(crate) fn from_arguments(arguments: &[String]) -> Option<Self> {
         let command_line = ["scope", "launch"].into_iter().chain(arguments.iter().map(String::as_str));
         match Cli::read(command_line).ok()?.command {
-            CliCommand::Launch(launch) => Some(launch.adapted_to_demo()),
+            CliCommand::Launch(launch) => Some(launch.with_implied_flags()),
             _ => None,
         }
     }
 
-    /// For a demo, switches off everything that concerns real hosts.
-    pub(crate) fn adapted_to_demo(mut self) -> Self {
+    /// Applies `--local`. For a demo, switches off everything that concerns real hosts.
+    pub(crate) fn with_implied_flags(mut self) -> Self {
         if self.demo.is_some() {
             self.no_probe = true;
             self.control.controls = Role::View;
             self.mesh.isolate();
+            self.mesh.remove_secret();
+        }
+        if self.local {
+            self.no_names = true;
+            self.mesh.isolate();
+            if !self.http_addr.ip().is_loopback() {
+                self.http_addr.set_ip(Ipv4Addr::LOCALHOST.into());
+            }
         }
         self
     }

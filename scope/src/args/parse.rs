@@ -1,10 +1,10 @@
-//! Parses the command line and the environment. This adds two rules for a hosted service that clap cannot express.
+//! Parses the command line and the environment. This adds two rules that clap cannot express.
 //!
 //! - One file of settings often serves all kinds of hosts, and leaves the unused variables empty. So with a token, all empty variables
 //!   count as unset. Without one, an empty `$SCOPE_SERVICE_TOKEN` or `$SCOPE_SECRET` is an error. Otherwise the host would show its map
 //!   to everybody by mistake.
-//! - A token excludes the flags of the page and of the mesh. clap would also refuse a switch that is off, and would not name the
-//!   variable that has set a flag.
+//! - A token excludes the flags of the page and of the mesh, and `--local` those of the mesh. clap would also refuse a switch that is
+//!   off, and would not name the variable that has set a flag.
 
 use std::ffi::OsString;
 
@@ -15,23 +15,14 @@ use clap::{Arg, ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
 use super::Cli;
 use super::hosted::service;
 
+/// The arguments for connections to other peers.
+const OF_MESH: &[&str] =
+    &["peers", "hosts", "mesh_addr", "advertise_addr", "allow_from", "dns_name", "dns_server", "dns_update_key_file"];
+
 /// Arguments that a token excludes, each list with the reason.
-const EXCLUDED_BY_TOKEN: [(&[&str], &str); 3] = [
-    (
-        &[
-            "peers",
-            "hosts",
-            "mesh_addr",
-            "advertise_addr",
-            "allow_from",
-            "secret",
-            "secret_file",
-            "dns_name",
-            "dns_server",
-            "dns_update_key_file",
-        ],
-        "the peer connects only to the service",
-    ),
+const EXCLUDED_BY_TOKEN: [(&[&str], &str); 4] = [
+    (&["local", "secret", "secret_file"], "the peer connects only to the service"),
+    (OF_MESH, "the peer connects only to the service"),
     (
         &[
             "http_addr",
@@ -67,13 +58,19 @@ pub(super) fn matches(command_line: impl IntoIterator<Item = impl Into<OsString>
         && let Some((name, given)) = matches.subcommand()
         && given.ids().any(|id| id == service::TOKEN)
     {
-        refuse_excluded(command.find_subcommand_mut(name).expect("clap has found this subcommand"), given)?;
+        refuse_excluded(&mut command, name, given, "a service token", &EXCLUDED_BY_TOKEN)?;
         return Ok(matches);
     }
     let needs_token = |flag: &Arg| {
         flag.get_help_heading() == Some(service::HEADING) && !flag.get_id().as_str().starts_with("service_token")
     };
-    ignoring_empty_variables(needs_token).try_get_matches_from(command_line)
+    let matches = ignoring_empty_variables(needs_token).try_get_matches_from(command_line)?;
+    if let Some((name, given)) = matches.subcommand()
+        && matches!(given.try_get_one("local"), Ok(Some(&true)))
+    {
+        refuse_excluded(&mut command, name, given, "--local", &[(OF_MESH, "the peer connects to no other peer")])?;
+    }
+    Ok(matches)
 }
 
 /// The command line, in which the `selected` flags ignore their variable if it is empty.
@@ -83,10 +80,17 @@ fn ignoring_empty_variables(selected: fn(&Arg) -> bool) -> Command {
     Cli::command().mut_subcommands(|subcommand| subcommand.mut_args(adapt))
 }
 
-fn refuse_excluded(command: &mut Command, given: &ArgMatches) -> Result<(), Error> {
+fn refuse_excluded(
+    command: &mut Command,
+    subcommand: &str,
+    given: &ArgMatches,
+    cause: &str,
+    excluded: &[(&[&str], &str)],
+) -> Result<(), Error> {
+    let command = command.find_subcommand_mut(subcommand).expect("clap has found this subcommand");
     let conflict = command.get_arguments().find_map(|argument| {
-        let (_, reason) = EXCLUDED_BY_TOKEN.iter().find(|(ids, _)| ids.contains(&argument.get_id().as_str()))?;
-        Some(format!("{} cannot be used with a service token: {reason}", given_as(argument, given)?))
+        let (_, reason) = excluded.iter().find(|(ids, _)| ids.contains(&argument.get_id().as_str()))?;
+        Some(format!("{} cannot be used with {cause}: {reason}", given_as(argument, given)?))
     });
     conflict.map_or(Ok(()), |message| Err(command.error(ErrorKind::ArgumentConflict, message)))
 }
@@ -108,6 +112,16 @@ fn given_as(argument: &Arg, given: &ArgMatches) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn local_excludes_other_peers() {
+        for command in ["launch", "install"] {
+            for other in ["db1", "--allow-from=192.0.2.1", "--service-token-file=token"] {
+                let error = Cli::read(["scope", command, "--local", other]).expect_err("a conflict");
+                assert_eq!(error.kind(), ErrorKind::ArgumentConflict, "{error}");
+            }
+        }
+    }
 
     #[test]
     fn a_token_excludes_every_flag_of_the_page_and_of_the_mesh() {

@@ -26,6 +26,10 @@ pub(crate) struct InstallArgs {
     #[arg(long, value_name = "CIDR", value_delimiter = ',', value_parser = network)]
     pub(crate) allow_from: Vec<IpNet>,
 
+    /// Keep everything on this machine, as for `scope launch`
+    #[arg(long)]
+    pub(crate) local: bool,
+
     /// Only print the service, and change nothing
     #[arg(long, conflicts_with = "yes")]
     pub(crate) print: bool,

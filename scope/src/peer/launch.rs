@@ -136,7 +136,7 @@ fn access(launch: &LaunchArgs, hostname: &str, strangers: &Strangers) -> node::A
 /// How the peer finds and accepts other peers.
 fn mesh(launch: &LaunchArgs, hostname: &str, strangers: Strangers) -> Result<node::MeshConfig> {
     let secret = launch.mesh.secret()?;
-    if secret.is_none() && !launch.mesh.mesh_addr.is_empty() {
+    if secret.is_none() && launch.mesh.reachable_port().is_some() {
         info!(
             "open mesh: everyone with a private or allowed address can join and see everything; `scope secret new` creates a \
              secret, --secret-file gives it to a peer"

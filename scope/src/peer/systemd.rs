@@ -133,6 +133,7 @@ fn command(program: &Path, args: &InstallArgs) -> Result<String> {
         words.extend([flag.to_owned(), quoted(&text)?]);
     }
     words.extend(args.allow_from.iter().map(|network| format!("--allow-from {network}")));
+    words.extend(args.local.then(|| "--local".to_owned()));
     // systemd would replace the `%e` in `fe80::1%eth0`.
     words.extend(args.peers.iter().map(|peer| peer.to_string().replace('%', "%%")));
     Ok(words.join(" "))
@@ -207,6 +208,7 @@ mod tests {
         assert_eq!(command(&["db1", "2001:db8::1"]), "/usr/local/bin/scope launch db1:4030 [2001:db8::1]:4030");
         assert_eq!(command(&["fe80::1%eth0"]), "/usr/local/bin/scope launch [fe80::1%%eth0]:4030");
         assert_eq!(command(&["--allow-from=192.0.2.7"]), "/usr/local/bin/scope launch --allow-from 192.0.2.7/32");
+        assert_eq!(command(&["--local"]), "/usr/local/bin/scope launch --local");
     }
 
     #[test]

@@ -2,15 +2,16 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
+use std::time::Duration;
 
 use testkit::command::output;
 use testkit::hosts::host::Host;
 use testkit::hosts::lab::{Lab, ip};
 use testkit::lab;
 use testkit::peers::mesh::MEET_BOUND;
-use testkit::peers::peer::{self, Peer};
+use testkit::peers::peer::{self, Peer, STATE_DIR};
 use testkit::servers::scripted_dns::{self, Reply};
-use testkit::wait::{ensure, wait_for};
+use testkit::wait::{ensure, holds_for, wait_for};
 
 const PUBLIC: &str = "203.0.113.9";
 const COMMAND: &str = "`scope launch --allow-from 203.0.113.9`";
@@ -116,6 +117,35 @@ fn a_stranger_learns_only_its_own_address_from_the_mesh_port() {
         let _ = stream.read_to_end(&mut received); // the peer may reset the connection
         assert_eq!(received, want, "{sent:?}");
     }
+}
+
+#[test]
+fn a_local_peer_dials_neither_the_mesh_name_nor_its_former_neighbours() {
+    let lab = lab!();
+    let [local, loopback, other] = ["local", "loopback", "other"].map(|name| lab.host(name));
+    let (hosts, address) = ([&local, &loopback], other.address());
+    let earlier = hosts.map(|host| Peer::without_probes(host, &[]));
+    let neighbour = Peer::without_probes(&other, &[&local.address().to_string(), &loopback.address().to_string()]);
+    for file in hosts.map(|host| host.namespaces().path(&format!("{STATE_DIR}/neighbours"))) {
+        wait_for("the stored neighbour", MEET_BOUND * 2, || {
+            let text = std::fs::read_to_string(&file).unwrap_or_default();
+            ensure(text.contains(&address.to_string()), || text)
+        });
+    }
+    drop((earlier, neighbour));
+
+    let neighbour = Peer::without_probes(&other, &[]);
+    scripted_dns::serve(53, move |_| Some(Reply { addresses: vec![address], ..Reply::default() }));
+    let _peers = [Peer::spawn(&local, &["--local"]), Peer::launch(&loopback, &["--mesh-addr", "127.0.0.1"])];
+    wait_for("the local page", MEET_BOUND * 2, || {
+        ensure(peer::run(&local, "status", &[]).status.success(), String::new)
+    });
+    assert!(reads(&local, "127.0.0.1", "/api/report"));
+    assert!([4030, 4040].into_iter().all(|port| TcpStream::connect((local.address(), port)).is_err()));
+    // Former neighbours would be dialled after five seconds.
+    holds_for("no link", Duration::from_secs(8), || {
+        ensure(neighbour.api().members()?.len() == 1, || neighbour.output())
+    });
 }
 
 /// A host that the `others` reach only at [`PUBLIC`]. The test still uses its private address.

@@ -20,6 +20,8 @@ use crate::secret_file;
 #[command(next_help_heading = "Mesh")]
 pub(crate) struct MeshArgs {
     /// Address and port for connections from other peers; can be given several times
+    ///
+    /// If all addresses are loopback addresses, this implies --no-dns.
     #[arg(long, value_name = "ADDR:PORT", env = "SCOPE_MESH_ADDR", value_delimiter = ',', default_values_t = [
         SocketAddr::from((Ipv4Addr::UNSPECIFIED, MESH_PORT)),
         SocketAddr::from((Ipv6Addr::UNSPECIFIED, MESH_PORT)),
@@ -81,7 +83,15 @@ impl MeshArgs {
     pub(super) fn isolate(&mut self) {
         self.mesh_addr.clear();
         self.advertise_addr.clear();
-        (self.secret, self.secret_file, self.no_dns) = (None, None, true);
+    }
+
+    pub(super) fn remove_secret(&mut self) {
+        (self.secret, self.secret_file) = (None, None);
+    }
+
+    /// A port at which other machines can connect to the peer. `None` if it listens only on loopback addresses, or not at all.
+    pub(crate) fn reachable_port(&self) -> Option<u16> {
+        self.mesh_addr.iter().find(|address| !address.ip().to_canonical().is_loopback()).map(SocketAddr::port)
     }
 
     /// Whether a secret is given, valid or not.
@@ -115,13 +125,13 @@ impl MeshArgs {
         secret_file::shared_secret(path).with_context(|| format!("--secret-file {}", path.display())).map(Some)
     }
 
-    /// The configuration of discovery: the addresses in `peers`, and the settings for DNS unless `--no-dns` is given.
+    /// The configuration of discovery: the addresses in `peers`, and the settings for DNS unless `--no-dns` is given or implied.
     /// `id` identifies this peer in weaveDNS.
     ///
     /// # Errors
     /// If the key file cannot be read or contains no key.
     pub(crate) fn discovery(&self, peers: Vec<PeerAddress>, id: String) -> Result<discovery::Config> {
-        if self.no_dns {
+        if self.no_dns || self.reachable_port().is_none() {
             return Ok(discovery::Config { peers, dns: None });
         }
         let update_key = match &self.dns_update_key_file {

@@ -19,6 +19,8 @@ use crate::output::stdout::print_line;
 pub(super) struct PageAnnouncement {
     /// Whether people see the map without a token.
     is_public: bool,
+    /// See [`audience`].
+    audience: Vec<String>,
     /// The most that a token allows on this host.
     limit: Role,
     /// The command that creates new links.
@@ -29,23 +31,17 @@ impl PageAnnouncement {
     pub(super) fn new(launch: &LaunchArgs) -> Self {
         Self {
             is_public: launch.control.view_without_login || !launch.mesh.has_secret(),
+            audience: audience(launch),
             limit: launch.control.controls,
             login_command: format!("sudo {}", launch.running.command("login")),
         }
     }
 
-    /// Prints the URLs of the map, and a warning if everyone on other machines can open it.
+    /// Prints the URLs of the map, and who can see it.
     pub(super) fn print_urls(&self, address: SocketAddr) -> Result<()> {
         print_line("Open the map in a browser:")?;
         urls(address).iter().try_for_each(|url| print_line(format_args!("  {url}")))?;
-        if self.is_public && !address.ip().is_loopback() {
-            print_line(format_args!(
-                "Everyone who can reach this port sees the map and all command lines; --http-addr 127.0.0.1:{} \
-                 prevents it.",
-                address.port()
-            ))?;
-        }
-        Ok(())
+        self.audience.iter().try_for_each(print_line)
     }
 
     /// Prints links with which people can log in. In these cases, prints only the command that creates links:
@@ -67,5 +63,53 @@ impl PageAnnouncement {
             "To {purpose}, log in with a link. Each works once, within 24 hours; `{command}` prints new ones:"
         ))?;
         lines.iter().try_for_each(print_line)
+    }
+}
+
+/// The lines that say which other machines get the map without a token or a secret.
+fn audience(launch: &LaunchArgs) -> Vec<String> {
+    const SEES: &str = "sees the map and all command lines";
+    let mut lines = Vec::new();
+    let mut page = (!launch.http_addr.ip().is_loopback()).then(|| "this port".to_owned());
+    if let Some(port) = page.take_if(|_| launch.control.view_without_login) {
+        lines.push(format!("Everyone who can reach {port} {SEES}, because of --view-without-login."));
+    }
+    if launch.mesh.has_secret() {
+        return lines;
+    }
+    let mesh = launch.mesh.reachable_port().map(|port| format!("the mesh port {port}"));
+    let ports = page.into_iter().chain(mesh).collect::<Vec<_>>().join(" or ");
+    if !ports.is_empty() {
+        lines.extend([
+            format!("Everyone with a private address who can reach {ports} {SEES}."),
+            "To prevent it, use `scope launch --local`, or a secret from `scope secret new`.".to_owned(),
+            "Public addresses are refused unless you name or allow them: `scope launch PEER`, `scope launch --allow-from CIDR`.".to_owned(),
+        ]);
+    } else if !launch.peers.is_empty() {
+        lines.push(format!("Everyone whom the other peers admit {SEES}."));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_start_message_names_each_way_to_the_map() {
+        let cases = [
+            ("", Some("private address who can reach this port or the mesh port 4030 sees")),
+            ("--http-addr=127.0.0.1:4040", Some("private address who can reach the mesh port 4030 sees")),
+            ("--mesh-addr=::1", Some("private address who can reach this port sees")),
+            ("--http-addr=127.0.0.1:4040 --mesh-addr=::1 db1", Some("the other peers")),
+            ("--secret=x --view-without-login", Some("Everyone who can reach this port")),
+            ("--secret=x", None),
+            ("--local --http-addr=:80", None),
+        ];
+        for (flags, want) in cases {
+            let arguments: Vec<_> = flags.split_whitespace().map(str::to_owned).collect();
+            let text = audience(&LaunchArgs::from_arguments(&arguments).expect("valid flags")).concat();
+            assert!(want.map_or(text.is_empty(), |want| text.contains(want)), "{flags}: {text}");
+        }
     }
 }
