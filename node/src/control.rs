@@ -62,7 +62,7 @@ pub struct Controls {
 
 impl Controls {
     /// Controls for the host whose `/proc` is at `proc_root`, and for the containers of its runtimes. Also ends the terminal sessions
-    /// that an earlier run of this peer has left behind.
+    /// that an earlier run of this peer has left behind. For `secret_files`, see [`crate::ControlConfig::secret_files`].
     ///
     /// # Panics
     /// Outside of a Tokio runtime.
@@ -73,8 +73,9 @@ impl Controls {
         cri: Vec<probe::cri::Config>,
         runtime_containers: watch::Receiver<RuntimeContainers>,
         state_dir: StateDir,
+        secret_files: &[PathBuf],
     ) -> Self {
-        let sessions = TerminalSessions::new(Arc::new(HostProcesses::new(proc_root)), state_dir);
+        let sessions = TerminalSessions::new(Arc::new(HostProcesses::new(proc_root)), state_dir, secret_files);
         Self { docker, cri, runtime_containers, sessions }
     }
 
@@ -212,11 +213,23 @@ impl HostControls for Controls {
     }
 
     fn process(&self, pid: u32) -> ControlFuture<'_, ProcessState> {
-        Box::pin(async move { self.sessions.processes().state(pid) })
+        Box::pin(async move {
+            let mut state = self.sessions.processes().state(pid)?;
+            if state.is_contained {
+                state.controls_host = self.sessions.processes().reach(pid).reason(&self.sessions).await;
+            }
+            Ok(state)
+        })
     }
 
     fn signal(&self, process: ProcessId, signal: Signal, host_access: HostAccess) -> ControlFuture<'_, ()> {
-        Box::pin(async move { self.sessions.processes().signal(process, signal, host_access) })
+        Box::pin(async move {
+            let processes = self.sessions.processes();
+            if processes.state(process.pid)?.is_contained {
+                processes.reach(process.pid).check(&self.sessions, host_access.clone()).await?;
+            }
+            processes.signal(process, signal, host_access)
+        })
     }
 }
 
@@ -237,7 +250,7 @@ mod tests {
         }
         let (_, containers) = watch::channel(containers);
         let directory = StateDir::create(state_dir.path()).unwrap();
-        (Controls::new("/proc".into(), Some(docker), Vec::new(), containers, directory), state_dir)
+        (Controls::new("/proc".into(), Some(docker), Vec::new(), containers, directory, &[]), state_dir)
     }
 
     #[tokio::test]

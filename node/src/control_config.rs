@@ -1,5 +1,7 @@
 //! Configuration of controls and tokens.
 
+use std::path::PathBuf;
+
 use access::Role;
 use gossip::identity::secret::OperatorKey;
 use ui::ProxyLogin;
@@ -18,6 +20,8 @@ pub struct ControlConfig {
     /// The operator key, if this peer belongs to one person. The peer then signs the requests of this person to other
     /// hosts.
     pub operator: Option<OperatorKey>,
+    /// Files with secrets of this peer. A container that can reach one of them, or the state directory, needs the role `host`.
+    pub secret_files: Vec<PathBuf>,
 }
 
 /// A certificate with its private key, both in PEM format.

@@ -227,10 +227,8 @@ async fn run_with_key(
         Vec::new()
     };
     let this_peer = ui::PeerAbout { id: peer.to_string(), hostname: hostname(config), version: config.version };
-    let host_controls = config
-        .probes
-        .as_ref()
-        .map(|probes| host_controls(probes, &config.state_dir, known_containers, &stop, &mut tasks));
+    let host_controls =
+        config.probes.as_ref().map(|probes| host_controls(probes, config, known_containers, &stop, &mut tasks));
     let (streams, background) = opener.streams(peers.clone());
     tasks.spawn(stop.clone().run_until_cancelled_owned(background).map(|_| Ok(())));
     let (listeners, controls) = setup.finish(config, host_controls, streams, listener, incoming);
@@ -328,18 +326,19 @@ fn start_demo(
 
 /// Creates the controls of this host. They end their terminal sessions when the peer stops.
 fn host_controls(
-    config: &ProbeConfig,
-    state_dir: &StateDir,
+    probes: &ProbeConfig,
+    config: &Config,
     runtime_containers: watch::Receiver<probe::RuntimeContainers>,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> Arc<control::Controls> {
     let controls = Arc::new(control::Controls::new(
-        config.proc_root.clone(),
-        config.docker.clone(),
-        config.cri.clone(),
+        probes.proc_root.clone(),
+        probes.docker.clone(),
+        probes.cri.clone(),
         runtime_containers,
-        state_dir.clone(),
+        config.state_dir.clone(),
+        &config.control.secret_files,
     ));
     let (ending, stopping) = (controls.clone(), stop.clone());
     tasks.spawn(async move {

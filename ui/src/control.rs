@@ -72,12 +72,14 @@ pub trait HostControls: Send + Sync + 'static {
 }
 
 /// A running process, with what is needed to decide who may send signals to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessState {
     /// Distinguishes the process from later ones with the same pid.
     pub id: ProcessId,
     /// Whether it runs in a container.
     pub is_contained: bool,
+    /// Why this container can control the host, for people. A signal then needs access to the host too.
+    pub controls_host: Option<String>,
 }
 
 /// State of a container, with what is needed to decide which controls are possible.

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use topology::ContainerId;
 
-pub use mounts::CgroupMounts;
+pub use mounts::{CgroupMounts, unescape as unescape_mount_path};
 pub use plain::{PlainContainer, parse as parse_plain};
 pub use usage::{CgroupDirs, CgroupMemory, CgroupUsageReader};
 

@@ -121,7 +121,7 @@ impl ContainerRuntime for Cri {
                 phase: container.phase(),
                 tty: container.spec.process.terminal,
                 open_stdin: false, // because `attach` is not possible
-                controls_host: container.reach(self.sessions.processes()).reason(),
+                controls_host: container.reach(self.sessions.processes()).reason(&self.sessions).await,
             })
         })
     }
@@ -220,12 +220,19 @@ impl CriContainer {
         }
     }
 
-    fn reach(&self, processes: &HostProcesses) -> HostReach<'_> {
+    fn reach(&self, processes: &HostProcesses) -> HostReach {
+        let rules = self.raw_spec["linux"]["resources"]["devices"].as_array().into_iter().flatten();
+        let text = |rule: &Value| {
+            format!("{} *:* {}", rule["type"].as_str().unwrap_or("a"), rule["access"].as_str().unwrap_or("rwm"))
+        };
         HostReach {
+            pid: self.pid,
             is_privileged: false, // `capabilities` is enough: a privileged container has all of them
             has_host_pids: processes.has_host_pids(self.pid),
-            capabilities: self.spec.process.capabilities.bounding.iter().map(String::as_str).collect(),
-            mounts: self.status.mounts.iter().map(|mount| mount.host_path.as_str()).collect(),
+            capabilities: self.spec.process.capabilities.bounding.clone(),
+            mounts: self.status.mounts.iter().map(|mount| (mount.host_path.clone().into(), !mount.readonly)).collect(),
+            devices: Vec::new(), // each device has a rule
+            device_rules: rules.filter(|rule| rule["allow"] == true).map(text).collect(),
         }
     }
 

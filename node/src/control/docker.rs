@@ -60,7 +60,8 @@ impl ContainerRuntime for Docker {
     fn container(&self, id: ContainerId) -> ControlFuture<'_, ContainerState> {
         Box::pin(async move {
             let container = self.client.container(&id).await?;
-            Ok(container.into_state(self.sessions.processes()))
+            let controls_host = container.reach(self.sessions.processes()).reason(&self.sessions).await;
+            Ok(container.into_state(controls_host))
         })
     }
 

@@ -230,7 +230,7 @@ mod tests {
 
         fn sessions(state_dir: &Path) -> TerminalSessions {
             let state_dir = StateDir::create(state_dir).unwrap();
-            TerminalSessions::new(Arc::new(HostProcesses::new("/proc".into())), state_dir)
+            TerminalSessions::new(Arc::new(HostProcesses::new("/proc".into())), state_dir, &[])
         }
 
         /// Starts a process that ignores SIGHUP. Returns its pid.

@@ -15,12 +15,15 @@ use procfs::process::{Process as ProcfsProcess, all_processes_with_root};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal as KernelSignal, pidfd_open, pidfd_send_signal};
+use rustix::thread::CapabilitySet;
 use rustix::time::{ClockId, Timespec, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use topology::{ContainerId, ProcessId};
 use ui::control::{ControlError, HostAccess, ProcessState, Signal};
+
+use super::host_reach::HostReach;
 
 /// Longest `/proc/PID/cgroup` that is read. Each cgroup hierarchy has a line with a path, and there are at most 13 hierarchies.
 const CGROUP_BYTES_MAX: u64 = 64 * 1024;
@@ -165,6 +168,15 @@ impl HostProcesses {
         pids.is_some_and(|pids| pids.len() == 1)
     }
 
+    /// What the kernel knows about the container of a process. Signals use this, because they work without a container runtime.
+    pub(super) fn reach(&self, pid: u32) -> HostReach {
+        let process = ProcfsProcess::new_with_root(self.proc_root.join(pid.to_string()));
+        let bounding = process.and_then(|process| process.status()).ok().and_then(|status| status.capbnd);
+        let names = CapabilitySet::from_bits_retain(bounding.unwrap_or_default()).iter_names();
+        let capabilities = names.map(|(name, _)| name.to_owned()).collect();
+        HostReach { pid, has_host_pids: self.has_host_pids(pid), capabilities, ..HostReach::default() }
+    }
+
     fn read(&self, pid: u32, pidfd: OwnedFd) -> Option<HostProcess> {
         let process = ProcfsProcess::new_with_root(self.proc_root.join(pid.to_string())).ok()?;
         let stat = process.stat().ok()?;
@@ -197,10 +209,14 @@ impl HostProcesses {
         })
     }
 
-    /// A running process, see [`ui::control::HostControls::process`].
+    /// A running process, see [`ui::control::HostControls::process`]. The caller sets `controls_host`.
     pub(super) fn state(&self, pid: u32) -> Result<ProcessState, ControlError> {
         let process = self.open(pid)?;
-        Ok(ProcessState { id: ProcessId { pid, start: process.start }, is_contained: process.is_contained() })
+        Ok(ProcessState {
+            id: ProcessId { pid, start: process.start },
+            is_contained: process.is_contained(),
+            controls_host: None,
+        })
     }
 
     /// Ends all processes of a session. They get SIGHUP, and SIGKILL if they still run after `patience`. Returns whether all
@@ -492,7 +508,7 @@ mod tests {
         let (mut child, _) =
             session("trap 'echo signal' USR1; trap 'exit 7' TERM; echo ready; while :; do sleep 0.01; done");
         let (term, no_access) = (Signal(15), || Err("no access".to_owned()));
-        let ProcessState { id, is_contained } = host().state(child.id()).unwrap();
+        let ProcessState { id, is_contained, .. } = host().state(child.id()).unwrap();
         assert!(!is_contained);
         let reused = ProcessId { start: id.start + 1, ..id };
         let refused = host().signal(reused, term, Ok(()));
@@ -504,7 +520,7 @@ mod tests {
         );
 
         let (contained, _root) = proc_with_container(child.id(), &ContainerId::new(&"a".repeat(64)).unwrap());
-        assert_eq!(contained.state(child.id()), Ok(ProcessState { id, is_contained: true }));
+        assert_eq!(contained.state(child.id()), Ok(ProcessState { id, is_contained: true, controls_host: None }));
         contained.signal(id, Signal(10), no_access()).unwrap();
         let mut line = [0; 7];
         child.stdout.as_mut().unwrap().read_exact(&mut line).unwrap();

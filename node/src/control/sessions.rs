@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,11 +67,12 @@ pub(super) struct TerminalSessions {
     slots: Arc<Semaphore>,
     open: Arc<Mutex<OpenSessions>>,
     state_dir: StateDir,
+    secret_files: Arc<[PathBuf]>,
 }
 
 impl TerminalSessions {
     /// Reads the sessions that an earlier run of the peer has left behind, and ends them in the background.
-    pub(super) fn new(processes: Arc<HostProcesses>, state_dir: StateDir) -> Self {
+    pub(super) fn new(processes: Arc<HostProcesses>, state_dir: StateDir, secret_files: &[PathBuf]) -> Self {
         let open = OpenSessions::read(&state_dir, processes.boot_id());
         let left: Vec<_> = open.sessions.values().cloned().collect();
         let sessions = Self {
@@ -80,11 +82,17 @@ impl TerminalSessions {
             slots: Arc::new(Semaphore::new(SESSIONS_MAX)),
             open: Arc::new(Mutex::new(open)),
             state_dir,
+            secret_files: secret_files.into(),
         };
         for session in left {
             sessions.spawn(sessions.clone().end_left(session));
         }
         sessions
+    }
+
+    /// The files and directories that a session may reach only with the role `host`.
+    pub(super) fn secret_paths(&self) -> Vec<PathBuf> {
+        [&[self.state_dir.path().to_owned()], &*self.secret_files].concat()
     }
 
     /// Ends a session that no task watches any more, because the peer was killed or the runtime did not respond.

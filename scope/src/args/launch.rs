@@ -189,6 +189,12 @@ impl LaunchArgs {
         (!self.service.connection.has_token()).then_some(self.http_addr)
     }
 
+    /// The files with secrets that the flags name.
+    pub(crate) fn secret_files(&self) -> Vec<PathBuf> {
+        let files = self.mesh.secret_file.iter().chain(&self.service.connection.service_token_file);
+        files.chain(&self.control.tls_key).cloned().collect()
+    }
+
     /// The configuration of the probes. `None` if this host is not observed.
     ///
     /// # Errors

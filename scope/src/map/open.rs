@@ -58,6 +58,7 @@ async fn run(args: OpenArgs) -> Result<()> {
             certificate: None,
             proxy_login: None,
             operator: operator.clone(),
+            secret_files: Vec::new(),
         },
         mesh: match service {
             Some(service) => Membership::Service(service),

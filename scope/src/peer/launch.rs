@@ -94,12 +94,14 @@ async fn run(launch: LaunchArgs) -> Result<()> {
     }
     let hostname = launch.hostname.clone().unwrap_or_else(node::own_hostname);
     let strangers = launch.mesh.strangers();
+    let mut secret_files = launch.secret_files();
+    secret_files.extend(Path::new(systemd::SETTINGS_FILE).exists().then(|| systemd::SETTINGS_FILE.into()));
     let config = node::Config {
         state_dir,
         hostname: launch.hostname.clone(),
         probes,
         access: access(&launch, &hostname, &strangers),
-        control: launch.control.config(&launch.access.trusted_proxy)?,
+        control: launch.control.config(&launch.access.trusted_proxy, secret_files)?,
         mesh: match launch.service.config()? {
             Some(service) => Membership::Service(service),
             None => Membership::Peers(mesh(&launch, &hostname, strangers)?),

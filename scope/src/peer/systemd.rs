@@ -32,6 +32,9 @@ const NAME: &str = "scope.service";
 /// Path of the service. It has priority over the service of the Debian package.
 const SERVICE_FILE: &str = "/etc/systemd/system/scope.service";
 
+/// The variables of the service. They can contain secrets.
+pub(crate) const SETTINGS_FILE: &str = "/etc/default/scope";
+
 /// This directory exists if systemd is the init system of this host (sd_booted(3)).
 const SYSTEMD: &str = "/run/systemd/system";
 

@@ -308,6 +308,25 @@ fn each_change_of_a_container_has_its_effect() {
     });
 }
 
+#[test]
+fn attaching_and_signals_need_access_to_the_host_if_the_container_reaches_the_state_directory() {
+    on_docker_host!(async {
+        let state_dir = state_dir();
+        let (controls, no_access) = (controls_with(&state_dir), || Err("no access".to_owned()));
+        for (name, source, reaches) in [("data", Path::new("/run/data"), false), ("backup", &state_dir, true)] {
+            let id = start(name, &["--interactive", &format!("--volume={}:/a:ro", source.display())], &["cat"]);
+            let pid = run("docker", &["inspect", "--format={{.State.Pid}}", name]).parse().unwrap();
+            let process = controls.process(pid).await.unwrap();
+            assert_eq!(process.controls_host.is_some(), reaches, "{process:?}");
+            assert_eq!(controls.container(&id).await.unwrap().controls_host, process.controls_host);
+            let attached = controls.terminal(request(TerminalTarget::Attach(id), false), no_access()).await;
+            assert_eq!(attached.is_err(), reaches);
+            assert_eq!(controls.signal(process.id, Signal(18), no_access()).await.is_err(), reaches);
+            controls.signal(process.id, Signal(18), Ok(())).await.unwrap();
+        }
+    });
+}
+
 /// Controls of the host on which the test runs.
 fn host_controls() -> Controls {
     controls_with(&state_dir())
@@ -317,7 +336,14 @@ fn controls_with(state_dir: &Path) -> Controls {
     let docker = node::probe::docker::Config::new(Some("unix:///run/docker.sock")).unwrap();
     // Without a probe, the controls ask each daemon whether it has the container.
     let (_, runtime_containers) = watch::channel(RuntimeContainers::default());
-    Controls::new("/proc".into(), Some(docker), Vec::new(), runtime_containers, StateDir::create(state_dir).unwrap())
+    Controls::new(
+        "/proc".into(),
+        Some(docker),
+        Vec::new(),
+        runtime_containers,
+        StateDir::create(state_dir).unwrap(),
+        &[],
+    )
 }
 
 /// A new state directory. It is removed together with the host.

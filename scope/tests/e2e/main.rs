@@ -18,6 +18,7 @@ mod dist;
 mod doctor;
 mod edges;
 mod history;
+mod host_reach;
 mod identity;
 mod joining;
 mod kernels;

@@ -120,6 +120,12 @@ fn the_commands_on_the_host_work_for_a_peer_in_a_container() {
     let token = String::from_utf8_lossy(&login.stdout).trim().to_owned();
     let api = Api::at(host.address()).with_token(Some(token));
     api.wait_view("hosts", |view| view.has(&["alpha"]));
+    for (name, volume, reason) in [("backup", "/run/scope:/a:ro", "secrets of scope"), ("setup", "/etc:/a", "/etc")] {
+        docker.run(name, &["--volume", volume], &["sleep", "100000"]);
+        api.wait_view("containers", |view| view.has(&[name]));
+        let refused = text(&run(&host, "exec", &[name, "--", "sh", "-c", ":"]));
+        assert!(refused.contains(reason), "{name}: {refused}");
+    }
 
     let stop = run(&host, "stop", &[]);
     assert!(stop.status.success() && text(&stop).contains(CONTAINER), "{}", text(&stop));

@@ -68,7 +68,19 @@ async fn controls_with(state_dir: &Path) -> (Controls, String) {
     // Without a probe, the controls ask each runtime whether it has the container.
     let (_, runtime_containers) = watch::channel(RuntimeContainers::default());
     let state_dir = StateDir::create(state_dir).unwrap();
-    (Controls::new("/proc".into(), None, runtimes, runtime_containers, state_dir), id)
+    (Controls::new("/proc".into(), None, runtimes, runtime_containers, state_dir, &[]), id)
+}
+
+#[test]
+fn a_container_of_a_pod_that_reaches_the_state_directory_controls_the_host() {
+    on_host!(pod(&["sleep", "100000"]), async {
+        // The pod's `/etc/hosts` is a file in the data directory of containerd.
+        for (state_dir, reaches) in [(state_dir(), false), ("/run/containerd-data".into(), true)] {
+            let (controls, id) = controls_with(&state_dir).await;
+            let state = controls.container(&id).await.unwrap();
+            assert_eq!(state.controls_host.is_some(), reaches, "{state:?}");
+        }
+    });
 }
 
 #[test]

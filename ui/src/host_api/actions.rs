@@ -28,6 +28,13 @@ fn offer(Kind(id, label, role, needs_confirmation): &Kind, auth: &Auth, caller: 
     Action { id, label, is_allowed: refused.is_none(), reason, needs_confirmation: *needs_confirmation, started: None }
 }
 
+/// An action in a container that can control the host. `why` says how.
+fn offer_to_host_role(kind: &Kind, why: &str, auth: &Auth, caller: &Caller) -> Action {
+    let action = offer(&Kind(kind.0, kind.1, Role::Host, kind.3), auth, caller);
+    let reason = if action.is_allowed { String::new() } else { format!("{why}: {}", action.reason) };
+    Action { reason, ..action }
+}
+
 /// The actions that are possible with a container.
 pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerState) -> Vec<Action> {
     let possible: &[Kind] = match state.phase {
@@ -40,11 +47,7 @@ pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerS
         ContainerPhase::Dead => &[REMOVE, INSPECT],
     };
     let action = |kind: &Kind| match &state.controls_host {
-        Some(why) if [EXEC.0, ATTACH.0].contains(&kind.0) => {
-            let action = offer(&Kind(kind.0, kind.1, Role::Host, kind.3), auth, caller);
-            let reason = if action.is_allowed { String::new() } else { format!("{why}: {}", action.reason) };
-            Action { reason, ..action }
-        }
+        Some(why) if [EXEC.0, ATTACH.0].contains(&kind.0) => offer_to_host_role(kind, why, auth, caller),
         _ => offer(kind, auth, caller),
     };
     possible.iter().map(action).collect()
@@ -53,7 +56,11 @@ pub(crate) fn container_actions(auth: &Auth, caller: &Caller, state: &ContainerS
 /// The actions that are possible with a process.
 pub(crate) fn process_actions(auth: &Auth, caller: &Caller, process: ProcessState) -> Vec<Action> {
     let role = if process.is_contained { Role::Exec } else { Role::Host };
-    let signal = offer(&Kind("signal", "Send a signal", role, true), auth, caller);
+    let kind = Kind("signal", "Send a signal", role, true);
+    let signal = match process.controls_host {
+        Some(why) => offer_to_host_role(&kind, &why, auth, caller),
+        None => offer(&kind, auth, caller),
+    };
     vec![Action { started: Some(process.id.start), ..signal }]
 }
 

@@ -390,7 +390,7 @@ impl HostControls for FakeHost {
 
     fn process(&self, pid: u32) -> ControlFuture<'_, ProcessState> {
         let id = ProcessId { pid, start: STARTED };
-        Box::pin(async move { Ok(ProcessState { id, is_contained: pid == CONTAINED_PID }) })
+        Box::pin(async move { Ok(ProcessState { id, is_contained: pid == CONTAINED_PID, controls_host: None }) })
     }
 
     fn signal(&self, process: ProcessId, signal: Signal, host_access: HostAccess) -> ControlFuture<'_, ()> {

@@ -99,7 +99,8 @@ impl CgroupMount {
 }
 
 /// Decodes the escapes of mountinfo: space, tab, newline and backslash are written as a backslash and three octal digits.
-fn unescape(text: &str) -> String {
+#[must_use]
+pub fn unescape(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('\\') {

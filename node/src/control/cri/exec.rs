@@ -55,7 +55,7 @@ pub(super) async fn start(
     if container.status.state() != ContainerState::Running {
         return Err(ControlError::NotPossible("this container does not run".to_owned()));
     }
-    container.reach(sessions.processes()).check(request.host_access.clone())?;
+    container.reach(sessions.processes()).check(sessions, request.host_access.clone()).await?;
     if !sessions.processes().open(container.pid)?.is_in(&id, None) {
         let reason = "scope does not see the processes of this container, so it could not end the command";
         return Err(ControlError::NotPossible(reason.to_owned()));

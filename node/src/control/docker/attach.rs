@@ -30,7 +30,7 @@ pub(super) async fn start(
     if container.phase() != ContainerPhase::Running {
         return Err(ControlError::NotPossible("this container does not run".to_owned()));
     }
-    container.check_access(sessions.processes(), host_access)?;
+    container.reach(sessions.processes()).check(sessions, host_access).await?;
     let tty = container.has_terminal();
     let keys = DETACH_KEYS.replace('^', "%5E").replace(',', "%2C");
     let path = format!("/containers/{id}/attach?stream=1&stdin=1&stdout=1&stderr=1&detachKeys={keys}");

@@ -1,7 +1,9 @@
 //! The part of Docker's description of a container that the controls need.
 
+use std::path::PathBuf;
+
 use serde::Deserialize;
-use ui::control::{ContainerPhase, ContainerState, ControlError, HostAccess};
+use ui::control::{ContainerPhase, ContainerState};
 
 use crate::control::host_reach::HostReach;
 use crate::control::processes::HostProcesses;
@@ -58,6 +60,17 @@ struct InspectedHostConfig {
     /// Additional capabilities.
     #[serde(default)]
     cap_add: Option<Vec<String>>,
+    #[serde(default)]
+    devices: Option<Vec<InspectedDevice>>,
+    #[serde(default)]
+    device_cgroup_rules: Option<Vec<String>>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct InspectedDevice {
+    #[serde(default)]
+    path_on_host: PathBuf,
 }
 
 /// A file or directory of the host in the container.
@@ -66,7 +79,9 @@ struct InspectedHostConfig {
 struct InspectedMount {
     /// Its path on the host.
     #[serde(default)]
-    source: String,
+    source: PathBuf,
+    #[serde(default, rename = "RW")]
+    is_writable: bool,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -76,27 +91,25 @@ struct LogConfig {
 }
 
 impl InspectedContainer {
-    pub(super) fn into_state(self, processes: &HostProcesses) -> ContainerState {
-        let (phase, controls_host) = (self.phase(), self.reach(processes).reason());
+    pub(super) fn into_state(self, controls_host: Option<String>) -> ContainerState {
+        let phase = self.phase();
         let Self { id, name, config: InspectedConfig { tty, open_stdin }, .. } = self;
         let name = name.trim_start_matches('/').to_owned();
         ContainerState { id, name, phase, tty, open_stdin, controls_host }
     }
 
-    fn reach(&self, processes: &HostProcesses) -> HostReach<'_> {
-        let InspectedHostConfig { privileged, pid_mode, cap_add, .. } = &self.host_config;
+    pub(super) fn reach(&self, processes: &HostProcesses) -> HostReach {
+        let InspectedHostConfig { privileged, pid_mode, cap_add, devices, device_cgroup_rules, .. } = &self.host_config;
         let joins_host = || pid_mode.starts_with("container:") && processes.has_host_pids(self.state.pid);
         HostReach {
+            pid: self.state.pid,
             is_privileged: *privileged,
             has_host_pids: pid_mode == "host" || joins_host(),
-            capabilities: cap_add.iter().flatten().map(String::as_str).collect(),
-            mounts: self.mounts.iter().map(|mount| mount.source.as_str()).collect(),
+            capabilities: cap_add.clone().unwrap_or_default(),
+            mounts: self.mounts.iter().map(|mount| (mount.source.clone(), mount.is_writable)).collect(),
+            devices: devices.iter().flatten().map(|device| device.path_on_host.clone()).collect(),
+            device_rules: device_cgroup_rules.clone().unwrap_or_default(),
         }
-    }
-
-    /// Checks that the caller may open a terminal in this container.
-    pub(super) fn check_access(&self, processes: &HostProcesses, host_access: HostAccess) -> Result<(), ControlError> {
-        self.reach(processes).check(host_access)
     }
 
     pub(super) fn phase(&self) -> ContainerPhase {
@@ -128,9 +141,12 @@ impl InspectedContainer {
 
 #[cfg(test)]
 mod tests {
+    use gossip::identity::state_dir::StateDir;
     use serde_json::json;
+    use ui::control::ControlError;
 
     use super::*;
+    use crate::control::sessions::TerminalSessions;
 
     macro_rules! fixture {
         ($name:literal) => {
@@ -150,14 +166,14 @@ mod tests {
         for (container, name, phase) in cases {
             assert_eq!(container.log_driver(), "json-file", "{name}");
             assert_eq!(container.state.pid > 0, matches!(phase, ContainerPhase::Running | ContainerPhase::Paused));
-            let state = container.into_state(&HostProcesses::new("/proc".into()));
+            let state = container.into_state(None);
             assert_eq!((state.name.as_str(), state.phase, state.tty), (name, phase, false));
-            assert_eq!((state.id.len(), state.controls_host), (64, None));
+            assert_eq!(state.id.len(), 64);
         }
     }
 
-    #[test]
-    fn a_terminal_in_a_container_that_controls_the_host_needs_access_to_the_host() {
+    #[tokio::test]
+    async fn a_terminal_in_a_container_that_controls_the_host_needs_access_to_the_host() {
         let own_pid = std::process::id();
         let cases = [
             (json!({}), json!([]), false),
@@ -175,17 +191,20 @@ mod tests {
             (json!({}), json!([{ "Type": "bind", "Source": "/srv/docker.sock" }]), true),
             (json!({}), json!([{ "Type": "bind", "Source": "/" }]), true),
         ];
-        let processes = HostProcesses::new("/proc".into());
+        let directory = tempfile::tempdir().unwrap();
+        let state_dir = StateDir::create(directory.path()).unwrap();
+        let sessions = TerminalSessions::new(HostProcesses::new("/proc".into()).into(), state_dir, &[]);
         for (host_config, mounts, controls_host) in cases {
             let container = json!({
                 "Id": "a", "Name": "/a", "State": { "Status": "running", "Pid": own_pid }, "Config": {},
                 "HostConfig": host_config, "Mounts": mounts,
             });
             let container: InspectedContainer = serde_json::from_value(container).unwrap();
-            let refused = container.check_access(&processes, Err("no access".to_owned()));
+            // The mounts of the test itself must not count.
+            let reach = || HostReach { pid: 0, ..container.reach(sessions.processes()) };
+            let refused = reach().check(&sessions, Err("no access".to_owned())).await;
             assert_eq!(matches!(refused, Err(ControlError::Forbidden(_))), controls_host, "{container:?}");
-            assert_eq!(container.check_access(&processes, Ok(())), Ok(()));
-            assert_eq!(container.into_state(&processes).controls_host.is_some(), controls_host);
+            assert_eq!(reach().check(&sessions, Ok(())).await, Ok(()));
         }
     }
 }

@@ -54,7 +54,7 @@ pub(super) async fn start(
     if container.phase() != ContainerPhase::Running {
         return Err(ControlError::NotPossible("this container does not run".to_owned()));
     }
-    container.check_access(sessions.processes(), request.host_access)?;
+    container.reach(sessions.processes()).check(sessions, request.host_access).await?;
     if !sessions.processes().open(container.state.pid)?.is_in(&id, client.user) {
         let reason = "scope does not see the processes of this container, so it could not end the command";
         return Err(ControlError::NotPossible(reason.to_owned()));
@@ -290,7 +290,7 @@ mod tests {
         let client = DockerClient { endpoint: "tcp://127.0.0.1:1".parse().unwrap(), user: None };
         let state_dir = tempfile::tempdir().unwrap();
         let processes = Arc::new(HostProcesses::new("/proc".into()));
-        let sessions = TerminalSessions::new(processes, StateDir::create(state_dir.path()).unwrap());
+        let sessions = TerminalSessions::new(processes, StateDir::create(state_dir.path()).unwrap(), &[]);
         let size = TerminalSize { columns: 80, rows: 24 };
         let request = ExecRequest { command: Vec::new(), tty: true, size, host_access: Ok(()) };
         let refused = start(client, &sessions, ContainerId::new("a").unwrap(), request).await.map(drop);

@@ -37,6 +37,7 @@ impl RunningPeer {
             certificate: None,
             proxy_login: None,
             operator,
+            secret_files: Vec::new(),
         };
         let config = Config {
             state_dir: state_dir.clone(),

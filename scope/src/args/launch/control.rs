@@ -62,7 +62,7 @@ impl ControlArgs {
     ///
     /// # Errors
     /// If the certificate or its key cannot be read, or if a login at one of the `proxies` would be unsafe.
-    pub(crate) fn config(&self, proxies: &[IpNet]) -> Result<ControlConfig> {
+    pub(crate) fn config(&self, proxies: &[IpNet], secret_files: Vec<PathBuf>) -> Result<ControlConfig> {
         let certificate = read_certificate(self.tls_cert.as_deref(), self.tls_key.as_deref())?;
         let proxy_login = self.proxy_user_header.clone().map(|header| self.proxy_login(header, proxies)).transpose()?;
         Ok(ControlConfig {
@@ -71,6 +71,7 @@ impl ControlArgs {
             certificate,
             proxy_login,
             operator: None,
+            secret_files,
         })
     }
 

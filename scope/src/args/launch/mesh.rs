@@ -51,7 +51,7 @@ pub(crate) struct MeshArgs {
 
     /// File that contains the secret: `join.secret` from `scope secret new DIR`
     #[arg(long, value_name = "FILE", env = "SCOPE_SECRET_FILE")]
-    secret_file: Option<PathBuf>,
+    pub(super) secret_file: Option<PathBuf>,
 
     /// DNS name that leads to the peers
     ///

@@ -129,7 +129,9 @@ impl Containerd {
         };
         let pod_sandbox_id = self.expect(&RunPodSandboxRequest { config: Some(config.clone()) }).pod_sandbox_id;
         let run = |(name, command): &(&str, &[&str])| {
+            let security_context = Some(SecurityContext { readonly_paths: vec!["/proc/sys".to_owned()] });
             let container = ContainerConfig {
+                linux: Some(LinuxContainerConfig { security_context }),
                 metadata: Some(ContainerMetadata { name: (*name).to_owned() }),
                 image: Some(ImageSpec { image: IMAGE.to_owned() }),
                 command: command.iter().map(|word| (*word).to_owned()).collect(),
@@ -289,6 +291,20 @@ struct ContainerConfig {
     command: Vec<String>,
     #[prost(string, tag = "11")]
     log_path: String,
+    #[prost(message, optional, tag = "15")]
+    linux: Option<LinuxContainerConfig>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct LinuxContainerConfig {
+    #[prost(message, optional, tag = "2")]
+    security_context: Option<SecurityContext>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct SecurityContext {
+    #[prost(string, repeated, tag = "14")]
+    readonly_paths: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -80,10 +80,16 @@ impl Podman {
     /// Starts a container without a network in the background and returns its id.
     #[track_caller]
     pub fn run(&self, name: &str, command: &[&str]) -> String {
+        self.run_with(name, &[], command)
+    }
+
+    /// Like [`Podman::run`], with further options.
+    #[track_caller]
+    pub fn run_with(&self, name: &str, further: &[&str], command: &[&str]) -> String {
         // podman raises these limits by default, which needs a permission that a test machine may not have.
         let limits = ["--ulimit=nofile=1024:1024", "--ulimit=nproc=1024:1024"];
         let start = ["run", "--detach", "--network=none", "--name", name];
         let options: Vec<&str> = self.container_options.iter().map(String::as_str).collect();
-        self.podman(&[&start[..], &limits, &options, &[IMAGE], command].concat())
+        self.podman(&[&start[..], &limits, &options, further, &[IMAGE], command].concat())
     }
 }
