@@ -1,5 +1,6 @@
-//! The set-up of this process: its log, its allocator, its name service and its signals.
+//! The set-up of this process: its capabilities, its log, its allocator, its name service and its signals.
 
+pub(crate) mod capabilities;
 pub(crate) mod log;
 pub(crate) mod memory;
 pub(crate) mod name_service;

@@ -24,7 +24,7 @@ use crate::client::local_peer;
 use crate::peer::announcement::Announcement;
 use crate::peer::{host_names, systemd};
 use crate::process::signals::stop_on_signal;
-use crate::process::{log, memory};
+use crate::process::{capabilities, log, memory};
 use crate::run_file::{RunFile, RunFileGuard};
 
 /// Time between two attempts to write the run file.
@@ -42,8 +42,12 @@ const SECRET_FLAGS: [&str; 3] = ["secret", "service_token", "service_proxy"];
 
 /// Runs a peer until SIGINT or SIGTERM.
 pub(crate) fn launch(launch: LaunchArgs) -> Result<()> {
-    log::start(launch.log_format, LevelFilter::INFO);
     join_host_cgroups(&launch.proc_root);
+    let dropped = capabilities::keep_only(capabilities::needed(&launch));
+    log::start(launch.log_format, LevelFilter::INFO);
+    if let Err(error) = dropped {
+        warn!(%error, "cannot drop unneeded capabilities: allow the system calls capset and prctl");
+    }
     block_on_peer(run(launch))
 }
 

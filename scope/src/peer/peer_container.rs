@@ -37,9 +37,10 @@ use crate::run_file::RunFile;
 use crate::secret_file::shown;
 
 use crate::client::local_peer;
+use crate::process::capabilities::RESERVED_PORTS;
 use daemon::{ContainerDaemon, FoundContainer, RuntimeSocket};
 use image::PeerImage;
-use options::{ContainerOptions, RESERVED_PORTS};
+use options::ContainerOptions;
 use readiness::PeerEndpoint;
 use upgrade::{ContainerUpgrade, secret_file};
 

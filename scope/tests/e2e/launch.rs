@@ -1,5 +1,6 @@
 //! Tests `scope launch` on a host with Docker: the web page, the views and the report.
 
+use rustix::thread::CapabilitySet as Set;
 use testkit::hosts::chain;
 use testkit::lab;
 use testkit::peers::api::MAP_BOUND;
@@ -29,6 +30,28 @@ fn launch_works_although_the_name_of_another_peer_cannot_be_resolved() {
     let host = lab.host("alpha");
     let peer = Peer::launch(&host, &["noatrealhost.foo"]);
     peer.api().wait_view("hosts", |view| view.has(&["alpha"]));
+}
+
+#[test]
+fn all_threads_of_a_peer_have_only_the_capabilities_that_its_flags_need() {
+    let lab = lab!();
+    let all = rustix::thread::capabilities(None).expect("the capabilities of the test").permitted;
+    let probes = Set::DAC_OVERRIDE | Set::SYS_PTRACE | Set::SYS_ADMIN | Set::NET_ADMIN | Set::NET_BROADCAST;
+    let cases: [(&str, &[&str], Set); 5] = [
+        ("alpha", &["--no-ebpf"], probes | Set::NET_RAW | Set::KILL),
+        ("beta", &["--no-ebpf", "--no-names", "--controls=lifecycle"], probes),
+        ("gamma", &["--no-probe"], Set::empty()),
+        ("delta", &["--no-probe", "--mesh-addr=0.0.0.0:430"], Set::NET_BIND_SERVICE),
+        ("epsilon", &["--controls=host"], all),
+    ];
+    for (name, flags, want) in cases {
+        let host = lab.host(name);
+        let _peer = Peer::launch(&host, flags);
+        let script = "grep -hE '^(Cap(Bnd|Eff|Prm)|NoNewPrivs)' /proc/$(busybox pidof scope)/task/*/status | sort -u";
+        let (set, is_locked) = (format!("{:016x}", want.bits()), u8::from(want != all));
+        let want = format!("CapBnd:\t{set}\nCapEff:\t{set}\nCapPrm:\t{set}\nNoNewPrivs:\t{is_locked}");
+        assert_eq!(host.run("sh", &["-c", script]), want, "{flags:?}");
+    }
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn the_container_gets_the_host_and_only_the_needed_capabilities() {
     let (socket, state_dir) = (docker.socket().display().to_string(), state_dir.display().to_string());
     let secret_file = format!("{state_dir}/container-{}.secret", image.trim_start_matches("localhost/scope:"));
     let mut capabilities =
-        vec!["DAC_OVERRIDE", "NET_ADMIN", "NET_BROADCAST", "NET_RAW", "SYS_ADMIN", "SYS_PTRACE", "KILL"];
+        vec!["DAC_OVERRIDE", "KILL", "NET_BROADCAST", "NET_ADMIN", "NET_RAW", "SYS_PTRACE", "SYS_ADMIN"];
     capabilities.extend(node::probe::connections::ebpf::needs_locked_memory().then_some("SYS_RESOURCE"));
     let expected = json!({
         "Image": image,

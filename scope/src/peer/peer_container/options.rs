@@ -1,24 +1,17 @@
 //! The options of the container, as a request to the daemon and as a `docker run` command.
 
-use std::ops::RangeInclusive;
 use std::path::Path;
 
-use access::Role;
 use anyhow::{Context, Result};
 use bollard::models::{
     ContainerCreateBody, HostConfig, HostConfigCgroupnsModeEnum, Mount, MountType, RestartPolicy, RestartPolicyNameEnum,
 };
-use node::probe::connections::ebpf;
 
 use super::daemon::RuntimeSocket;
 use super::image::PROGRAM;
 use super::{NAME, service};
 use crate::args::{GivenFlags, LaunchArgs};
-
-/// Capabilities that the sources of the map need, without the prefix `CAP_` (capabilities(7)). docs/guides/install.md explains each
-/// of them.
-const PROBE_CAPABILITIES: [&str; 6] =
-    ["DAC_OVERRIDE", "NET_ADMIN", "NET_BROADCAST", "NET_RAW", "SYS_ADMIN", "SYS_PTRACE"];
+use crate::process::capabilities;
 
 /// These options switch off AppArmor and SELinux for the container, because they would hide the processes of the host.
 /// Ubuntu, for example, uses AppArmor, and Fedora uses SELinux.
@@ -32,9 +25,6 @@ const HOSTS_FILE: &str = "/etc/hosts";
 
 /// Variables of this process that the peer needs too. All other settings are flags.
 const VARIABLES: [&str; 2] = ["DOCKER_HOST", "SCOPE_LOG"];
-
-/// Only a program with a capability may listen on these ports.
-pub(super) const RESERVED_PORTS: RangeInclusive<u16> = 1..=1023;
 
 /// The options that depend on the flags of `scope launch`. The others are constants.
 #[derive(Clone, Debug)]
@@ -86,6 +76,7 @@ impl ContainerOptions {
         // A certificate and its key can be in one file.
         files.sort();
         files.dedup();
+        let capabilities = capabilities::needed(launch);
         Ok(Self {
             image: image.to_owned(),
             command,
@@ -98,8 +89,8 @@ impl ContainerOptions {
             } else {
                 RestartPolicyNameEnum::UNLESS_STOPPED
             },
-            is_privileged: launch.control.controls == Role::Host && !launch.no_probe,
-            capabilities: capabilities(launch),
+            is_privileged: capabilities.is_all(),
+            capabilities: capabilities.iter_names().map(|(name, _)| name).collect(),
         })
     }
 
@@ -172,23 +163,4 @@ impl ContainerOptions {
 /// The argument of the program in the container that names its state directory.
 pub(super) fn state_dir_argument(state_dir: &str) -> String {
     format!("--state-dir={state_dir}")
-}
-
-/// The capabilities that a peer with these flags needs.
-fn capabilities(launch: &LaunchArgs) -> Vec<&'static str> {
-    let mut needed = Vec::new();
-    if !launch.no_probe {
-        needed.extend(PROBE_CAPABILITIES);
-        if launch.control.controls >= Role::Exec {
-            needed.push("KILL");
-        }
-        if !launch.no_ebpf && ebpf::needs_locked_memory() {
-            needed.push("SYS_RESOURCE");
-        }
-    }
-    let mut addresses = launch.mesh.mesh_addr.iter().chain([&launch.http_addr]);
-    if addresses.any(|address| RESERVED_PORTS.contains(&address.port())) {
-        needed.push("NET_BIND_SERVICE");
-    }
-    needed
 }
