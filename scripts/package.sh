@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds a Debian package from a built program, with its service, manual pages and shell completions.
+# Builds a Debian package from a built program, with its systemd units, manual pages and shell completions.
 #   scripts/package.sh PROGRAM DIRECTORY [OPTION OF dpkg-deb]...
 # The same files and the same SOURCE_DATE_EPOCH give the same package.
 set -euo pipefail
@@ -21,6 +21,7 @@ mkdir "$manual"
 install -D "$program" "$root/usr/bin/scope"
 file() { install -D --mode=644 "$1" "$root/usr/$2"; }
 file scope/src/peer/systemd/scope.service lib/systemd/system/scope.service
+file deploy/scope-service.service lib/systemd/system/scope-service.service
 file "$manual/scope.bash" share/bash-completion/completions/scope
 file "$manual/scope.fish" share/fish/vendor_completions.d/scope.fish
 file "$manual/_scope" share/zsh/vendor-completions/_scope

@@ -22,6 +22,7 @@ use waiting::when_available;
 
 /// Runs a subcommand.
 pub(crate) fn tenant(args: &TenantArgs) -> Result<()> {
+    args.database.become_owner()?;
     // Only these commands can come before the first `scope serve`. For the others, a missing file means a wrong flag.
     let database = match args.command {
         TenantCommand::Add { .. } | TenantCommand::Restore { .. } => args.database.database()?,

@@ -1,11 +1,15 @@
 //! Tests the files of `make dist` on an unchanged Debian 12 in a virtual machine: Linux 6.1, cgroup v2, systemd, AppArmor and Debian's
 //! Docker. One test uses Debian 11. `make test-vm` runs these tests.
 
+use std::fs;
+use std::net::Ipv4Addr;
+
 use serde_json::Value;
 use testkit::hosts::vm::{VM_BOUND, Vm};
 use testkit::lab;
 use testkit::logs::{built_by, note};
 use testkit::runtimes::image::IMAGE;
+use testkit::servers::tls::CertificateAuthority;
 use testkit::wait::{ensure, wait_for};
 
 const SOURCES: [&str; 7] = ["connections", "conntrack", "docker", "ebpf", "host", "names", "process"];
@@ -61,6 +65,77 @@ fn the_package_works_and_returns_after_a_reboot() {
     // The state can be on a disk of its own.
     vm.run("mount --bind /var/lib/scope /var/lib/scope && dpkg --purge scope && umount /var/lib/scope && rmdir /var/lib/scope");
     assert!(vm.json("/api").is_err(), "the peer is stopped");
+}
+
+#[test]
+fn the_unit_of_a_peer_drops_capabilities_and_does_not_confine_the_host_shell() {
+    let _lab = lab!();
+    let vm = boot("bookworm");
+    vm.run("dpkg --install /test/dist/scope_*.deb && mount -o remount,hidepid=2 /proc");
+    let start = |role: &str| {
+        vm.run(&format!("echo SCOPE_CONTROLS={role} >/etc/default/scope && systemctl restart scope"));
+        vm.wait_sources(&SOURCES);
+    };
+    vm.run(&docker_run("backup", "--volume /etc:/backup:ro", "exec sleep 100000"));
+    start("exec");
+    // DAC_OVERRIDE, KILL, NET_BROADCAST, NET_ADMIN, NET_RAW, SYS_PTRACE and SYS_ADMIN.
+    assert_eq!(process_status(&vm, "scope", "CapBnd"), "0000000000283822");
+    wait_for("the containers", VM_BOUND, || vm.view("containers")?.has(&["web", "backup"]));
+    assert_eq!(vm.run("scope exec web -- cat /proc/1/comm"), "traffic");
+    let refused = vm.run("! scope exec backup -- cat /backup/default/scope");
+    assert!(refused.contains("secrets of scope in /etc/default/scope"), "{refused}");
+
+    start("host");
+    let script = "touch /etc/a /etc/b; chown 1 /etc/a; systemd-run --wait chown 1 /etc/b; exit";
+    vm.run(&format!("echo '{script}' | scope exec --interactive vm/"));
+    assert_eq!(vm.run("stat --format=%u /etc/a /etc/b"), "0\n1");
+}
+
+/// Follows docs/guides/hosted-service.md.
+#[test]
+fn the_unit_of_the_hosted_service_serves_port_443_without_root() {
+    let _lab = lab!();
+    let (authority, directory) = (CertificateAuthority::new(), tempfile::tempdir().expect("a directory"));
+    let (tls, files) = (authority.issue(Ipv4Addr::LOCALHOST), directory.path().join("tls"));
+    let guide = include_str!("../../../docs/guides/hosted-service.md");
+    let drop_in = guide.split("```").find_map(|block| block.strip_prefix("ini")).expect("the lines for TLS");
+    fs::create_dir(&files).expect("a new directory");
+    for (name, text) in [
+        ("tls.conf", drop_in),
+        ("ca.pem", &authority.pem()),
+        ("fullchain.pem", &tls.certificate),
+        ("privkey.pem", &tls.key),
+    ] {
+        fs::write(files.join(name), text).expect("a new file");
+    }
+    let vm = Vm::with_system("bookworm", &[&built_by("make dist", "dist"), &files]);
+    // The database belongs to root at first, as after release 0.1.0.
+    vm.run("dpkg --install /test/dist/scope_*.deb && scope tenant add older");
+    vm.run("install -D --mode=600 --target-directory=/etc/scope /test/tls/*.pem");
+    vm.run("install -D --mode=644 --target-directory=/etc/systemd/system/scope-service.service.d /test/tls/tls.conf");
+    vm.run("echo SCOPE_SERVICE_URL=https://127.0.0.1 >/etc/default/scope-service");
+    vm.run("useradd --system --user-group scope-service && systemctl enable --now scope-service");
+    assert_eq!(process_status(&vm, "scope-service", "Uid"), vm.run("id --user scope-service"));
+    // The threshold is in tenths.
+    vm.run("systemd-analyze security --threshold=29 scope-service");
+
+    vm.run("scope tenant show older && scope tenant add shop && scope tenant token shop >/etc/scope/shop.token");
+    vm.run("scope tenant backup /var/lib/scope-service/backup.db");
+    vm.run("scope tenant restore --yes /var/lib/scope-service/backup.db");
+    assert_eq!(vm.run("find /var/lib/scope-service -user root"), "");
+    vm.run("scope install --yes --service-token-file /etc/scope/shop.token --service-ca /etc/scope/ca.pem");
+    let token = vm.run("scope tenant invite shop --token 2>/dev/null");
+    let curl = format!("curl --silent --show-error --cacert /etc/scope/ca.pem --oauth2-bearer {token}");
+    wait_for("the host on the map of the tenant", VM_BOUND, || {
+        let hosts = vm.try_run(&format!("{curl} https://127.0.0.1/t/shop/api/topology/hosts"))?;
+        ensure(hosts.contains(r#""label":"vm""#), || hosts)
+    });
+    vm.run("dpkg --purge scope && ! systemctl is-active scope-service && test -f /var/lib/scope-service/service.db");
+}
+
+/// The first value of a field in `/proc/PID/status` of a systemd unit.
+fn process_status(vm: &Vm, unit: &str, field: &str) -> String {
+    vm.run(&format!("grep ^{field}: /proc/$(systemctl show --property=MainPID --value {unit})/status | cut -f2"))
 }
 
 /// Boots a machine with the container `web`.

@@ -1,17 +1,20 @@
 //! The flags by which `scope serve` and `scope tenant` find the database of the service.
 
-use std::fmt;
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 
 use accounts::Database;
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use node::state_dir::{StateDir, StateDirError};
+use rustix::process::{Gid, Uid, geteuid};
+use rustix::thread::{set_thread_gid, set_thread_groups, set_thread_uid};
 
 use crate::args::running_peer::user_state_dir;
 
-/// The state directory of a service that root runs.
+/// The state directory of a service that root or the systemd unit runs.
 const SYSTEM_STATE_DIR: &str = "/var/lib/scope-service";
 
 /// The file of SQLite in the state directory.
@@ -82,19 +85,38 @@ impl DatabaseArgs {
         }
     }
 
+    /// If root uses the database of the systemd unit, changes to the user of the unit. As root, this process would follow the links of
+    /// that user, and create files that the service cannot open.
+    ///
+    /// Call this before other threads are started, because the kernel changes only the calling thread.
+    pub(crate) fn become_owner(&self) -> Result<()> {
+        if !geteuid().is_root() || self.postgres().is_some() || self.state_path()? != Path::new(SYSTEM_STATE_DIR) {
+            return Ok(());
+        }
+        let Some((user, group)) = system_owner().filter(|(user, _)| !user.is_root()) else { return Ok(()) };
+        let changed = set_thread_groups(&[]).and_then(|()| set_thread_gid(group)).and_then(|()| set_thread_uid(user));
+        changed.with_context(|| format!("cannot change to the owner of {SYSTEM_STATE_DIR}: run this as that user"))
+    }
+
     /// An empty variable counts as not set.
     fn postgres(&self) -> Option<Database> {
         self.database.clone().filter(|url| !url.is_empty()).map(Database::Postgres)
     }
 
     fn state_path(&self) -> Result<PathBuf> {
-        let default = || match rustix::process::geteuid().is_root() {
+        let default = || match geteuid().is_root() || system_owner().is_some_and(|(user, _)| user == geteuid()) {
             true => Some(SYSTEM_STATE_DIR.into()),
             false => user_state_dir("scope-service"),
         };
         let path = self.state_dir.clone().or_else(default);
         path.context("this user has no home directory: choose a state directory with --state-dir")
     }
+}
+
+/// The owner of [`SYSTEM_STATE_DIR`], if it exists.
+fn system_owner() -> Option<(Uid, Gid)> {
+    let directory = fs::metadata(SYSTEM_STATE_DIR).ok()?;
+    Some((Uid::from_raw(directory.uid()), Gid::from_raw(directory.gid())))
 }
 
 impl fmt::Debug for DatabaseArgs {
