@@ -85,11 +85,12 @@ impl ControlSetup {
         };
         let key = TokenKey::new(&seed, Issuer::Host(issuer));
         let verifier = verifier(config, &key, peer).map_err(|_| ControlSetupError::OperatorKey)?;
+        let audit = audit_log(&config.state_dir)?;
         Ok(Self {
             key,
             verifier: Arc::new(verifier),
-            revoked: revoked_tokens(&config.state_dir)?,
-            audit: audit_log(&config.state_dir)?,
+            revoked: revoked_tokens(&config.state_dir)?.recording_in(audit.clone()),
+            audit,
             // A peer that uses a service has no page, or shows it only on this machine.
             certificate: matches!(config.mesh, Membership::Peers(_)).then(|| certificate(config)).transpose()?,
             local: listen_locally(&config.state_dir)?,

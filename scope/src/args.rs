@@ -437,7 +437,7 @@ mod tests {
         let Some(LoginCommand::Revoke(revoke)) = of(&["revoke", "00000000000000ff"]).command else {
             panic!("not a revocation")
         };
-        assert_eq!(revoke.id, access::AccessTokenId(255));
+        assert_eq!(revoke.id, Some(access::AccessTokenId(255)));
         for wrong in
             [&["--expires", "400d"][..], &["--host", "db1"], &["revoke", "ff"], &["revoke"], &["--level", "all"]]
         {

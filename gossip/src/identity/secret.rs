@@ -285,7 +285,7 @@ mod tests {
             ("", ClusterSecretError::Empty),
             (" \n", ClusterSecretError::Empty),
             ("correct horse battery staple", ClusterSecretError::Prefix),
-            ("scope3-aaaa", ClusterSecretError::Prefix),
+            ("scope4-aaaa", ClusterSecretError::Prefix),
             ("scope1-", length(0, 52)),
             ("scope2-aaaa", length(4, 103)),
             (&text.replace("scope1", "scope2"), length(52, 103)),

@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use probe::cri::{CONTAINERD_SOCKETS, CRI_O_SOCKET};
+use procfs::process::Process;
+use rustix::thread::CapabilitySet;
 use ui::control::{ControlError, HostAccess};
 
 use self::mounts::{Location, MountTable};
@@ -20,14 +22,15 @@ use super::sessions::TerminalSessions;
 const HOST_CAPABILITIES: [&str; 6] = ["ALL", "SYS_ADMIN", "SYS_MODULE", "SYS_RAWIO", "DAC_READ_SEARCH", "BPF"];
 
 /// Sockets through which a program can start any container, also a privileged one. [`CONTAINERD_SOCKETS`] are such sockets too.
-const SOCKETS: [&str; 3] = ["/run/docker.sock", "/run/podman/podman.sock", CRI_O_SOCKET];
+const SOCKETS: [&str; 4] =
+    ["/run/docker.sock", "/run/docker/containerd/containerd.sock", "/run/podman/podman.sock", CRI_O_SOCKET];
 
 /// A read-only mount does not protect these paths. `/proc/PID/root` leads to all files, `/dev/pts/ptmx` stands for the terminals of
 /// the host, and the sockets start systemd units.
 const HOST_INTERFACES: [&str; 4] = ["/proc", "/dev/pts/ptmx", "/run/systemd/private", "/run/dbus/system_bus_socket"];
 
 /// A program that writes in or above these paths can make the host run its code as root.
-const SYSTEM_PATHS: [&str; 18] = [
+const SYSTEM_PATHS: [&str; 23] = [
     "/etc",
     "/usr",
     "/bin",
@@ -41,6 +44,11 @@ const SYSTEM_PATHS: [&str; 18] = [
     "/root/.profile",
     "/root/.config/systemd",
     "/run/systemd/system",
+    "/run/systemd/system.control",
+    "/run/systemd/transient",
+    "/run/systemd/generator",
+    "/run/systemd/generator.early",
+    "/run/systemd/generator.late",
     "/run/udev/rules.d",
     "/opt/cni/bin",
     "/var/spool/cron",
@@ -103,7 +111,16 @@ impl HostReach {
         if let Some(reason) = self.by_permissions(host) {
             return Ok(Some(reason.to_owned()));
         }
-        let tables = if self.pid == 0 { Vec::new() } else { reachable_tables(proc_root, self.pid)? };
+        let processes = if self.pid == 0 { Vec::new() } else { reachable_processes(proc_root, self.pid)? };
+        if processes.iter().skip(1).flat_map(|process| capabilities_of(process)).any(|name| is_strong(&name)) {
+            return Ok(Some("shares its processes with one that has capabilities for the whole host".to_owned()));
+        }
+        let mut tables = processes.iter().map(|process| MountTable::read(process));
+        // The other processes may have ended by now.
+        let tables: Vec<_> = tables.next().transpose()?.into_iter().chain(tables.flatten()).collect();
+        if tables.first().is_some_and(can_change_own_settings) {
+            return Ok(Some("can write to the files of the container runtime".to_owned()));
+        }
         if tables.first().is_some_and(can_change_kernel_settings) {
             return Ok(Some("can change the settings of the kernel".to_owned()));
         }
@@ -125,18 +142,13 @@ impl HostReach {
     }
 
     fn by_permissions(&self, host: &MountTable) -> Option<&'static str> {
-        // Docker also accepts names such as `sys_admin`, and reports them unchanged.
-        let is_strong = |name: &String| {
-            let name = name.to_ascii_uppercase();
-            HOST_CAPABILITIES.contains(&name.trim_start_matches("CAP_"))
-        };
         let allows_disk = |rule: &String| !rule.starts_with('c') && rule.contains(['r', 'w']);
         let is_disk = |device: &PathBuf| has_block_device(&host.own_path(&host.resolve(device)));
         if self.is_privileged {
             Some("is privileged")
         } else if self.has_host_pids {
             Some("shares the processes of the host")
-        } else if self.capabilities.iter().any(is_strong) {
+        } else if self.capabilities.iter().any(|name| is_strong(name)) {
             Some("has capabilities for the whole host")
         } else if self.device_rules.iter().any(allows_disk) || self.devices.iter().any(is_disk) {
             Some("can open a disk of the host")
@@ -146,7 +158,7 @@ impl HostReach {
     }
 }
 
-/// What a container can do with the system files of the host. `mounted` also says whether each location is writable.
+/// Describes the access of a container to the system files of the host. `mounted` also says whether each location is writable.
 fn by_system_files(mounted: &[(Location, bool)], host: &MountTable) -> Option<String> {
     let reaches = |path: &str, needs_writing: bool, matches: fn(&Location, &Location) -> bool| {
         let targets = host.locate(path);
@@ -168,8 +180,21 @@ fn by_system_files(mounted: &[(Location, bool)], host: &MountTable) -> Option<St
     Some(format!("can write to {path} of the host"))
 }
 
-/// The mount table of a process, followed by those of the containers that share its pids. `/proc/PID/root` leads to their files.
-fn reachable_tables(proc_root: &Path, pid: u32) -> io::Result<Vec<MountTable>> {
+/// Docker also accepts names such as `sys_admin`, and reports them unchanged.
+fn is_strong(capability: &str) -> bool {
+    HOST_CAPABILITIES.contains(&capability.to_ascii_uppercase().trim_start_matches("CAP_"))
+}
+
+/// The bounding set of the process with this directory in `/proc`.
+pub(super) fn capabilities_of(process: &Path) -> Vec<String> {
+    let status = Process::new_with_root(process.to_owned()).and_then(|process| process.status());
+    let names =
+        CapabilitySet::from_bits_retain(status.ok().and_then(|status| status.capbnd).unwrap_or_default()).iter_names();
+    names.map(|(name, _)| name.to_owned()).collect()
+}
+
+/// The directory of a process, followed by one for each container that shares its pids. It can reach their files and their memory.
+fn reachable_processes(proc_root: &Path, pid: u32) -> io::Result<Vec<PathBuf>> {
     let namespace = |process: &Path, kind: &str| fs::read_link(process.join("ns").join(kind)).ok();
     let first = proc_root.join(pid.to_string());
     let (pids, mut others) = (namespace(&first, "pid"), BTreeMap::new());
@@ -179,9 +204,15 @@ fn reachable_tables(proc_root: &Path, pid: u32) -> io::Result<Vec<MountTable>> {
         }
     }
     others.remove(&namespace(&first, "mnt"));
-    // The other processes may have ended by now.
-    let others = others.values().filter_map(|process| MountTable::read(process).ok());
-    Ok([MountTable::read(&first)?].into_iter().chain(others).collect())
+    Ok([first].into_iter().chain(others.into_values()).collect())
+}
+
+/// Whether a writable mount contains the directory in which the runtime describes the container, wherever its data directory is.
+/// `/etc/hostname` is a file in this directory.
+fn can_change_own_settings(table: &MountTable) -> bool {
+    let (hostname, others): (Vec<_>, Vec<_>) =
+        table.mounts.iter().partition(|mount| mount.point == Path::new("/etc/hostname"));
+    hostname.iter().any(|file| others.iter().any(|mount| mount.is_writable && mount.source.contains(&file.source)))
 }
 
 /// Whether `/proc/sys` is writable. Some of its settings name a program that the kernel runs on the host.

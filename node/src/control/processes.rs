@@ -15,7 +15,6 @@ use procfs::process::{Process as ProcfsProcess, all_processes_with_root};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal as KernelSignal, pidfd_open, pidfd_send_signal};
-use rustix::thread::CapabilitySet;
 use rustix::time::{ClockId, Timespec, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::io::Interest;
@@ -23,7 +22,7 @@ use tokio::io::unix::AsyncFd;
 use topology::{ContainerId, ProcessId};
 use ui::control::{ControlError, HostAccess, ProcessState, Signal};
 
-use super::host_reach::HostReach;
+use super::host_reach::{HostReach, capabilities_of};
 
 /// Longest `/proc/PID/cgroup` that is read. Each cgroup hierarchy has a line with a path, and there are at most 13 hierarchies.
 const CGROUP_BYTES_MAX: u64 = 64 * 1024;
@@ -168,12 +167,9 @@ impl HostProcesses {
         pids.is_some_and(|pids| pids.len() == 1)
     }
 
-    /// What the kernel knows about the container of a process. Signals use this, because they work without a container runtime.
+    /// The permissions of the container of a process, according to the kernel. Signals use this, because they work without a container runtime.
     pub(super) fn reach(&self, pid: u32) -> HostReach {
-        let process = ProcfsProcess::new_with_root(self.proc_root.join(pid.to_string()));
-        let bounding = process.and_then(|process| process.status()).ok().and_then(|status| status.capbnd);
-        let names = CapabilitySet::from_bits_retain(bounding.unwrap_or_default()).iter_names();
-        let capabilities = names.map(|(name, _)| name.to_owned()).collect();
+        let capabilities = capabilities_of(&self.proc_root.join(pid.to_string()));
         HostReach { pid, has_host_pids: self.has_host_pids(pid), capabilities, ..HostReach::default() }
     }
 

@@ -33,6 +33,10 @@ const REJECTED_PEERS_MAX: usize = 8;
 /// Interval at which the interfaces are read again. The driver reports only changes of the addresses that it listens on.
 const INTERFACES_INTERVAL: Duration = Duration::from_secs(60);
 
+/// The problem during the rotation of a secret.
+const OVERLAP: &str =
+    "the old secret and the old operator key still work: when all hosts have overlap.secret, replace it by join.secret";
+
 /// How a peer finds and accepts other peers.
 #[derive(Clone, Debug)]
 pub struct MeshConfig {
@@ -66,6 +70,8 @@ pub(crate) struct DirectNetwork {
     pub(super) refusals: Refusals,
     strangers: Strangers,
     interfaces_read_at: Instant,
+    /// Whether the peer accepts two secrets.
+    has_overlap: bool,
     paths: Paths,
     /// Updated by [`DirectNetwork::addresses`].
     own: OwnAddresses,
@@ -95,6 +101,10 @@ impl DirectNetwork {
         // An earlier run may have had neighbours on other machines.
         let is_local = config.discovery.peers.is_empty()
             && config.listen.iter().all(|address| address.ip().to_canonical().is_loopback());
+        let has_overlap = config.secret.as_ref().is_some_and(|secret| secret.previous().is_some());
+        if has_overlap {
+            tracing::warn!("{OVERLAP}");
+        }
         let network = Self {
             found,
             history: Some(JoinHistory::read(state_dir.clone())),
@@ -108,6 +118,7 @@ impl DirectNetwork {
             rejected: Vec::new(),
             refusals: Refusals::default(),
             strangers: config.strangers.clone(),
+            has_overlap,
             interfaces_read_at: Instant::now(),
             paths,
             own: OwnAddresses { advertised: config.advertise.clone(), interfaces: Vec::new() },
@@ -129,6 +140,7 @@ impl DirectNetwork {
             rejected: Vec::new(),
             refusals: Refusals::default(),
             strangers: Strangers::default(),
+            has_overlap: false,
             interfaces_read_at: Instant::now(),
             paths: Paths::default(),
             own: OwnAddresses::default(),
@@ -184,6 +196,7 @@ impl DirectNetwork {
     pub(super) fn describe(&self, status: &mut LocalMeshStatus) {
         status.problems.extend(self.problems());
         status.problems.extend(self.refusals.problems());
+        status.problems.extend(self.has_overlap.then(|| OVERLAP.to_owned()));
         status.problems.extend(self.paths.packet_loss().map(|loss| loss.to_string()));
         status.discovery = self.status.borrow().clone();
     }

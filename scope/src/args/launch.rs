@@ -192,7 +192,12 @@ impl LaunchArgs {
     /// The files with secrets that the flags name.
     pub(crate) fn secret_files(&self) -> Vec<PathBuf> {
         let files = self.mesh.secret_file.iter().chain(&self.service.connection.service_token_file);
-        files.chain(&self.control.tls_key).cloned().collect()
+        files
+            .chain(&self.control.tls_key)
+            .chain(&self.control.proxy_secret_file)
+            .chain(&self.mesh.dns_update_key_file)
+            .cloned()
+            .collect()
     }
 
     /// The configuration of the probes. `None` if this host is not observed.

@@ -33,6 +33,7 @@ const EXCLUDED_BY_TOKEN: [(&[&str], &str); 4] = [
             "tls_cert",
             "tls_key",
             "proxy_user_header",
+            "proxy_secret_file",
             "proxy_role",
         ],
         "this host has no web page, because the service shows the map",

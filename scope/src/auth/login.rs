@@ -68,7 +68,7 @@ fn signed_by_operator(args: &NewLoginArgs, key: &OperatorKey) -> Result<()> {
     };
     ensure!(token.len() + PROOF_BYTES_MAX <= MAX_TOKEN_BYTES, "too many hosts for one token: create several");
     if args.token {
-        print_id(login.id);
+        print_id(login.id, " --key FILE");
         return print_line(token);
     }
     let placeholder = ["HOST".to_owned()];
@@ -93,12 +93,12 @@ fn token_of_this_host(login: &NewLogin, peer: &LocalPeer) -> Result<()> {
         let LoginLink { code, id, .. } = create_link(peer, login).await?;
         Ok((id, peer.json(ApiRequest::post("/api/login", &OneTimeCode { code })).await?))
     })?;
-    print_id(id);
+    print_id(id, "");
     print_line(token)
 }
 
 /// Prints the ID of a token to standard error, because standard output contains only the token.
-fn print_id(id: AccessTokenId) {
+fn print_id(id: AccessTokenId, flags: &str) {
     // An error here is ignored, because the user still needs the token.
-    let _ = writeln!(io::stderr(), "Token {id}. `scope login revoke {id}` revokes it.");
+    let _ = writeln!(io::stderr(), "Token {id}. `scope login revoke {id}{flags}` revokes it.");
 }

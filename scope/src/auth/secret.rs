@@ -52,7 +52,7 @@ pub(crate) fn public(args: &PublicKeyArgs) -> Result<()> {
 fn new_files(dir: &Path) -> Result<()> {
     write_keys(dir, &OperatorKey::generate()?, None)?;
     let [join, operator, public] = [JOIN_FILE, OPERATOR_FILE, PUBLIC_FILE].map(|name| argument(dir, name));
-    print_line(format_args!(
+    let steps = format!(
         "\
 Created {join} for the hosts. Copy it to each HOST, and start its peer there. PEER is another host:
   scp {join} HOST:
@@ -64,7 +64,8 @@ Or create a link to the page of any host, for you or a colleague:
   scope login --key {operator} --for NAME
 Created {public}, the public half of that key. Only the hosts of a hosted service need it:
   sudo scope launch --service-token-file FILE --operator {PUBLIC_FILE}"
-    ))
+    );
+    steps.lines().try_for_each(print_line)
 }
 
 /// Creates the next generation of a secret.
@@ -74,14 +75,15 @@ pub(crate) fn rotate(args: &RotateSecretArgs) -> Result<()> {
     ensure!(old.previous().is_none(), "this file has two secrets: finish that rotation, and then use its {JOIN_FILE}");
     write_keys(&args.dir, &OperatorKey::replacing(&old)?, Some(&old))?;
     let [overlap, join, operator] = [OVERLAP_FILE, JOIN_FILE, OPERATOR_FILE].map(|name| argument(&args.dir, name));
-    print_line(format_args!(
+    let steps = format!(
         "\
 Created the new secret and operator key. Upgrade hosts with scope 0.1.0 first.
 1. On each host, replace the secret by {overlap}, and restart the peer.
 2. When all hosts have it, do the same with {join}.
 The old secret, the old operator key and its tokens work until step 2 is complete. After step 1, use the new key:
   scope open HOST --key {operator}"
-    ))
+    );
+    steps.lines().try_for_each(print_line)
 }
 
 /// The path of a file as one word for a shell.

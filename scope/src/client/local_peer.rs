@@ -22,7 +22,10 @@ pub(crate) fn in_state_dir(state_dir: &Path) -> LocalPeer {
     let person = ["SUDO_USER", "USER", "LOGNAME"]
         .into_iter()
         .find_map(|name| std::env::var(name).ok().filter(|it| !it.is_empty()));
-    LocalPeer { socket: state_dir.join(CONTROL_SOCKET), person }
+    LocalPeer {
+        socket: state_dir.join(CONTROL_SOCKET),
+        person: person.or_else(|| Some(format!("uid {}", rustix::process::getuid().as_raw()))),
+    }
 }
 
 /// Whether this user may open the socket of the peer.

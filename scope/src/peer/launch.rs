@@ -148,11 +148,6 @@ fn mesh(launch: &LaunchArgs, hostname: &str, strangers: Strangers) -> Result<nod
              secret, --secret-file gives it to a peer"
         );
     }
-    if secret.as_ref().is_some_and(|secret| secret.previous().is_some()) {
-        warn!(
-            "the old secret and the old operator key still work: when all hosts have overlap.secret, replace it by join.secret"
-        );
-    }
     Ok(node::MeshConfig {
         listen: launch.mesh.mesh_addr.clone(),
         advertise: launch.mesh.advertise_addr.clone(),

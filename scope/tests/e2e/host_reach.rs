@@ -26,6 +26,7 @@ fn docker_containers_that_reach_secrets_or_system_files_need_the_role_host() {
     ] {
         docker.docker(&[&["volume", "create", volume], &options[..]].concat());
     }
+    let runtime_files = format!("-v{}/containers:/a", docker.docker(&["info", "--format={{.DockerRootDir}}"]));
     let cases: &[(&str, &[&str], &str)] = &[
         ("data", &["-v/run/data:/a", "-vplain:/b", "-v/etc/passwd:/c:ro", "-v/run/scope-other:/d"], ALLOWED),
         ("network", &["--network=host", "--tty", "--device=/dev/null:/a", "-v/sys:/b:ro"], ALLOWED),
@@ -39,6 +40,10 @@ fn docker_containers_that_reach_secrets_or_system_files_need_the_role_host() {
         ("overlay", &["-vlayers:/a:ro"], STATE),
         ("inherited", &["--volumes-from=state"], STATE),
         ("sidecar", &["--pid=container:state"], STATE),
+        ("admin", &["--cap-add=SYS_ADMIN"], "has capabilities"),
+        ("debugger", &["--pid=container:admin", "--cap-add=SYS_PTRACE"], "shares its processes"),
+        ("containerd", &["-v/run/docker/containerd:/a:ro"], "socket of the container runtime"),
+        ("runtime", &[&runtime_files], "files of the container runtime"),
         ("settings", &["-v/etc/passwd:/a"], "write to /etc"),
         ("programs", &["-v/usr/local:/a"], "write to /usr"),
         ("processes", &["-v/proc:/a:ro"], "use /proc"),

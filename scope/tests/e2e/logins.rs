@@ -29,7 +29,7 @@ fn scope_open_shows_the_time_before_its_start() {
         let map = peer::run(&laptop, "map", &["--at", &before, "--topology", "hosts"]);
         ensure(String::from_utf8_lossy(&map.stdout).contains("alpha"), || format!("{map:?}"))
     });
-    laptop.run(binary(), &["export", "--state-dir", STATE_DIR, "/run/export"]);
+    laptop.run(binary(), &["export", "--redact", "--state-dir", STATE_DIR, "/run/export"]);
     assert!(mesh.peers[0].output().contains(r#"audit action="export""#), "{}", mesh.peers[0].output());
 }
 
@@ -66,7 +66,10 @@ fn a_revocation_succeeds_only_if_all_live_hosts_confirm_and_reaches_hosts_that_r
     assert_eq!([&apis[0], &apis[1], &mesh.peers[0].api()].map(status), [401, 401, 200]);
     stop(&mut map);
     mesh.peers[2] = launch(&mesh, 2);
-    wait_for("the revocation on gamma", MEET_BOUND, || ensure(status(&apis[2]) == 401, String::new));
+    wait_for("the revocation on gamma", MEET_BOUND, || {
+        let log = mesh.peers[2].output();
+        ensure(status(&apis[2]) == 401 && log.contains(&format!("{id} on all hosts")), || log)
+    });
 
     let _alone = open(&laptop, &laptop);
     let (is_done, printed) = login(&["revoke", "--all"]);
@@ -89,7 +92,7 @@ fn the_guide_shuts_a_stolen_host_out_without_splitting_the_map() {
     assert!(follow("scope login revoke").contains("on 3 of 3 hosts"));
     assert_eq!(status(&mesh.peers[1].api()), 401);
     stop(&mut map);
-    follow("scope secret rotate");
+    assert!(follow("scope secret rotate").ends_with("\n  scope open HOST --key new-keys/operator.key"));
     let [old, new] = [OPERATOR_KEY, "/run/new-keys/operator.key"].map(|key| view_token(&laptop, key));
 
     for (file, token) in [("overlap.secret", &old), ("join.secret", &new)] {
@@ -99,7 +102,12 @@ fn the_guide_shuts_a_stolen_host_out_without_splitting_the_map() {
             stop(&mut mesh.peers[number]);
             mesh.peers[number] = launch(&mesh, number);
             // The new run gets facts over a link, and metrics over a connection for requests.
-            mesh.peers[number].api().with_token(token.clone()).wait_metrics(["beta", "alpha"][number]);
+            let api = mesh.peers[number].api().with_token(token.clone());
+            api.wait_metrics(["beta", "alpha"][number]);
+            wait_for("the state of the overlap", MEET_BOUND, || {
+                let report = api.json("/api/peers")?.to_string();
+                ensure(report.contains("still work") == (file == "overlap.secret"), || report)
+            });
         }
     }
     for peer in &mesh.peers[..2] {

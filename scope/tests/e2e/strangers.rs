@@ -60,7 +60,8 @@ fn a_public_address_is_dialled_if_it_is_a_named_peer_but_not_because_of_the_mesh
     assert_eq!(other.api().members().map(|members| members.len()), Ok(1));
 
     drop(peer);
-    wait_for_link(&Peer::without_probes(&alpha, &["outsider.example.org"]));
+    let peer = Peer::without_probes(&alpha, &["outsider.example.org"]);
+    wait_for_link(&peer);
     assert!(reads(&outsider, &alpha.address().to_string(), "/api/report"));
 }
 

@@ -72,3 +72,12 @@ fn a_peer_in_a_container_prints_no_login_links_because_they_would_be_in_its_log(
     peer.wait().expect("a child of this test");
     assert!(printed.contains("log in with a link from"), "{printed}");
 }
+
+#[test]
+fn a_new_secret_comes_with_the_next_commands() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut new = std::process::Command::new(env!("CARGO_BIN_EXE_scope"));
+    let printed =
+        String::from_utf8(run(new.current_dir(&directory).args(["secret", "new", "my keys"])).stdout).expect("text");
+    assert!(printed.contains("\n  scope open HOST --key 'my keys/operator.key'\n"), "{printed}");
+}

@@ -94,6 +94,9 @@ pub enum TokenError {
     /// The time of the token has ended.
     #[error("the token expired at {0}; run `scope login` for a new one")]
     Expired(Timestamp),
+    /// A revocation of all tokens is newer than the clock of this host.
+    #[error("the clock of the machine with the operator key is ahead of the clock of this host; correct one of them")]
+    FromFuture,
     /// The token is bound to another request.
     #[error("this token is valid for another request only; sign each request")]
     OtherRequest,

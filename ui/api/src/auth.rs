@@ -6,6 +6,9 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+/// The route that accepts revocations.
+pub const REVOKE_ROUTE: &str = "/api/logins/revoked";
+
 /// Maximum length of the name of a person, in characters.
 pub const PERSON_CHARS_MAX: usize = 64;
 

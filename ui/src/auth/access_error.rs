@@ -12,7 +12,7 @@ use crate::http::error::ApiError;
 pub(crate) enum AccessError {
     #[error("this needs a token: run `sudo scope login` on {host} and open the link")]
     NeedsToken { host: String },
-    #[error("this needs a token with the role {needed} for {host}: {}", how_to_log_in(.host, *.needed, *.has_operator))]
+    #[error("this needs a token that allows it on {host}: {}", how_to_log_in(.host, Role::Exec.max(*.needed), *.has_operator))]
     NeedsRole { host: String, needed: Role, has_operator: bool },
     #[error(
         "this token is valid on several hosts, so it allows only viewing; run `scope login --key operator.key --role {needed}` for a \
@@ -98,11 +98,12 @@ fn why_stranger(address: IpAddr) -> String {
     format!("{address} is a public address: to admit it, start the peer with `scope launch --allow-from {address}`")
 }
 
-/// The commands that give a role on a host.
+/// The commands that give a role on a host. `exec` is their default.
 fn how_to_log_in(host: &str, role: Role, has_operator: bool) -> String {
-    let here = format!("`sudo scope login --role {role}` on {host}");
+    let flag = if role == Role::Exec { String::new() } else { format!(" --role {role}") };
+    let here = format!("`sudo scope login{flag}` on {host}");
     if has_operator {
-        format!("open a link from `scope login --key operator.key --role {role}`, or from {here}")
+        format!("open a link from `scope login --key operator.key{flag}`, or from {here}")
     } else {
         format!("open a link from {here}; `scope secret new DIR` sets up one login for all hosts")
     }
@@ -112,7 +113,7 @@ fn how_to_log_in(host: &str, role: Role, has_operator: bool) -> String {
 fn for_scripts(error: &AccessError) -> &'static str {
     match error {
         AccessError::NeedsToken { .. } | AccessError::NeedsRole { .. } | AccessError::Stranger(_) => {
-            "; scripts send the header `Authorization: Bearer TOKEN`, with a token from `sudo scope login --token`"
+            "; scripts send the header `Authorization: Bearer TOKEN`, with a token from `sudo scope login --token --role ROLE`"
         }
         _ => "",
     }

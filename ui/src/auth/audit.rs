@@ -10,7 +10,7 @@ mod repetitions;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -38,6 +38,9 @@ const FAILURES_BYTES_MAX: u64 = 1 << 20;
 
 /// The actions that only read.
 const READS: [&str; 4] = ["environment", "export", "inspect", "logs"];
+
+/// The action of a revocation. Its name is part of the format of the log.
+pub(super) const REVOKE_ACTION: &str = "withdraw login";
 
 /// Result of an action that has succeeded.
 const OK: &str = "ok";
@@ -91,6 +94,12 @@ impl AuditLog {
             repetitions,
             rates,
         }))))
+    }
+
+    /// Records a revocation that the mesh has delivered. It has no caller.
+    pub(super) fn record_revocation(&self, target: &str) {
+        let line = AuditLine::new("the operator", Ipv4Addr::UNSPECIFIED.into(), REVOKE_ACTION, target);
+        self.write(AuditLine { time: now().to_string(), result: OK.to_owned(), ..line });
     }
 
     /// Writes the combined lines whose minute is over.
@@ -198,6 +207,23 @@ struct AuditLine {
 }
 
 impl AuditLine {
+    fn new(who: &str, address: IpAddr, action: &'static str, target: &str) -> Self {
+        let (time, result, who, target) = (String::new(), String::new(), shortened(who), shortened(target));
+        Self {
+            time,
+            action,
+            target,
+            who,
+            person: None,
+            address,
+            through: None,
+            result,
+            duration_ms: None,
+            times: None,
+            has_failed: false,
+        }
+    }
+
     fn is_read(&self) -> bool {
         READS.contains(&self.action)
     }
@@ -211,8 +237,8 @@ pub(crate) struct AuditedAction {
     started: Instant,
     /// Whose rate limit the action uses if it succeeds.
     account: Option<String>,
-    /// Whether the log says that the action has started.
-    has_start: bool,
+    /// If this is set, an error does not go to the file of failures.
+    pub(crate) may_have_effect: bool,
     has_ended: bool,
 }
 
@@ -237,31 +263,23 @@ impl AuditedAction {
     /// Like [`Self::new`], without a rate limit.
     pub(super) fn unlimited(auth: &Auth, caller: &Caller, action: &'static str, target: &str) -> Self {
         let line = AuditLine {
-            time: String::new(),
-            action,
-            target: shortened(target),
-            who: shortened(&caller.name()),
             person: caller.person.as_deref().map(shortened),
-            address: caller.address(),
             through: caller.forwarded_by().cloned(),
-            result: String::new(),
-            duration_ms: None,
-            times: None,
-            has_failed: false,
+            ..AuditLine::new(&caller.name(), caller.address(), action, target)
         };
         Self {
             log: auth.audit.clone(),
             line,
             account: None,
             started: Instant::now(),
-            has_start: false,
+            may_have_effect: false,
             has_ended: false,
         }
     }
 
     /// Also writes a line now, for an action that can take hours. If the peer is killed, this line remains.
     pub(crate) fn record_start(&mut self) {
-        self.has_start = true;
+        self.may_have_effect = true;
         self.write("started", None);
     }
 
@@ -287,7 +305,7 @@ impl AuditedAction {
         self.line.time = now().to_string();
         self.line.result = shortened(result);
         self.line.duration_ms = duration_ms;
-        self.line.has_failed = !self.has_start && ![OK, INTERRUPTED].contains(&result);
+        self.line.has_failed = !self.may_have_effect && ![OK, INTERRUPTED].contains(&result);
         if let Some(account) = self.account.take().filter(|_| !self.line.has_failed) {
             log.0.lock().rates.count(account, self.line.is_read());
         }
@@ -312,9 +330,10 @@ fn account(caller: &Caller) -> Option<String> {
     }
 }
 
-/// Replaces control characters too, because JSON needs six bytes for each.
+/// Escapes the text first, so that the limit also covers the escapes.
 fn shortened(text: &str) -> String {
-    text[..text.floor_char_boundary(VALUE_BYTES_MAX)].replace(char::is_control, "?")
+    let text = api::printable::escaped(text);
+    text[..text.floor_char_boundary(VALUE_BYTES_MAX)].to_owned()
 }
 
 #[cfg(test)]
@@ -324,19 +343,7 @@ mod tests {
     use super::*;
 
     fn line(who: &str, action: &'static str, target: &str) -> AuditLine {
-        AuditLine {
-            time: "2026-11-22T09:30:00Z".to_owned(),
-            action,
-            target: target.to_owned(),
-            who: who.to_owned(),
-            person: None,
-            address: [127, 0, 0, 1].into(),
-            through: None,
-            result: "ok".to_owned(),
-            duration_ms: Some(3),
-            times: None,
-            has_failed: false,
-        }
+        AuditLine::new(who, [127, 0, 0, 1].into(), action, target)
     }
 
     /// A log whose files have this maximum size.
@@ -388,5 +395,19 @@ mod tests {
             .sum();
         assert_eq!(times, 5000, "each request counts");
         assert!(!read(&directory.path().join("audit.reads.log")).is_empty());
+    }
+
+    #[test]
+    fn a_flood_of_refusals_hides_no_other_address_and_stays_small() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let log = log(directory.path(), 1 << 20);
+        for address in std::iter::repeat_n(0, 50).chain(1..5000) {
+            log.write(AuditLine {
+                has_failed: true,
+                ..AuditLine::new("nobody", Ipv4Addr::from_bits(address).into(), "refuse", "")
+            });
+        }
+        let lines = read(&directory.path().join("audit.failures.log"));
+        assert_eq!((lines.len(), &lines[20]["address"]), (39, &"0.0.0.1".into()));
     }
 }

@@ -13,7 +13,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use jiff::Timestamp;
 
-use crate::auth::audit::AuditedAction;
+use crate::auth::audit::{AuditedAction, REVOKE_ACTION};
 use crate::auth::revoked::{RevokedToken, RevokedTokens, read_statement};
 use crate::auth::{self, AccessError, Auth, Caller, Identity, credentials};
 use crate::http::error::{ApiError, RequestError, bad_parameter};
@@ -147,14 +147,11 @@ pub(crate) async fn revoke(
             (caller, revocation_here(&auth, &read(body)?))
         }
     };
-    let tokens = if revoked.all { "all tokens".to_owned() } else { revoked.id.to_string() };
-    let target =
-        if revoked.statement.is_some() { format!("{tokens} on all hosts, signed by the operator") } else { tokens };
+    let target = revoked.description();
     let result = auth.revoked.add(revoked, token_time()).map_err(|error| error.to_string());
     // Anyone can send a statement again. This changes nothing, so it is not recorded.
     if result != Ok(false) {
-        // The name of the action is part of the format of the audit log.
-        let action = AuditedAction::unlimited(&auth, &caller, "withdraw login", &target);
+        let action = AuditedAction::unlimited(&auth, &caller, REVOKE_ACTION, &target);
         action.end(result.as_ref().map(|_| ()).map_err(String::as_str));
     }
     result.map_err(|error| ApiError::new(ErrorCode::Failed, &error)).map(|_| StatusCode::NO_CONTENT)
@@ -165,7 +162,7 @@ fn revocation_here(auth: &Auth, claims: &Revocation) -> RevokedToken {
     let Revocation { id, expires, all } = *claims;
     let latest = token_time().checked_add(TOKEN_DURATION_MAX + CLOCK_SKEW_MAX).unwrap_or(Timestamp::MAX);
     let claims = if all {
-        RevokedTokens::statement_for_all(Auth::new_id(), latest)
+        RevokedTokens::statement_for_all(Auth::new_id())
     } else {
         RevokedTokens::statement(id, expires.unwrap_or(latest))
     };

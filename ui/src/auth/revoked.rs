@@ -14,20 +14,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use access::{AccessTokenId, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenVerifier, VerifiedToken};
-use jiff::Timestamp;
+use api::auth::REVOKE_ROUTE;
+use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tracing::warn;
 
+use super::audit::AuditLog;
 use super::stored_list::StoredList;
-use crate::server::clock::{CLOCK_SKEW_MAX, token_time};
+use crate::server::clock::token_time;
 
 /// Maximum number of revoked tokens that have not expired. A revocation needs a token with the role `host`, the operator key or root. So
 /// only a faulty script reaches this limit.
 pub(crate) const REVOKED_MAX: usize = 4096;
 
-/// The route that accepts revocations.
-pub(crate) const REVOKE_ROUTE: &str = "/api/logins/revoked";
+/// A statement for all tokens also revokes new ones until its time has come. So this time may be only slightly in the future.
+const FUTURE_MAX: SignedDuration = SignedDuration::from_mins(5);
 
 /// A statement has this text instead of the nonce of a signed request, because it can be used any number of times.
 const STATEMENT: &str = "revoke";
@@ -50,12 +52,18 @@ pub struct RevokedToken {
     pub all: bool,
 }
 
+impl RevokedToken {
+    /// The text for the audit log.
+    pub(super) fn description(&self) -> String {
+        let tokens = if self.all { "all tokens".to_owned() } else { self.id.to_string() };
+        if self.statement.is_some() { format!("{tokens} on all hosts, signed by the operator") } else { tokens }
+    }
+}
+
 /// Why a token cannot be revoked.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RevokeError {
-    #[error(
-        "{REVOKED_MAX} tokens are revoked, which is the limit; use `scope login revoke --all` or `scope secret rotate` instead"
-    )]
+    #[error("{REVOKED_MAX} tokens are revoked, which is the limit; use `scope login revoke --all` instead")]
     Full,
     #[error("the token is revoked until the peer restarts, but it cannot be stored: {0}")]
     NotStored(io::Error),
@@ -68,6 +76,7 @@ type Entries = BTreeMap<AccessTokenId, RevokedToken>;
 pub struct RevokedTokens {
     entries: Arc<watch::Sender<Entries>>,
     file: StoredList,
+    audit: Option<AuditLog>,
 }
 
 impl RevokedTokens {
@@ -78,7 +87,13 @@ impl RevokedTokens {
     pub fn open(file: PathBuf) -> io::Result<Self> {
         let file = StoredList::at(file);
         let entries = file.read::<RevokedToken>()?.into_iter().map(|entry| (entry.id, entry)).collect();
-        Ok(Self { entries: Arc::new(watch::Sender::new(entries)), file })
+        Ok(Self { entries: Arc::new(watch::Sender::new(entries)), file, audit: None })
+    }
+
+    /// Writes the revocations that this host [learns](Self::learn) to an audit log.
+    #[must_use]
+    pub fn recording_in(self, audit: AuditLog) -> Self {
+        Self { audit: Some(audit), ..self }
     }
 
     /// The statement that revokes a token on all hosts, if the operator key signs it. `expires` is the end of the token, or a later time.
@@ -88,12 +103,13 @@ impl RevokedTokens {
         TokenClaims { request: Some(request), ..TokenClaims::new(id, Role::View, expires) }
     }
 
-    /// The statement that revokes all tokens that are older than the new ID `id`.
+    /// The statement that revokes all tokens that are older than the new ID `id`. It never expires, because version 0.1.0 had no limit for the
+    /// lifetime of tokens.
     #[must_use]
-    pub fn statement_for_all(id: AccessTokenId, expires: Timestamp) -> TokenClaims {
+    pub fn statement_for_all(id: AccessTokenId) -> TokenClaims {
         let request = Some(SignedRequest::new(STATEMENT_FOR_ALL, "POST", REVOKE_ROUTE));
         // Version 0.1.0 does not know this claim, so it skips the statement, and does not take its sender for hostile.
-        TokenClaims { request, person: Some("everybody".to_owned()), ..Self::statement(id, expires) }
+        TokenClaims { request, person: Some("everybody".to_owned()), ..Self::statement(id, Timestamp::MAX) }
     }
 
     /// Adds statements that another host has sent, up to the first one that the operator key has not signed. `verifier` is that of this
@@ -105,11 +121,19 @@ impl RevokedTokens {
                 Ok(claims) => revoked.push(claims),
                 // This is normal: by the clock of the other host, the token has not expired yet, or a newer version has signed it,
                 // or the operator key was rotated.
-                Err(TokenError::Expired(_) | TokenError::OtherMesh | TokenError::UnknownRestriction) => {}
+                Err(
+                    TokenError::Expired(_)
+                    | TokenError::FromFuture
+                    | TokenError::OtherMesh
+                    | TokenError::UnknownRestriction,
+                ) => {}
                 // Honest hosts send only valid statements. A hostile host could send thousands of invalid ones, and checking them would
                 // take seconds.
                 Err(_) => break,
             }
+        }
+        for new in revoked.iter().filter(|new| !self.entries.borrow().contains_key(&new.id)) {
+            self.audit.iter().for_each(|audit| audit.record_revocation(&new.description()));
         }
         if !revoked.is_empty()
             && let Err(error) = self.add_all(revoked, token_time())
@@ -161,8 +185,11 @@ impl RevokedTokens {
                 let is_better = |known: &RevokedToken| {
                     known.expires < revoked.expires || (known.statement.is_none() && revoked.statement.is_some())
                 };
+                if revoked.all && entries.len() >= REVOKED_MAX {
+                    entries.retain(|id, known| !known.all || *id >= revoked.id);
+                }
                 match entries.get(&revoked.id) {
-                    Some(known) if !is_better(known) => {}
+                    Some(known) if known.all || !is_better(known) => {}
                     None if entries.len() >= REVOKED_MAX + usize::from(revoked.all) => is_full = true,
                     _ => {
                         entries.insert(revoked.id, revoked);
@@ -193,10 +220,11 @@ pub(crate) fn read_statement(statement: &str, verifier: &TokenVerifier) -> Resul
     let TokenClaims { id, expires, request, .. } = claims;
     let [one, all] =
         [STATEMENT, STATEMENT_FOR_ALL].map(|text| request == Some(SignedRequest::new(text, "POST", REVOKE_ROUTE)));
-    // A statement from the future would also revoke all new tokens, even after a rotation of the key.
-    let is_future = all && token_time().checked_add(CLOCK_SKEW_MAX).is_ok_and(|latest| id.created() > latest);
-    if !by_operator || form != TokenForm::Direct || !(one || all) || is_future {
+    if !by_operator || form != TokenForm::Direct || !(one || all) {
         return Err(TokenError::Invalid);
+    }
+    if all && id.created().duration_since(token_time()) > FUTURE_MAX {
+        return Err(TokenError::FromFuture);
     }
     Ok(RevokedToken { id, expires, statement: Some(statement.to_owned()), all })
 }
@@ -281,6 +309,9 @@ mod tests {
             assert!(logins.add(revoked(id as u64, 100), at(0)).expect("room"));
         }
         assert!(matches!(logins.add(revoked(u64::MAX, 100), at(0)), Err(RevokeError::Full)));
+        for id in [1 << 20, 2 << 20] {
+            assert!(logins.add(RevokedToken { all: true, ..revoked(id, 100) }, at(0)).expect("room for all"));
+        }
         assert!(logins.contains(&token(0)));
     }
 
@@ -303,7 +334,7 @@ mod tests {
             TokenVerifier::new(&host, Some(([7; 16], operator.public())), vec!["a".to_owned()]).expect("a key");
         let delegation =
             access::Delegation::new(&operator, TokenClaims { expires: Timestamp::MAX, ..token(5) }, [3; 32]);
-        let statement = RevokedTokens::statement_for_all(AccessTokenId(5), Timestamp::MAX);
+        let statement = RevokedTokens::statement_for_all(AccessTokenId(5));
         let statement = TokenClaims { hosts: vec!["a".to_owned()], ..statement };
         assert!(read_statement(&operator.sign(&statement), &verifier).is_ok());
         assert_eq!(read_statement(&delegation.sign(&statement), &verifier), Err(TokenError::Invalid));

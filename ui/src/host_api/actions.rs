@@ -3,7 +3,7 @@
 use access::Role;
 use api::control::Action;
 
-use crate::auth::{Auth, Caller};
+use crate::auth::{AccessError, Auth, Caller};
 use crate::control::{ContainerPhase, ContainerState, ProcessState};
 
 /// ID, label and role of an action, and whether people have to confirm it.
@@ -23,7 +23,14 @@ const REMOVE: Kind = Kind("remove", "Remove", Role::Lifecycle, true);
 const SHELL: Kind = Kind("shell", "Terminal", Role::Host, false);
 
 fn offer(Kind(id, label, role, needs_confirmation): &Kind, auth: &Auth, caller: &Caller) -> Action {
-    let refused = caller.check_shown_role(auth, *role).err();
+    // The page shows equal reasons once, so one command should enable all buttons.
+    let refused = caller.check_shown_role(auth, *role).err().map(|error| match error {
+        AccessError::RoleTooLow { host, needed, has_operator, .. } => {
+            AccessError::NeedsRole { host, needed, has_operator }
+        }
+        AccessError::Reduced { needed } => AccessError::Reduced { needed: needed.max(Role::Exec) },
+        error => error,
+    });
     let reason = refused.as_ref().map(ToString::to_string).unwrap_or_default();
     Action { id, label, is_allowed: refused.is_none(), reason, needs_confirmation: *needs_confirmation, started: None }
 }

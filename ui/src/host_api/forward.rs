@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use access::{AccessTokenId, Delegation, Role, SignedRequest, TokenClaims, TokenError, TokenForm, TokenKey};
 use api::control::{MULTIPLEXED, Nonce};
+use api::past::REDACTED_HEADER;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
@@ -186,7 +187,7 @@ pub(super) fn isolated(mut response: Response) -> Response {
 /// protect the browser.
 fn headers_of_data(response: &HeaderMap) -> HeaderMap {
     let mut headers = selected(response, |name, value| {
-        name == RETRY_AFTER
+        name == RETRY_AFTER || name == REDACTED_HEADER
             || (name == CONTENT_TYPE && DATA.iter().any(|data| value == data))
             // Another method would let the browser ask for a password.
             || (name == WWW_AUTHENTICATE && value == "Bearer")
@@ -201,7 +202,7 @@ fn selected(headers: &HeaderMap, is_selected: impl Fn(&HeaderName, &HeaderValue)
     selected.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// What the other host learns about the caller's token.
+/// Stands for the caller's token in a forwarded request.
 pub(super) enum Credential<'a> {
     /// Nothing, because the token is valid on this host only.
     Nothing,

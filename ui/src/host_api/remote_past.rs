@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::Role;
 use api::past::Overview;
-use api::peers::ReportedLiveness;
+use api::peers::{PeerLinkReport, ReportedLiveness};
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::Uri;
@@ -54,17 +54,19 @@ pub(super) async fn forward_past(
         None => longest_recording(&api, &caller, &parts).await.ok_or(HostApiError::NoRecording)?,
     };
     let response = send(&api, &host, &caller, parts).await;
-    *recorder.lock() = response.is_ok().then_some(host);
+    *recorder.lock() = response.as_ref().is_ok_and(|it| !it.status().is_server_error()).then_some(host);
     response.map(isolated)
 }
 
-/// Asks the neighbours first, because they are probably reachable.
+/// A recording has no signatures, so the hosts that the user has named come first. Then come neighbours, which are probably reachable.
 async fn longest_recording(api: &HostApi, caller: &Caller, request: &Parts) -> Option<HostId> {
     let mesh = api.server.peers.borrow().clone();
     let mut hosts: Vec<_> =
         mesh.peers.iter().filter(|peer| !peer.is_self && peer.life == ReportedLiveness::Live).collect();
     hosts.sort_by_key(|peer| peer.link.is_none());
-    for hosts in hosts.chunks(COMPARED_HOSTS) {
+    let is_named = |link: PeerLinkReport| mesh.discovery.iter().any(|name| name.addresses.contains(&link.address));
+    let (named, others): (Vec<_>, Vec<_>) = hosts.into_iter().partition(|peer| peer.link.is_some_and(is_named));
+    for hosts in named.chunks(COMPARED_HOSTS).chain(others.chunks(COMPARED_HOSTS)) {
         let starts = join_all(hosts.iter().map(|peer| recorded_since(api, &peer.id, caller, request.clone()))).await;
         if let Some((_, host)) =
             starts.into_iter().zip(hosts).filter_map(|(start, peer)| Some((start?, &peer.id))).min()

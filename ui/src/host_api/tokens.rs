@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::Role;
-use api::auth::KnownToken;
+use api::auth::{KnownToken, REVOKE_ROUTE};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::rejection::PathRejection;
@@ -16,7 +16,7 @@ use topology::HostId;
 use super::HostApi;
 use super::error::HostApiError;
 use super::forward::{Credential, forward};
-use crate::auth::revoked::{REVOKE_ROUTE, read_statement};
+use crate::auth::revoked::read_statement;
 use crate::auth::{AccessError, Caller, Identity, credentials};
 use crate::http::error::{ApiError, quoted};
 use crate::http::params::path_parameters;

@@ -68,6 +68,7 @@ pub(super) fn verify(
         TokenError::OtherMesh
         | TokenError::NotThisHost(_)
         | TokenError::OtherRequest
+        | TokenError::FromFuture
         | TokenError::NoOperator
         | TokenError::OtherOperator
         | TokenError::NotSigned => InvitationError::NotAnInvitation,

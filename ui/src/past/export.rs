@@ -108,7 +108,8 @@ pub(crate) async fn serve(
     let exports = past.exports.as_ref().ok_or(PastError::NoExportDirectory)?;
     let permit = exports.permit(caller.client, connection.end).await?;
     let from = period.from.map_or("the start".to_owned(), |from| from.to_string());
-    let action = AuditedAction::new(&api.auth, &caller, "export", &format!("from {from} to {}", period.to))?;
+    let extent = if is_redacted { ", redacted" } else { "" };
+    let action = AuditedAction::new(&api.auth, &caller, "export", &format!("from {from} to {}{extent}", period.to))?;
     let (recording, directory) = (past.recording.clone(), exports.directory.clone());
     let mut writing = spawn_blocking(move || {
         let written = write(&recording, period, redaction, &directory);

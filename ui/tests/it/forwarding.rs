@@ -44,10 +44,7 @@ async fn the_acting_host_checks_the_token_and_acts() {
         401
     );
     let refused = ask(&entry, &acting, "POST", &stop, &host_key("peer-a").sign(&login(Role::Host))).await;
-    assert_eq!(
-        (refused.status.as_u16(), error(&refused).contains("`sudo scope login --role lifecycle` on b")),
-        (401, true)
-    );
+    assert_eq!((refused.status.as_u16(), error(&refused).contains("`sudo scope login` on b")), (401, true));
     let access = ask(&entry, &acting, "GET", "access", &host_key("peer-a").sign(&login(Role::Host))).await.json();
     assert_eq!(access, json!({ "level": "view", "limit": "host" }));
 
@@ -279,7 +276,7 @@ async fn a_token_for_one_host_is_refused_by_others() {
         async |method, path: &str| entry.served.ask(method, &acting.path(path), &[("authorization", &token)]).await;
     let actions = ask("GET", &format!("containers/{WEB}/actions")).await.json();
     let reason = actions[0]["reason"].as_str().expect("text");
-    assert!(reason.contains("`scope login --key operator.key --role logs`"), "{reason}");
+    assert!(reason.contains("`scope login --key operator.key`"), "{reason}");
     assert_eq!(ask("POST", &format!("containers/{WEB}/stop")).await.status.as_u16(), 401);
 }
 
@@ -300,7 +297,7 @@ async fn what_a_host_receives_is_useless_elsewhere_and_an_old_host_receives_noth
         (response, asked.await.expect("no panic"))
     };
     let (_, request) = read_logs(nonce).await;
-    let proof = request.lines().find_map(|line| line.strip_prefix("authorization: Bearer ")).expect("a proof");
+    let proof = request.lines().find_map(|line| line.split_once(": Bearer ")).expect("a proof").1;
     let certificate = proof.split_once('~').expect("two parts").0;
     for (host, stolen) in
         [(&entry, proof), (&acting, proof), (&entry, certificate), (&acting, certificate), (&acting, token)]

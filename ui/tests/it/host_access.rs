@@ -42,7 +42,7 @@ async fn a_terminal_in_a_container_that_controls_the_host_needs_the_role_host() 
         let reason = exec["reason"].as_str().expect("text");
         assert_eq!(exec["isAllowed"], is_allowed);
         assert_eq!(
-            reason.starts_with("it is privileged: this needs a token with the role host"),
+            reason.starts_with("it is privileged: this needs a token") && reason.contains("--role host"),
             !is_allowed,
             "{reason}"
         );

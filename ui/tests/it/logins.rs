@@ -359,11 +359,10 @@ async fn failures_stay_out_of_the_audit_file_and_successes_have_a_rate_limit() {
         let path = host.path(&format!("containers/{WEB}/stop"));
         host.served.ask("POST", &path, &[("authorization", &bearer(&session(role)))]).await.status.as_u16()
     };
-    for done in 0.. {
-        match stop(Role::Exec).await {
-            204 => assert!(done < 1000, "there is no limit"),
-            status => break assert_eq!((status, done >= 300), (429, true)),
-        }
+    let mut done = 0;
+    while done < 1000 && stop(Role::Exec).await != 429 {
+        done += 1;
     }
+    assert!((300..1000).contains(&done), "{done}");
     assert_eq!(stop(Role::Lifecycle).await, 204, "another token");
 }

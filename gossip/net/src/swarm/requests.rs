@@ -38,7 +38,6 @@ use connection::{ConnectionRole, ConnectionTask};
 pub use dial_back::{DialBackCall, DialBackCalls};
 use dialer::RequestDialer;
 pub(super) use handover::ConnectionAcceptor;
-pub(super) use handshake::PREFACE;
 pub(crate) use handshake::Socket;
 use handshake::{AuthenticatedConnection, Purpose};
 use limits::{ConnectionLimits, STREAMS_MAX, SharedLimits};

@@ -1,4 +1,4 @@
-//! The timeouts and errors of a connection's set-up. Links and connections for requests both use them.
+//! The first bytes, timeouts and errors of a connection's set-up. Links and connections for requests both use them.
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
@@ -9,6 +9,12 @@ use libp2p::core::transport::timeout::TransportTimeoutError;
 use libp2p::core::upgrade::NegotiationError;
 use libp2p::swarm::derive_prelude::Either;
 use libp2p::{TransportError, noise};
+
+/// The first bytes of a connection for requests, in each direction. The connection of a link begins with another byte, 0x13.
+pub(super) const REQUEST_PREFACE: &[u8; 16] = b"/scope/request/1";
+
+/// The first bytes of a path MTU probe. The line break makes most other servers respond with an error at once.
+pub(super) const PROBE_PREFACE: &[u8; 12] = b"size test 1\n";
 
 /// Timeout for one step of setting up a connection, such as the TCP connection with its path MTU probe. While a host is unreachable, TCP
 /// repeats the first packet after 1, 3 and 7 s. This timeout ends the dial before the long pause, and a new dial starts with

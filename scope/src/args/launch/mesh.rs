@@ -66,7 +66,7 @@ pub(crate) struct MeshArgs {
 
     /// File with the TSIG key to register this peer under the DNS name (RFC 2136); `tsig-keygen` creates such a file
     #[arg(long, value_name = "FILE", env = "SCOPE_DNS_UPDATE_KEY_FILE")]
-    dns_update_key_file: Option<PathBuf>,
+    pub(super) dns_update_key_file: Option<PathBuf>,
 
     /// Do not search for peers in DNS, and do not register this peer there
     #[arg(long, env = "SCOPE_NO_DNS", value_parser = FalseyValueParser::new())]

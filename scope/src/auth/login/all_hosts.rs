@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use api::client::LocalPeer;
-use api::peers::{MeshReport, PeerReport, ReportedLiveness};
+use api::peers::{DiscoveryNameReport, MeshReport, PeerReport, ReportedLiveness};
 use api::printable::escaped;
 use futures_util::{StreamExt as _, stream};
+use node::discovery::dns::MeshName;
 use tokio::time::{Instant, sleep};
 use topology::HostId;
 
@@ -49,7 +50,11 @@ pub(super) async fn ask_all<T>(
         }
     }
     for host in all.mesh.peers.iter().filter(|host| host.life == ReportedLiveness::Gone) {
-        let _ = writeln!(io::stderr(), "{} is not live, and does not count.", name(host));
+        let _ = writeln!(
+            io::stderr(),
+            "{} is not live, and does not count. It learns of revocations only when it returns.",
+            name(host)
+        );
     }
     Ok(all)
 }
@@ -57,8 +62,13 @@ pub(super) async fn ask_all<T>(
 impl<T> HostResults<T> {
     /// The peer of `scope open` is no host, so it does not count itself.
     fn hosts(&self) -> impl Iterator<Item = &PeerReport> {
-        let is_viewer = self.mesh.mesh.listen.is_empty();
+        let is_viewer = self.is_viewer();
         self.mesh.peers.iter().filter(move |host| host.life != ReportedLiveness::Gone && !(host.is_self && is_viewer))
+    }
+
+    /// A peer with `--local` does not listen either, but it looks for no other peers.
+    fn is_viewer(&self) -> bool {
+        self.mesh.mesh.listen.is_empty() && !self.mesh.discovery.is_empty()
     }
 
     fn missing(&self) -> impl Iterator<Item = &PeerReport> {
@@ -80,8 +90,13 @@ impl<T> HostResults<T> {
         let mesh = &self.mesh;
         let is_known =
             |address| mesh.mesh.listen.contains(address) || mesh.peers.iter().any(|it| it.addresses.contains(address));
-        let seeks_others = !mesh.discovery.iter().flat_map(|name| &name.addresses).all(is_known);
-        let expects_others = mesh.mesh.listen.is_empty() || (mesh.peers.len() == 1 && seeks_others);
+        // Most networks do not have the usual name of the mesh.
+        let is_unresolved = |it: &DiscoveryNameReport| {
+            it.addresses.is_empty() && !it.name.starts_with(&MeshName::default().to_string())
+        };
+        let seeks_others =
+            mesh.discovery.iter().any(|name| is_unresolved(name) || !name.addresses.iter().all(is_known));
+        let expects_others = self.is_viewer() || (mesh.peers.len() == 1 && seeks_others);
         ensure!(
             !expects_others || self.hosts().any(|host| !host.is_self),
             "the peer on this machine reaches no other host; `scope status` says why"

@@ -1,8 +1,8 @@
 //! `scope login revoke`.
 
 use access::TOKEN_DURATION_MAX;
-use anyhow::{Context as _, Result};
-use api::auth::Revocation;
+use anyhow::{Context as _, Result, bail};
+use api::auth::{REVOKE_ROUTE, Revocation};
 use api::client::ApiRequest;
 use api::peers::PeerReport;
 use node::RevokedTokens;
@@ -14,15 +14,13 @@ use crate::args::RevokeArgs;
 use crate::client::host_requests::{HostRequests, new_token_id, token_key};
 use crate::output::stdout::print_line;
 
-const ROUTE: &str = "/api/logins/revoked";
-
 /// Revokes tokens on this host or, with the operator key, on all hosts.
 pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
     let requests = HostRequests::new(&args.reach).await?;
     let (peer, id) = (&requests.peer, args.id.map_or_else(new_token_id, Ok)?);
     // This command does not know when the token expires, so it gives the latest possible time.
     let expires = end_of_token(TOKEN_DURATION_MAX)?;
-    let request = ApiRequest::post(ROUTE, &Revocation { id, expires: Some(expires), all: args.all });
+    let request = ApiRequest::post(REVOKE_ROUTE, &Revocation { id, expires: Some(expires), all: args.all });
     let done = if args.all { "All tokens are revoked".to_owned() } else { format!("Token {id} is revoked") };
     let Some(key) = args.reach.key.read()? else {
         peer.send(request).await?;
@@ -32,21 +30,38 @@ pub(super) async fn revoke(args: &RevokeArgs) -> Result<()> {
         return match known.iter().find(|token| token.id == id) {
             Some(token) if !token.by_operator => Ok(()),
             None if !args.all => {
-                print_line("This host has never seen it: check the ID, and add --key to reach all hosts.")
+                bail!("this host has never seen this token: check the ID, and add --key to reach all hosts")
             }
-            _ => print_line("To reach all hosts, add --key."),
+            _ => print_line("Other hosts have not confirmed it: add --key to reach them."),
         };
     };
-    let statement = if args.all { RevokedTokens::statement_for_all } else { RevokedTokens::statement };
-    let request = ApiRequest { token: Some(token_key(&key).sign(&statement(id, expires))), ..request };
+    let statement = if args.all { RevokedTokens::statement_for_all(id) } else { RevokedTokens::statement(id, expires) };
+    let request = ApiRequest { token: Some(token_key(&key).sign(&statement)), ..request };
     peer.send(request.clone()).await?;
     let hosts = ask_all(peer, async |host: &PeerReport| {
         if !host.is_self {
-            peer.send(ApiRequest { path: format!("{ROUTE}/{}", host.id), ..request.clone() }).await?;
+            peer.send(ApiRequest { path: format!("{REVOKE_ROUTE}/{}", host.id), ..request.clone() }).await?;
         }
-        Ok(())
+        if args.all {
+            return check_none_is_left(args, host).await.map(|()| true);
+        }
+        // An older host has no list, but may have seen the token.
+        Ok(tokens_of(&requests, host.id.as_str()).await.map_or(true, |known| known.iter().any(|token| token.id == id)))
     })
     .await?;
     print_line(format_args!("{done} on {}.", hosts.share()))?;
-    hosts.check().context("the revocation is not complete, so repeat this command later")
+    hosts.check().context("the revocation is not complete, so repeat this command later")?;
+    if hosts.responses().any(|(_, has_seen)| *has_seen) {
+        Ok(())
+    } else {
+        print_line("No host has seen this token: check the ID.")
+    }
+}
+
+/// Fails if a token has survived `--all`, because it was created with another clock.
+async fn check_none_is_left(args: &RevokeArgs, host: &PeerReport) -> Result<()> {
+    // The ID in the earlier proofs of this command is revoked too.
+    let known = tokens_of(&HostRequests::new(&args.reach).await?, host.id.as_str()).await?;
+    let Some(token) = known.iter().find(|token| !token.is_revoked) else { return Ok(()) };
+    bail!("the token {} is newer than the clock of this machine: correct the clocks, or revoke it by its ID", token.id)
 }

@@ -81,7 +81,7 @@ fn audience(launch: &LaunchArgs) -> Vec<String> {
     let ports = page.into_iter().chain(mesh).collect::<Vec<_>>().join(" or ");
     if !ports.is_empty() {
         lines.extend([
-            format!("Everyone with a private address who can reach {ports} {SEES}."),
+            format!("Everyone with a private or allowed address who can reach {ports} {SEES}."),
             "To prevent it, use `scope launch --local`, or a secret from `scope secret new`.".to_owned(),
             "Public addresses are refused unless you name or allow them: `scope launch PEER`, `scope launch --allow-from CIDR`.".to_owned(),
         ]);
@@ -98,9 +98,9 @@ mod tests {
     #[test]
     fn the_start_message_names_each_way_to_the_map() {
         let cases = [
-            ("", Some("private address who can reach this port or the mesh port 4030 sees")),
-            ("--http-addr=127.0.0.1:4040", Some("private address who can reach the mesh port 4030 sees")),
-            ("--mesh-addr=::1", Some("private address who can reach this port sees")),
+            ("", Some("private or allowed address who can reach this port or the mesh port 4030 sees")),
+            ("--http-addr=127.0.0.1:4040", Some("private or allowed address who can reach the mesh port 4030 sees")),
+            ("--mesh-addr=::1", Some("private or allowed address who can reach this port sees")),
             ("--http-addr=127.0.0.1:4040 --mesh-addr=::1 db1", Some("the other peers")),
             ("--secret=x --view-without-login", Some("Everyone who can reach this port")),
             ("--secret=x", None),

@@ -7,7 +7,7 @@ use limits::{Rate, TokenBucket};
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::auth::AccessError;
+use crate::auth::access_error::AccessError;
 
 /// The burst is enough to restart all containers of a large host. After it, a caller needs about a day to fill the file.
 const CHANGES: Rate = Rate { burst: 300, tokens: 1, per: Duration::from_secs(5) };

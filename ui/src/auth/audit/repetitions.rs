@@ -1,6 +1,7 @@
 //! Combines lines that one person causes again and again: the first ones of a minute are written, and then one line for the rest.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use super::AuditLine;
@@ -26,6 +27,8 @@ pub(super) struct Repetitions(HashMap<Kind, SimilarLines>);
 struct SimilarLines {
     since: Instant,
     number: u32,
+    /// The first line of each address is always written, for up to [`WRITTEN_MAX`] addresses. All callers without a token have one name.
+    addresses: HashSet<IpAddr>,
     last: AuditLine,
 }
 
@@ -35,9 +38,17 @@ impl Repetitions {
         let mut lines = self.end(self.0.len() >= KINDS_MAX);
         let kind = (line.who.clone(), (!line.has_failed).then(|| (line.action, line.target.clone())));
         let similar = self.0.entry(kind);
-        let similar = similar.or_insert_with(|| SimilarLines { since: Instant::now(), number: 0, last: line.clone() });
-        similar.number += 1;
-        if similar.number <= WRITTEN_MAX {
+        let similar = similar.or_insert_with(|| SimilarLines {
+            since: Instant::now(),
+            number: 0,
+            addresses: HashSet::new(),
+            last: line.clone(),
+        });
+        let is_new = similar.addresses.len() < WRITTEN_MAX as usize && similar.addresses.insert(line.address);
+        if similar.number < WRITTEN_MAX || !is_new {
+            similar.number += 1;
+        }
+        if similar.number <= WRITTEN_MAX || is_new {
             lines.push(line);
         } else {
             similar.last = line;

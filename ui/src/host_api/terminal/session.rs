@@ -23,8 +23,8 @@ use super::{IDLE_MAX, TerminalOptions};
 use crate::auth::audit::AuditedAction;
 use crate::auth::token_end::TokenEnd;
 use crate::control::{
-    HostAccess, Output, OutputChannel, OutputStream, Terminal, TerminalRequest, TerminalSession as ProgramSession,
-    TerminalSize,
+    ControlError, HostAccess, Output, OutputChannel, OutputStream, Terminal, TerminalRequest,
+    TerminalSession as ProgramSession, TerminalSize,
 };
 use crate::host_api::HostApi;
 use crate::http::client::Client;
@@ -145,9 +145,14 @@ async fn converse(
     from_client: &mut SplitStream<Socket>,
 ) -> SessionEnd {
     let is_for_person = wanted.tty;
+    action.may_have_effect = true;
     let terminal = match timeout(START_DEADLINE, api.host.terminal(wanted, host_access)).await {
         Ok(Ok(terminal)) => terminal,
-        Ok(Err(error)) => return SessionEnd::Failed(error.to_string()),
+        Ok(Err(error)) => {
+            // A runtime that has stopped responding may have started the program.
+            action.may_have_effect = matches!(error, ControlError::Unavailable(_));
+            return SessionEnd::Failed(error.to_string());
+        }
         Err(_) => return SessionEnd::Failed(format!("nothing has started within {} s", START_DEADLINE.as_secs())),
     };
     action.record_start();

@@ -40,7 +40,7 @@
     try {
       const response = await fetch(href, { headers: authorization() });
       const name = /filename="([^"]+)"/.exec(response.headers.get("content-disposition") ?? "")?.[1];
-      if (response.ok) saveFile(name ?? "history.scope", await response.blob());
+      if (response.ok) saveFile(name ?? "scope.sqlite", await response.blob());
       else onproblem(historyStrings.exportFailed(sentence(await errorOf(response))));
     } catch {
       onproblem(historyStrings.exportFailed(""));

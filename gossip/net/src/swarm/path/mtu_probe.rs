@@ -6,7 +6,7 @@
 //!          ◀── one byte ─────────── listener, as soon as it has the padding
 //! ```
 //!
-//! The header is a small packet: [`PREFACE`], the length of the padding, and the maximum segment size or 0. Both numbers have two
+//! The header is a small packet: [`PROBE_PREFACE`], the length of the padding, and the maximum segment size or 0. Both numbers have two
 //! bytes, little-endian. The padding fills one segment. A dead or busy listener sends no header, so the dialler can tell this
 //! from lost padding. After the test, the connection carries a link or requests.
 
@@ -21,9 +21,7 @@ use tokio::time::sleep;
 
 use super::refusal::read_first_bytes;
 use super::socket::{MeshSocket, connect};
-
-/// Links and requests begin with other bytes. The line break makes most other servers respond with an error at once.
-pub(super) const PREFACE: &[u8; 12] = b"size test 1\n";
+use crate::swarm::setup::PROBE_PREFACE;
 
 /// Maximum length of the padding. It is enough for jumbo frames.
 const PADDING_BYTES_MAX: u16 = 9216;
@@ -85,7 +83,7 @@ impl AnsweredProbe {
 /// Responds to the test of an accepted connection, and applies the limit of the dialler. Reads nothing if the connection does not
 /// begin with a test.
 pub(super) async fn respond(socket: &mut MeshSocket) -> io::Result<()> {
-    if socket.peek().await != Some(PREFACE[0]) {
+    if socket.peek().await != Some(PROBE_PREFACE[0]) {
         return Ok(());
     }
     let header = Header::read(socket).await?;
@@ -108,7 +106,7 @@ impl Header {
     pub(super) async fn read(socket: &mut MeshSocket) -> io::Result<Header> {
         let [preface @ .., a, b, c, d] = read_first_bytes(socket).await?;
         let (padding_bytes, limit) = (u16::from_le_bytes([a, b]), u16::from_le_bytes([c, d]));
-        if preface != *PREFACE || padding_bytes > PADDING_BYTES_MAX {
+        if preface != *PROBE_PREFACE || padding_bytes > PADDING_BYTES_MAX {
             return Err(ErrorKind::InvalidData.into());
         }
         Ok(Header { padding_bytes, segment_bytes_max: (limit != 0).then_some(limit) })
@@ -116,7 +114,7 @@ impl Header {
 
     pub(super) async fn write(&self, socket: &MeshSocket) -> io::Result<()> {
         let numbers = [self.padding_bytes, self.segment_bytes_max.unwrap_or(0)].map(u16::to_le_bytes);
-        socket.write_packet(&[PREFACE, numbers.as_flattened()].concat()).await
+        socket.write_packet(&[PROBE_PREFACE, numbers.as_flattened()].concat()).await
     }
 }
 

@@ -6,10 +6,9 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::mtu_probe;
 use super::socket::MeshSocket;
 use crate::swarm::dial::DialError;
-use crate::swarm::requests;
+use crate::swarm::setup::{PROBE_PREFACE, REQUEST_PREFACE};
 
 /// It has the length of the usual first response: the header of a path MTU probe, or the preface of a connection for requests.
 const PREFACE: &[u8; 16] = b"scope: stranger\n";
@@ -21,7 +20,7 @@ const DISCARDED_BYTES_MAX: u64 = 16 * 1024;
 pub(super) async fn send(mut socket: MeshSocket, stranger: IpAddr) -> io::Result<()> {
     let mut first = [0; PREFACE.len()];
     socket.read_exact(&mut first).await?;
-    if !first.starts_with(mtu_probe::PREFACE) && first != *requests::PREFACE {
+    if !first.starts_with(PROBE_PREFACE) && first != *REQUEST_PREFACE {
         return Err(io::ErrorKind::InvalidData.into());
     }
     let stranger = match stranger {

@@ -7,10 +7,9 @@ use libp2p::core::ConnectedPoint;
 use tokio::sync::mpsc;
 
 use super::HANDSHAKES_MAX;
-use super::handshake::PREFACE;
 use crate::swarm::address::socket_address;
 use crate::swarm::path::MeshSocket;
-use crate::swarm::setup::HandedOver;
+use crate::swarm::setup::{HandedOver, REQUEST_PREFACE};
 
 /// Gives incoming connections to the request service.
 #[derive(Clone)]
@@ -31,7 +30,7 @@ impl ConnectionAcceptor {
         endpoint: ConnectedPoint,
     ) -> Result<MeshSocket, HandedOver> {
         let ConnectedPoint::Listener { send_back_addr, .. } = endpoint else { return Ok(socket) };
-        if socket.peek().await != Some(PREFACE[0]) {
+        if socket.peek().await != Some(REQUEST_PREFACE[0]) {
             return Ok(socket);
         }
         if let Some(address) = socket_address(&send_back_addr) {

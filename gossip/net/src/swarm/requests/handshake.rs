@@ -1,4 +1,4 @@
-//! The start of a connection for requests. The side that has dialled sends [`PREFACE`] and one byte for the [`Purpose`]. The
+//! The start of a connection for requests. The side that has dialled sends [`REQUEST_PREFACE`] and one byte for the [`Purpose`]. The
 //! other side responds with the preface. Then both do the same Noise handshake as for a link.
 //!
 //! After a rotation of the secret, the purpose has the bit [`WITH_OFFER`], and the offered generation follows in two bytes (big-endian).
@@ -14,12 +14,9 @@ use libp2p::noise;
 
 use crate::swarm::dial::{DenialReason, DialError};
 use crate::swarm::path::{MeshSocket, read_first_bytes};
-use crate::swarm::setup::{HANDSHAKE_MAX, TransportFailure};
+use crate::swarm::setup::{HANDSHAKE_MAX, REQUEST_PREFACE, TransportFailure};
 use crate::swarm::transport::mesh_noise::MeshNoise;
 use gossip::PeerId;
-
-/// The first bytes in each direction. The connection of a link begins with another byte, 0x13.
-pub(in crate::swarm) const PREFACE: &[u8; 16] = b"/scope/request/1";
 
 /// Marks a purpose that an offer follows.
 const WITH_OFFER: u8 = 0x80;
@@ -57,7 +54,7 @@ pub(super) async fn initiate(
     in_time(async {
         let offer = noise.offer().map(u16::to_be_bytes);
         let start = offer.map_or(vec![purpose as u8], |[high, low]| vec![purpose as u8 | WITH_OFFER, high, low]);
-        socket.write_all(&[&PREFACE[..], &start].concat()).await.map_err(broken)?;
+        socket.write_all(&[&REQUEST_PREFACE[..], &start].concat()).await.map_err(broken)?;
         read_preface(&mut socket).await?;
         let is_accepted = offer.is_some() && read(&mut socket).await? == [1];
         authenticated(noise.select(is_accepted).upgrade_outbound(socket, "").await, address)
@@ -80,7 +77,7 @@ pub(super) async fn respond(
         let purpose = purpose.ok_or(DialError::NotScope)?;
         let offer = if byte & WITH_OFFER == 0 { None } else { Some(u16::from_be_bytes(read(&mut socket).await?)) };
         let is_accepted = offer.map(|offer| noise.offer() == Some(offer));
-        socket.write_all(&[PREFACE, is_accepted.map(u8::from).as_slice()].concat()).await.map_err(broken)?;
+        socket.write_all(&[REQUEST_PREFACE, is_accepted.map(u8::from).as_slice()].concat()).await.map_err(broken)?;
         Ok((
             authenticated(noise.select(is_accepted == Some(true)).upgrade_inbound(socket, "").await, address)?,
             purpose,
@@ -106,7 +103,7 @@ async fn read<const BYTES: usize>(socket: &mut MeshSocket) -> Result<[u8; BYTES]
 
 async fn read_preface(socket: &mut MeshSocket) -> Result<(), DialError> {
     let preface = read_first_bytes(socket).await.map_err(broken)?;
-    if preface == *PREFACE { Ok(()) } else { Err(DialError::NotScope) }
+    if preface == *REQUEST_PREFACE { Ok(()) } else { Err(DialError::NotScope) }
 }
 
 fn authenticated(
