@@ -99,6 +99,7 @@ test("only a lasting view token is added to a link", () => {
   expect(parsePasted(`https://a:4040/#token=${view}`)).toEqual({ kind: "added", token: view });
   expect(parsePasted(tokenOf("exec"))).toEqual({ kind: "strong" });
   expect(parsePasted("https://a:4040/#login=abcdef")).toEqual({ kind: "code" });
+  expect(parsePasted(`https://a:4040/#login=${tokenOf("logs")}.mesh~key`)).toEqual({ kind: "strong" });
   expect(parsePasted("v4.public.x")).toEqual({ kind: "unreadable" });
 });
 

@@ -9,7 +9,6 @@ import { checkLooks, LOGS_LINK, onRealPage, PAGE_DIST, PAGE_URL, VIEW_LINK } fro
 /** The peers allow this site to embed their page. */
 const WIKI = { host: "10.77.0.1", port: 8099 };
 
-const tokenOf = (link) => link.split("token=")[1];
 const storedToken = (page) => page.evaluate(() => localStorage.getItem("scope.token"));
 const logsButton = (page) => page.getByRole("button", { name: "Logs", exact: true });
 
@@ -17,11 +16,12 @@ await onRealPage(
   async (page) => {
     const { link, html } = await createLinks(page);
     await checkOwnKiosk(page);
+    const token = await storedToken(page);
     await page.goto(link);
-    await checkKiosk(page);
-    await checkLeaving(page);
+    await checkKiosk(page, token);
+    await checkLeaving(page, token);
     await checkKioskWithoutStorage(page, link);
-    await checkFrame(page, html);
+    await checkFrame(page, html, token);
     await checkOtherSite(page, html);
   },
   { link: LOGS_LINK },
@@ -59,21 +59,21 @@ async function checkOwnKiosk(page) {
   assert.equal(await logsButton(page).count(), 0);
 }
 
-async function checkKiosk(page) {
+async function checkKiosk(page, token) {
   await page.getByRole("complementary").waitFor({ state: "detached" });
   await page.getByText(/^Live · /).waitFor();
   await waitForTexts(page, ["web", "db", "cruncher"]);
   assert.equal(await page.getByRole("navigation").count(), 0);
-  assert.equal(await storedToken(page), tokenOf(LOGS_LINK));
+  assert.equal(await storedToken(page), token);
   await checkLooks(page, "kiosk");
 }
 
-async function checkLeaving(page) {
+async function checkLeaving(page, token) {
   await page.getByRole("button", { name: "Leave kiosk mode" }).press("Enter");
   await page.getByRole("navigation").waitFor();
   await waitForTexts(page, ["web"]);
   assert.equal(page.url(), `${PAGE_URL}#/containers`);
-  assert.equal(await storedToken(page), tokenOf(LOGS_LINK));
+  assert.equal(await storedToken(page), token);
 }
 
 async function serve(html, port) {
@@ -85,7 +85,7 @@ async function serve(html, port) {
   return `http://${WIKI.host}:${server.address().port}/`;
 }
 
-async function checkFrame(page, html) {
+async function checkFrame(page, html, token) {
   await page.goto(await serve(html, WIKI.port));
   const frame = await (await page.waitForSelector("iframe")).contentFrame();
   const steps = await page.evaluate(() => history.length);
@@ -103,7 +103,7 @@ async function checkFrame(page, html) {
   await page.waitForFunction(() => scrollY > 0);
 
   // A frame accepts no stronger token, whatever its address says.
-  await page.setContent(`<iframe src="${LOGS_LINK}"></iframe>`);
+  await page.setContent(`<iframe src="${PAGE_URL}#token=${token}"></iframe>`);
   await page.frameLocator("iframe").getByText("This screen needs a view link").waitFor();
 }
 

@@ -11,7 +11,8 @@ export type Pasted =
 export function parsePasted(text: string): Pasted {
   const link = parseLoginLink(text);
   if (!link) return { kind: "unreadable" };
-  if ("code" in link) return { kind: "code" };
+  // A code with a role is a delegated key, which only links above `view` have.
+  if ("code" in link) return { kind: levelOfToken(link.code) ? "strong" : "code" };
   const level = levelOfToken(link.token);
   return level === "view" ? { kind: "added", token: link.token } : { kind: level ? "strong" : "unreadable" };
 }
