@@ -3,19 +3,24 @@
 mod generated_names;
 pub mod labels;
 
+use std::borrow::Cow;
+
 use crate::model::fact::Container;
 use crate::model::image_name::image_name;
 use generated_names::{is_generated, workload};
 
+/// The end of the name of a workload whose containers `compose run` has started. The name of a service contains no colon.
+const ONE_OFF: &str = ":run";
+
 /// The workload of a container. Its replicas and its replacements have the same one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workload<'a> {
     /// The source of the name.
     pub kind: WorkloadKind,
     /// The Compose project, Swarm stack, ECS task definition or Kubernetes namespace. Empty if there is none.
     pub project: &'a str,
-    /// The name within the project.
-    pub name: &'a str,
+    /// The name within the project. The one-off containers of the Compose service `web` have the name `web:run`.
+    pub name: Cow<'a, str>,
 }
 
 /// The source of the name of a [`Workload`].
@@ -61,11 +66,14 @@ impl<'a> Workload<'a> {
         ORCHESTRATORS.into_iter().find_map(|(orchestrator, project, name)| {
             let (name, project) = (label(name)?, label(project).unwrap_or_default());
             let name = match orchestrator {
-                Orchestrator::Kubernetes => workload(name),
+                Orchestrator::Kubernetes => workload(name).into(),
                 Orchestrator::Swarm => {
-                    name.strip_prefix(project).and_then(|rest| rest.strip_prefix('_')).unwrap_or(name)
+                    name.strip_prefix(project).and_then(|rest| rest.strip_prefix('_')).unwrap_or(name).into()
                 }
-                Orchestrator::Ecs | Orchestrator::Compose => name,
+                Orchestrator::Compose if label(labels::COMPOSE_ONE_OFF) == Some("True") => {
+                    [name, ONE_OFF].concat().into()
+                }
+                Orchestrator::Ecs | Orchestrator::Compose => name.into(),
             };
             Some(Self { kind: WorkloadKind::Orchestrated(orchestrator), project, name })
         })
@@ -80,8 +88,14 @@ impl<'a> Workload<'a> {
         } else {
             (WorkloadKind::Container, if name.is_empty() { container.id.short() } else { name })
         };
-        Self { kind, project: "", name }
+        Self { kind, project: "", name: name.into() }
     }
+}
+
+/// The Compose service behind the name of a workload: `web` for `web`, and for its one-off containers `web:run`.
+#[must_use]
+pub fn service_name(workload: &str) -> &str {
+    workload.strip_suffix(ONE_OFF).unwrap_or(workload)
 }
 
 /// Whether the container only keeps the namespaces of a pod.

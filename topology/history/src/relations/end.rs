@@ -56,6 +56,7 @@ impl End {
     #[must_use]
     pub fn of_container(host_name: &str, container: &Container) -> Self {
         let Workload { kind, project, name } = Workload::of(container);
+        let name = &name;
         match kind {
             WorkloadKind::Orchestrated(_) => {
                 Self { project: project.to_owned(), ..Self::new(EndKind::Service, name, host_name) }

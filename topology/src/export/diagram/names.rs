@@ -47,12 +47,12 @@ impl NodeName {
         match &node.subject {
             NodeSubject::Container { host, container, .. } => {
                 let (name, place) = of_container(container, host);
-                Self::placed(name, "", place, grouping)
+                Self::placed(&name, "", place, grouping)
             }
             NodeSubject::Process { host, process, container, .. } => {
                 let container = container.as_ref().filter(|container| !container.id.is_service());
-                let (owner, place) = container.map_or(("", on(host)), |container| of_container(container, host));
-                Self::placed(or_unnamed(&process.name), owner, place, grouping)
+                let (owner, place) = container.map_or((String::new(), on(host)), |container| of_container(container, host));
+                Self::placed(or_unnamed(&process.name), &owner, place, grouping)
             }
             NodeSubject::Pseudo { host: Some(host) } => Self::placed("Uncontained", "", on(host), grouping),
             NodeSubject::Host { host, .. } => Self::new("", host_name(host), "", Shape::Inside),
@@ -87,10 +87,10 @@ impl NodeName {
     }
 }
 
-fn of_container<'a>(container: &'a Container, host: &'a Host) -> (&'a str, Place<'a>) {
+fn of_container<'a>(container: &'a Container, host: &'a Host) -> (String, Place<'a>) {
     let Workload { kind, project, name } = Workload::of(container);
     let project = matches!(kind, WorkloadKind::Orchestrated(_)).then_some(project);
-    (or_unnamed(name), Place { project, host })
+    (or_unnamed(&name).to_owned(), Place { project, host })
 }
 
 /// Some clouds name their hosts with twelve hexadecimal digits. Such a name is stable.

@@ -4,6 +4,8 @@
 pub const COMPOSE_PROJECT: &str = "com.docker.compose.project";
 /// The Compose service.
 pub const COMPOSE_SERVICE: &str = "com.docker.compose.service";
+/// `True` on a container that `compose run` has started.
+pub const COMPOSE_ONE_OFF: &str = "com.docker.compose.oneoff";
 /// The Swarm stack.
 pub const SWARM_STACK: &str = "com.docker.stack.namespace";
 /// The Swarm service. In a stack, it begins with the name of the stack.

@@ -31,6 +31,11 @@ fn a_container_of_a_service_has_the_name_of_the_service() {
     let compose = [("com.docker.compose.project", "shop"), ("com.docker.compose.service", "web")];
     let swarm = [("com.docker.stack.namespace", "blog"), ("com.docker.swarm.service.name", "blog_db")];
     assert_eq!(end("shop-web-2", "web", &compose), (EndKind::Service, "shop/web".into()));
+    for (value, want) in [("True", "shop/web:run"), ("False", "shop/web")] {
+        let labels = [&compose[..], &[("com.docker.compose.oneoff", value)]].concat();
+        assert_eq!(end("shop-web-run-1f", "web", &labels), (EndKind::Service, want.into()));
+        assert_eq!(topology::model::workload::service_name(want), "shop/web");
+    }
     assert_eq!(end("blog_db.1.x", "db", &[compose, swarm].concat()), (EndKind::Service, "blog/db".into()));
     assert_eq!(end("blog_db.1.x", "db", &swarm[1..]), (EndKind::Service, "blog_db".into()));
 }
