@@ -200,7 +200,7 @@ impl DemoHost {
             cpus: 8,
             memory_bytes: 32 << 30,
             netns: Some(HOST_NETNS),
-            networks: vec![InterfaceAddress { interface: "eth0".into(), address, prefix: 16 }],
+            networks: vec![InterfaceAddress::new("eth0", address, 16)],
             omitted_networks: 0,
         };
         let works = SourceStatus { state: SourceState::Ok, mode: "demo".into(), reason: String::new() };

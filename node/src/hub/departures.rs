@@ -195,7 +195,7 @@ mod tests {
         let words: Vec<&str> = text.split(' ').collect();
         let network = |word: &&str| {
             let (interface, address) = word.split_once('=').unwrap();
-            InterfaceAddress { interface: interface.into(), address: address.parse().unwrap(), prefix: 24 }
+            InterfaceAddress::new(interface, address.parse().unwrap(), 24)
         };
         Host {
             name: words[0].into(),

@@ -87,7 +87,7 @@ mod tests {
     }
 
     fn on(interface: &str, address: &str, prefix: u8) -> InterfaceAddress {
-        InterfaceAddress { interface: interface.to_owned(), address: address.parse().unwrap(), prefix }
+        InterfaceAddress::new(interface, address.parse().unwrap(), prefix)
     }
 
     fn published(own: &OwnAddresses) -> Vec<SocketAddr> {

@@ -205,11 +205,7 @@ fn sample() -> Vec<Fact> {
     let others = [
         Fact::Namespace(Namespace {
             netns: Netns(4_026_532_000),
-            networks: vec![InterfaceAddress {
-                interface: "eth0".to_owned(),
-                address: [172, 17, 0, 2].into(),
-                prefix: 16,
-            }],
+            networks: vec![InterfaceAddress::new("eth0", [172, 17, 0, 2].into(), 16)],
         }),
         Fact::RemoteName(RemoteName {
             address: [203, 0, 113, 9].into(),

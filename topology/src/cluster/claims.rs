@@ -115,12 +115,12 @@ pub(crate) struct AddressClaims {
     pub(crate) addresses: BTreeSet<IpAddr>,
     /// The addresses that connect the host to a network. No other machine in that network has them.
     link_addresses: BTreeSet<IpAddr>,
-    /// The host's own networks, including bridges of container runtimes.
+    /// The host's own networks, including bridges of container runtimes, and the LANs of its containers.
     pub(crate) networks: BTreeSet<IpNetwork>,
     /// The networks in `networks` and the networks of the host's namespaces. Networks that are too wide to be local are
     /// left out. No address in a local network belongs to the Internet.
     pub(crate) local: BTreeSet<IpNetwork>,
-    /// Networks of container runtimes, and networks in which a container or namespace has an address. An unknown
+    /// Networks of container runtimes, and networks in which a container or namespace has an address, except LANs. An unknown
     /// address in such a network belongs to a container that is starting or was removed.
     pub(crate) container_networks: BTreeSet<IpNetwork>,
     /// Addresses of containers and of namespaces.

@@ -36,7 +36,7 @@
 //!   lead to a different server for each client, so there is no edge to it.
 //! - In a network of containers or namespaces, an address without an owner belongs to a container that is starting or
 //!   was removed. There is no edge to this address, because otherwise each restart of a container would add an edge to
-//!   an unknown host. In a network that has only hosts, an address without an owner belongs to a machine that runs no
+//!   an unknown host. In a LAN, even if containers have addresses in it, an address without an owner belongs to a machine that runs no
 //!   peer, or whose facts have not arrived yet. The edge leads to an unknown host, and moves when a host reports the
 //!   address. A private address outside all known networks is an unknown host in its private address block. Such an
 //!   address never counts as the Internet.

@@ -169,8 +169,6 @@ impl SyntheticHost {
     }
 
     fn host(self) -> Host {
-        let network =
-            |interface: &str, address, prefix| InterfaceAddress { interface: interface.into(), address, prefix };
         Host {
             name: format!("host-{}.example.org", self.number),
             os: "Debian GNU/Linux 12 (bookworm)".into(),
@@ -181,7 +179,10 @@ impl SyntheticHost {
             cpus: 8,
             memory_bytes: 32 << 30,
             netns: Some(ROOT_NETNS),
-            networks: vec![network("eth0", Self::address(self.number), 16), network("docker0", ip(172, 17, 0, 1), 16)],
+            networks: vec![
+                InterfaceAddress::new("eth0", Self::address(self.number), 16),
+                InterfaceAddress::new("docker0", ip(172, 17, 0, 1), 16),
+            ],
             omitted_networks: 0,
         }
     }

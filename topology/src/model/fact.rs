@@ -83,9 +83,22 @@ pub struct InterfaceAddress {
     pub address: IpAddr,
     /// Length of the network's prefix, in bits.
     pub prefix: u8,
+    /// Whether a default route leaves through the interface. Older peers do not report this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_default_route: bool,
+    /// Whether the interface sends through another one, and so is in the network of that one: macvlan, ipvlan or VLAN. Older peers do
+    /// not report this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_subinterface: bool,
 }
 
 impl InterfaceAddress {
+    /// An address of an ordinary interface without a default route.
+    #[must_use]
+    pub fn new(interface: impl Into<String>, address: IpAddr, prefix: u8) -> Self {
+        Self { interface: interface.into(), address, prefix, has_default_route: false, is_subinterface: false }
+    }
+
     /// Whether `other` is in this network. An IPv4 address mapped into IPv6 counts as IPv4.
     #[must_use]
     pub fn contains(&self, other: IpAddr) -> bool {

@@ -3,6 +3,7 @@
 
 mod differences;
 mod flow_table;
+mod networking;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,6 +18,7 @@ use crate::model::services::ServiceRule;
 
 use flow_table::FlowChange;
 pub use flow_table::FlowTable;
+pub use networking::NetworkKind;
 
 /// A change of one key of an origin.
 #[derive(Clone, Debug, PartialEq, Eq)]

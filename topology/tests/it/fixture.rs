@@ -15,6 +15,7 @@
 //! process 40 dns at inner listen udp/53    in a namespace without a container; a `flow` line writes `53/udp`
 //! process 50 docker-proxy args -proto,tcp  commas stand for spaces
 //! namespace web 172.17.0.2/16              addresses of a namespace, with or without a container
+//! namespace dns 10.0.0.53/24@eth0,macvlan  the interface, and `macvlan` or `default` (it has the default route)
 //! name 203.0.113.9 a.example.com,b.example.com reverse=c.example.com
 //! name 203.0.113.9 a.example.com@web       only a DNS answer to the namespace of `web` has this name
 //! service .example.com Example             a DNS suffix or a network, and the service's name
@@ -107,7 +108,12 @@ pub(crate) fn peer(host: &str) -> HostId {
 fn network(text: &str) -> InterfaceAddress {
     let (text, interface) = text.split_once('@').unwrap_or((text, "eth0"));
     let (ip, prefix) = text.split_once('/').expect("address/prefix");
-    InterfaceAddress { interface: interface.into(), address: address(ip), prefix: prefix.parse().expect("bits") }
+    let (interface, property) = interface.split_once(',').unwrap_or((interface, ""));
+    InterfaceAddress {
+        has_default_route: property == "default",
+        is_subinterface: property == "macvlan",
+        ..InterfaceAddress::new(interface, address(ip), prefix.parse().expect("bits"))
+    }
 }
 
 /// Splits a port such as `udp/53` or `53/udp` into protocol and port. Without a protocol, it is a TCP port.

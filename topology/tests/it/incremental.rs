@@ -145,7 +145,7 @@ fn ip(text: &str) -> std::net::IpAddr {
 
 fn network(text: &str) -> InterfaceAddress {
     let (address, prefix) = text.split_once('/').expect("a prefix");
-    InterfaceAddress { interface: "eth0".into(), address: ip(address), prefix: prefix.parse().expect("bits") }
+    InterfaceAddress::new("eth0", ip(address), prefix.parse().expect("bits"))
 }
 
 type Told<'a> = (u32, Direction, &'a str, u16, Option<String>, Option<&'a str>);

@@ -59,7 +59,7 @@ fn a_report_contains_everything_known_about_flows() {
     know_bucket(&mut writer);
     let namespace = Namespace {
         netns: Netns(4_026_532_000),
-        networks: vec![InterfaceAddress { interface: "eth0".into(), address: [172, 17, 0, 2].into(), prefix: 16 }],
+        networks: vec![InterfaceAddress::new("eth0", [172, 17, 0, 2].into(), 16)],
     };
     writer.apply(&peer("a"), [FactChange::put(Fact::Namespace(namespace))]);
     let report = topology::export::report::report(writer.cluster(), NOW);

@@ -41,10 +41,6 @@ fn seldom<T: std::fmt::Debug>(value: impl Strategy<Value = T>) -> impl Strategy<
     prop::option::weighted(0.15, value)
 }
 
-fn network(interface: &str, address: IpAddr, prefix: u8) -> InterfaceAddress {
-    InterfaceAddress { interface: interface.into(), address, prefix }
-}
-
 fn container_id(number: u8) -> ContainerId {
     ContainerId::new(&format!("c{number}")).expect("an id")
 }
@@ -58,8 +54,8 @@ fn netns_of(process: u8) -> Netns {
 }
 
 fn host_at(addresses: impl IntoIterator<Item = IpAddr>) -> Fact {
-    let mut networks = vec![network("docker0", [172, 17, 0, 1].into(), 16)];
-    networks.extend(addresses.into_iter().map(|address| network("eth0", address, 24)));
+    let mut networks = vec![InterfaceAddress::new("docker0", [172, 17, 0, 1].into(), 16)];
+    networks.extend(addresses.into_iter().map(|address| InterfaceAddress::new("eth0", address, 24)));
     Fact::Host(Host { netns: Some(Netns(0)), networks, ..Host::default() })
 }
 
@@ -124,7 +120,10 @@ fn flow() -> impl Strategy<Value = Fact> {
 
 fn namespace() -> impl Strategy<Value = Fact> {
     (1..NAMESPACES, select(&["eth0", "lo"][..]), address(INSIDE)).prop_map(|(number, interface, address)| {
-        Fact::Namespace(Namespace { netns: netns_of(number), networks: vec![network(interface, address, 24)] })
+        Fact::Namespace(Namespace {
+            netns: netns_of(number),
+            networks: vec![InterfaceAddress::new(interface, address, 24)],
+        })
     })
 }
 

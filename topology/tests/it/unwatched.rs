@@ -98,3 +98,25 @@ fn a_host_with_too_many_unwatched_machines_leaves_room_for_the_others() {
     assert_eq!((Unwatched::of(&cluster, &BTreeSet::new()).total, listed.len()), (251, MACHINES_MAX));
     assert_eq!(listed.last().map(String::as_str), Some("10.2.0.9"));
 }
+
+#[test]
+fn containers_in_a_lan_do_not_hide_its_other_machines() {
+    let cases = [
+        // addresses of the host, address of the container `dns`, whether the machine 10.0.0.9 is found
+        ("10.0.0.2/24", "10.0.0.53/24@eth0,macvlan", true),
+        ("192.168.1.2/24", "10.0.0.53/24@eth0,macvlan", true),
+        ("10.0.0.2/24@vmbr0,default", "10.0.0.53/24", true),
+        ("192.168.1.2/24@eth0,default 10.0.0.1/24@br-mail", "10.0.0.53/24", false),
+    ];
+    for (host, container, is_found) in cases {
+        let cluster = cluster(&format!(
+            "host a {host}
+             container dns 10.0.0.53 init=2
+             process 2 dns in dns
+             namespace dns {container}
+             process 1 backup
+             flow 1 -> 10.0.0.9:22"
+        ));
+        assert_eq!(addresses(&cluster) == ["10.0.0.9"], is_found, "{host}, {container}");
+    }
+}

@@ -12,9 +12,8 @@ use super::harness::Served;
 /// The host `a` has two networks and a bridge, and connects to 192.168.1.9.
 async fn start() -> Served {
     let mut served = Served::start().await;
-    let networks = [("docker0", "172.17.0.1"), ("eth0", "10.9.0.2"), ("eth1", "192.168.1.2")].map(|(name, address)| {
-        InterfaceAddress { interface: name.into(), address: address.parse().expect("an address"), prefix: 24 }
-    });
+    let networks = [("docker0", "172.17.0.1"), ("eth0", "10.9.0.2"), ("eth1", "192.168.1.2")]
+        .map(|(name, address)| InterfaceAddress::new(name, address.parse().expect("an address"), 24));
     served.put(Fact::Host(Host { name: "a".into(), networks: networks.into(), ..Host::default() }));
     let owner = FlowOwner::Process(ProcessId { pid: 2, start: 1 });
     let (direction, remote) = (Direction::Outgoing, [192, 168, 1, 9].into());

@@ -49,11 +49,7 @@ mod tests {
     fn network(text: &str) -> InterfaceAddress {
         let (interface, rest) = text.split_once(' ').expect("an interface");
         let (address, prefix) = rest.split_once('/').expect("a prefix");
-        InterfaceAddress {
-            interface: interface.to_owned(),
-            address: address.parse().expect("an address"),
-            prefix: prefix.parse().expect("a number"),
-        }
+        InterfaceAddress::new(interface, address.parse().expect("an address"), prefix.parse().expect("a number"))
     }
 
     #[test]

@@ -232,14 +232,7 @@ impl World {
         }
         let namespaces = self.namespaces.iter().map(|(netns, address)| NamespaceReport {
             netns: *netns,
-            networks: Some(
-                [InterfaceAddress {
-                    interface: "eth0".into(),
-                    address: address.parse().expect("an address"),
-                    prefix: 24,
-                }]
-                .into(),
-            ),
+            networks: Some([InterfaceAddress::new("eth0", address.parse().expect("an address"), 24)].into()),
             scanned_at: self.scans[netns],
             snapshot: seen.iter().find(|(of, _)| of == netns).map(|(_, text)| scan(*netns, text)),
         });

@@ -1,5 +1,6 @@
 //! Finds out which network namespaces are behind the interfaces of the host. A container is usually connected by a veth pair
-//! (veth(4)). One end is an interface of the host, and the other end is in the container.
+//! (veth(4)). One end is an interface of the host, and the other end is in the container. Other containers have a subinterface
+//! of the host's network card.
 
 use std::path::Path;
 
@@ -17,12 +18,18 @@ pub(crate) const LINKS_MAX: usize = 16_384;
 /// `linux/rtnetlink.h`, `linux/if_link.h`.
 const RTM_NEWLINK: u16 = 16;
 const RTM_GETLINK: u16 = 18;
+const IFLA_IFNAME: u16 = 3;
+const IFLA_LINKINFO: u16 = 18;
+const IFLA_INFO_KIND: u16 = 1;
 const IFLA_EXT_MASK: u16 = 29;
 const IFLA_LINK_NETNSID: u16 = 37;
 const RTEXT_FILTER_SKIP_STATS: u32 = 1 << 3;
 /// Size of `struct ifinfomsg`, and the offset of the interface's index in it.
 const INTERFACE_BYTES: usize = 16;
 const INDEX_AT: usize = 4;
+
+/// The kinds of interfaces that send through another interface, as ip-link(8) names them.
+const SUBINTERFACE_KINDS: [&str; 3] = ["macvlan", "ipvlan", "vlan"];
 
 /// An interface whose other end is in another network namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +55,34 @@ pub(crate) fn links_to(
     let parse = |datagram: &[u8], links: &mut Vec<_>| parse(datagram, |nsid| ids.get(nsid), links);
     let extent = netlink::dump(NETLINK_ROUTE, &[request()], LINKS_MAX, &mut links, parse)?;
     Ok((links, extent))
+}
+
+/// The names of the subinterfaces in this thread's network namespace, at most [`LINKS_MAX`].
+///
+/// # Errors
+/// If the kernel does not list the interfaces.
+pub(crate) fn subinterfaces() -> Result<Vec<String>, NetlinkError> {
+    let parse = |datagram: &[u8], names: &mut Vec<String>| {
+        netlink::parse(datagram, |message_type, payload| {
+            names.extend((message_type == RTM_NEWLINK).then(|| subinterface(payload)).flatten());
+            Ok(())
+        })
+    };
+    let mut names = Vec::new();
+    netlink::dump(NETLINK_ROUTE, &[request()], LINKS_MAX, &mut names, parse)?;
+    Ok(names)
+}
+
+/// The name of an interface, if it is a subinterface.
+fn subinterface(payload: &[u8]) -> Option<String> {
+    let find = |attributes: &[u8], kind| {
+        let mut readable = NlasIterator::new(attributes).map_while(Result::ok);
+        Some(readable.find(|attribute| attribute.kind() == kind)?.value().to_vec())
+    };
+    let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).trim_end_matches('\0').to_owned();
+    let attributes = payload.get(INTERFACE_BYTES..)?;
+    let kind = text(find(&find(attributes, IFLA_LINKINFO)?, IFLA_INFO_KIND)?);
+    SUBINTERFACE_KINDS.contains(&kind.as_str()).then(|| find(attributes, IFLA_IFNAME).map(text))?
 }
 
 /// Requests all interfaces, without their counters.

@@ -8,6 +8,7 @@ use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::SockaddrStorage;
 use topology::model::fact::InterfaceAddress;
 
+use crate::connections::links;
 use crate::kernel_file;
 
 /// Maximum number of listed addresses of a network namespace. IPv6 link-local addresses have a limit of their own with the same
@@ -27,14 +28,14 @@ pub(crate) struct Networks {
 }
 
 impl Networks {
-    /// Divides addresses, which are in the kernel's order. `default_interfaces` is called only if there are too many.
-    pub(crate) fn select(all: Vec<InterfaceAddress>, default_interfaces: impl Fn() -> Vec<String>) -> Self {
+    /// Divides addresses, which are in the kernel's order.
+    pub(crate) fn select(all: Vec<InterfaceAddress>) -> Self {
         let (link_local, others): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|network| is_v6_link_local(network.address));
         let mut networks = Self::default();
         for mut kind in [link_local, others] {
             if kind.len() > NETWORKS_MAX {
-                kind = most_useful_first(kind, &default_interfaces());
+                kind = most_useful_first(kind);
                 networks.omitted.extend(kind.drain(NETWORKS_MAX..));
             }
             networks.listed.extend(kind);
@@ -48,18 +49,21 @@ impl Networks {
 
 /// The interfaces of default routes come first. Then the interfaces take turns, so that one interface with thousands of addresses
 /// leaves room for the others.
-fn most_useful_first(networks: Vec<InterfaceAddress>, default_interfaces: &[String]) -> Vec<InterfaceAddress> {
+fn most_useful_first(networks: Vec<InterfaceAddress>) -> Vec<InterfaceAddress> {
     let mut turns: HashMap<(String, bool), usize> = HashMap::new();
     let with_rank = |network: InterfaceAddress| {
-        let interface = network.interface.split(':').next().unwrap_or_default().to_owned(); // without its label
-        let is_default = default_interfaces.contains(&interface);
-        let turn = turns.entry((interface, network.address.is_ipv4())).or_default();
+        let turn = turns.entry((without_label(&network.interface).to_owned(), network.address.is_ipv4())).or_default();
         *turn += 1;
-        ((!is_default || *turn > DEFAULT_ROUTE_PLACES, *turn), network)
+        ((!network.has_default_route || *turn > DEFAULT_ROUTE_PLACES, *turn), network)
     };
     let mut ranked: Vec<_> = networks.into_iter().map(with_rank).collect();
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, network)| network).collect()
+}
+
+/// `eth0` for `eth0:1`.
+fn without_label(interface: &str) -> &str {
+    interface.split(':').next().unwrap_or_default()
 }
 
 /// The interfaces of the default routes in this thread's network namespace.
@@ -86,7 +90,7 @@ fn default_interface(route: &str) -> Option<&str> {
 /// # Errors
 /// If the operating system does not list the interfaces.
 pub(crate) fn read() -> std::io::Result<Networks> {
-    Ok(Networks::select(list()?.filter(|network| !is_v6_link_local(network.address)).collect(), default_interfaces))
+    Ok(Networks::select(list()?.filter(|network| !is_v6_link_local(network.address)).collect()))
 }
 
 pub(crate) fn is_v6_link_local(address: IpAddr) -> bool {
@@ -98,14 +102,21 @@ pub(crate) fn is_v6_link_local(address: IpAddr) -> bool {
 /// # Errors
 /// Like [`read`].
 pub(crate) fn read_all() -> std::io::Result<Networks> {
-    Ok(Networks::select(list()?.collect(), default_interfaces))
+    Ok(Networks::select(list()?.collect()))
 }
 
 fn list() -> std::io::Result<impl Iterator<Item = InterfaceAddress>> {
-    Ok(getifaddrs()?.filter_map(|interface| {
-        let address = ip(interface.address.as_ref()?)?;
-        let prefix = prefix(ip(interface.netmask.as_ref()?)?);
-        is_worth_telling(address).then_some(InterfaceAddress { interface: interface.interface_name, address, prefix })
+    let (default_interfaces, subinterfaces) = (default_interfaces(), links::subinterfaces().unwrap_or_default());
+    Ok(getifaddrs()?.filter_map(move |interface| {
+        let address = ip(interface.address.as_ref()?).filter(|address| is_worth_telling(*address))?;
+        let is_among = |names: &[String]| names.iter().any(|name| name == without_label(&interface.interface_name));
+        Some(InterfaceAddress {
+            address,
+            prefix: prefix(ip(interface.netmask.as_ref()?)?),
+            has_default_route: is_among(&default_interfaces),
+            is_subinterface: is_among(&subinterfaces),
+            interface: interface.interface_name,
+        })
     }))
 }
 
@@ -178,20 +189,15 @@ mod tests {
     #[test]
     fn other_hosts_cannot_use_the_addresses_of_local_bridges() {
         let networks = ["br-0123456789ab", "br-lan", "docker0", "eth0", "lo", "virbr0"].into_iter().zip(1..);
-        let networks = networks.map(|(interface, last)| InterfaceAddress {
-            interface: interface.to_owned(),
-            address: [10, 0, 0, last].into(),
-            prefix: 24,
-        });
+        let networks = networks.map(|(interface, last)| InterfaceAddress::new(interface, [10, 0, 0, last].into(), 24));
         assert_eq!(reachable(networks.collect()), [IpAddr::from([10, 0, 0, 2]), [10, 0, 0, 4].into()]);
     }
 
     #[test]
     fn the_default_route_and_small_interfaces_keep_their_addresses() {
         let network = |interface: String, number: u32| InterfaceAddress {
-            interface,
-            address: (0x0a00_0000 + number).to_be_bytes().into(),
-            prefix: 32,
+            has_default_route: without_label(&interface) == "eth0",
+            ..InterfaceAddress::new(interface, (0x0a00_0000 + number).to_be_bytes().into(), 32)
         };
         let many = |name: fn(u32) -> String| (0..600).map(move |number| network(name(number), number));
         let few = |name: &str| [network(name.to_owned(), 1000), network(name.to_owned(), 1001)];
@@ -202,7 +208,7 @@ mod tests {
             (|number| format!("eth0:{number}"), "wg0"),
         ];
         for (name, kept) in cases {
-            let got = Networks::select(many(name).chain(few(kept)).collect(), || vec!["eth0".to_owned()]);
+            let got = Networks::select(many(name).chain(few(kept)).collect());
             assert!(few(kept).iter().all(|network| got.listed.contains(network)), "{kept} beside {}", name(0));
             assert_eq!((got.listed.len(), got.omitted.len()), (NETWORKS_MAX, 602 - NETWORKS_MAX));
         }

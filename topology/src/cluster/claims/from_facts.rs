@@ -37,8 +37,9 @@ impl AddressClaims {
         for namespace in graph.namespaces.values().filter(|it| Some(it.netns) != graph.host.netns) {
             claims.take_namespace(namespace);
         }
-        let with_homes = claims.nets_with_homes();
-        claims.container_networks.extend(with_homes);
+        let lans: BTreeSet<IpNetwork> = graph.lan_addresses().filter_map(local_network).collect();
+        claims.container_networks.extend(&claims.nets_with_homes() - &lans);
+        claims.networks.extend(lans);
         for listener in graph.listeners.values() {
             claims.take_listener(graph, listener);
         }
@@ -161,13 +162,8 @@ impl AddressClaims {
 
     fn take_namespace(&mut self, namespace: &Namespace) {
         for network in &namespace.networks {
-            let address = network.address.to_canonical();
-            // A network of one address is not added, because it contains no other machines.
-            let sizes = if address.is_ipv4() { NETWORK_V4 } else { NETWORK_V6 };
-            if sizes.contains(&network.prefix) && !network.is_on_loopback() && !address::is_link_scoped(address) {
-                self.local.insert(address::network(address, network.prefix));
-            }
-            self.take_home(address, namespace.netns);
+            self.local.extend(local_network(network));
+            self.take_home(network.address.to_canonical(), namespace.netns);
         }
     }
 
@@ -246,4 +242,12 @@ impl AddressClaims {
     fn is_of_no_interface(&self, address: IpAddr) -> bool {
         !address.is_loopback() && !self.has(address)
     }
+}
+
+/// The network of an address. `None` if it contains no other machines, or is too wide.
+fn local_network(network: &InterfaceAddress) -> Option<IpNetwork> {
+    let address = network.address.to_canonical();
+    let sizes = if address.is_ipv4() { NETWORK_V4 } else { NETWORK_V6 };
+    (sizes.contains(&network.prefix) && !network.is_on_loopback() && !address::is_link_scoped(address))
+        .then(|| address::network(address, network.prefix))
 }

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use foldhash::HashMap;
-
 use super::{Group, Member, cut};
 use crate::describe::metadata::HIDDEN;
 use crate::describe::summary::container_label;
@@ -36,9 +34,6 @@ const SYSTEM_PATHS: [&str; 19] = [
     "/var/run/secrets/kubernetes.io",
 ];
 
-/// Maximum length of a chain of containers in which each uses the namespace of the next one.
-const CHAIN_MAX: usize = 8;
-
 /// Maximum number of networks that a container gets from the owner of its namespace. The probes have the same limit. Without it, the
 /// facts of another peer could need memory for the product of their networks and their containers.
 const BORROWED_NETWORKS_MAX: usize = 64;
@@ -58,19 +53,7 @@ pub(super) struct HostContainers<'a> {
 
 impl<'a> HostContainers<'a> {
     pub(super) fn of(graph: &'a HostGraph) -> Self {
-        let running = || graph.containers.values().map(|it| &**it).filter(|it| it.state.is_running());
-        // Older versions of Docker name the owner as the user did.
-        let by_name = running().map(|it| ((runtime(it), it.name.as_str()), it));
-        let known: HashMap<_, _> = by_name.chain(running().map(|it| ((runtime(it), it.id.as_str()), it))).collect();
-        let netns = |container: &Container| graph.process(container.init_pid?)?.netns;
-        let next_owner = |container: &&'a Container| {
-            let owner = *known.get(&(runtime(container), container.network_of()?))?;
-            // A restarted owner has a new namespace, and its guests stay in the old one.
-            netns(container).zip(netns(owner)).is_none_or(|(one, other)| one == other).then_some(owner)
-        };
-        let owner =
-            |it: &'a Container| std::iter::successors(Some(it), next_owner).take(CHAIN_MAX).last().unwrap_or(it);
-        let mut containers: Vec<_> = running().map(|it| (it, owner(it))).collect();
+        let mut containers = graph.namespace_owners();
         containers.sort_by_cached_key(|(container, _)| container_label(container));
         Self { graph, containers }
     }

@@ -112,7 +112,7 @@ impl NetnsAddresses {
         }
         let around = self.loopback_networks.iter().find(|network| network.contains(address))?;
         let is_listed = self.read.listed.iter().any(|network| network.address == address);
-        (!is_listed).then(|| InterfaceAddress { interface: around.interface.clone(), address, prefix: 32 })
+        (!is_listed).then(|| InterfaceAddress::new(&around.interface, address, 32))
     }
 
     fn take(&mut self, now: Instant, read: Networks) {
@@ -162,7 +162,7 @@ mod tests {
     use crate::connections::sock_diag::SocketState;
 
     fn network(address: &str) -> InterfaceAddress {
-        InterfaceAddress { interface: "eth0".to_owned(), address: address.parse().expect("an address"), prefix: 16 }
+        InterfaceAddress::new("eth0", address.parse().expect("an address"), 16)
     }
 
     fn socket(local: &str) -> InetSocket {
@@ -198,7 +198,7 @@ mod tests {
             let start = Instant::now();
             let mut addresses = NetnsAddresses::default();
             assert!(addresses.is_due(start, [].iter()), "never read");
-            addresses.take(start, Networks::select(known.iter().map(|address| network(address)).collect(), Vec::new));
+            addresses.take(start, Networks::select(known.iter().map(|address| network(address)).collect()));
             let now = start + Duration::from_millis(age_ms);
             assert_eq!(addresses.is_due(now, [socket(local)].iter()), want, "{known:?} after {age_ms} ms, {local}");
         }
@@ -225,7 +225,7 @@ mod tests {
         let read = || {
             let many = (0..3000).map(|number| network(&format!("100.64.{}.{}", number / 250, number % 250)));
             let on_loopback = InterfaceAddress { interface: "lo".to_owned(), prefix: 24, ..network("203.0.113.1") };
-            Networks::select(many.chain([on_loopback]).collect(), Vec::new)
+            Networks::select(many.chain([on_loopback]).collect())
         };
         let mut addresses = NetnsAddresses::default();
         addresses.take(start, read());

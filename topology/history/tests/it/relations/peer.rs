@@ -68,11 +68,7 @@ impl Peer {
         let table = Relations::new(directory.path().join("relations.db"), bytes_max, own());
         let (writer, facts, usage) = Default::default();
         let mut peer = Self { directory, table, now: START, writer, facts, bytes_max, usage, last_number: 1 };
-        let network = |name: &str, address: [u8; 4]| InterfaceAddress {
-            interface: name.into(),
-            address: address.into(),
-            prefix: 16,
-        };
+        let network = |name: &str, address: [u8; 4]| InterfaceAddress::new(name, address.into(), 16);
         peer.put(Fact::Host(Host {
             name: "a".into(),
             netns: Some(HOST_NETNS),

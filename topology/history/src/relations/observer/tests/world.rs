@@ -84,7 +84,7 @@ impl World {
     /// Adds a host at 10.0.0.`number`, with a bridge at 172.17.`number`.1.
     pub(super) fn host(&mut self, name: &str, number: u8) {
         let networks = [("eth0", [10, 0, 0, number]), ("docker0", [172, 17, number, 1])]
-            .map(|(name, address)| InterfaceAddress { interface: name.into(), address: address.into(), prefix: 24 });
+            .map(|(name, address)| InterfaceAddress::new(name, address.into(), 24));
         let host = Host { name: name.into(), netns: Some(HOST_NETNS), networks: networks.into(), ..Host::default() };
         self.put(name, Fact::Host(host));
     }

@@ -1,0 +1,83 @@
+//! How the containers of a host are connected: which of them share a network namespace, and who else is in their networks.
+
+use std::net::IpAddr;
+
+use foldhash::HashMap;
+
+use super::HostGraph;
+use crate::model::fact::{Container, InterfaceAddress};
+use crate::model::id::Netns;
+
+/// Maximum length of a chain of containers in which each uses the namespace of the next one.
+const CHAIN_MAX: usize = 8;
+
+/// Who else is in a network of a container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NetworkKind {
+    /// The host and its other containers.
+    Bridge,
+    /// Other machines: macvlan, ipvlan, or a bridge that is connected to the network of the host.
+    Lan,
+    /// The host has no address in it. Examples are overlay networks, and those of a rootless runtime.
+    Other,
+}
+
+impl HostGraph {
+    /// The network namespace of a running container. `None` while its first process is unknown.
+    #[must_use]
+    pub fn netns_of(&self, container: &Container) -> Option<Netns> {
+        self.process(container.init_pid?)?.netns
+    }
+
+    /// The addresses of a namespace. Empty for the host's own one.
+    #[must_use]
+    pub fn addresses_in(&self, netns: Option<Netns>) -> &[InterfaceAddress] {
+        let namespace = netns.filter(|_| netns != self.host.netns).and_then(|netns| self.namespaces.get(&netns));
+        namespace.map_or(&[], |namespace| &namespace.networks)
+    }
+
+    /// Each running container, with the owner of its network namespace. Most containers are their own owners.
+    #[must_use]
+    pub fn namespace_owners<'a>(&'a self) -> Vec<(&'a Container, &'a Container)> {
+        let running = || self.containers.values().map(|it| &**it).filter(|it| it.state.is_running());
+        let key = |container: &'a Container, name: &'a str| (container.runtime.as_str(), container.user, name);
+        // Older versions of Docker name the owner as the user did.
+        let names = running().flat_map(|it| [it.name.as_str(), it.id.as_str()].map(|name| (key(it, name), it)));
+        let known: HashMap<_, _> = names.collect();
+        let next_owner = |&container: &&'a Container| {
+            let owner = *known.get(&key(container, container.network_of()?))?;
+            // A restarted owner has a new namespace, and its guests stay in the old one.
+            let namespaces = self.netns_of(container).zip(self.netns_of(owner));
+            namespaces.is_none_or(|(one, other)| one == other).then_some(owner)
+        };
+        let owner = |it| std::iter::successors(Some(it), next_owner).take(CHAIN_MAX).last().unwrap_or(it);
+        running().map(|it| (it, owner(it))).collect()
+    }
+
+    /// The kind of the network in which a namespace has this address.
+    #[must_use]
+    pub fn network_kind(&self, of_namespace: &InterfaceAddress) -> NetworkKind {
+        match self.interface_towards(of_namespace.address) {
+            _ if of_namespace.is_subinterface => NetworkKind::Lan,
+            Some(of_host) if is_uplink(of_host) => NetworkKind::Lan,
+            Some(_) => NetworkKind::Bridge,
+            None => NetworkKind::Other,
+        }
+    }
+
+    /// The addresses of the host and of its namespaces whose networks are known to contain other machines.
+    pub(crate) fn lan_addresses(&self) -> impl Iterator<Item = &InterfaceAddress> {
+        let of_namespaces = self.namespaces.values().flat_map(|namespace| &namespace.networks);
+        self.host.networks.iter().filter(|it| is_uplink(it)).chain(of_namespaces.filter(|it| it.is_subinterface))
+    }
+
+    /// The host's own address in the smallest network that contains `address`.
+    fn interface_towards(&self, address: IpAddr) -> Option<&InterfaceAddress> {
+        self.host.networks.iter().filter(|it| it.contains(address)).max_by_key(|it| it.prefix)
+    }
+}
+
+/// Whether an interface of the host leads to other machines. A default route can also lead to a VPN container on a bridge.
+fn is_uplink(of_host: &InterfaceAddress) -> bool {
+    (of_host.has_default_route || of_host.is_subinterface) && of_host.local_bridge().is_none()
+}
