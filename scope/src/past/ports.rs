@@ -26,7 +26,7 @@ fn lines(responses: &HostResponses<OpenPort>) -> Vec<String> {
             name(&port.program),
             format!("{}/{}", port.port, port.protocol.as_str()),
             name(&published.join(", ")),
-            reachable(port).to_owned(),
+            format!("{}{}", reachable(port), if port.is_needlessly_published { " (not needed)" } else { "" }),
             last_used.map(|at| responses.age(at)).unwrap_or_default(),
             users(port),
         ]
@@ -45,7 +45,9 @@ fn reachable(port: &OpenPort) -> &'static str {
 fn users(port: &OpenPort) -> String {
     let named: Vec<String> = port.users.iter().take(NAMED_USERS_MAX).map(|user| end_name(&user.client)).collect();
     match port.more_users.saturating_add((port.users.len() - named.len()) as u64) {
-        0 if named.is_empty() => "nobody".to_owned(),
+        0 if named.is_empty() => {
+            port.blind_spot.as_ref().map_or_else(|| "nobody".to_owned(), |why| format!("unknown: {}", name(why)))
+        }
         0 => named.join(", "),
         more => format!("{} and {more} more", named.join(", ")),
     }
@@ -67,12 +69,15 @@ mod tests {
             { "owner": service("web"), "program": "nginx", "protocol": "tcp", "port": 80, "addresses": [], "networks": [],
               "published": ["0.0.0.0:8080"], "reachable": "network", "users": users, "moreUsers": 2 },
             { "owner": service("db"), "program": "", "protocol": "udp", "port": 53, "addresses": [], "networks": [],
-              "published": [], "reachable": "container-networks", "users": [], "moreUsers": 0 },
+              "published": [], "reachable": "container-networks", "users": [], "moreUsers": 0, "blindSpot": "why" },
+            { "owner": service("db"), "program": "", "protocol": "tcp", "port": 81, "addresses": [], "networks": [],
+              "published": ["0.0.0.0:81"], "reachable": "network", "users": [], "moreUsers": 0, "isNeedlesslyPublished": true },
         ]);
         let want = [
-            "OWNER         PROGRAM  PORT    PUBLISHED     REACHABLE FROM  IDLE   USED BY",
-            "db1/shop/web  nginx    80/tcp  0.0.0.0:8080  other machines  1 min  a, b, c and 3 more",
-            "db1/shop/db            53/udp                its networks           nobody",
+            "OWNER         PROGRAM  PORT    PUBLISHED     REACHABLE FROM               IDLE   USED BY",
+            "db1/shop/web  nginx    80/tcp  0.0.0.0:8080  other machines               1 min  a, b, c and 3 more",
+            "db1/shop/db            53/udp                its networks                        unknown: why",
+            "db1/shop/db            81/tcp  0.0.0.0:81    other machines (not needed)         nobody",
         ];
         assert_eq!(lines(&responses("ports", &rows)), want);
     }

@@ -22,6 +22,7 @@ mod node_finder;
 mod observer;
 mod open_ports;
 mod pending;
+mod published_use;
 mod queries;
 mod responses;
 mod row;
@@ -36,8 +37,9 @@ pub use change_log::RecentChanges;
 pub use end::{End, EndKind};
 pub use merge::{merge_changes, merge_missing, merge_relations};
 pub use node_finder::{NodeFinder, Role};
+pub(crate) use published_use::PublishedUse;
 pub use responses::{
-    Change, ChangeKind, HostResponse, MissingRelation, OpenPort, PortUser, Reachable, RelationKey, SeenRelation,
-    UnusedContainer,
+    Change, ChangeKind, HostResponse, MissingRelation, OpenPort, PortUser, RelationKey, SeenRelation, UnusedContainer,
 };
 pub use table::{ROWS_MAX, Relations, RelationsStatus};
+pub use topology::describe::ports::Reachable;

@@ -489,3 +489,31 @@ fn a_client_reads_the_id_of_each_node() {
         assert_eq!(read.to_string(), id.to_string());
     }
 }
+
+#[test]
+fn a_port_is_reachable_through_a_shared_namespace_and_in_a_lan() {
+    let cluster = cluster(
+        "
+        host a 10.0.0.1/24 172.17.0.1/16@docker0
+        container vpn 172.17.0.3 publish=8080:80 init=30
+        process 30 vpn in vpn
+        container app network=vpn init=31
+        process 31 app in app listen 80 listen 81
+        flow 31:80 <- 10.0.0.9 via 10.0.0.1:8080
+        container dns 10.0.0.53 init=40
+        process 40 dns in dns listen 53
+        namespace dns 10.0.0.53/24@eth0,macvlan
+        ",
+    );
+    let detail = |name| {
+        Detail::of(&cluster, ViewKind::Containers, &NodeId::Container(container_id("a", name)), NOW).expect("a node")
+    };
+    let line = |port: &OpenPort| format!("{} {:?} {:?}", port.port, port.published, port.reachable);
+    let ports = |name| detail(name).ports.iter().map(line).collect::<Vec<_>>();
+    assert_eq!(ports("app"), [r#"80 {"0.0.0.0:8080"} Network"#, "81 {} ContainerNetworks"]);
+    assert_eq!(ports("dns"), ["53 {} Network"]);
+    assert_eq!(ports("vpn"), [""; 0]);
+    let cells = &detail("app").connections[0].connections[0].metadata;
+    let cell = |id| cells.iter().find(|cell| cell.id == id).map(|cell| cell.value.as_str());
+    assert_eq!([cell("port"), cell("server_port")], [Some("8080"), Some("80")]);
+}

@@ -102,6 +102,7 @@ export class MockChanges {
       networks: ["backend"],
       users,
       moreUsers: 0,
+      isNeedlesslyPublished: published.length > 0 && users.every(({ client }) => client.kind !== "outside"),
     });
     const unused = (name, listens, mebibytes) => ({
       subject: this.end(name),

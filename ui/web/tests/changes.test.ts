@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { parseChanges, parseMissing, parsePorts, parseUnused } from "../src/changes/responses";
+import { parseChanges, parseMissing, parseUnused } from "../src/changes/responses";
 import { notesOf } from "../src/changes/notes";
 import { cardOf, marksOf } from "../src/changes/on-map";
 import { choiceOf, queryUrl } from "../src/changes/queries";
-import { isNeedlesslyPublished, keyed, needlessPorts, nodesOfUnused } from "../src/changes/rows";
+import { keyed, nodesOfUnused } from "../src/changes/rows";
 import { byId, chain, marksOf as marksFrom, node } from "./fixtures";
 
 const SINCE_MS = Date.parse("2026-01-01T10:00:00Z");
@@ -52,39 +52,12 @@ test("an edge that is on the map is not missing", () => {
   expect(marksOf([], rows, SINCE_MS, MAP)).toBeNull();
 });
 
-test("no port is needless while the history is shorter than the period", () => {
-  const report = parsePorts({
-    time: "2026-11-22T12:00:00Z",
-    knownSince: "2026-11-20T12:00:00Z",
-    ports: [{ published: ["0.0.0.0:80"], reachable: "network" }],
-  });
-  expect([needlessPorts(report, "1d").size, needlessPorts(report, "7d").size]).toEqual([1, 0]);
-});
-
 test("a row opens its edge if the map has it, and otherwise a node", () => {
   const card = (subject: string[], client: string[], server: string[]) =>
     cardOf({ subject, client, server }, MAP);
   expect(card(["a"], ["a2", "a"], ["b"])).toEqual({ topologyId: "containers", source: "a", target: "b" });
   expect(card([], ["hidden", "a"], ["c"])).toEqual({ topologyId: "containers", id: "a" });
   expect(card([], [], [])).toBeNull();
-});
-
-test("a port is published needlessly only if it is certain that no other machine has used it", () => {
-  const from = (client: unknown) => ({ users: [{ client }] });
-  const cases: [string, object, boolean][] = [
-    ["no client", {}, true],
-    ["a client on its host", from({ kind: "service", host: "tokyo" }), true],
-    ["a client on another host", from({ kind: "service", host: "osaka" }), false],
-    ["a client outside", from({ kind: "outside" }), false],
-    ["omitted clients", { moreUsers: 1 }, false],
-    ["published on the loopback address", { reachable: "host" }, false],
-    ["not published", { published: [] }, false],
-  ];
-  const port = { owner: { host: "tokyo" }, published: ["0.0.0.0:80"], reachable: "network" };
-  for (const [what, more, expected] of cases)
-    expect(parsePorts({ ports: [{ ...port, ...more }] }).rows.map(isNeedlesslyPublished), what).toEqual([
-      expected,
-    ]);
 });
 
 test("an unused container does not stand for the other replicas of its service", () => {

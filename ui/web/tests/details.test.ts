@@ -148,7 +148,7 @@ test("each open port shows its program and its clients", () => {
   });
   show({
     ports: [
-      port(22, { programs: ["metrics"], addresses: ["127.0.0.1"] }),
+      port(22, { programs: ["metrics"], reachable: "container" }),
       port(80, { programs: ["nginx"], published: ["0.0.0.0:8080"] }),
     ],
     connections: [
@@ -157,7 +157,7 @@ test("each open port shows its program and its clients", () => {
         topologyId: "containers",
         connections: [
           connection("c1", "client", { port: "80", count: "1", open: "0" }),
-          connection("c2", "in-theinternet", { port: "80", remote: "198.51.100.7" }, "The Internet"),
+          connection("c2", "in-theinternet", { port: "8080", server_port: "80", remote: "198.51.100.7" }, "The Internet"),
           connection("c3", "client", { port: "53", protocol: "udp" }),
         ],
       },

@@ -8,14 +8,15 @@ use topology::cluster::HostEntry;
 use topology::{Cluster, Timestamp, ViewKind};
 
 use super::inventory::is_tracked;
-use super::open_ports::open_ports;
+use super::observer::SETTLED_AFTER;
+use super::open_ports::{FoundPort, open_ports};
 use super::row::{Class, Row, RowKey, encode_end};
 use super::schema::{deleted_until, sql_time};
 use super::state::State;
 use super::watch::{MINUTE_MS, hour_of};
 use super::{
-    Change, ChangeKind, End, EndKind, HostResponse, MissingRelation, NodeFinder, OpenPort, PortUser, SeenRelation,
-    UnusedContainer, merge_changes, merge_missing, merge_relations,
+    Change, ChangeKind, End, EndKind, HostResponse, MissingRelation, NodeFinder, OpenPort, PortUser, PublishedUse,
+    Reachable, SeenRelation, UnusedContainer, merge_changes, merge_missing, merge_relations,
 };
 
 /// A relation is usual if it was seen in this part of the watched hours of the last week.
@@ -125,14 +126,27 @@ impl Queries<'_> {
         let mut found = host.map(|host| open_ports(&host.graph)).unwrap_or_default();
         found.sort_by_key(|port| (Reverse(port.row.reachable), port.row.port, port.row.protocol));
         let omitted = found.len().saturating_sub(self.rows_max) as u64;
+        let deleted_until = deleted_until(self.file, true)?;
+        let is_watched = self.known_since(deleted_until).is_some_and(|known_since| known_since <= since)
+            && self.state.watch.time().is_some_and(|time| self.gap(since, time.now).is_none());
         let mut ports = Vec::new();
         for mut port in found.into_iter().take(self.rows_max) {
-            self.add_users(&mut port.row, since)?;
+            let needed = self.add_users(&mut port.row, since)?;
+            port.row.is_needlessly_published =
+                is_watched && needed < PublishedUse::Network && self.knows_published_use(&port, since);
             if self.state.inventory.is_server(&port) || !port.row.users.is_empty() {
                 ports.push(port.row);
             }
         }
-        Ok(self.response(ports, omitted, deleted_until(self.file, true)?))
+        Ok(self.response(ports, omitted, deleted_until))
+    }
+
+    /// Whether a port is published to other machines, and its rows show all clients of the period.
+    fn knows_published_use(&self, FoundPort { row, namespace_owner, .. }: &FoundPort<'_>, since: Timestamp) -> bool {
+        row.reachable == Reachable::Network
+            && row.published.iter().any(|at| !at.ip().is_loopback())
+            && namespace_owner.is_some_and(|owner| PublishedUse::blind_spot(owner, row.protocol).is_none())
+            && self.state.inventory.last_uses.get(&row.owner).is_some_and(|last| last.running_since <= since)
     }
 
     pub(super) fn unused(&self, since: Timestamp, host: Option<&HostEntry>) -> HostResponse<UnusedContainer> {
@@ -146,7 +160,10 @@ impl Queries<'_> {
         let graph = &host.graph;
         let ports = open_ports(graph).into_iter().filter(|port| self.state.inventory.is_server(port));
         let listening: BTreeSet<End> = ports.map(|port| port.row.owner).collect();
-        let running = graph.containers.values().filter(|it| it.state.is_running() && is_tracked(it));
+        let owners = graph.namespace_owners();
+        // Other containers need its network namespace.
+        let shared: BTreeSet<_> = owners.iter().filter(|(it, owner)| it.id != owner.id).map(|(_, it)| &it.id).collect();
+        let running = owners.iter().map(|(it, _)| *it).filter(|it| is_tracked(it) && !shared.contains(&it.id));
         let unused = running.filter_map(|container| {
             let subject = End::of_container(graph.name(), container);
             let last = self.state.inventory.last_uses.get(&subject)?;
@@ -182,8 +199,15 @@ impl Queries<'_> {
             relations = merge_relations(relations);
         }
         let mut response = self.response(relations, omitted, deleted_until(self.file, true)?);
-        response.problem = self.unwatched(since, now).filter(|_| response.known_since <= since);
+        response.problem = self.gap(since, now).filter(|_| response.known_since <= since);
         Ok(response)
+    }
+
+    /// A text for people, if relations of a period can be missing although the table is old enough.
+    fn gap(&self, since: Timestamp, now: Timestamp) -> Option<String> {
+        let is_starting = self.state.watch.time().is_none_or(|time| time.uptime < SETTLED_AFTER);
+        let starting = || "scope has just started, and has not identified all clients yet".to_owned();
+        self.unwatched(since, now).or_else(|| self.state.loss_since(since)).or_else(|| is_starting.then(starting))
     }
 
     /// A text for people, if this peer has not run for too much of a period.
@@ -204,8 +228,9 @@ impl Queries<'_> {
         Some(if deleted_until > time.now { time.now } else { Timestamp(run_start) })
     }
 
-    /// Lists the most important clients of a port. The number of the others includes the whole hour of `since`.
-    fn add_users(&self, port: &mut OpenPort, since: Timestamp) -> rusqlite::Result<()> {
+    /// Lists the most important clients of a port. The number of the others includes the whole hour of `since`. Returns where
+    /// the clients need the port to be published.
+    fn add_users(&self, port: &mut OpenPort, since: Timestamp) -> rusqlite::Result<PublishedUse> {
         let condition = "is_incoming AND local = ? AND protocol = ? AND port = ? AND class = ? AND last_hour >= ?";
         // The index does not order the rows of one hour, so more rows are read than listed.
         let newest = format!("{condition} ORDER BY last_hour DESC LIMIT {}", 4 * USERS_MAX);
@@ -220,6 +245,8 @@ impl Queries<'_> {
                 rows.into_iter().map(|row| self.current(row)).filter(|row| row.usage.counters.last_seen >= since),
             );
         }
+        let uses = users.iter().map(|row| PublishedUse::of(&row.key.seen(&row.usage, &[])));
+        let needed = if port.more_users > 0 { Some(PublishedUse::Network) } else { uses.max() };
         users.sort_by_key(|row| (row.head.class.is_minor(), Reverse(row.usage.counters.last_seen)));
         port.more_users += users.len().saturating_sub(USERS_MAX) as u64;
         let user = |Row { key, usage, .. }| PortUser {
@@ -229,7 +256,7 @@ impl Queries<'_> {
         };
         port.users = users.into_iter().take(USERS_MAX).map(user).collect();
         port.users.sort_by_key(|user| Reverse(user.last_seen));
-        Ok(())
+        Ok(needed.unwrap_or(PublishedUse::None))
     }
 
     /// The row with its newest usage.

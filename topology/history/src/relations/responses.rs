@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
+use topology::describe::ports::Reachable;
 use topology::model::fact::Protocol;
 use topology::model::rfc3339;
 use utoipa::ToSchema;
@@ -79,6 +80,11 @@ pub struct SeenRelation {
 impl SeenRelation {
     /// Maximum number of addresses that a relation keeps.
     pub const ADDRESSES_MAX: usize = super::usage::NAMES_MAX;
+
+    /// Whether all its connections have used the loopback interface.
+    pub(crate) fn is_over_loopback(&self) -> bool {
+        !self.addresses.is_empty() && self.addresses.iter().all(|address| address.to_canonical().is_loopback())
+    }
 }
 
 /// Something that has changed on a host.
@@ -166,20 +172,12 @@ pub struct OpenPort {
     pub users: Vec<PortUser>,
     /// Number of further clients.
     pub more_users: u64,
-}
-
-/// From where a port can be reached. Each variant includes the ones before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Reachable {
-    /// From the container itself.
-    Container,
-    /// From its host.
-    Host,
-    /// From the containers in the same networks.
-    ContainerNetworks,
-    /// From other machines.
-    Network,
+    /// Why it can have further clients that scope does not see, as text for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blind_spot: Option<String>,
+    /// Whether it is published to other machines, although no client has needed this in the whole period.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_needlessly_published: bool,
 }
 
 /// A client of a port.

@@ -41,6 +41,8 @@ pub struct Relation {
     /// Port of the server as reported by the client's host. If only the server's host reports, this is the port that
     /// the client connected to, as far as the server's host knows.
     pub port: u16,
+    /// Port on which the server accepts the connections. It differs from `port` behind a published port.
+    pub server_port: u16,
     /// The server's address as reported by the client's host. If only the server's host reports, this is the client's
     /// address.
     pub remote: IpAddr,
@@ -114,6 +116,7 @@ impl RelationBuilder {
                 server: server.clone(),
                 protocol: bond.protocol,
                 port: bond.port,
+                server_port: report.edge.server_socket.1,
                 remote: report.edge.remote.to_canonical(),
                 client_flows: Vec::new(),
                 server_flows: Vec::new(),

@@ -28,6 +28,7 @@ fn all_columns() -> impl Iterator<Item = TableColumn> {
         column("count", "Count", true, "number"),
         column("open", "Open now", false, "number"),
         column("protocol", "Protocol", false, ""),
+        column("server_port", "Server's port", false, "number"),
         column("opened", "Opened", false, "number"),
         column("sent", "Sent/s", false, "filesize"),
         column("received", "Received/s", false, "filesize"),
@@ -55,6 +56,8 @@ struct Row {
     tally: TrafficAggregate,
     /// DNS name of the remote address, if the address is part of the key.
     name: Option<String>,
+    /// See [`Relation::server_port`].
+    server_port: u16,
 }
 
 /// Rows of one direction.
@@ -113,6 +116,7 @@ impl Rows {
             let address = by_address.then_some(part.remote);
             let row = self.rows.entry((other.clone(), relation.port, relation.protocol, address)).or_default();
             row.tally.take_part(part, tellers);
+            row.server_port = relation.server_port;
             if by_address && row.name.is_none() {
                 row.name = part.name(tellers);
             }
@@ -165,6 +169,7 @@ fn cells(
         ("count", figures.recent.map(|recent| recent.to_string())),
         ("open", figures.open.map(|open| open.to_string())),
         ("protocol", with_protocol.then(|| protocol.as_str().to_owned())),
+        ("server_port", (row.server_port != *port).then(|| row.server_port.to_string())),
         ("opened", figures.opened.map(|opened| opened.to_string())),
         ("sent", figures.sent.map(|bytes| bytes.to_string())),
         ("received", figures.received.map(|bytes| bytes.to_string())),

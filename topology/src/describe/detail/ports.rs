@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::cluster::Cluster;
-use crate::model::fact::{Container, ListenerKey, Protocol};
+use crate::describe::ports::{HostPort, Reachable};
+use crate::model::fact::{Process, Protocol};
 use crate::model::graph::HostGraph;
 use crate::view::node::NodeId;
 use crate::view::{ViewKind, part};
@@ -16,6 +17,7 @@ const PORTS_MAX: usize = 1000;
 
 /// An open port, with all sockets that listen on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[schema(as = ListeningPort)]
 pub struct OpenPort {
     /// Its number.
@@ -28,49 +30,58 @@ pub struct OpenPort {
     pub published: BTreeSet<String>,
     /// Names of the programs that listen.
     pub programs: BTreeSet<String>,
+    /// From where connections can come, if no firewall blocks them.
+    pub reachable: Reachable,
+    /// Why the port can have clients that scope does not see, as text for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blind_spot: Option<String>,
 }
 
 /// The open ports of a node, by number. For a host, these are the ports in its own network namespace, and the published
 /// ports of its containers. Also returns the number of ports that did not fit.
 pub(super) fn of(cluster: &Cluster, kind: ViewKind, id: &NodeId) -> (Vec<OpenPort>, usize) {
-    let is_host = matches!(id, NodeId::Host(_));
     let mut ports = BTreeMap::new();
-    for (peer, entry) in cluster.hosts() {
-        let graph = &entry.graph;
-        for (key, process, container) in graph.listening_processes() {
-            let published = published(container, key);
-            let is_shown = !is_host || !published.is_empty() || is_own_port(graph, key);
-            if !is_shown || !part::is_process_of(kind, peer, process, container, id) {
-                continue;
-            }
-            let port = ports.entry((key.port, key.protocol)).or_insert_with(|| OpenPort {
-                port: key.port,
-                protocol: key.protocol,
+    for graph in cluster.hosts().map(|(_, entry)| &*entry.graph).filter(|graph| may_have(graph, kind, id)) {
+        for found in HostPort::all(graph) {
+            let Some(processes) = holders(graph, &found, kind, id) else { continue };
+            let port = ports.entry((found.port, found.protocol)).or_insert_with(|| OpenPort {
+                port: found.port,
+                protocol: found.protocol,
                 addresses: BTreeSet::new(),
                 published: BTreeSet::new(),
                 programs: BTreeSet::new(),
+                reachable: found.reachable,
+                blind_spot: found.blind_spot().map(str::to_owned),
             });
-            port.addresses.insert(key.address.to_string());
-            port.published.extend(published);
-            port.programs.insert(process.name.clone());
+            port.addresses.extend(found.listener.map(|listener| listener.key.address.to_string()));
+            port.published.extend(found.published.iter().map(ToString::to_string));
+            port.programs.extend(processes.iter().map(|process| process.name.clone()));
+            port.reachable = port.reachable.max(found.reachable);
         }
     }
     let omitted = ports.len().saturating_sub(PORTS_MAX);
     (ports.into_values().take(PORTS_MAX).collect(), omitted)
 }
 
-/// Where the host publishes a port of the container.
-fn published(container: Option<&Container>, key: &ListenerKey) -> Vec<String> {
-    let ports = container.into_iter().flat_map(|container| &container.ports);
-    let ports = ports.filter(|port| (port.container_port, port.protocol) == (key.port, key.protocol));
-    ports.filter_map(|port| port.published).map(|address| address.to_string()).collect()
+/// Whether a node can have ports on this host. Most nodes are on one host, so this saves most of the work.
+fn may_have(graph: &HostGraph, kind: ViewKind, id: &NodeId) -> bool {
+    let peer = &graph.peer;
+    matches!(id, NodeId::Host(host) if host == peer)
+        || graph.containers.values().any(|container| part::is_container_of(kind, peer, container, id))
+        || graph.listening_processes().any(|(_, it, container)| part::is_process_of(kind, peer, it, container, id))
 }
 
-/// Whether a socket listens in the host's own network namespace, for the host itself. Docker's proxy also listens there, on
-/// the published ports of containers.
-fn is_own_port(graph: &HostGraph, key: &ListenerKey) -> bool {
-    let mut published = graph.containers.values().flat_map(|container| &container.ports);
-    graph.host.netns.is_none_or(|netns| netns == key.netns)
-        && !published
-            .any(|port| port.protocol == key.protocol && port.published.is_some_and(|at| at.port() == key.port))
+/// The processes of a node that hold a port. `None` if the port does not belong to the node.
+fn holders<'a>(graph: &'a HostGraph, port: &HostPort<'a>, kind: ViewKind, id: &NodeId) -> Option<Vec<&'a Process>> {
+    let mut processes: Vec<&Process> = port.processes(graph).collect();
+    let belongs = match id {
+        NodeId::Host(_) => (port.is_in_host_network && !port.is_forwarder) || !port.published.is_empty(),
+        _ if processes.is_empty() => port.container.is_some_and(|it| part::is_container_of(kind, &graph.peer, it, id)),
+        _ => {
+            let container = |process| graph.container_of(process).map(AsRef::as_ref);
+            processes.retain(|process| part::is_process_of(kind, &graph.peer, process, container(process), id));
+            !processes.is_empty()
+        }
+    };
+    belongs.then_some(processes)
 }

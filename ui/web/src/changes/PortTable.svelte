@@ -13,7 +13,7 @@
   import { QUERIES, queryUrl, type Period } from "./queries";
   import RowLink from "./RowLink.svelte";
   import Rows from "./Rows.svelte";
-  import { DEFAULT_PORT_SORT, endKey, needlessPorts, sortPorts } from "./rows";
+  import { DEFAULT_PORT_SORT, endKey, sortPorts } from "./rows";
   import { changeStrings } from "./strings";
 
   interface Props {
@@ -41,7 +41,7 @@
   );
   let sort = $state.raw(DEFAULT_PORT_SORT);
   const rows = $derived(sortPorts(inquiry.report?.rows ?? [], sort));
-  const needless = $derived(needlessPorts(inquiry.report, period));
+  const needless = $derived(rows.filter((row) => row.isNeedlesslyPublished).length);
 
   /** The addresses or networks at which clients reach a port. */
   function placesOf({ published, reachable, networks, addresses }: OpenPort): string {
@@ -85,7 +85,7 @@
   help={changeStrings.portsHelp}
 >
   {#snippet tools()}
-    {#if needless.size > 0}{@render warning(changeStrings.needlessCount(needless.size))}{/if}
+    {#if needless > 0}{@render warning(changeStrings.needlessCount(needless))}{/if}
     {#if rows.length > 0}
       <button type="button" class="button" onclick={download}>{tableStrings.csv}</button>
     {/if}
@@ -107,11 +107,11 @@
       <td class="line" data-title={columns.reachable}>
         <span title={changeStrings.reachHint}>{changeStrings.reaches[row.reachable]}</span>
         <span class="minor">{placesOf(row)}</span>
-        {#if needless.has(row)}{@render warning(changeStrings.needless)}{/if}
+        {#if row.isNeedlesslyPublished}{@render warning(changeStrings.needless)}{/if}
       </td>
       <td>
         {#if users.length === 0}
-          <span class="minor" data-title={columns.users}>{changeStrings.nobody}</span>
+          <span class="minor" data-title={columns.users}>{changeStrings.nobody(row.blindSpot)}</span>
         {:else}
           <details>
             <summary data-title={columns.users}>{usersOf(row)}</summary>

@@ -95,6 +95,9 @@ export interface OpenPort {
   /** The most recent one is first. */
   users: { client: End; connections: number; lastSeenMs: number }[];
   moreUsers: number;
+  /** Why the port can have clients that scope does not see. Empty if it sees all. */
+  blindSpot: string;
+  isNeedlesslyPublished: boolean;
   nodes: RowNodes;
 }
 
@@ -144,6 +147,8 @@ export const parsePorts = reportOf("ports", (f: Fields<"Located_OpenPort">): Ope
     lastSeenMs: timestamp(user.lastSeen) ?? 0,
   })),
   moreUsers: wholeNumber(f.moreUsers),
+  blindSpot: shownText(f.blindSpot),
+  isNeedlesslyPublished: f.isNeedlesslyPublished === true,
   nodes: parseNodes(f),
 }));
 

@@ -6,12 +6,9 @@ import {
   type End,
   type OpenPort,
   type Relation,
-  type Report,
   type RowNodes,
   type UnusedContainer,
 } from "./responses";
-import { isShorter } from "./notes";
-import type { Period } from "./queries";
 
 export type Destination = Change & { relation: Relation };
 
@@ -37,22 +34,11 @@ export function byCaller(changes: readonly Change[]): Caller[] {
   return [...callers.values()];
 }
 
-/** Whether a port is published to other machines, although none of them has used it. Clients that the response omits could have. */
-export function isNeedlesslyPublished({ published, reachable, users, moreUsers, owner }: OpenPort): boolean {
-  const isLocal = users.every(({ client }) => client.kind !== "outside" && client.host === owner.host);
-  return published.length > 0 && reachable === "network" && moreUsers === 0 && isLocal;
-}
-
-/** The ports that get a warning. There are none while the history is shorter than the period. */
-export function needlessPorts(report: Report<OpenPort> | null, period: Period): ReadonlySet<OpenPort> {
-  return new Set(report && !isShorter(report, period) ? report.rows.filter(isNeedlesslyPublished) : []);
-}
-
 const PORT_KEYS: Readonly<Record<string, (port: OpenPort) => number | string>> = {
   port: ({ port }) => port,
   owner: ({ owner }) => owner.label,
   host: ({ owner }) => owner.host,
-  reachable: (port) => REACHES.indexOf(port.reachable) + Number(isNeedlesslyPublished(port)),
+  reachable: (port) => REACHES.indexOf(port.reachable) + Number(port.isNeedlesslyPublished),
   users: ({ users, moreUsers }) => users.length + moreUsers,
   lastUsed: ({ users }) => users[0]?.lastSeenMs ?? 0,
 };

@@ -133,7 +133,7 @@ export const changeStrings = {
   needless: "Published, but never used from outside",
   needlessCount: (ports: number): string => `${ports} published, but never used from outside`,
   needlessHint: (period: Period): string =>
-    `No other machine has connected in ${last(period)}, as far as the history goes. If none needs to, publish the port on 127.0.0.1 or not at all.`,
+    `No other machine and no container has used the published port in ${last(period)}. If none needs to, publish it on 127.0.0.1 or not at all. \`scope policy\` writes these changes for Compose.`,
   reaches: {
     container: "its container",
     host: "its host",
@@ -141,7 +141,7 @@ export const changeStrings = {
     network: "other machines",
   } satisfies Record<OpenPort["reachable"], string>,
   reachHint: "If no firewall blocks it",
-  nobody: "nobody",
+  nobody: (blindSpot: string): string => (blindSpot === "" ? "nobody" : `unknown: ${blindSpot}`),
   moreUsers: (users: number): string => `and ${users} more`,
   user: ({ client, connections, lastSeenMs }: OpenPort["users"][number], nowMs: number): string =>
     `${client.label}${client.host === "" ? "" : ` on ${client.host}`}: ${plural(connections, "connection", "connections")}, last ${ago(lastSeenMs, nowMs)}`,

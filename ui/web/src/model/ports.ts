@@ -4,12 +4,14 @@ import { fields, list, nonEmptyText, shownText, text, wholeNumber } from "./pars
 export interface ListeningPort {
   protocol: string;
   port: number;
-  /** Addresses on which the port is open, for example `127.0.0.1`. */
-  addresses: string[];
   /** Addresses and ports of the host that lead to this port, for example `0.0.0.0:8080`. */
   published: string[];
   /** Names of the programs that listen. */
   programs: string[];
+  /** Whether only its own container or host can reach it. */
+  isLocal: boolean;
+  /** Why the port can have clients that scope does not see. Empty if it sees all. */
+  blindSpot: string;
 }
 
 export function parsePort(raw: unknown): ListeningPort | null {
@@ -19,8 +21,9 @@ export function parsePort(raw: unknown): ListeningPort | null {
   return {
     protocol: text(f.protocol) || "tcp",
     port,
-    addresses: list(f.addresses, nonEmptyText),
     published: list(f.published, nonEmptyText),
     programs: list(f.programs, (program) => shownText(program) || null),
+    isLocal: f.reachable === "container" || f.reachable === "host",
+    blindSpot: shownText(f.blindSpot),
   };
 }

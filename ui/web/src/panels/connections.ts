@@ -12,7 +12,10 @@ export interface ConnectionRow extends Traffic {
   label: string;
   minor: string;
   protocol: string;
+  /** The port to which the client connects. */
   port: number;
+  /** The port on which the server listens. It differs from `port` if it is published. */
+  serverPort: number;
   /** Number of connections that were open at any time in the last 15 seconds. */
   count: number | null;
   /** The other node, if it has one. */
@@ -53,7 +56,7 @@ export function portsOf(node: NodeDetail): { rows: PortRow[]; more: number } {
     return known;
   };
   for (const listener of node.ports) portOf(listener.protocol, listener.port).listener = listener;
-  for (const row of group ? rowsOf(node, group) : []) portOf(row.protocol, row.port).clients.push(row);
+  for (const row of group ? rowsOf(node, group) : []) portOf(row.protocol, row.serverPort).clients.push(row);
   const rows = [...ports.values()].map((port) => ({ ...port, ...total(port.clients) }));
   const isUnused = (row: PortRow): number => Number(row.clients.length === 0);
   rows.sort((a, b) => isUnused(a) - isUnused(b) || (a.id < b.id ? -1 : 1));
@@ -66,6 +69,7 @@ function rowsOf(node: NodeDetail, group: ConnectionGroup): ConnectionRow[] {
     ...namesOf(node, connection),
     protocol: connection.values["protocol"] || "tcp",
     port: wholeNumber(connection.values["port"]),
+    serverPort: wholeNumber(connection.values["server_port"] ?? connection.values["port"]),
     count: quantity(connection.values["count"]),
     open: quantity(connection.values["open"]),
     sent: quantity(connection.values["sent"]),

@@ -23,8 +23,8 @@ export const panelStrings = {
     [
       listener?.programs.join(", ") ?? "",
       listener?.published.length ? `published at ${listener.published.join(", ")}` : "",
-      listener?.addresses.length && listener.addresses.every(isLoopback) ? "this machine only" : "",
-      clients === 0 ? "no clients" : "",
+      listener?.isLocal ? "this machine only" : "",
+      clients === 0 ? listener?.blindSpot || "no clients" : "",
     ]
       .filter((part) => part !== "")
       .join(" · "),
@@ -137,10 +137,6 @@ export const panelStrings = {
   behind: (versions: number): string => `${plural(versions, "version", "versions")} behind`,
   discovery: "Names and addresses used to find peers",
 } as const;
-
-function isLoopback(address: string): boolean {
-  return address === "::1" || address.startsWith("127.");
-}
 
 /** The values of a relation for which the table has no column. */
 function note(relation: Relation, age: string): string[] {

@@ -1,7 +1,8 @@
 //! Open ports, and their changes.
 
 use history::relations::{OpenPort, ROWS_MAX};
-use topology::Timestamp;
+use topology::model::fact::{Direction, Fact, Listener, ListenerKey, Protocol};
+use topology::{Netns, Timestamp};
 
 use super::peer::{HOUR, MINUTE, Peer, SECOND, START, publish};
 
@@ -94,4 +95,42 @@ fn a_port_that_opens_moves_and_closes_is_a_change_unless_it_comes_back_soon() {
     assert_eq!(move_to(&mut peer, "0.0.0.0:6379"), ["PortOpened redis: 6379/tcp, now reachable from other machines"]);
     assert_eq!(move_to(&mut peer, "[::1]:6379"), ["PortClosed redis: 6379/tcp, now only reachable from its host"]);
     assert_eq!(peer.changes_of(|peer| peer.remove(&key)), ["PortClosed redis: 6379/tcp, was reachable from its host"]);
+}
+
+#[test]
+fn a_port_of_the_kernel_says_that_its_clients_are_unknown() {
+    let mut peer = Peer::started();
+    let key = ListenerKey { netns: Netns(1), protocol: Protocol::Udp, address: [0, 0, 0, 0].into(), port: 4789 };
+    peer.put(Fact::Listener(Listener { key, v6_only: false, owners: Vec::new() }));
+    peer.pass(MINUTE);
+    assert_eq!(ports(&mut peer, START)[0].blind_spot.as_deref(), Some("scope does not see tunnels of the kernel"));
+}
+
+#[test]
+fn a_port_is_published_needlessly_only_if_all_clients_of_the_period_are_known_to_connect_directly() {
+    let mut peer = Peer::started();
+    let run = |peer: &mut Peer, name, port: u16| {
+        let server = peer.run_with(name, "app:1", |it| publish(it, &format!("0.0.0.0:{port}"), 80));
+        peer.listen(&server, "0.0.0.0:80");
+        server
+    };
+    let [_, direct, visited, dialled] =
+        [("idle", 81), ("direct", 82), ("visited", 83), ("dialled", 84)].map(|(name, port)| run(&mut peer, name, port));
+    let client = peer.run("client", "app:1");
+    peer.pass(MINUTE);
+    let since = peer.now;
+    peer.connect(&client, &direct, 80);
+    peer.flow(&visited, Direction::Incoming, [10, 0, 0, 9].into(), 80);
+    peer.connect(&client, &dialled, 80);
+    peer.usage.iter_mut().rev().take(2).for_each(|usage| usage.via = "10.0.0.1:84".parse().ok());
+    peer.pass(MINUTE);
+    run(&mut peer, "young", 85);
+    peer.pass(MINUTE);
+
+    let mut needless = |since| {
+        let needless = ports(&mut peer, since).into_iter().filter(|port| port.is_needlessly_published);
+        needless.map(|port| port.owner.name).collect::<Vec<_>>()
+    };
+    assert_eq!(needless(since), ["direct", "idle"]);
+    assert_eq!(needless(Timestamp(START.0 - HOUR)), [""; 0]);
 }

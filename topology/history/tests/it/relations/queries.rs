@@ -217,3 +217,16 @@ fn clients_that_share_an_address_have_no_common_relation() {
     assert_eq!((changes.len(), changes.iter().all(|it| it.ends_with("-> db:5432"))), (2, true), "{changes:?}");
     assert_eq!(peer.relations(), ["backup -> db:5432 1", "web -> db:5432 1"]);
 }
+
+#[test]
+fn a_container_whose_network_namespace_others_use_is_not_unused() {
+    let mut peer = Peer::started();
+    let vpn = peer.run("vpn", "vpn:1");
+    let mut app = peer.run_with("app", "app:1", |it| it.network_mode = "container:vpn".into());
+    app.process.netns = vpn.process.netns;
+    peer.put(topology::model::fact::Fact::Process(app.process.clone()));
+    peer.pass(2 * HOUR);
+    assert_eq!(unused(&mut peer, HOUR), ["app"]);
+    peer.stop(&mut app);
+    assert_eq!(unused(&mut peer, HOUR), ["vpn"]);
+}
