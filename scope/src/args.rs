@@ -162,13 +162,13 @@ pub(crate) enum CliCommand {
     ///
     /// Examples: `scope events -f`; `scope events -f --json | jq .subject.name`.
     Events(EventsArgs),
-    /// Print network rules that allow the connections that were seen, and no others
+    /// Print the networks and published ports that Compose projects have not needed, or rules for a firewall
     ///
-    /// This changes nothing. Read the rules before you apply them: they forbid everything that did not happen in the period, for
-    /// example a monthly backup. Comments say how often each connection was seen. The exit code is 3 if the rules have a warning, for
+    /// This changes nothing. Read the result before you apply it: it knows only what happened in the period, and not, for
+    /// example, a monthly backup. Comments give the evidence. The exit code is 3 if the result has a warning, for
     /// example because the history is shorter than the period.
     ///
-    /// Examples: `scope policy --project shop`; `scope policy --format nftables --since 30d > policy.nft`.
+    /// Examples: `scope policy --project shop > policy.yaml`; `scope policy --format nftables --since 30d > policy.nft`.
     Policy(PolicyArgs),
     /// Write a period of the map's history into one file, which `scope show` opens on any machine
     ///

@@ -27,6 +27,7 @@
 //! only seconds. After that, it shows only the containers that still have processes.
 
 mod client;
+mod configured_networks;
 pub(crate) mod convert;
 mod cpu_budget;
 mod endpoint;

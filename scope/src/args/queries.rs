@@ -91,11 +91,11 @@ pub(crate) struct EventsArgs {
 /// Flags of `scope policy`.
 #[derive(Debug, Args)]
 pub(crate) struct PolicyArgs {
-    /// The kind of rules
+    /// The kind of output
     #[arg(long, value_enum, default_value_t = PolicyFormat::Compose)]
     pub(crate) format: PolicyFormat,
 
-    /// Allow the connections since this time: a duration before now, such as `30d`, or a time, such as `2026-11-22T09:30:00Z`
+    /// Use the connections since this time: a duration before now, such as `30d`, or a time, such as `2026-11-22T09:30:00Z`
     #[arg(long, value_name = "TIME", default_value = "7d", value_parser = past_time)]
     pub(crate) since: PastTime,
 
@@ -107,6 +107,10 @@ pub(crate) struct PolicyArgs {
     #[arg(long, value_name = "NAME")]
     pub(crate) project: Option<String>,
 
+    /// Make the rules of nftables drop other packets. Without this flag, they only count and log them
+    #[arg(long)]
+    pub(crate) enforce: bool,
+
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
 }
@@ -114,9 +118,9 @@ pub(crate) struct PolicyArgs {
 /// The formats of `scope policy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum PolicyFormat {
-    /// The sections `networks:` of Compose files. They decide which services reach each other
+    /// An override file for each Compose project. It only removes networks and published ports that were not needed
     Compose,
-    /// A file for `nft -f`, for one host. It also restricts directions, ports and destinations
+    /// A file for `nft -f`, for one host. It allows only the clients, ports and destinations that were seen
     Nftables,
 }
 

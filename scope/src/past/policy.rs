@@ -1,4 +1,4 @@
-//! `scope policy`: prints rules that allow the connections that were seen, and no others.
+//! `scope policy`: prints what Compose projects do not need, or rules for a firewall.
 
 use std::process::ExitCode;
 
@@ -27,13 +27,16 @@ pub(crate) fn policy(args: &PolicyArgs) -> Result<ExitCode> {
 
 fn path(args: &PolicyArgs) -> Result<String> {
     let format = match args.format {
-        PolicyFormat::Compose => "compose",
+        PolicyFormat::Compose => {
+            ensure!(!args.enforce, "--enforce needs --format nftables");
+            "compose"
+        }
         PolicyFormat::Nftables => {
             ensure!(
                 args.project.is_none(),
                 "rules of nftables are for a whole host, so --project needs --format compose"
             );
-            "nftables"
+            if args.enforce { "nftables&enforce=true" } else { "nftables" }
         }
     };
     let [host, project] =
@@ -50,11 +53,13 @@ mod tests {
 
     #[test]
     fn the_query_contains_the_flags() {
-        let cases: [(&[&str], Option<&str>); 4] = [
+        let cases: [(&[&str], Option<&str>); 6] = [
             (&[], Some("format=compose&since=604800s")),
             (&["--project", "a&b", "--since", "1h"], Some("format=compose&since=3600s&project=a%26b")),
             (&["--format", "nftables", "--host", "db1"], Some("format=nftables&since=604800s&host=db1")),
             (&["--format", "nftables", "--project", "shop"], None),
+            (&["--format", "nftables", "--enforce"], Some("format=nftables&enforce=true&since=604800s")),
+            (&["--enforce"], None),
         ];
         for (flags, want) in cases {
             let cli = Cli::try_parse_from([&["scope", "policy"], flags].concat()).expect("valid flags");

@@ -39,6 +39,7 @@ mod partition;
 mod peer_container;
 mod pod_controls;
 mod pods;
+mod policy;
 mod public_server;
 mod queries;
 mod remote_controls;

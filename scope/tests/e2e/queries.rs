@@ -1,6 +1,5 @@
 //! Tests the commands that ask all hosts about their history.
 
-use std::fs;
 use std::net::TcpListener;
 use std::time::Duration;
 
@@ -27,7 +26,7 @@ const RESPONSE_BOUND: Duration = Duration::from_secs(90);
 const WARM_UP_SECONDS: i64 = 11;
 
 /// Exit code of an incomplete response.
-const INCOMPLETE: i32 = 3;
+pub(crate) const INCOMPLETE: i32 = 3;
 
 /// The services `web` and `db` run on beta. All queries are asked on alpha, whose container `client` uses `web`.
 #[test]
@@ -37,8 +36,7 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
     let [alpha, beta] = &hosts;
     let [on_alpha, on_beta] = hosts.each_ref().map(Dockerd::start);
     ip(&format!("address add {OUTSIDE}/32 dev lab0"));
-    let outside = TcpListener::bind((OUTSIDE, 443)).expect("the lab has the address");
-    outside.set_nonblocking(true).expect("a socket");
+    let _outside = TcpListener::bind((OUTSIDE, 443)).expect("the lab has the address");
     on_beta.docker(&["network", "create", "shop"]);
     run_service(&on_beta, "db", &[], 5432);
     run_service(&on_beta, "web", &["--publish", "8080:80"], 80);
@@ -78,8 +76,8 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
 
     let unused = ask(alpha, "unused", &[]);
     assert!(unused.code == 0 && unused.notes.contains("but the query needs 7 d"), "{unused:?}");
-    outside.accept().expect("the connection of web");
-    check_policies(alpha, beta, &on_beta, &outside);
+    let rule = ["ip saddr @c_shop_web_v4 ip daddr @c_shop_db_v4 tcp dport 5432 accept"];
+    wait_line(alpha, "policy", &["--format", "nftables", "--host", "beta"], &rule);
 
     drop(peers.pop());
     let without_beta = ask(alpha, "changes", &["--since", "1h"]);
@@ -89,29 +87,6 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
     );
     assert!(without_beta.rows.contains("alpha/client"), "{without_beta:?}");
     wait_for("the note", RESPONSE_BOUND, || has_line(&events.text(), &["no response from beta"]));
-}
-
-fn check_policies(alpha: &Host, beta: &Host, on_beta: &Dockerd, outside: &TcpListener) {
-    let compose = ask(alpha, "policy", &["--project", "shop"]);
-    assert!(compose.code == INCOMPLETE && compose.notes.contains("the history begins only at"), "{compose:?}");
-    for wanted in ["  db:\n    networks: [db_web]\n", "  web:\n    networks: [db_web, outside]\n"] {
-        assert!(compose.rows.contains(wanted), "{}", compose.rows);
-    }
-    let rule = ["ip saddr @c_shop_web_v4 ip daddr @c_shop_db_v4 tcp dport 5432 accept"];
-    let rules = wait_line(alpha, "policy", &["--format", "nftables", "--host", "beta"], &rule);
-    fs::write(beta.namespaces().path("/run/policy.nft"), rules).expect("a host's own /run is writable");
-    beta.run("nft", &["-c", "-f", "/run/policy.nft"]);
-    // A second load replaces the first one.
-    beta.run("nft", &["-f", "/run/policy.nft"]);
-    beta.run("nft", &["-f", "/run/policy.nft"]);
-    on_beta.docker(&["exec", "web", TRAFFIC, "check", &format!("{OUTSIDE}:443")]);
-    outside.accept().expect("the rules allow what web has done before");
-    on_beta.docker(&["exec", "--detach", "db", TRAFFIC, "check", &format!("{OUTSIDE}:443")]);
-    wait_for("a dropped packet of db", MAP_BOUND, || {
-        let table = beta.run("nft", &["list", "table", "inet", "scope_policy"]);
-        ensure(table.lines().any(|line| line.ends_with(" drop") && !line.contains("packets 0 ")), || table.clone())
-    });
-    assert!(outside.accept().is_err(), "db has never connected to the outside");
 }
 
 /// Starts a server with the labels of a service of the Compose project `shop`.
@@ -134,13 +109,13 @@ fn wait_for_tables(host: &Host) {
 
 /// The result of a command.
 #[derive(Debug)]
-struct Printed {
-    code: i32,
-    rows: String,
-    notes: String,
+pub(crate) struct Printed {
+    pub(crate) code: i32,
+    pub(crate) rows: String,
+    pub(crate) notes: String,
 }
 
-fn ask(host: &Host, command: &str, flags: &[&str]) -> Printed {
+pub(crate) fn ask(host: &Host, command: &str, flags: &[&str]) -> Printed {
     let output = peer::run(host, command, flags);
     let [rows, notes] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
     Printed { code: output.status.code().expect("no signal"), rows, notes }
@@ -148,7 +123,7 @@ fn ask(host: &Host, command: &str, flags: &[&str]) -> Printed {
 
 /// Repeats a command until one line of its output contains all `parts`. Returns the output.
 #[track_caller]
-fn wait_line(host: &Host, command: &str, flags: &[&str], parts: &[&str]) -> String {
+pub(crate) fn wait_line(host: &Host, command: &str, flags: &[&str], parts: &[&str]) -> String {
     wait_for(&format!("scope {command} {flags:?}"), RESPONSE_BOUND, || {
         let Printed { rows, notes, .. } = ask(host, command, flags);
         has_line(&rows, parts).map_err(|why| why + &notes)?;

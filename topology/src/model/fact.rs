@@ -196,6 +196,10 @@ pub struct Container {
     /// Addresses by name of the network.
     #[serde(default)]
     pub networks: BTreeMap<String, Vec<IpAddr>>,
+    /// The networks that its settings refer to: with a fixed address, an alias, a link, an option, or the value of a variable.
+    /// `None` if this is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub configured_networks: Option<BTreeSet<String>>,
     /// Exposed and published ports.
     #[serde(default)]
     pub ports: Vec<Port>,
@@ -268,6 +272,7 @@ impl Container {
             hostname: String::new(),
             network_mode: String::new(),
             networks: BTreeMap::new(),
+            configured_networks: None,
             ports: Vec::new(),
             mounts: Vec::new(),
             labels: BTreeMap::new(),

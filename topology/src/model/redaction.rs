@@ -59,6 +59,7 @@ impl Redaction {
             hostname: _,
             network_mode: _,
             networks: _,
+            configured_networks: _,
             ports: _,
             mounts: _,
             runtime: _,

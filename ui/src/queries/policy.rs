@@ -1,11 +1,11 @@
-//! `GET /api/policy`: rules that allow the relations that were seen. See [`history::policy`].
+//! `GET /api/policy`: what Compose projects do not need, and rules for a firewall. See [`history::policy`].
 
 use std::sync::Arc;
 
 use api::queries::Coverage;
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
-use history::policy::{Evidence, HostRelations, compose, nftables};
+use history::policy::{Evidence, HostRelations, Verdict, compose, nftables};
 use history::relations::SeenRelation;
 use rpc::queries::{AskedHost, HistoryQuery, HostResponses, Row as _, ask_all};
 use topology::Timestamp;
@@ -17,19 +17,21 @@ use crate::http::error::{ApiError, bad_parameter};
 use crate::http::params::Params;
 use crate::http::shared_params::{OfHost, Since};
 use crate::queries::QueryApi;
+use crate::server::clock::now;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
     Compose,
-    Nftables,
+    Nftables(Verdict),
 }
 
-/// Rules that allow the connections that were seen.
+/// Networks and ports that Compose projects have not needed, or firewall rules that allow the connections that were seen.
 #[utoipa::path(get, path = "/api/policy", responses((status = 200, body = String, content_type = "text/plain")),
     params(
         Since, OfHost,
         ("format" = Option<String>, Query, description = "`compose` (the default) or `nftables`."),
         ("project" = Option<String>, Query, description = "Only this Compose project."),
+        ("enforce" = Option<bool>, Query, description = "With `true`, the rules of nftables drop other packets. Otherwise they only count and log them."),
     ))]
 pub(crate) async fn policy(
     State(api): State<Arc<QueryApi>>,
@@ -37,9 +39,14 @@ pub(crate) async fn policy(
     Params(query): Params,
 ) -> Result<Response, ApiError> {
     api.check_possible()?;
+    let verdict = match query.get("enforce").map_or("false", String::as_str) {
+        "false" => Verdict::Log,
+        "true" => Verdict::Drop,
+        other => return Err(bad_parameter("enforce", other, "it is true or false")),
+    };
     let format = match query.get("format").map_or("compose", String::as_str) {
         "compose" => Format::Compose,
-        "nftables" => Format::Nftables,
+        "nftables" => Format::Nftables(verdict),
         other => return Err(bad_parameter("format", other, "it is compose or nftables")),
     };
     let since = time(&query, "since", "7d")?;
@@ -58,7 +65,9 @@ pub(crate) async fn policy(
         }
         let write = || match format {
             Format::Compose => compose(&evidence, &responded, query.get("project").map(String::as_str)),
-            Format::Nftables => responded.iter().map(|host| nftables(&evidence, host, cluster.internet())).collect(),
+            Format::Nftables(verdict) => {
+                responded.iter().map(|host| nftables(&evidence, host, cluster.internet(), verdict)).collect()
+            }
         };
         Ok(SharedResponse::Text(api.server.renders.run(write).await.into()))
     };
@@ -70,8 +79,8 @@ fn hosts(api: &QueryApi, format: Format, wanted: Option<&str>) -> Result<Vec<Ask
     let selected = |wanted| selected_hosts(&api.server.cluster.borrow(), wanted);
     let hosts = match (format, wanted) {
         (Format::Compose, _) => return selected(wanted),
-        (Format::Nftables, Some(_)) => selected(wanted)?,
-        (Format::Nftables, None) => {
+        (Format::Nftables(_), Some(_)) => selected(wanted)?,
+        (Format::Nftables(_), None) => {
             selected(Some(&api.server.about.id)).map_err(|_| QueryError::WhichHost("this peer observes no host"))?
         }
     };
@@ -91,5 +100,5 @@ fn evidence(coverage: &Coverage, since: Timestamp) -> Evidence {
     let short = short
         .map(|known_since| format!("the history begins only at {known_since}, so rare connections may be missing"));
     let warnings = silent.chain(problems).chain(omitted).chain(short).collect();
-    Evidence { since, warnings }
+    Evidence { since: since.max(coverage.known_since.unwrap_or(since)), until: now(), warnings }
 }

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Container, Fact, Host};
+use topology::model::fact::{Container, Fact, Host, Port, Protocol};
 use topology::model::graph::FactChange;
 use topology::{ClockOffset, HostId, HostLiveness, Timestamp};
 use ui::History;
@@ -175,6 +175,7 @@ async fn each_query_has_its_own_list() {
         ("changes?since=2999-01-01T00:00:00Z", 400),
         ("unused?days=31", 400),
         ("policy?format=x", 400),
+        ("policy?enforce=x", 400),
         ("ports?topology=x", 404),
         ("ports?host=x", 404),
     ];
@@ -310,10 +311,11 @@ async fn a_host_cannot_add_to_the_policy_of_another_one_with_the_same_name() {
     let mut a = TableHost::start("a", &mesh, 0).await;
     let labels = [("project", "shop"), ("service", "db")];
     let labels = labels.map(|(label, value)| (format!("com.docker.compose.{label}"), value.to_owned())).into();
-    let db = Fact::Container(Container { labels, ..Container::new(id('1')) });
+    let ports = vec![Port { container_port: 1, protocol: Protocol::Tcp, published: "0.0.0.0:1".parse().ok() }];
+    let db = Fact::Container(Container { labels, ports, ..Container::new(id('1')) });
     let at = now().to_string();
     let forged = json!({
-        "client": { "kind": "service", "project": "shop", "name": "db", "host": "a" }, "server": { "kind": "outside", "name": "evil.example" },
+        "server": { "kind": "service", "project": "shop", "name": "db", "host": "a" }, "client": { "kind": "outside", "name": "evil.example" },
         "protocol": "tcp", "port": 1, "programs": [], "addresses": [], "firstSeen": at, "lastSeen": at, "connections": 1, "bytesSent": 0,
         "bytesReceived": 0, "hoursSeen": 1,
     });
@@ -323,7 +325,7 @@ async fn a_host_cannot_add_to_the_policy_of_another_one_with_the_same_name() {
         writer.apply(&host_id("twin"), [FactChange::put(Fact::Host(Host { name: "a".into(), ..Host::default() }))]);
     });
     let policy = String::from_utf8(a.host.served.get("/api/policy").await.body.into()).expect("text");
-    assert!(policy.contains("  db:\n    networks: [isolated]") && !policy.contains("no response"), "{policy}");
+    assert!(policy.contains("ports: !override []") && !policy.contains("no response"), "{policy}");
 }
 
 #[tokio::test]

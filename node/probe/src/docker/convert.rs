@@ -10,6 +10,7 @@ use bollard::models::{
 use topology::model::fact::{Container, ContainerHealth, ContainerState, Image, Mount};
 use topology::{ImageId, Timestamp};
 
+use super::configured_networks::configured_networks;
 use super::event::id_of;
 use super::{ShownVariables, ports};
 use crate::limits::{first, shortened};
@@ -68,6 +69,7 @@ pub(super) fn container(
     let settings = response.network_settings.as_ref();
     (container.networks, container.omitted.networks) =
         networks(settings.and_then(|settings| settings.networks.as_ref()));
+    container.configured_networks = Some(configured_networks(response, &container));
     let exposed = response.config.as_ref().and_then(|config| config.exposed_ports.as_deref()).unwrap_or_default();
     (container.ports, container.omitted.ports) =
         ports::of_inspected(settings.and_then(|settings| settings.ports.as_ref()), exposed);
@@ -356,6 +358,7 @@ mod tests {
             network_mode: "shop".to_owned(),
             networks: [("shop".to_owned(), vec![address("172.30.0.2"), address("fd00:30::2")])].into(),
             mounts: Vec::new(),
+            configured_networks: Some([].into()),
             ports: vec![
                 port(53, Protocol::Udp, "0.0.0.0:5353"),
                 port(53, Protocol::Udp, "[::]:5353"),

@@ -1,6 +1,6 @@
 //! A table of nftables for one host.
 //!
-//! The table has only a chain in the hook `forward`, and drops only packets from or to containers. So it cannot lock anybody out of
+//! The table has only a chain in the hook `forward`, and matches only packets from or to containers. So it cannot lock anybody out of
 //! the host. This hook comes after the translation of published ports and before masquerading, so it sees the containers' own addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +24,36 @@ const NOTES: &str = "\
 Check them with `nft -c -f FILE`, and load them with `nft -f FILE`, only on this host. `nft delete table inet scope_policy` removes them.
 - They filter only forwarded packets of containers. Connections from and to the host itself, such as SSH, stay as they are.
 - Connections inside one bridge are filtered only after `modprobe br_netfilter`, with net.bridge.bridge-nf-call-iptables = 1.
-- The sets contain the addresses that the containers have now. Create the rules again after a container was started or replaced.
-- Outside addresses are the newest ones that were seen. The addresses behind a DNS name can change.";
+- The rules go stale when addresses change. The sets contain the addresses that the containers have now, and the newest ones
+  that were seen outside. Create the rules again after a container was started or replaced, or a DNS name has got a new address.
+- scope can miss UDP, and sees no other protocols except TCP. ICMP is always allowed.";
+
+/// What the rules do with a packet that belongs to no relation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// They count it, log it, and let it pass.
+    Log,
+    /// They count it, log it, and drop it.
+    Drop,
+}
+
+impl Verdict {
+    fn note(self) -> &'static str {
+        match self {
+            Self::Log => {
+                "They block nothing: they count other packets, and log them for `journalctl -k`. --enforce makes them drop these."
+            }
+            Self::Drop => "They DROP all other packets of containers, count them, and log them for `journalctl -k`.",
+        }
+    }
+
+    /// The chain for the packets without a relation. Each verdict ends the table, so a packet is counted once.
+    fn chain(self) -> String {
+        let log = "limit rate 10/minute burst 20 packets log prefix \"scope policy: \"";
+        let verdict = if self == Self::Drop { "drop" } else { "accept" };
+        format!("\n\tchain unseen {{\n\t\t{log}\n\t\tcounter {verdict}\n\t}}")
+    }
+}
 
 /// The first command lets the second one succeed if the table does not exist. `nft -f` applies a whole file at once.
 const TABLE_START: &str = "
@@ -38,18 +66,17 @@ const CHAIN_START: &str = "
 \tchain forward {
 \t\ttype filter hook forward priority filter - 1; policy accept;
 \t\tct state established,related accept
-\t\ticmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
+\t\tmeta l4proto { icmp, ipv6-icmp } accept
 \t\t# The container runtime asks DNS servers for its containers, so these requests may have no relation.
 \t\tip saddr @containers_v4 meta l4proto { tcp, udp } th dport 53 accept
 \t\tip6 saddr @containers_v6 meta l4proto { tcp, udp } th dport 53 accept
 ";
 
 const CHAIN_END: &str = "
-\t\t# To try the rules first, replace `drop` by `log`.
-\t\tip saddr @containers_v4 counter drop
-\t\tip daddr @containers_v4 counter drop
-\t\tip6 saddr @containers_v6 counter drop
-\t\tip6 daddr @containers_v6 counter drop
+\t\tip saddr @containers_v4 goto unseen
+\t\tip daddr @containers_v4 goto unseen
+\t\tip6 saddr @containers_v6 goto unseen
+\t\tip6 daddr @containers_v6 goto unseen
 \t}
 }";
 
@@ -69,13 +96,22 @@ const FAMILIES: [Family; 2] = [
 /// The rules for the containers of one host, as a file for `nft -f`. A file is for one host only, because the containers of different
 /// hosts have the same addresses.
 #[must_use]
-pub fn nftables(evidence: &Evidence, seen_by: &HostRelations<'_>, internet: &InternetAddresses) -> String {
-    let (host, workloads, relations) = (seen_by.graph.name(), Workloads::of(seen_by.graph), seen_by.ordered());
-    let mut text = PolicyText::new(&format!("Rules of nftables for the containers of {host}."), evidence, NOTES);
+pub fn nftables(
+    evidence: &Evidence,
+    seen_by: &HostRelations<'_>,
+    internet: &InternetAddresses,
+    verdict: Verdict,
+) -> String {
+    let (host, workloads, mut relations) = (seen_by.graph.name(), Workloads::of(seen_by.graph), seen_by.ordered());
+    relations.retain(|seen| !seen.is_over_loopback());
+    let title = format!("Rules of nftables for the containers of {host}. They allow the connections that were seen.");
+    let mut text = PolicyText::new(&title, evidence, &format!("{}\n{NOTES}", verdict.note()));
+    seen_by.write_warnings(&mut text);
     let table =
         Table { host, sets: set_names(&workloads), workloads: &workloads, visitors: visitors(&relations, internet) };
     text.line(TABLE_START);
     table.write_sets(&mut text);
+    text.line(&verdict.chain());
     text.line(CHAIN_START);
     let has_container =
         |seen: &&SeenRelation| [&seen.key.client, &seen.key.server].iter().any(|end| is_container_of(host, end));
@@ -124,7 +160,7 @@ type Visitors<'a> = BTreeMap<(&'a End, Protocol, u16), BTreeSet<IpAddr>>;
 
 struct Table<'a> {
     host: &'a str,
-    workloads: &'a Workloads,
+    workloads: &'a Workloads<'a>,
     /// The names of the sets, without the suffix of their family.
     sets: BTreeMap<&'a End, String>,
     visitors: Visitors<'a>,
@@ -166,8 +202,9 @@ impl Table<'_> {
         if key.protocol == Protocol::Other || key.port == 0 {
             return Err(NoRule::NoPort);
         }
-        // Another host translates its published port only after the packet has left this host.
-        let port = seen.published_port.filter(|_| key.server.host != self.host).unwrap_or(key.port);
+        // Another host translates its published port only after the packet has left this host. The client can use both ports.
+        let published = seen.published_port.filter(|port| key.server.host != self.host && *port != key.port);
+        let port = published.map_or_else(|| key.port.to_string(), |port| format!("{{ {}, {port} }}", key.port));
         let rule = |family: &Family| {
             let (from, to, ip) = (client.expression(family)?, server.expression(family)?, family.header);
             Some(format!("\t\t{ip} saddr {from} {ip} daddr {to} {} dport {port} accept", key.protocol.as_str()))
@@ -234,7 +271,7 @@ fn visitors<'a>(relations: &[&'a SeenRelation], internet: &InternetAddresses) ->
 }
 
 /// A unique name for each workload that has addresses. The prefix keeps it apart from the keywords of nftables.
-fn set_names(workloads: &Workloads) -> BTreeMap<&End, String> {
+fn set_names<'a>(workloads: &'a Workloads<'_>) -> BTreeMap<&'a End, String> {
     let mut counts = BTreeMap::<String, usize>::new();
     let mut unique = |end: &End| {
         let name: String = identifier(&end.to_string()).chars().take(NAME_CHARS_MAX).collect();

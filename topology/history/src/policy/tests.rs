@@ -1,12 +1,19 @@
+mod compose;
+
 use std::net::IpAddr;
 
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Container, ContainerState, Fact, Host, Port, Protocol};
+use topology::model::fact::{
+    Container, ContainerState, Fact, Host, InterfaceAddress, Listener, ListenerKey, Namespace, Port, ProbeStatus,
+    Process, Protocol, SourceState, SourceStatus,
+};
 use topology::model::graph::FactChange;
-use topology::{Cluster, ContainerId, HostId, Timestamp};
+use topology::{Cluster, ContainerId, HostId, Netns, ProcessId, Timestamp};
 
 use super::*;
 use crate::relations::{End, EndKind, RelationKey};
+
+const SINCE: Timestamp = Timestamp(1_795_339_800_000);
 
 /// A container of Compose with the address 172.18.0.`number`.
 fn service(project: &str, name: &str, number: u8) -> Container {
@@ -17,6 +24,11 @@ fn service(project: &str, name: &str, number: u8) -> Container {
         networks: [("default".to_owned(), vec![IpAddr::from([172, 18, 0, number])])].into(),
         ..Container::new(ContainerId::new(&format!("{number:064x}")).unwrap())
     }
+}
+
+fn published(mut container: Container, at: &str, container_port: u16) -> Container {
+    container.ports.push(Port { container_port, protocol: Protocol::Tcp, published: at.parse().ok() });
+    container
 }
 
 fn end(kind: EndKind, host: &str, name: &str) -> End {
@@ -45,28 +57,34 @@ fn seen(client: End, server: End, port: u16, addresses: &[&str]) -> SeenRelation
 }
 
 fn cluster(containers: Vec<Container>) -> Cluster {
-    let host = Fact::Host(Host { name: "alpha".into(), ..Host::default() });
-    let facts = containers.into_iter().map(Fact::Container).chain([host]);
+    cluster_of(containers.into_iter().map(Fact::Container))
+}
+
+/// The host has the bridges 172.18.0.0/16 and 172.19.0.0/16, and eBPF.
+fn cluster_of(facts: impl Iterator<Item = Fact>) -> Cluster {
+    let networks = [18, 19].map(|net| InterfaceAddress::new(format!("br-{net}"), [172, net, 0, 1].into(), 16)).into();
+    let host = Fact::Host(Host { name: "alpha".into(), netns: Some(Netns(1)), networks, ..Host::default() });
+    let ebpf = SourceStatus { state: SourceState::Ok, mode: String::new(), reason: String::new() };
+    let status = Fact::Status(ProbeStatus { sources: [(ProbeStatus::EBPF.to_owned(), ebpf)].into() });
     let mut writer = ClusterWriter::default();
-    writer.apply(&HostId::new("peer-a").unwrap(), facts.map(FactChange::put));
+    writer.apply(&HostId::new("peer-a").unwrap(), [host, status].into_iter().chain(facts).map(FactChange::put));
     writer.cluster()
 }
 
 /// The policies for Compose and for nftables.
 fn policies(cluster: &Cluster, relations: Vec<SeenRelation>, warnings: &[&str]) -> [String; 2] {
     let warnings = warnings.iter().map(|&warning| warning.to_owned()).collect();
-    let evidence = Evidence { since: Timestamp(1_795_339_800_000), warnings };
+    let evidence = Evidence { since: SINCE, until: Timestamp(SINCE.0 + 86_400_000), warnings };
     let hosts = [HostRelations { graph: &cluster.hosts().next().unwrap().1.graph, relations }];
-    [compose(&evidence, &hosts, None), nftables(&evidence, &hosts[0], cluster.internet())]
+    [super::compose(&evidence, &hosts, None), nftables(&evidence, &hosts[0], cluster.internet(), Verdict::Log)]
 }
 
 fn shop() -> (Cluster, Vec<SeenRelation>) {
-    let published = Port { container_port: 80, protocol: Protocol::Tcp, published: "0.0.0.0:8080".parse().ok() };
     let (api, mut db) = (service("shop", "api", 3), service("shop", "db", 4));
     db.networks.insert("six".into(), vec!["fd00::4".parse().unwrap()]);
     let in_mode = |container, network_mode: String| Container { network_mode, networks: [].into(), ..container };
     let containers = vec![
-        Container { ports: vec![published], ..service("shop", "web", 2) },
+        published(service("shop", "web", 2), "0.0.0.0:8080", 80),
         in_mode(service("shop", "sidecar", 8), format!("container:{}", api.id)),
         api,
         db,
@@ -100,10 +118,9 @@ fn shop() -> (Cluster, Vec<SeenRelation>) {
 }
 
 #[test]
-fn the_policies_of_a_shop_allow_what_was_seen() {
+fn the_rules_of_a_shop_allow_what_was_seen() {
     let (cluster, relations) = shop();
-    let [compose, nftables] = policies(&cluster, relations, &["beta did not respond"]);
-    insta::assert_snapshot!("compose", compose);
+    let [_, nftables] = policies(&cluster, relations, &["beta did not respond"]);
     insta::assert_snapshot!("nftables", nftables);
 }
 
@@ -117,7 +134,7 @@ fn the_order_of_the_relations_does_not_change_a_policy() {
 #[test]
 fn a_name_cannot_add_lines_to_a_policy() {
     let evil = "x\nflush ruleset\r\u{85}\u{2028}\u{1b}\"}: [";
-    let cluster = cluster(vec![service(evil, evil, 2), service(evil, "true", 3)]);
+    let cluster = cluster(vec![service(evil, evil, 2), published(service(evil, "true", 3), "0.0.0.0:81", 81)]);
     let [client, server] = [evil, "true"].map(|name| End { project: evil.into(), ..here(name) });
     let policies = policies(&cluster, vec![seen(client, server, 80, &[])], &[evil]);
     for line in policies.iter().flat_map(|policy| policy.split('\n')) {
@@ -129,25 +146,13 @@ fn a_name_cannot_add_lines_to_a_policy() {
 }
 
 #[test]
-fn replicas_that_talk_to_each_other_are_in_no_network_that_blocks_them() {
-    let cluster = cluster(vec![service("shop", "api", 2), service("shop", "db", 3)]);
-    let relations = vec![
-        seen(here("shop/api"), here("shop/api"), 7000, &[]),
-        seen(here("shop/api"), here("shop/db"), 5432, &[]),
-        seen(here("shop/api"), end(EndKind::Outside, "", "example.com"), 443, &[]),
-    ];
-    let [compose, _] = policies(&cluster, relations, &[]);
-    assert!(compose.contains("  api:\n    networks: [api_db, api]\n") && !compose.contains("enable_icc"), "{compose}");
-}
-
-#[test]
-fn a_compose_policy_warns_if_it_has_no_project_or_too_many_networks() {
+fn a_policy_warns_if_it_has_no_project_or_its_host_has_no_ebpf() {
     let [empty, _] = policies(&cluster(Vec::new()), Vec::new(), &[]);
-    assert!(empty.contains("# WARNING: no Compose project was found"), "{empty}");
-    let star = cluster((1..=32).map(|number| service("star", &format!("s{number}"), number)).collect());
-    let rays = (2..=32).map(|number| seen(here(&format!("star/s{number}")), here("star/s1"), 80, &[]));
-    let [crowded, _] = policies(&star, rays.collect(), &[]);
-    assert!(crowded.contains("# WARNING: alpha needs 31 networks"), "{crowded}");
+    assert!(empty.contains("# WARNING: no running Compose project was found"), "{empty}");
+    let facts = [Fact::Container(service("shop", "db", 2)), Fact::Status(ProbeStatus::default())];
+    for policy in policies(&cluster_of(facts.into_iter()), Vec::new(), &[]) {
+        assert!(policy.contains("# WARNING: eBPF does not work fully on alpha"), "{policy}");
+    }
 }
 
 #[test]
@@ -163,25 +168,13 @@ fn only_a_port_with_many_clients_in_the_internet_is_opened_to_all() {
 }
 
 #[test]
-fn a_policy_warns_only_if_it_forbids_something_that_was_seen() {
+fn the_rules_warn_only_if_they_forbid_something_that_was_seen() {
     let agent = Container { network_mode: "host".into(), ..service("shop", "agent", 3) };
     let cluster = cluster(vec![service("shop", "db", 2), agent]);
     for (client, warns) in [("shop/agent", false), ("shop/removed", true), ("other/removed", true)] {
-        for policy in policies(&cluster, vec![seen(here(client), here("shop/db"), 5432, &[])], &[]) {
-            assert_eq!(policy.contains(WARNING), warns, "{policy}");
-        }
+        let [_, rules] = policies(&cluster, vec![seen(here(client), here("shop/db"), 5432, &[])], &[]);
+        assert_eq!(rules.contains(WARNING), warns, "{rules}");
     }
-}
-
-#[test]
-fn a_service_in_the_default_bridge_gets_rules_but_no_networks() {
-    let bridged = |container| Container { network_mode: "bridge".into(), ..container };
-    let networks = [("bridge".to_owned(), vec![IpAddr::from([172, 17, 0, 2])])].into();
-    let old = Container { networks, ..bridged(service("shop", "old", 2)) };
-    let cluster = cluster(vec![old, bridged(service("shop", "podman", 3))]);
-    let [compose, rules] = policies(&cluster, vec![seen(here("shop/old"), here("shop/podman"), 80, &[])], &[]);
-    assert!(compose.contains("  old: {}") && compose.contains("  podman:\n    networks: [outside]"), "{compose}");
-    assert!(rules.contains("ip saddr @c_shop_old_v4 ip daddr @c_shop_podman_v4 tcp dport 80 accept"), "{rules}");
 }
 
 #[test]

@@ -17,7 +17,7 @@ impl PolicyText {
     pub(super) fn new(title: &str, evidence: &Evidence, notes: &str) -> Self {
         let mut text = Self::default();
         text.comment("", title);
-        text.comment("", &format!("They allow the connections that scope has seen since {}.", evidence.since));
+        text.comment("", &format!("scope has observed the connections {}.", evidence.period()));
         evidence.warnings.iter().for_each(|warning| text.warning(warning));
         text.line("#");
         notes.lines().for_each(|note| text.comment("", note));
@@ -38,6 +38,14 @@ impl PolicyText {
     /// Adds a warning, which can contain any text.
     pub(super) fn warning(&mut self, text: &str) {
         self.line(&format!("{WARNING}{}", printable(text)));
+    }
+
+    pub(super) fn append(&mut self, lines: &Self) {
+        self.0.push_str(&lines.0);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     pub(super) fn finish(self) -> String {
@@ -70,8 +78,12 @@ pub(super) fn described(seen: &SeenRelation, host: &str) -> String {
         key.protocol.as_str(),
         counted(seen.hours_seen.into(), "hour"),
         counted(seen.connections, "connection"),
-        Timestamp(seen.first_seen.0 - seen.first_seen.0 % 1000),
+        whole_seconds(seen.first_seen),
     )
+}
+
+pub(super) fn whole_seconds(time: Timestamp) -> Timestamp {
+    Timestamp(time.0 - time.0 % 1000)
 }
 
 pub(super) fn counted(number: u64, noun: &str) -> String {

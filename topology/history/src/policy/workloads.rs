@@ -5,54 +5,48 @@ use std::net::IpAddr;
 
 use topology::model::fact::Container;
 use topology::model::graph::HostGraph;
-use topology::model::workload::labels;
 
 use crate::relations::{End, EndKind};
 
-/// The names of the default network in Docker and in podman.
-const DEFAULT_BRIDGES: [&str; 2] = ["bridge", "podman"];
-
 /// All containers with one stable name.
-#[derive(Debug, Default)]
-pub(super) struct Workload {
-    /// Whether it is a service of Compose.
-    pub(super) is_composed: bool,
-    /// Whether it has a published port.
-    pub(super) publishes: bool,
-    pub(super) network: NetworkUse,
+#[derive(Debug)]
+pub(super) struct Workload<'a> {
+    /// At least one. The running ones come first.
+    pub(super) containers: Vec<&'a Container>,
+    /// The workload that has the networks: this one, or the one whose namespace it shares. `None` in the host's network.
+    namespace_owner: Option<End>,
     /// The addresses of its running containers. None of them belongs to the host.
     pub(super) addresses: BTreeSet<IpAddr>,
 }
 
-/// The network namespace that a workload uses.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(super) enum NetworkUse {
-    /// Its own one, which is connected to networks.
-    #[default]
-    Own,
-    /// Its own one in the default network. A service of Compose gets there only with `network_mode: bridge`.
-    DefaultBridge,
-    /// That of another workload.
-    Shared(End),
-    /// That of the host, or one without a network.
-    NoNetworks,
+impl<'a> Workload<'a> {
+    /// The container that stands for the replicas.
+    pub(super) fn first(&self) -> &'a Container {
+        self.containers[0]
+    }
+
+    pub(super) fn running(&self) -> impl Iterator<Item = &'a Container> {
+        self.containers.iter().copied().filter(|container| container.state.is_running())
+    }
 }
 
 /// The workloads of one host.
 #[derive(Debug)]
-pub(super) struct Workloads(pub(super) BTreeMap<End, Workload>);
+pub(super) struct Workloads<'a>(pub(super) BTreeMap<End, Workload<'a>>);
 
-impl Workloads {
-    pub(super) fn of(graph: &HostGraph) -> Self {
+impl<'a> Workloads<'a> {
+    pub(super) fn of(graph: &'a HostGraph) -> Self {
         let is_of_host = |address: &IpAddr| graph.host.networks.iter().any(|own| own.address == *address);
-        let mut workloads = BTreeMap::<End, Workload>::new();
-        for container in graph.containers.values() {
-            let end = End::of_container(graph.name(), container);
-            let is_composed = container.labels.get(labels::COMPOSE_PROJECT) == Some(&end.project);
-            let workload = workloads.entry(end).or_default();
-            workload.is_composed |= is_composed;
-            workload.publishes |= container.ports.iter().any(|port| port.published.is_some());
-            workload.network = network_use(graph, container, is_composed);
+        let stopped = graph.containers.values().filter(|it| !it.state.is_running()).map(|it| (&**it, &**it));
+        let mut workloads = BTreeMap::new();
+        for (container, owner) in graph.namespace_owners().into_iter().chain(stopped) {
+            let has_networks = !(owner.is_in_host_network() || owner.id.is_service());
+            let workload = workloads.entry(End::of_container(graph.name(), container)).or_insert_with(|| Workload {
+                containers: Vec::new(),
+                namespace_owner: has_networks.then(|| End::of_container(graph.name(), owner)),
+                addresses: BTreeSet::new(),
+            });
+            workload.containers.push(container);
             if container.state.is_running() {
                 workload.addresses.extend(container.networks.values().flatten().filter(|it| !is_of_host(it)));
             }
@@ -60,33 +54,13 @@ impl Workloads {
         Self(workloads)
     }
 
-    /// The workload whose networks and addresses `end` uses. `None` if `end` is no container of this host, or is in no network.
-    pub(super) fn in_networks(&self, end: &End) -> Option<(&End, &Workload)> {
-        let owner = match &self.0.get(end)?.network {
-            NetworkUse::Shared(owner) => owner,
-            NetworkUse::Own | NetworkUse::DefaultBridge | NetworkUse::NoNetworks => end,
-        };
-        let has_addresses =
-            |workload: &Workload| matches!(workload.network, NetworkUse::Own | NetworkUse::DefaultBridge);
-        self.0.get_key_value(owner).filter(|(_, workload)| has_addresses(workload))
+    /// The workload whose networks and addresses `end` uses. `None` if `end` is no container of this host, or is in the host's network.
+    pub(super) fn in_networks(&self, end: &End) -> Option<(&End, &Workload<'a>)> {
+        self.0.get_key_value(self.0.get(end)?.namespace_owner.as_ref()?)
     }
 }
 
 /// Whether `end` is a container of this host, now or in the past.
 pub(super) fn is_container_of(host: &str, end: &End) -> bool {
     end.host == host && matches!(end.kind, EndKind::Service | EndKind::Container | EndKind::Image)
-}
-
-fn network_use(graph: &HostGraph, container: &Container, is_composed: bool) -> NetworkUse {
-    let Some(owner) = container.network_mode.strip_prefix("container:") else {
-        // podman reports the mode `bridge` for the networks of a project too.
-        let is_in_default = container.networks.keys().all(|name| DEFAULT_BRIDGES.contains(&name.as_str()));
-        return match container.network_mode.as_str() {
-            "host" | "none" => NetworkUse::NoNetworks,
-            "bridge" | "default" if is_composed && is_in_default => NetworkUse::DefaultBridge,
-            _ => NetworkUse::Own,
-        };
-    };
-    let owner = graph.containers.values().find(|other| other.id.as_str() == owner || other.name == owner);
-    owner.map_or(NetworkUse::NoNetworks, |owner| NetworkUse::Shared(End::of_container(graph.name(), owner)))
 }
