@@ -8,7 +8,8 @@
 //!
 //! If both ends are covered, the direction is unknown, and the connection is left out. If no end is covered, this end is the
 //! client, but only if the kernel can have chosen its port. Otherwise it may belong to a server that no longer listens.
-//! It never matters which port is the lower one.
+//! If the kernel can have chosen both ports, an ended or closing connection is left out too, because no scan may have seen its
+//! listener. An example is a transfer of passive FTP. It never matters which port is the lower one.
 
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -96,10 +97,14 @@ impl DirectionClassifier {
         remote_is_here: bool,
         ephemeral: &RangeInclusive<u16>,
     ) -> Option<Direction> {
+        let is_client_port = ephemeral.contains(&local.port()) && !ephemeral.contains(&remote.port());
+        self.recently_listening_ends(local, remote, remote_is_here).direction(is_client_port)
+    }
+
+    fn recently_listening_ends(&self, local: SocketAddr, remote: SocketAddr, remote_is_here: bool) -> ListeningEnds {
         let ends = |age_max| self.listening_ends(local, remote, remote_is_here || remote.ip().is_loopback(), age_max);
         let now = ends(0);
-        let ends = if now == ListeningEnds::NEITHER { ends(REMEMBER_SCANS) } else { now };
-        ends.direction(ephemeral.contains(&local.port()))
+        if now == ListeningEnds::NEITHER { ends(REMEMBER_SCANS) } else { now }
     }
 
     fn note(&mut self, listeners: &[InetSocket]) {
@@ -122,13 +127,21 @@ impl DirectionClassifier {
         let remote_is_here = remote.ip().is_loopback() || here.contains(&remote.ip());
         let by_open_listeners =
             self.listening_ends(local, remote, remote_is_here, 0).direction(ephemeral.contains(&local.port()));
+        let by_recent_listeners = || match socket.state {
+            SocketState::FinWait1 | SocketState::Closing | SocketState::LastAck => {
+                self.direction_of_ended(local, remote, remote_is_here, ephemeral)
+            }
+            _ => {
+                self.recently_listening_ends(local, remote, remote_is_here).direction(ephemeral.contains(&local.port()))
+            }
+        };
         let direction = socket
             .direction
             .or_else(|| self.held.get(&(local, remote)).map(|held| held.direction))
             // After a long pause, conntrack regards the sender of the next packet as the client. So we do not ask
             // conntrack if the listeners show that this end is the client.
             .or_else(|| (by_open_listeners != Some(Direction::Outgoing)).then(|| tracked(socket))?)
-            .or_else(|| self.direction_of_ended(local, remote, remote_is_here, ephemeral))?;
+            .or_else(by_recent_listeners)?;
         if Some(direction) != by_open_listeners
             && (self.held.len() < HELD_MAX || self.held.contains_key(&(local, remote)))
         {
@@ -289,6 +302,16 @@ mod tests {
         ];
         for (connection, want) in cases {
             assert_eq!(directions(&mut DirectionClassifier::default(), &[], &[connection]), [want], "{connection}");
+        }
+    }
+
+    #[test]
+    fn a_closing_connection_between_two_ephemeral_ports_needs_a_listener() {
+        for (ends, want) in [("10.0.0.1:40000 10.0.0.2:443", OUTGOING), ("10.0.0.1:40000 10.0.0.2:50000", None)] {
+            let socket = InetSocket { state: SocketState::FinWait1, ..connection(ends) };
+            let mut classifier = DirectionClassifier::default();
+            assert_eq!(classifier.classify(&[], &[socket], &RANGE, |_| None)[0].direction, want, "{ends}");
+            assert_eq!(classifier.direction_of_ended(socket.local, socket.remote, false, &RANGE), want, "{ends}");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Stores the sockets of a namespace between two scans. So a scan reads only the sockets that may have changed.
 
+use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
@@ -191,7 +192,7 @@ impl CachedTcpConnections {
                 let mut refreshed = self.sockets.to_vec();
                 if sock_diag::refresh(&mut refreshed).is_ok() {
                     self.read_at = Some(here.now);
-                    return Ok(replace(&mut self.sockets, refreshed));
+                    return Ok(self.store(refreshed, listeners));
                 }
             }
         }
@@ -214,7 +215,15 @@ impl CachedTcpConnections {
         (self.looked_at, self.read_at) = (Some(here.now), Some(here.now));
         self.extent = extent;
         self.ephemeral = ephemeral(here.proc_root);
-        Ok(replace(&mut self.sockets, sockets))
+        Ok(self.store(sockets, listeners))
+    }
+
+    /// Replaces the connections. A socket with the port of a server needs a second reading to count as a client.
+    fn store(&mut self, mut sockets: Vec<InetSocket>, listeners: &[InetSocket]) -> SocketDifference {
+        let listening: HashSet<u16> = listeners.iter().map(|listener| listener.local.port()).collect();
+        let is_of_server = |port| !self.ephemeral.contains(&port) || listening.contains(&port);
+        sock_diag::confirm_clients(&mut sockets, |socket| is_of_server(socket.local.port()));
+        replace(&mut self.sockets, sockets)
     }
 
     /// Whether the counters show that the sockets are the same as in the last dump.

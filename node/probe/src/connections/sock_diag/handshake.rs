@@ -3,7 +3,8 @@
 //! The kernel counts the acknowledged sequence numbers of a socket (`tcpi_bytes_acked`). A SYN and a FIN take one sequence
 //! number each. A socket that called `connect` has sent its SYN itself, so this counter is one higher than its acknowledged
 //! data. A socket that `accept` returns is created after the handshake, so its counter has only data. This holds for
-//! connections of any age, and needs no further request to the kernel.
+//! connections of any age. A server that closes while the kernel reads it can look like a client, see
+//! [`confirm_clients`](super::confirm_clients).
 
 use topology::model::fact::Direction;
 

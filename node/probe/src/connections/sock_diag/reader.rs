@@ -1,6 +1,7 @@
 //! Requests sockets from the kernel: dumps of many sockets, and look-ups of single connections.
 
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
+use topology::model::fact::Direction;
 
 use super::message::parse_responses;
 use super::request::look_up;
@@ -28,22 +29,55 @@ pub fn dump(wanted: SocketQuery, limit: usize, sockets: &mut Vec<InetSocket>) ->
 /// # Errors
 /// [`NetlinkError`]. Some of the figures may already be updated then.
 pub fn refresh(connections: &mut [InetSocket]) -> Result<usize, NetlinkError> {
-    let mut netlink = NetlinkSocket::open(NETLINK_SOCK_DIAG)?;
     let mut refreshed = 0;
-    let mut open: Vec<&mut InetSocket> = connections.iter_mut().filter(|socket| socket.is_open()).collect();
-    for batch in open.chunks_mut(BATCH) {
-        refreshed += refresh_batch(&mut netlink, batch)?;
-    }
+    look_up_each(connections.iter_mut().filter(|socket| socket.is_open()).collect(), |asked, found| {
+        asked.figures = found.figures;
+        asked.direction = asked.direction.or(found.direction);
+        refreshed += 1;
+    })?;
     Ok(refreshed)
 }
 
-fn refresh_batch(netlink: &mut NetlinkSocket, batch: &mut [&mut InetSocket]) -> Result<usize, NetlinkError> {
+/// Reads the sockets again that count as clients, and for which `is_doubtful` is true. Removes their direction unless
+/// they still have the same state.
+///
+/// The kernel reads the state of a socket before its counters. If a server closes in between, its acknowledged FIN looks like
+/// a SYN. A socket never returns to an earlier state. So the same state in a later reading proves that this has not happened.
+pub fn confirm_clients(connections: &mut [InetSocket], is_doubtful: impl Fn(&InetSocket) -> bool) {
+    let mut doubtful: Vec<_> =
+        connections.iter_mut().filter(|it| it.direction == Some(Direction::Outgoing) && is_doubtful(it)).collect();
+    doubtful.iter_mut().for_each(|socket| socket.direction = None);
+    // After an error, the remaining sockets have no direction.
+    let _ = look_up_each(doubtful, |asked, found| {
+        if asked.state == found.state && found.direction != Some(Direction::Incoming) {
+            asked.direction = Some(Direction::Outgoing);
+        }
+    });
+}
+
+/// Looks up each connection. Calls `take` with the connection and the response, if its socket still exists.
+fn look_up_each(
+    mut connections: Vec<&mut InetSocket>,
+    mut take: impl FnMut(&mut InetSocket, InetSocket),
+) -> Result<(), NetlinkError> {
+    if connections.is_empty() {
+        return Ok(());
+    }
+    let mut netlink = NetlinkSocket::open(NETLINK_SOCK_DIAG)?;
+    connections.chunks_mut(BATCH).try_for_each(|batch| look_up_batch(&mut netlink, batch, &mut take))
+}
+
+fn look_up_batch(
+    netlink: &mut NetlinkSocket,
+    batch: &mut [&mut InetSocket],
+    mut take: impl FnMut(&mut InetSocket, InetSocket),
+) -> Result<(), NetlinkError> {
     let mut requests = Vec::new();
     for (number, connection) in (0..).zip(&*batch) {
         look_up(number, connection, &mut requests);
     }
     netlink.send(&requests)?;
-    let (mut responded, mut refreshed) = (0, 0);
+    let mut responded = 0;
     while responded < batch.len() {
         parse_responses(netlink.receive()?.bytes, |number, found| {
             let asked = batch.get_mut(number as usize);
@@ -52,11 +86,9 @@ fn refresh_batch(netlink: &mut NetlinkSocket, batch: &mut [&mut InetSocket]) -> 
             // If the connection has ended, the kernel returns a newer connection with the same addresses, or else the
             // listener. The cookie shows that it is another socket.
             if asked.cookie == found.cookie && found.figures.is_some() {
-                asked.figures = found.figures;
-                asked.direction = asked.direction.or(found.direction);
-                refreshed += 1;
+                take(asked, found);
             }
         })?;
     }
-    Ok(refreshed)
+    Ok(())
 }

@@ -490,3 +490,49 @@ fn a_mounted_namespace_without_sockets_is_scanned_until_its_file_is_removed() {
         assert!(!is_scanned(3));
     });
 }
+
+#[test]
+fn a_server_that_closes_first_never_counts_as_a_client() {
+    let mut scanner = isolated_scanner();
+    scanner.include_closed(false);
+    std::fs::write("/proc/sys/net/ipv4/tcp_max_tw_buckets", "0").unwrap();
+    let listener = TcpListener::bind("127.0.0.1:80").unwrap();
+    let connect_often = || {
+        for _ in 0..1000 {
+            let connect = |_| (TcpStream::connect("127.0.0.1:80").unwrap(), listener.accept().unwrap().0);
+            let (clients, servers): (Vec<_>, Vec<_>) = (0..100).map(connect).unzip();
+            drop(servers);
+            drop(clients);
+        }
+    };
+    let (mut classifier, mut reversed) = (DirectionClassifier::default(), Vec::new());
+    std::thread::scope(|scope| {
+        let traffic = scope.spawn(connect_often);
+        while !traffic.is_finished() {
+            let scan = scanner.scan(&NetnsProcesses::new(), Instant::now()).namespaces.remove(0);
+            let is_reversed = |it: &DirectedConnection| {
+                it.direction == Some(if it.local.port() == 80 { Direction::Outgoing } else { Direction::Incoming })
+            };
+            let connections = classifier.classify(&scan.listeners, &scan.connections, &scan.ephemeral, |_| None);
+            reversed.extend(connections.into_iter().filter(is_reversed));
+        }
+    });
+    assert_eq!(reversed, []);
+}
+
+#[test]
+fn a_second_reading_confirms_only_a_real_client() {
+    enter_new_netns();
+    let trio = trio(Ipv4Addr::LOCALHOST);
+    let mut sockets = Vec::new();
+    sock_diag::dump(SocketQuery::Connections { figures: true, includes_closed: false }, 2, &mut sockets).unwrap();
+    sockets.sort_by_key(|socket| socket.direction);
+    let mut confirmed = || {
+        sockets.iter_mut().for_each(|socket| socket.direction = Some(Direction::Outgoing));
+        sock_diag::confirm_clients(&mut sockets, |_| true);
+        sockets.iter().map(|socket| socket.direction).collect::<Vec<_>>()
+    };
+    assert_eq!(confirmed(), [None, Some(Direction::Outgoing)]);
+    drop(trio.server);
+    assert_eq!(confirmed()[0], None, "the server has closed since the first reading");
+}
