@@ -140,6 +140,8 @@ pub struct UdpFlow {
     pub translated_client: SocketAddr,
     /// Whether the server responded.
     pub has_reply: bool,
+    /// Whether the traffic went on after the first response.
+    pub is_stream: bool,
 }
 
 /// The source that reports ended connections.

@@ -266,8 +266,9 @@ impl Tracker {
         }
         self.open_reported_at = Some(now);
         let listed = self.namespaces.values().flat_map(|namespace| namespace.connections.values());
-        let counted = listed.map(|connection| &connection.counted).chain(self.udp_flows.values());
-        counted.filter(|counted| counted.is_open).for_each(|counted| self.flows.note_open(counted));
+        let open = listed.map(|connection| &connection.counted).filter(|counted| counted.is_open);
+        // Short sockets with one port share an entry of conntrack, so a finished exchange counts as use while it is listed.
+        open.chain(self.udp_flows.values()).for_each(|counted| self.flows.note_open(counted));
     }
 
     /// Gives the flows of each ended process to the successor of that process, see [`Ancestry`].

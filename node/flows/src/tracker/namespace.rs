@@ -173,6 +173,12 @@ impl NamespaceSockets {
         exact.or_else(|| on_port().find(|(bound, _)| bound.ip().is_unspecified())).and_then(|(_, owner)| *owner)
     }
 
+    /// Whether a UDP socket is open that can send from `local` to `remote`.
+    pub(super) fn has_udp_socket(&self, local: SocketAddr, remote: SocketAddr) -> bool {
+        let connected = self.connections.get(&SocketKey::Addresses(Protocol::Udp, local, remote));
+        connected.is_some_and(|it| it.counted.is_open) || self.unconnected.iter().any(|it| it.0.port() == local.port())
+    }
+
     /// Removes and returns the connections that were open and are not open in `snapshot`. Also removes connections that
     /// were closed at least [`END_REPORT_WAIT`] ago, unless `snapshot` still lists them as closed (`TIME_WAIT`).
     pub(super) fn take_closed(

@@ -836,6 +836,7 @@ fn udp_flows_without_a_connected_socket_come_from_conntrack() {
         server: at(server),
         translated_client: at(client),
         has_reply,
+        is_stream: false,
     };
     let dns = tracked("172.17.0.2:5000", "10.0.0.1:53", true);
     let sockets: &[(Netns, &str)] = &[(WEB, "udp 7 *:5000"), (HOST, "udp 9 *:53")];
@@ -848,8 +849,8 @@ fn udp_flows_without_a_connected_socket_come_from_conntrack() {
     world.full_round(1.0, &[], vec![], Some(vec![dns, tracked("172.17.0.2:5001", "10.0.0.1:53", true)]));
     world.expect(
         "7.70/outgoing/udp/10.0.0.1/53 1/1
-         9.90/incoming/udp/172.17.0.2/53 2/2
-         net.2/outgoing/udp/10.0.0.1/53 1/1",
+         9.90/incoming/udp/172.17.0.2/53 1/2
+         net.2/outgoing/udp/10.0.0.1/53 0/1",
     );
     world.full_round(2.0, &[], vec![], Some(Vec::new()));
     assert!(world.flows().lines().all(|line| line.contains(" 0/")), "{}", world.flows());

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 
 use topology::Netns;
-use topology::model::fact::{Direction, Evidence, FlowOwner};
+use topology::model::fact::{Direction, Evidence, FlowOwner, Protocol};
 
 use super::flow_table::CountedConnection;
 use super::open::translation;
@@ -76,7 +76,7 @@ impl Tracker {
             return None;
         }
         let user = previous.filter(|_| end.owner.is_none()).map_or(flow.owner, |previous| previous.user);
-        let counted = CountedConnection { flow, user, info: TcpInfo::default(), is_open: true };
+        let counted = CountedConnection { flow, user, info: TcpInfo::default(), is_open: end.is_open };
         match &previous {
             Some(previous) => self.flows.replace(previous, &counted, None),
             None => {
@@ -89,6 +89,11 @@ impl Tracker {
 
     /// The ends of a flow that are in namespaces of this host, each with the process that has the socket.
     fn ends_on_this_host(&self, flow: &UdpFlow, owners: &AddressOwners) -> Vec<(Netns, SocketEnd)> {
+        // Conntrack lists a finished exchange, such as a DNS query, for half a minute or more.
+        let is_open = match owners.find(flow.client.ip()).and_then(|netns| self.namespaces.get(&netns)) {
+            Some(namespace) if flow.protocol == Protocol::Udp => namespace.has_udp_socket(flow.client, flow.requested),
+            _ => flow.is_stream || !flow.has_reply,
+        };
         let end = |direction, local: SocketAddr, remote| {
             let netns = owners.find(local.ip())?;
             let namespace = self.namespaces.get(&netns)?;
@@ -98,7 +103,7 @@ impl Tracker {
                 Direction::Outgoing => namespace.unconnected(local).or_else(listening),
             };
             let (cookie, protocol) = (None, flow.protocol);
-            Some((netns, SocketEnd { cookie, protocol, direction, local, remote, owner, is_open: true, info: None }))
+            Some((netns, SocketEnd { cookie, protocol, direction, local, remote, owner, is_open, info: None }))
         };
         let server = end(Direction::Incoming, flow.server, flow.translated_client);
         // If the server did not respond, and no process on this host receives the datagrams, there may be no server. Such a

@@ -212,6 +212,7 @@ fn udp_flow(entry: &ConntrackEntry) -> UdpFlow {
         server: entry.reply.source,
         translated_client: entry.reply.destination,
         has_reply: entry.replied,
+        is_stream: entry.assured,
     }
 }
 

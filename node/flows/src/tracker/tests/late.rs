@@ -11,7 +11,15 @@ fn to_server() -> (SocketAddr, AddressTranslation) {
 
 fn udp(client: &str, server: &str) -> UdpFlow {
     let (client, server) = (at(client), at(server));
-    UdpFlow { protocol: Protocol::Udp, client, requested: server, server, translated_client: client, has_reply: true }
+    UdpFlow {
+        protocol: Protocol::Udp,
+        client,
+        requested: server,
+        server,
+        translated_client: client,
+        has_reply: true,
+        is_stream: false,
+    }
 }
 
 #[test]
@@ -77,7 +85,16 @@ fn a_udp_flow_keeps_its_process_when_its_socket_is_closed() {
     let want = "7.70/outgoing/udp/10.0.0.1/53 1/1\nnet.1/incoming/udp/172.17.0.2/53 1/1";
     world.expect(want);
     world.full_round(1.0, &[(WEB, "")], vec![], Some(vec![dns]));
-    world.expect(want);
+    world.expect(&want.replace("1/1", "0/1"));
+}
+
+#[test]
+fn a_udp_exchange_with_a_client_elsewhere_is_open_only_if_it_goes_on() {
+    let (query, mut world) = (udp("10.9.9.9:5000", "10.0.0.1:53"), World::new(EndSource::Ebpf));
+    world.full_round(0.0, &[(HOST, "udp 9 *:53")], vec![], Some(vec![query]));
+    world.expect("9.90/incoming/udp/10.9.9.9/53 0/1");
+    world.full_round(2.0, &[], vec![], Some(vec![UdpFlow { is_stream: true, ..query }]));
+    world.expect("9.90/incoming/udp/10.9.9.9/53 1/1");
 }
 
 #[test]
@@ -85,7 +102,7 @@ fn a_connected_udp_socket_replaces_its_flow_in_conntrack() {
     let dns = udp("172.17.0.2:5000", "10.9.9.9:53");
     let mut world = World::new(EndSource::Ebpf);
     world.full_round(0.0, &[(WEB, "")], vec![], Some(vec![dns]));
-    world.expect("net.2/outgoing/udp/10.9.9.9/53 1/1");
+    world.expect("net.2/outgoing/udp/10.9.9.9/53 0/1");
     let connected = &[(WEB, "udp 7 172.17.0.2:5000 > 10.9.9.9:53")];
     world.full_round(1.0, connected, vec![], Some(vec![dns]));
     world.expect("7.70/outgoing/udp/10.9.9.9/53 1/1");
