@@ -202,6 +202,7 @@ impl DemoHost {
             netns: Some(HOST_NETNS),
             networks: vec![InterfaceAddress::new("eth0", address, 16)],
             omitted_networks: 0,
+            resolvers: Box::default(),
         };
         let works = SourceStatus { state: SourceState::Ok, mode: "demo".into(), reason: String::new() };
         let sources = ["host", "process", "connections", ProbeStatus::EBPF, "docker"];

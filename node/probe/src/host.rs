@@ -3,6 +3,7 @@
 pub(super) mod networks;
 mod os_release;
 mod own_container;
+mod resolvers;
 mod resources;
 
 use std::fs;
@@ -31,7 +32,8 @@ const HOST_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// CPU budget of the probe, as a share of one CPU.
 const BUDGET: f64 = 0.002;
 
-/// Number of rounds after which the values that rarely change are read again: host name, operating system, CPUs and memory size.
+/// Number of rounds after which the values that rarely change are read again: host name, operating system, CPUs, memory size
+/// and DNS servers.
 const RELEASE_ROUNDS: u32 = 30;
 
 /// Pid of the host's first process, which is in the host's own namespaces.
@@ -184,6 +186,7 @@ impl HostProbe {
             netns: host_netns(proc_root),
             networks: std::mem::take(&mut self.host.networks),
             omitted_networks: self.host.omitted_networks,
+            resolvers: resolvers::read().into(),
         };
     }
 

@@ -4,8 +4,8 @@
 //! - on the client's own host: loopback addresses in the client's network namespace, addresses of containers, published
 //!   ports, ports of the host itself
 //! - on the other hosts of the cluster
-//! - outside the cluster: a known service (by DNS name or network), an unknown machine in a known or private network,
-//!   or the Internet
+//! - outside the cluster: a known service (by DNS name or network), a DNS resolver, an unknown machine in a known or private
+//!   network, or the Internet
 //!
 //! A [aggregate](crate::cluster::aggregates) of flows always leads to the Internet.
 //!
@@ -72,10 +72,13 @@ use crate::model::address;
 use crate::model::fact::{Direction, Flow, InterfaceAddress, Protocol};
 use crate::model::graph::HostGraph;
 use crate::model::id::{ContainerId, HostId, Netns, ProcessId};
-use crate::model::services::ServiceCatalog;
+use crate::model::services::{Service, ServiceCatalog};
 use address_index::AddressHolder;
 use edge_list::NextEdge;
 use owner_changes::may_be_older;
+
+/// The ports of DNS, and of DNS over TLS.
+const DNS_PORTS: [u16; 2] = [53, 853];
 
 /// An edge between two endpoints, as one flow reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -311,6 +314,11 @@ impl<'a> FlowResolver<'a> {
             AddressHolder::Several => return None,
             AddressHolder::Nobody => self.outside(to, Some(flow.netns))?,
         };
+        // A recursive resolver asks thousands of servers in the Internet, so only the configured ones get a node there.
+        let is_resolver = DNS_PORTS.contains(&port)
+            && (matches!(endpoint, Endpoint::Unknown { .. })
+                || endpoint == Endpoint::Internet && self.graph.host.resolvers.contains(&to));
+        let endpoint = if is_resolver { Endpoint::Service(Arc::new(Service::dns_resolver(to))) } else { endpoint };
         Some(FoundServer::outside(endpoint, port))
     }
 

@@ -184,6 +184,7 @@ impl SyntheticHost {
                 InterfaceAddress::new("docker0", ip(172, 17, 0, 1), 16),
             ],
             omitted_networks: 0,
+            resolvers: Box::default(),
         }
     }
 

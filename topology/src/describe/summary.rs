@@ -228,6 +228,9 @@ fn of_pseudo(id: &NodeId, host: Option<&Host>) -> Labels {
 }
 
 fn of_service(id: &NodeId, service: &Service) -> Labels {
+    if let Some(address) = service.resolver_address() {
+        return Labels { label: Service::DNS_RESOLVER.to_owned(), minor: address.to_string(), rank: id.to_string() };
+    }
     let minor = service.group.as_deref().unwrap_or_default().to_owned();
     Labels { label: service.name.to_string(), minor, rank: id.to_string() }
 }

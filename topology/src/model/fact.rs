@@ -72,6 +72,9 @@ pub struct Host {
     pub networks: Vec<InterfaceAddress>,
     /// Number of further addresses that did not fit into `networks`.
     pub omitted_networks: usize,
+    /// The DNS servers that the machine uses, including those behind a local cache.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    pub resolvers: Box<[IpAddr]>,
 }
 
 /// An address of an interface, and its network.

@@ -40,6 +40,21 @@ pub struct Service {
     pub group: Option<Arc<str>>,
 }
 
+impl Service {
+    /// The start of the name of a DNS resolver. Its address follows.
+    pub(crate) const DNS_RESOLVER: &str = "DNS resolver";
+
+    pub(crate) fn dns_resolver(address: IpAddr) -> Self {
+        Self { name: format!("{} {address}", Self::DNS_RESOLVER).into(), icon: None, group: None }
+    }
+
+    /// The address, if this service is a DNS resolver that no rule names.
+    #[must_use]
+    pub fn resolver_address(&self) -> Option<IpAddr> {
+        self.name.strip_prefix(Self::DNS_RESOLVER)?.trim_start().parse().ok()
+    }
+}
+
 /// A rule that is not used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("rule {number}: {error}")]

@@ -249,3 +249,26 @@ fn a_process_with_the_name_of_a_service_is_a_separate_node() {
         assert_eq!(view.find(text), Some(id), "{text}");
     }
 }
+
+#[test]
+fn a_dns_server_is_named_if_it_is_private_or_the_host_uses_it() {
+    let mut writer = told(
+        "host a 10.0.0.1/24
+         process 1 app
+         flow 1 -> 10.0.0.254:53/udp
+         flow 1 -> 10.0.0.254:80
+         flow 1 -> 203.0.113.1:53/udp
+         flow 1 -> 203.0.113.2:53/udp",
+        "",
+    );
+    let mut host = (*writer.cluster().host(&peer("a")).expect("a host").graph.host).clone();
+    host.resolvers = [[203, 0, 113, 1].into()].into();
+    writer.apply(&peer("a"), [FactChange::put(Fact::Host(host))]);
+    assert_snapshot!(draw(&writer.cluster(), ViewKind::Hosts, "").split(" circle").next().unwrap_or_default(), @r#"
+    DNS resolver (10.0.0.254) cloud
+    DNS resolver (203.0.113.1) cloud
+    The Internet (Outbound connections) cloud
+    Unknown hosts (10.0.0.0/24) cloud
+    a
+    "#);
+}

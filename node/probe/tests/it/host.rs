@@ -37,7 +37,12 @@ fn a_recorded_host_is_published_once() {
     let mut probe = probe(&debian(), None);
     let now = read_clocks();
     let round = probe.round(now);
-    let told = Host { networks: Vec::new(), scope_version: String::new(), ..host(&round).expect("a fact") };
+    let told = Host {
+        networks: Vec::new(),
+        resolvers: Box::default(),
+        scope_version: String::new(),
+        ..host(&round).expect("a fact")
+    };
     let want = Host {
         name: "larch".to_owned(),
         os: "Debian GNU/Linux 13 (trixie)".to_owned(),

@@ -3,7 +3,7 @@
 //! A flow keeps its edge if none of these has changed:
 //! - the flow itself, its owner, and the DNS names of its remote address
 //! - the endpoints behind its remote address and port, on its own host or on another one
-//! - the addresses and networks of its own host, and the addresses that this host has looked up on others. After such a change,
+//! - the addresses, networks and resolvers of its own host, and the addresses that this host has looked up on others. After such a change,
 //!   all flows of the host are resolved again.
 //!
 //! A flow that had no edge or a doubtful one is always resolved again. A property test checks that the result equals a resolution
@@ -68,7 +68,9 @@ impl<'a> ReusableEdges<'a> {
         (graph, claims): (&'a HostGraph, &'a AddressClaims),
         outdated: &'a OutdatedEdges,
     ) -> Option<Self> {
-        let has_same_layout = !outdated.own.layout && Arc::ptr_eq(&old_graph.namespaces, &graph.namespaces);
+        let has_same_layout = !outdated.own.layout
+            && Arc::ptr_eq(&old_graph.namespaces, &graph.namespaces)
+            && old_graph.host.resolvers == graph.host.resolvers;
         (has_same_layout && !outdated.all).then(|| Self {
             old_graph,
             graph,

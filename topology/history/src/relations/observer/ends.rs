@@ -296,7 +296,10 @@ impl<'a> Search<'a> {
     ) -> Outcome {
         let address = usage.key.remote.to_canonical();
         let is_server = usage.key.direction == Direction::Outgoing;
-        let is_private = matches!(known.remote, Some(Endpoint::Unknown { .. }));
+        let is_private = match &known.remote {
+            Some(Endpoint::Service(service)) => service.resolver_address().is_some() && !self.is_public(address),
+            remote => matches!(remote, Some(Endpoint::Unknown { .. })),
+        };
         ends.origin = if is_private { Origin::PrivateNetwork } else { Origin::Internet };
         let recent = self.recent.get(&place(&ends, usage), self.now);
         let name = self.dns_name(usage, known, recent.as_ref()).filter(|_| is_server);
