@@ -45,6 +45,10 @@ impl FactRandomizer {
                 it.owners = it.owners.into_iter().map(|id| self.process(id)).collect();
                 Fact::Listener(it)
             }
+            Fact::UnixListener(mut it) => {
+                it.owner = self.process(it.owner);
+                Fact::UnixListener(it)
+            }
             Fact::Flow(mut it) => {
                 if let FlowOwner::Process(id) = it.key.owner {
                     it.key.owner = FlowOwner::Process(self.process(id));

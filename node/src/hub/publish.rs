@@ -98,6 +98,10 @@ impl Publisher {
                 listener.owners.iter().for_each(|owner| self.raise(&FactKey::Process(*owner), LISTENERS));
                 LISTENERS
             }
+            (_, Some(Fact::UnixListener(listener))) => {
+                self.raise(&FactKey::Process(listener.owner), LISTENERS);
+                LISTENERS
+            }
             (_, Some(Fact::Flow(flow))) if is_new() => self.priority_of_new_flow(now, uptime, flow),
             _ => Priority::Lazy,
         };

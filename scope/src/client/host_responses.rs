@@ -13,6 +13,7 @@ use api::queries::{Coverage, HostNote, ListedRow, QueryResponse};
 use history::relations::{End, EndKind, RelationKey};
 use serde_json::json;
 use topology::Timestamp;
+use topology::model::fact::Protocol;
 
 use crate::args::{AskArgs, PastTime};
 use crate::client::local_peer;
@@ -176,6 +177,7 @@ pub(crate) fn end_name(end: &End) -> String {
 /// The port of a relation, such as `443/tcp`.
 pub(crate) fn port_name(key: &RelationKey) -> String {
     match key.port {
+        _ if key.protocol == Protocol::Unix => "Unix socket".to_owned(),
         0 => format!("many/{}", key.protocol.as_str()),
         port => format!("{port}/{}", key.protocol.as_str()),
     }

@@ -32,6 +32,9 @@ struct Edge {
     port: Option<u16>,
     #[serde(skip_serializing_if = "Option::is_none")]
     protocol: Option<String>,
+    /// The path of the server's Unix socket.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    socket: Option<String>,
     /// Number of open connections.
     open: Option<u64>,
     /// Bytes per second from the client to the server.
@@ -104,6 +107,7 @@ fn of_container(id: &str, tables: &[ConnectionTable], names: &BTreeMap<String, S
         let edge = Edge {
             port: cell("port").and_then(|port| port.parse().ok()),
             protocol: Some(cell("protocol").unwrap_or("tcp").to_owned()),
+            socket: cell("socket").map(str::to_owned),
             open: number("open"),
             ..Edge::default()
         };
@@ -127,7 +131,7 @@ fn lines(edges: &[Edge]) -> Vec<String> {
         [
             fitted(&edge.client, NAME_COLUMNS_MAX),
             fitted(&edge.server, NAME_COLUMNS_MAX),
-            fitted(&port.unwrap_or_default(), NAME_COLUMNS_MAX),
+            fitted(&edge.socket.clone().or(port).unwrap_or_default(), NAME_COLUMNS_MAX),
             edge.open.map(|open| open.to_string()).unwrap_or_default(),
             rate(edge.sent),
             rate(edge.received),
@@ -191,6 +195,8 @@ mod tests {
             {"id": "outgoing-connections", "topologyId": "", "label": "", "columns": [], "connections": [
                 {"id": "", "labelMinor": "", "nodeId": "out-theinternet", "label": "The Internet",
                  "metadata": [cell("port", "53"), cell("protocol", "udp"), cell("remote", "192.0.2.1"), cell("sent", "10")]},
+                {"id": "", "labelMinor": "", "nodeId": "b;<container>", "label": "db",
+                 "metadata": [cell("port", "0"), cell("protocol", "unix"), cell("socket", "/run/s")]},
             ]},
         ]);
         let edges = of_container("a;<container>", &parsed::<Vec<_>>(&response), &names());
@@ -198,6 +204,7 @@ mod tests {
             "CLIENT   SERVER                    PORT    OPEN  SENT/S  RECEIVED/S",
             "db2/db   db1/web                   80/tcp  2     20 B    10 B",
             "db1/web  The Internet (192.0.2.1)  53/udp        10 B",
+            "db1/web  db2/db                    /run/s",
         ];
         assert_eq!(lines(&edges), want);
     }

@@ -27,6 +27,7 @@ use topology::demo::synthetic::SyntheticHost;
 use topology::model::codec;
 use topology::model::fact::{
     ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, ProbeStatus, RemoteName, SourceState, SourceStatus,
+    UnixListener,
 };
 use topology::model::metrics::MetricSummary;
 use topology::model::services::{RulePattern, ServiceRule};
@@ -212,6 +213,11 @@ fn sample() -> Vec<Fact> {
             names: vec!["api.example.org".to_owned()],
             receivers: Vec::new(),
             reverse: Some("host9.example.org".to_owned()),
+        }),
+        Fact::UnixListener(UnixListener {
+            address: UnixListener::address_of(7),
+            path: "/run/db.sock".to_owned(),
+            owner: topology::ProcessId { pid: 7, start: 70 },
         }),
         Fact::Services(vec![ServiceRule {
             pattern: RulePattern::Suffix("example.org".to_owned()),

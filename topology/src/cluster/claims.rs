@@ -436,7 +436,7 @@ impl AddressClaims {
 }
 
 /// The endpoint for a process id. `None` if the graph has no such process.
-fn process(graph: &HostGraph, id: ProcessId) -> Option<Endpoint> {
+pub(super) fn process(graph: &HostGraph, id: ProcessId) -> Option<Endpoint> {
     graph.processes.get(&id).map(|process| of_process(graph, process))
 }
 

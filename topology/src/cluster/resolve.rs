@@ -7,7 +7,8 @@
 //! - outside the cluster: a known service (by DNS name or network), a DNS resolver, an unknown machine in a known or private
 //!   network, or the Internet
 //!
-//! A [aggregate](crate::cluster::aggregates) of flows always leads to the Internet.
+//! A [aggregate](crate::cluster::aggregates) of flows always leads to the Internet. A flow over a Unix socket leads to the
+//! process that listens on this socket.
 //!
 //! A server's flow has the address of the client. If the client's host reports the connections too, there are two edges
 //! for the same connections. A [`Relation`] joins them.
@@ -67,7 +68,7 @@ pub(crate) use relation::{HostEdges, relations};
 pub(crate) use reuse::{OutdatedEdges, ResolvedFacts, ReusableEdges};
 
 use crate::cluster::aggregates;
-use crate::cluster::claims::{AddressClaims, ClientAddressFilter, Endpoint, ResolvedServer};
+use crate::cluster::claims::{self, AddressClaims, ClientAddressFilter, Endpoint, ResolvedServer};
 use crate::model::address;
 use crate::model::fact::{Direction, Flow, InterfaceAddress, Protocol};
 use crate::model::graph::HostGraph;
@@ -263,6 +264,10 @@ impl<'a> FlowResolver<'a> {
     /// Returns whether the flow may be older than its remote endpoint, and the edge.
     fn edge_of(&mut self, flow: &Flow) -> Option<(bool, Edge)> {
         match flow.key.direction {
+            Direction::Outgoing if flow.key.protocol == Protocol::Unix => {
+                let server = claims::process(self.graph, self.graph.unix_listeners.get(&flow.key.remote)?.owner)?;
+                Some((false, Edge::of(flow, self.own.owner(self.graph, flow)?, server, (None, 0))))
+            }
             Direction::Outgoing => self.outgoing(flow),
             Direction::Incoming => {
                 self.incoming(flow).map(|edge| (may_be_older(flow, &self.graph.peer, &edge.client), edge))

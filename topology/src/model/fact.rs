@@ -6,7 +6,8 @@
 //! separate blocks: see [`crate::model::metrics`]. Only a small summary of them is a fact.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -31,6 +32,8 @@ pub enum Fact {
     Process(Process),
     /// A listening socket.
     Listener(Listener),
+    /// A listening Unix socket of a container, or one that a container uses.
+    UnixListener(UnixListener),
     /// All connections between one local owner and one remote address, with one server port and in one direction.
     Flow(Flow),
     /// The addresses of a network namespace.
@@ -462,19 +465,22 @@ pub enum Protocol {
     Udp,
     /// SCTP.
     Sctp,
+    /// A Unix socket. Its port is 0. Only the client has a flow, see [`UnixListener::address`].
+    Unix,
     /// A protocol that this version does not know.
     #[serde(other)]
     Other,
 }
 
 impl Protocol {
-    /// `tcp`, `udp`, `sctp` or `other`.
+    /// `tcp`, `udp`, `sctp`, `unix` or `other`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Tcp => "tcp",
             Self::Udp => "udp",
             Self::Sctp => "sctp",
+            Self::Unix => "unix",
             Self::Other => "other",
         }
     }
@@ -505,6 +511,49 @@ pub struct Listener {
     /// Processes that hold the socket, sorted. Empty if the probe has no permission to see them.
     #[serde(default)]
     pub owners: Vec<ProcessId>,
+}
+
+/// A listening Unix socket.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnixListener {
+    /// Identifies the socket on its host. The flows of its clients have this remote address. See [`Self::address_of`].
+    pub address: IpAddr,
+    /// The path as the server sees it. An abstract name begins with `@`.
+    pub path: String,
+    /// The process that listens.
+    pub owner: ProcessId,
+}
+
+impl UnixListener {
+    /// Maximum length of a path, in bytes (unix(7)).
+    const PATH_BYTES_MAX: usize = 108;
+
+    /// The address that stands for the Unix socket with this inode. It is from an unused part of the link-local block, so it
+    /// belongs neither to a host nor to the Internet.
+    #[must_use]
+    pub fn address_of(inode: u64) -> IpAddr {
+        Ipv6Addr::from_bits(0xfebf << 112 | u128::from(inode)).into()
+    }
+
+    /// Whether programs outside of `container` can reach this socket of it. True for a relative path if it has any volume.
+    #[must_use]
+    pub fn is_shared_by(&self, container: &Container) -> bool {
+        // `/var/run` is a link to `/run`.
+        fn real(path: &str) -> &Path {
+            Path::new(path.strip_prefix("/var").filter(|rest| Path::new(rest).starts_with("/run")).unwrap_or(path))
+        }
+        if self.path.starts_with('@') {
+            return container.is_in_host_network() || container.network_of().is_some();
+        }
+        let mut volumes = container.mounts.iter().filter(|mount| !mount.source.is_empty() && !mount.read_only);
+        volumes.any(|mount| !self.path.starts_with('/') || real(&self.path).starts_with(real(&mount.target)))
+    }
+
+    /// Applies our limit to the path that a peer sent.
+    pub(crate) fn bounded(mut self) -> Self {
+        self.path.truncate(self.path.floor_char_boundary(Self::PATH_BYTES_MAX));
+        self
+    }
 }
 
 /// The local end of a flow.

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::model::fact::{
-    Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName,
+    Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName, UnixListener,
 };
 use crate::model::id::{ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
@@ -50,6 +50,8 @@ pub struct HostGraph {
     pub processes: FactMap<ProcessId, Process>,
     /// Listening sockets.
     pub listeners: FactMap<ListenerKey, Listener>,
+    /// Listening Unix sockets.
+    pub unix_listeners: FactMap<IpAddr, UnixListener>,
     /// Flows.
     pub flows: FlowTable,
     /// Network namespaces, except the host's own.
@@ -103,6 +105,7 @@ impl HostGraph {
             images: Arc::default(),
             processes: Arc::default(),
             listeners: Arc::default(),
+            unix_listeners: Arc::default(),
             flows: FlowTable::default(),
             namespaces: Arc::default(),
             names: Arc::default(),
@@ -138,6 +141,7 @@ impl HostGraph {
             Fact::Image(it) => put(&mut self.images, it.id.clone(), it),
             Fact::Process(it) => put(&mut self.processes, it.id, it),
             Fact::Listener(it) => put(&mut self.listeners, it.key, it),
+            Fact::UnixListener(it) => put(&mut self.unix_listeners, it.address, it.bounded()),
             Fact::Flow(it) => {
                 flows.push((it.key, Some(it)));
                 false
@@ -161,6 +165,7 @@ impl HostGraph {
             FactKey::Image(id) => remove(&mut self.images, id),
             FactKey::Process(id) => remove(&mut self.processes, id),
             FactKey::Listener(key) => remove(&mut self.listeners, key),
+            FactKey::UnixListener(address) => remove(&mut self.unix_listeners, address),
             FactKey::Flow(key) => {
                 flows.push((*key, None));
                 false
@@ -198,6 +203,14 @@ impl HostGraph {
             let owners = listener.owners.iter().filter_map(|owner| self.processes.get(owner));
             owners.map(move |process| (&listener.key, &**process, self.container_of(process).map(AsRef::as_ref)))
         })
+    }
+
+    /// The path of a Unix socket at which programs outside of a container can reach it.
+    #[must_use]
+    pub fn shared_unix_socket(&self, container: &Container) -> Option<&str> {
+        let is_inside = |id| self.processes.get(id).is_some_and(|it| it.container.as_ref() == Some(&container.id));
+        let shared = self.unix_listeners.values().find(|it| is_inside(&it.owner) && it.is_shared_by(container))?;
+        Some(&shared.path)
     }
 
     /// Name of the host for people: its host name, or its peer id until the name is known.

@@ -21,7 +21,9 @@ pub enum FactKey {
     Process(ProcessId),
     /// A listening socket.
     Listener(ListenerKey),
-    /// A flow.
+    /// A listening Unix socket.
+    UnixListener(IpAddr),
+    /// A flow. Peers that do not know its protocol cannot parse the key, so they only relay the fact.
     Flow(FlowKey),
     /// A network namespace.
     Namespace(Netns),
@@ -45,6 +47,7 @@ impl Fact {
             Self::Image(image) => FactKey::Image(image.id.clone()),
             Self::Process(process) => FactKey::Process(process.id),
             Self::Listener(listener) => FactKey::Listener(listener.key),
+            Self::UnixListener(listener) => FactKey::UnixListener(listener.address),
             Self::Flow(flow) => FactKey::Flow(flow.key),
             Self::Namespace(namespace) => FactKey::Namespace(namespace.netns),
             Self::RemoteName(name) => FactKey::RemoteName(name.address),
@@ -63,6 +66,7 @@ impl fmt::Display for FactKey {
             Self::Services => f.write_str("services"),
             Self::Namespace(netns) => write!(f, "netns/{}", netns.0),
             Self::RemoteName(address) => write!(f, "name/{address}"),
+            Self::UnixListener(address) => write!(f, "unix/{address}"),
             Self::Container(id) => write!(f, "container/{id}"),
             Self::Image(id) => write!(f, "image/{id}"),
             Self::Process(id) => write!(f, "process/{id}"),
@@ -108,6 +112,7 @@ fn parse(text: &str) -> Option<FactKey> {
         "services" if text == "services" => FactKey::Services,
         "netns" => FactKey::Namespace(Netns(rest.parse().ok()?)),
         "name" => FactKey::RemoteName(rest.parse().ok()?),
+        "unix" => FactKey::UnixListener(rest.parse().ok()?),
         "container" => FactKey::Container(ContainerId::new(rest).ok()?),
         "image" => FactKey::Image(ImageId::new(rest).ok()?),
         "process" => FactKey::Process(process(rest)?),
@@ -168,7 +173,7 @@ fn owner(text: &str) -> Option<FlowOwner> {
 }
 
 fn protocol(text: &str) -> Option<Protocol> {
-    [Protocol::Tcp, Protocol::Udp, Protocol::Sctp, Protocol::Other]
+    [Protocol::Tcp, Protocol::Udp, Protocol::Sctp, Protocol::Unix, Protocol::Other]
         .into_iter()
         .find(|protocol| protocol.as_str() == text)
 }
@@ -189,6 +194,8 @@ mod tests {
             "listener/4026531840/tcp/0.0.0.0/80",
             "flow/4711.88301/outgoing/tcp/fe80::1/443",
             "flow/net.4026532000/incoming/udp/10.0.0.2/53",
+            "flow/4711.88301/outgoing/unix/febf::7/0",
+            "unix/febf::7",
             "netns/4026532000",
             "name/2606:2800:220:1::",
             "services",

@@ -31,6 +31,7 @@ impl Redaction {
             // These facts come from the kernel, from DNS and from the settings of a peer.
             Fact::Host(_)
             | Fact::Listener(_)
+            | Fact::UnixListener(_)
             | Fact::Flow(_)
             | Fact::Namespace(_)
             | Fact::RemoteName(_)

@@ -283,3 +283,26 @@ fn a_client_behind_a_proxy_makes_no_second_edge() {
     b circle
     "#);
 }
+
+#[test]
+fn a_flow_over_a_unix_socket_leads_to_the_process_that_listens_now() {
+    use topology::model::fact::{Direction, Fact, Flow, FlowKey, FlowOwner, Protocol, UnixListener};
+    use topology::model::graph::FactChange;
+
+    let mut writer =
+        crate::edges::told("host a\n container app\n process 1 cli in app\n process 2 db\n process 3 new", "");
+    let id = |pid| topology::ProcessId { pid, start: pid.into() };
+    let (owner, address) = (FlowOwner::Process(id(1)), UnixListener::address_of(7));
+    let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Unix, remote: address, port: 0 };
+    let listener = |pid| Fact::UnixListener(UnixListener { address, path: "/run/db".into(), owner: id(pid) });
+    let steps = [
+        (FactChange::put(Fact::Flow(Flow::new(key, 1, topology::Netns(101), crate::fixture::NOW))), ""),
+        (FactChange::put(listener(2)), "app/cli@a -> db@a unix 0 at febf::7 [a1||] confirmed"),
+        (FactChange::put(listener(3)), "app/cli@a -> new@a unix 0 at febf::7 [a1||] confirmed"),
+        (FactChange::Remove(listener(3).key()), ""),
+    ];
+    for (change, want) in steps {
+        writer.apply(&crate::fixture::peer("a"), [change]);
+        assert_eq!(crate::fixture::relations(&writer.cluster()), want);
+    }
+}

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use topology::Timestamp;
+use topology::model::fact::Protocol;
 
 use super::observer::Sighting;
 use super::watch::{DAY_MS, HOUR_MS, HourSet, MINUTE_MS, Watch, hour_of};
@@ -78,7 +79,7 @@ impl Usage {
             counters: Counters { last_seen: at, connections, bytes_sent, bytes_received },
             hours: HourSet::of(watch.serial(at)),
             programs: Some(&sighting.program).filter(|name| !name.is_empty()).cloned().into_iter().collect(),
-            addresses: vec![sighting.address],
+            addresses: (sighting.key.protocol != Protocol::Unix).then_some(sighting.address).into_iter().collect(),
             published_port: sighting.published_port,
             pauses: Vec::new(),
         }

@@ -163,6 +163,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
         flows,
         namespaces,
         names,
+        unix_listeners,
         services,
         status,
     } = graph;
@@ -172,6 +173,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
     facts.extend(images.values().map(|it| Fact::Image((**it).clone())));
     facts.extend(processes.values().map(|it| Fact::Process((**it).clone())));
     facts.extend(listeners.values().map(|it| Fact::Listener((**it).clone())));
+    facts.extend(unix_listeners.values().map(|it| Fact::UnixListener((**it).clone())));
     facts.extend(flows.values().cloned().map(Fact::Flow));
     facts.extend(namespaces.values().map(|it| Fact::Namespace((**it).clone())));
     facts.extend(names.values().map(|it| Fact::RemoteName((**it).clone())));

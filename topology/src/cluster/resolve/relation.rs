@@ -58,11 +58,13 @@ pub struct Relation {
 }
 
 impl Relation {
-    /// Whether both ends report the relation.
+    /// Whether both ends report the relation. For a Unix socket, one report of the kernel names both ends.
     #[must_use]
     pub fn is_confirmed(&self) -> bool {
         let is_told = |alone: &[FlowRef], together: &[FlowRef]| !(alone.is_empty() && together.is_empty());
-        is_told(&self.client_flows, &self.shared_client_flows) && is_told(&self.server_flows, &self.shared_server_flows)
+        self.protocol == Protocol::Unix
+            || is_told(&self.client_flows, &self.shared_client_flows)
+                && is_told(&self.server_flows, &self.shared_server_flows)
     }
 }
 

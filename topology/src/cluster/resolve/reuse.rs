@@ -6,7 +6,8 @@
 //! - the addresses, networks and resolvers of its own host, and the addresses that this host has looked up on others. After such a change,
 //!   all flows of the host are resolved again.
 //!
-//! A flow that had no edge or a doubtful one is always resolved again. A property test checks that the result equals a resolution
+//! A flow that had no edge or a doubtful one, or that uses a Unix socket, is always resolved again.
+//! A property test checks that the result equals a resolution
 //! from scratch (`tests/it/reuse.rs`).
 
 use std::iter::Peekable;
@@ -17,7 +18,7 @@ use foldhash::HashSet;
 
 use super::{EdgeList, FlowTarget, NextEdge, target};
 use crate::cluster::claims::{AddressClaims, ClaimDifferences};
-use crate::model::fact::{Direction, Flow, FlowOwner};
+use crate::model::fact::{Direction, Flow, FlowOwner, Protocol};
 use crate::model::graph::{FactMap, HostGraph};
 use crate::model::id::ProcessId;
 
@@ -120,7 +121,9 @@ impl<'a> ReusableEdges<'a> {
                 || targets.contains(&(protocol, remote, port))
                 || has_new_names()
         };
-        own.addresses.contains(&remote) || (flow.key.direction == Direction::Outgoing && has_new_server())
+        protocol == Protocol::Unix
+            || own.addresses.contains(&remote)
+            || (flow.key.direction == Direction::Outgoing && has_new_server())
     }
 }
 

@@ -206,6 +206,12 @@ impl<'a> FlowIndex<'a> {
         flow_refs(relation).filter_map(|told| self.0.get(&told.peer)?.get(&told.serial).copied())
     }
 
+    /// The path of the server's socket, if the relation uses a Unix socket.
+    pub(super) fn unix_socket(&self, relation: &Relation) -> Option<String> {
+        let graph = &self.of(relation).next().filter(|_| relation.protocol == Protocol::Unix)?.entry.graph;
+        Some(graph.unix_listeners.get(&relation.remote)?.path.clone())
+    }
+
     /// The DNS name of the remote address, according to the hosts that report the relation. A name that the flow's own
     /// network namespace looked up takes precedence over a name from a reverse lookup.
     pub(super) fn name(&self, relation: &Relation) -> Option<String> {

@@ -36,6 +36,7 @@ fn all_columns() -> impl Iterator<Item = TableColumn> {
     ];
     let counters = COUNTERS.values().map(|name| column(name.id, name.label, false, "number"));
     let texts = [
+        column("socket", "Unix socket", false, ""),
         column("remote", "Remote", false, ""),
         column("name", "DNS name", false, ""),
         column("confirmed", "Reported by", false, ""),
@@ -47,7 +48,7 @@ fn all_columns() -> impl Iterator<Item = TableColumn> {
 }
 
 /// Identifies a row by the node at the other end, the port and the protocol. If the node itself or the node at the
-/// other end is outside the cluster, the remote address is part of the key too.
+/// other end is outside the cluster, the remote address is part of the key too. So is the address of a Unix socket.
 type ConnectionRowKey = (NodeId, u16, Protocol, Option<IpAddr>);
 
 /// The content of a row before it is formatted.
@@ -58,6 +59,8 @@ struct Row {
     name: Option<String>,
     /// See [`Relation::server_port`].
     server_port: u16,
+    /// Path of the Unix socket.
+    socket: Option<String>,
 }
 
 /// Rows of one direction.
@@ -83,7 +86,7 @@ pub(super) fn of(
     for relation in relations.iter() {
         let ends = (part::client_id(kind, &relation.client), part::server_id(kind, &relation.server));
         let (Some(client), Some(server)) = ends else { continue };
-        let by_address = client.is_outside() || server.is_outside();
+        let by_address = client.is_outside() || server.is_outside() || relation.protocol == Protocol::Unix;
         if server == *id {
             inbound.take(&client, by_address, relation, &tellers, fetched);
         }
@@ -118,7 +121,7 @@ impl Rows {
             row.tally.take_part(part, tellers);
             row.server_port = relation.server_port;
             if by_address && row.name.is_none() {
-                row.name = part.name(tellers);
+                (row.name, row.socket) = (part.name(tellers), tellers.unix_socket(relation));
             }
         }
     }
@@ -161,6 +164,7 @@ fn cells(
     turned: impl Fn(ConnectionMetrics) -> ConnectionMetrics,
 ) -> Vec<TableCell> {
     let (_, port, protocol, address) = key;
+    let address = address.filter(|address| !aggregates::is_aggregate(*address) && *protocol != Protocol::Unix);
     let traffic = row.tally.traffic();
     let figures = turned(traffic.figures);
     let ends = if traffic.confirmed { "both ends" } else { "one end" };
@@ -177,7 +181,8 @@ fn cells(
     ];
     let counters = COUNTERS.zip(figures.counters, |name, count| (name.id, count.map(|count| count.to_string())));
     let texts = [
-        ("remote", address.filter(|address| !aggregates::is_aggregate(*address)).map(|address| address.to_string())),
+        ("socket", row.socket.clone()),
+        ("remote", address.map(|address| address.to_string())),
         ("name", row.name.clone()),
         ("confirmed", Some(ends.to_owned())),
         ("first_seen", traffic.first_seen.map(|at| at.to_string())),

@@ -15,7 +15,7 @@ use crate::cluster::aggregates::{self, FetchedAddresses};
 use crate::cluster::claims::Endpoint;
 use crate::cluster::resolve::Relation;
 use crate::describe::summary;
-use crate::model::fact::Direction;
+use crate::model::fact::{Direction, Protocol};
 use crate::model::graph::HostGraph;
 use crate::model::id::HostId;
 use crate::model::metrics::{COUNTERS, CounterName};
@@ -67,12 +67,15 @@ pub struct RelationDetail {
     pub protocol: &'static str,
     /// The server's port, see [`Relation::port`].
     pub port: u16,
+    /// The path of the server's Unix socket, if the protocol is `unix`. The port is 0 then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub socket: Option<String>,
     /// The client.
     pub client: RelationEnd,
     /// The server.
     pub server: RelationEnd,
     /// The server's address as the client's host sees it. If only the server's host reports the relation, this is the
-    /// client's address as the server sees it. `None` for a sum of several addresses.
+    /// client's address as the server sees it. `None` for a sum of several addresses, and for a Unix socket.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub address: Option<IpAddr>,
@@ -203,9 +206,11 @@ impl RelationDetail {
         Self {
             protocol: relation.protocol.as_str(),
             port: relation.port,
+            socket: tellers.unix_socket(relation),
             client: RelationEnd::of(&relation.client, NodeId::InternetIn, cluster, kind),
             server: RelationEnd::of(&relation.server, NodeId::InternetOut, cluster, kind),
-            address: Some(part.remote).filter(|remote| !aggregates::is_aggregate(*remote)),
+            address: Some(part.remote)
+                .filter(|remote| !aggregates::is_aggregate(*remote) && relation.protocol != Protocol::Unix),
             via: flows().find_map(|flow| flow.via),
             masquerade: flows()
                 .filter(|flow| flow.key.direction == Direction::Outgoing)

@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 use super::connection_metrics::{FlowIndex, TrafficAggregate};
 use crate::cluster::Cluster;
 use crate::cluster::resolve::Relation;
+use crate::model::fact::Protocol;
 use crate::model::liveness::StaleSince;
 use crate::view::node::NodeId;
 use crate::view::{View, part};
@@ -65,7 +66,7 @@ impl ViewEdges {
                 of_edge.first().filter(|((source, target), _)| drawn.has_edge(source, target))?;
             let mut tally = TrafficAggregate::default();
             of_edge.iter().for_each(|(_, relation)| tally.take(relation, &tellers));
-            let ports = of_edge.iter().map(|(_, relation)| relation.port).collect();
+            let ports = of_edge.iter().filter(|(_, it)| it.protocol != Protocol::Unix).map(|(_, it)| it.port).collect();
             Some(EdgeMetrics::of((source.clone(), target.clone()), &tally, ports))
         };
         let by_edge = sorted.chunk_by(|(a, _), (b, _)| a == b).collect();

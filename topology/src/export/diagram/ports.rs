@@ -40,6 +40,7 @@ impl Ports {
         }
         let text = |(protocol, port): &(Protocol, Port)| {
             let port = match port {
+                _ if *protocol == Protocol::Unix => return "Unix socket".to_owned(),
                 Port::Fixed(number) => number.to_string(),
                 Port::Dynamic => "dynamic".to_owned(),
             };

@@ -163,6 +163,7 @@ export const changeStrings = {
 
 /** `:443` or `:53/udp`. The history joins very many ports to port 0. */
 function port({ port, protocol }: Pick<Relation, "port" | "protocol">): string {
+  if (protocol === "unix") return "Unix socket";
   return (port === 0 ? "many ports" : `:${port}`) + (protocol === "tcp" ? "" : `/${protocol}`);
 }
 

@@ -46,6 +46,8 @@ export interface RelationEnd {
 export interface Relation extends DetailedEdgeStats {
   protocol: string;
   port: number;
+  /** Path of the Unix socket that replaces the port. Otherwise empty. */
+  socket: string;
   client: RelationEnd;
   server: RelationEnd;
   /**
@@ -115,6 +117,7 @@ function parseRelation(raw: unknown, names: Fields<"CounterName">[]): Relation |
       ...parseDetailedStats(f, names),
       protocol: text(f.protocol) || "tcp",
       port: wholeNumber(f.port),
+      socket: shownText(f.socket),
       client: parseRelationEnd(f.client),
       server: parseRelationEnd(f.server),
       address: text(f.address),

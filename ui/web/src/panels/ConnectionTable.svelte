@@ -70,7 +70,7 @@
         {@const note = panelStrings.portNote(port.listener, rows.length)}
         <tr class="port">
           <th scope="rowgroup" colspan={HEADS.length}>
-            <b>{panelStrings.port(port.protocol, port.port)}</b>
+            <b>{port.socket || panelStrings.port(port.protocol, port.port)}</b>
             {#if note !== ""}<span class="minor">{note}</span>{/if}
           </th>
         </tr>
@@ -91,6 +91,7 @@
                 >{:else}<span>{row.label}</span>{/if}
               {#if !port && row.port > 0}<span class="at">{panelStrings.port(row.protocol, row.port)}</span
                 >{/if}
+              {#if !port && row.socket !== ""}<span class="minor" title={row.socket}>{row.socket}</span>{/if}
               {#if row.minor !== ""}<span class="minor">{row.minor}</span>{/if}
             </span>
           </th>

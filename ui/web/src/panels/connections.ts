@@ -16,6 +16,8 @@ export interface ConnectionRow extends Traffic {
   port: number;
   /** The port on which the server listens. It differs from `port` if it is published. */
   serverPort: number;
+  /** Path of the Unix socket that replaces the port. Otherwise empty. */
+  socket: string;
   /** Number of connections that were open at any time in the last 15 seconds. */
   count: number | null;
   /** The other node, if it has one. */
@@ -29,6 +31,7 @@ export interface PortRow extends Traffic {
   id: string;
   protocol: string;
   port: number;
+  socket: string;
   /** `null` if the peer does not know who listens. */
   listener: ListeningPort | null;
   clients: ConnectionRow[];
@@ -49,14 +52,15 @@ export function serversOf(node: NodeDetail): { rows: ConnectionRow[]; more: numb
 export function portsOf(node: NodeDetail): { rows: PortRow[]; more: number } {
   const group = node.connections.find(({ id }) => id === INCOMING);
   const ports = new Map<string, PortRow>();
-  const portOf = (protocol: string, port: number): PortRow => {
-    const id = `${String(port).padStart(5, "0")} ${protocol}`;
-    const known = ports.get(id) ?? { id, protocol, port, listener: null, clients: [], ...total([]) };
+  const portOf = (protocol: string, port: number, socket = ""): PortRow => {
+    const id = `${String(port).padStart(5, "0")} ${protocol}${socket}`;
+    const known = ports.get(id) ?? { id, protocol, port, socket, listener: null, clients: [], ...total([]) };
     ports.set(id, known);
     return known;
   };
   for (const listener of node.ports) portOf(listener.protocol, listener.port).listener = listener;
-  for (const row of group ? rowsOf(node, group) : []) portOf(row.protocol, row.serverPort).clients.push(row);
+  for (const row of group ? rowsOf(node, group) : [])
+    portOf(row.protocol, row.serverPort, row.socket).clients.push(row);
   const rows = [...ports.values()].map((port) => ({ ...port, ...total(port.clients) }));
   const isUnused = (row: PortRow): number => Number(row.clients.length === 0);
   rows.sort((a, b) => isUnused(a) - isUnused(b) || (a.id < b.id ? -1 : 1));
@@ -70,6 +74,7 @@ function rowsOf(node: NodeDetail, group: ConnectionGroup): ConnectionRow[] {
     protocol: connection.values["protocol"] || "tcp",
     port: wholeNumber(connection.values["port"]),
     serverPort: wholeNumber(connection.values["server_port"] ?? connection.values["port"]),
+    socket: connection.values["socket"] ?? "",
     count: quantity(connection.values["count"]),
     open: quantity(connection.values["open"]),
     sent: quantity(connection.values["sent"]),

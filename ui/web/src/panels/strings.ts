@@ -143,6 +143,7 @@ function note(relation: Relation, age: string): string[] {
   const { sent, received, rttMicros, counters, opened, reportedBy } = relation;
   return [
     [relation.name, relation.address].filter((part) => part !== "").join(" "),
+    relation.socket === "" ? "" : `${relation.socket} (short connections may be missed)`,
     relation.via === "" ? "" : `client connects to ${relation.via}`,
     relation.masquerade === "" ? "" : `server sees client as ${relation.masquerade}`,
     sent === null ? "" : `↑ ${formatRate(sent)}`,

@@ -55,8 +55,8 @@ pub(super) struct RelationKey {
     pub(super) server: EndpointNumber,
     pub(super) protocol: Protocol,
     pub(super) port: u16,
-    /// The remote address if one end is outside the cluster, otherwise `None`. So each
-    /// address outside the cluster has its own relation.
+    /// The remote address if one end is outside the cluster or a Unix socket, otherwise `None`. So each
+    /// of these has its own relation.
     pub(super) remote: Option<IpAddr>,
 }
 

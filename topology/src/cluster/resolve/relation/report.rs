@@ -64,7 +64,7 @@ impl<'a> FlowReport<'a> {
             server: self.server.ident,
             protocol: self.edge.protocol,
             port: self.named(),
-            remote: is_outside.then_some(self.edge.remote.to_canonical()),
+            remote: (is_outside || self.edge.protocol == Protocol::Unix).then_some(self.edge.remote.to_canonical()),
         }
     }
 
