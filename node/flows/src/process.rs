@@ -43,7 +43,8 @@ impl ProcessTable {
     }
 
     /// Whether the process opens sockets for other programs, and starts these when a client comes (socket activation).
-    pub(crate) fn is_socket_manager(&self, id: ProcessId) -> bool {
+    #[must_use]
+    pub fn is_socket_manager(&self, id: ProcessId) -> bool {
         const MANAGERS: [&str; 4] = ["init", "systemd", "inetd", "xinetd"];
         self.rows.get(&id.pid).is_some_and(|row| row.id == id && MANAGERS.contains(&&*row.name))
     }

@@ -157,13 +157,19 @@ impl Tracker {
     /// of its flows.
     pub fn external_addresses(&mut self) -> BTreeMap<IpAddr, BTreeSet<Netns>> {
         let networks = self.namespaces.values().flat_map(|namespace| namespace.networks.iter());
-        let remotes = self.flows.keys().map(|key| key.remote).filter(|remote| !is_aggregate(*remote));
+        let over_ip = self.flows.keys().filter(|key| key.protocol != Protocol::Unix);
+        let remotes = over_ip.map(|key| key.remote).filter(|remote| !is_aggregate(*remote));
         let external = self.external_addresses.select(remotes.collect(), networks);
         let mut namespaces: BTreeMap<IpAddr, BTreeSet<Netns>> = BTreeMap::new();
         for flow in self.flows.flows().filter(|flow| external.contains(&flow.key.remote)) {
             namespaces.entry(flow.key.remote).or_default().insert(flow.netns);
         }
         namespaces
+    }
+
+    /// Makes the next call of [`Self::facts_if_changed`] return the facts.
+    pub fn note_change(&mut self) {
+        self.has_changed = true;
     }
 
     /// All facts, if at least one of them may have changed since the last call. Otherwise `None`.

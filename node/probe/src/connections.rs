@@ -25,6 +25,7 @@ pub mod netns;
 mod snapshot;
 pub mod sock_diag;
 pub mod socket_owners;
+mod unix_connections;
 mod unknown_netns;
 mod unlisted_processes;
 mod usage_queue;
@@ -59,6 +60,7 @@ use netns::{
 };
 use snapshot::{LISTENERS_MAX, NetnsClassifiers};
 use socket_owners::SocketOwners;
+use unix_connections::UnixConnections;
 use unknown_netns::UnknownNamespaces;
 pub use usage_queue::UsageQueue;
 
@@ -181,6 +183,7 @@ struct ConnectionProbe {
     unknown: UnknownNamespaces,
     owners: SocketOwners,
     classifiers: NetnsClassifiers,
+    unix: UnixConnections,
     ebpf: EbpfSource,
     destroyed: DestroyedSocketSource,
     conntrack: ConntrackSource,
@@ -222,6 +225,7 @@ impl ConnectionProbe {
             unknown: UnknownNamespaces::default(),
             owners: SocketOwners::new(proc_root),
             classifiers: NetnsClassifiers::default(),
+            unix: UnixConnections::default(),
             ebpf: EbpfSource::new(proc_root, sources.ebpf),
             destroyed: DestroyedSocketSource::new(proc_root),
             conntrack: ConntrackSource::new(proc_root, sources.conntrack, channels.nudge.clone(), stop),
@@ -281,7 +285,8 @@ impl ConnectionProbe {
         self.needs_snapshots |= has_new_table || self.owners.have_changed();
         let has_new_owners =
             (has_searched || had_searched && has_new_table) && std::mem::take(&mut self.needs_snapshots);
-        let (namespaces, is_cut) = self.snapshots(&scans, has_new_owners, now.clock);
+        let has_new_unix = self.update_unix(&scans, has_new_table || has_new_owners);
+        let (namespaces, is_cut) = self.snapshots(&scans, has_new_owners || has_new_unix, now.clock);
         // The directions of destroyed sockets need the listeners of these snapshots.
         let (destroyed, listener_cpu_time) =
             self.destroyed.take(now.clock, !has_ebpf, &self.namespaces, &scans, &self.classifiers, &mut updates);
@@ -313,6 +318,19 @@ impl ConnectionProbe {
         self.needs_snapshots |= is_cut;
         let status = self.status(now.clock, &scans, is_cut, has_orphans);
         RoundReport { updates, status, other_threads_cpu_time: scans.cpu_time + listener_cpu_time }
+    }
+
+    /// Finds the connections over Unix sockets again, if they may have changed. Returns whether they have.
+    fn update_unix(&mut self, scans: &NetnsScans, has_new_owners: bool) -> bool {
+        if !has_new_owners && scans.namespaces.iter().all(|scan| scan.freshness != SocketDifference::Sockets) {
+            return false;
+        }
+        let unix = UnixConnections::find(&scans.namespaces, &self.owners, &self.table);
+        let has_changed = std::mem::replace(&mut self.unix, unix) != self.unix;
+        if has_changed {
+            self.tracker.note_change();
+        }
+        has_changed
     }
 
     /// Gives the scanner the namespaces that only a mount or a socket keeps alive.
@@ -389,6 +407,7 @@ impl ConnectionProbe {
             self.namespaces = namespaces;
             self.owners.take_processes(&self.namespaces);
             self.without_process.take_processes(&table);
+            self.scanner.include_unix(unix_connections::has_containers(&table));
             self.table_version += 1;
         }
         self.table = table;
@@ -411,6 +430,9 @@ impl ConnectionProbe {
             let mut snapshot = may_have_changed.then(|| self.classifiers.snapshot(scan, &self.owners, room, tracked));
             if let Some(snapshot) = snapshot.as_mut().filter(|_| Some(scan.netns) == scans.own) {
                 snapshot.sockets.retain(|socket| !self.mesh.has_socket(socket));
+            }
+            if let Some(snapshot) = &mut snapshot {
+                snapshot.sockets.extend(self.unix.clients_in(scan.netns));
             }
             let listeners = self.classifiers.listeners(scan.netns);
             is_cut |= listeners > room;
@@ -448,6 +470,7 @@ impl ConnectionProbe {
             let own = host.map(|netns| Namespace { netns, networks: self.scanner.further_addresses(netns) });
             facts
                 .extend(own.filter(|own| !own.networks.is_empty()).map(Fact::Namespace).map(|fact| (fact.key(), fact)));
+            self.unix.add_listeners(&mut facts);
             self.remotes = self.tracker.external_addresses();
             self.send_remotes();
             updates.insert(0, ProbeUpdate::Facts(SourceId::Connections, facts));

@@ -83,6 +83,27 @@ fn a_connection_over_the_default_bridge_is_an_edge() {
 }
 
 #[test]
+fn connections_over_unix_sockets_are_edges_if_they_leave_their_container() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let docker = Dockerd::start(&host);
+    docker.run("db", &["--volume", "sockets:/here"], &["traffic", "serve-unix", "/here/db"]);
+    docker.run("other", &["--volume", "others:/here"], &["traffic", "serve-unix", "/here/db"]);
+    docker.docker(&["exec", "--detach", "other", "traffic", "hold-unix", "/here/db"]);
+    docker.run("app", &["--volume", "sockets:/there"], &["traffic", "hold-unix", "/there/db"]);
+    docker.run("agent", &["--network", "host", "--volume", "/run/docker.sock:/d"], &["traffic", "hold-unix", "/d"]);
+    let peer = Peer::launch(&host, &[]);
+    let view = peer.api().wait_view(CONNECTED, |view| {
+        let edges = edges_by_container(view);
+        let wanted = [("app", "db"), ("agent", "dockerd")].map(|(from, to)| (from.to_owned(), to.to_owned()));
+        ensure(edges == wanted.into(), || format!("processes' edges by container: {edges:?}"))
+    });
+    let id = |name| view.nodes.iter().find(|(_, node)| parent(node, "containers") == Some(name)).expect("a process").0;
+    let edge = peer.api().edge("processes", id("app"), id("db")).expect("an edge");
+    assert_eq!((&edge["relations"][0]["socket"], edge["relations"][0].get("address")), (&"/here/db".into(), None));
+}
+
+#[test]
 fn a_connection_over_ipv6_is_an_edge() {
     let lab = lab!();
     let host = lab.host("alpha");

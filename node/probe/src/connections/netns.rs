@@ -37,6 +37,7 @@ use topology::model::fact::{InterfaceAddress, Protocol};
 use topology::{Netns, ProcessId};
 
 use super::netlink::{DumpExtent, NetlinkError};
+use super::sock_diag::unix::UnixSocket;
 use super::sock_diag::{self, InetSocket, SocketQuery, SocketState};
 use crate::host::networks::NETWORKS_MAX;
 use crate::kernel_file;
@@ -56,7 +57,7 @@ pub(super) use without_process::NetnsWithoutProcess;
 /// Processes by network namespace: the namespaces to scan, and the processes through which a scan can enter them.
 pub type NetnsProcesses = BTreeMap<Netns, Vec<ProcessId>>;
 
-/// Maximum number of sockets of each kind (listeners, TCP connections, UDP sockets) that are read per namespace. Above this
+/// Maximum number of sockets of each kind (listeners, TCP connections, UDP and Unix sockets) that are read per namespace. Above this
 /// number, the scan reports [`NetnsProblem::Truncated`].
 pub const NETNS_SOCKETS_MAX: usize = 100_000;
 /// Maximum number of sockets read in all namespaces together, 120 bytes each. The limit is checked before each namespace, so
@@ -113,6 +114,9 @@ pub enum NetnsProblem {
     /// The text files in `/proc/PID/net` could not be read.
     #[error("cannot read /proc/PID/net/tcp: {0}")]
     ProcNet(Errno),
+    /// The Unix sockets could not be listed.
+    #[error("cannot list Unix sockets, which needs the kernel module unix_diag: {0}")]
+    Unix(NetlinkError),
     /// There are more sockets than the limits allow.
     #[error("too many sockets: only {NETNS_SOCKETS_MAX} per network namespace and {SOCKETS_MAX} in total are read")]
     Truncated,
@@ -151,6 +155,8 @@ pub struct NetnsScan {
     pub connections: Arc<[InetSocket]>,
     /// UDP sockets, connected or not.
     pub datagrams: Arc<[InetSocket]>,
+    /// Unix sockets, if the scans [include](NetnsScanner::include_unix) them.
+    pub unix: Arc<[UnixSocket]>,
     /// How the sockets differ from the last scan of this namespace. A list without a difference is the same `Arc` as in the
     /// last scan.
     pub freshness: SocketDifference,
@@ -170,7 +176,7 @@ pub struct NetnsScan {
 
 impl NetnsScan {
     fn len(&self) -> usize {
-        self.listeners.len() + self.connections.len() + self.datagrams.len()
+        self.listeners.len() + self.connections.len() + self.datagrams.len() + self.unix.len()
     }
 }
 
@@ -223,6 +229,9 @@ impl NetnsScans {
         if known.is_truncated() {
             self.add_problem(NetnsProblem::Truncated);
         }
+        if let Some(error) = known.unix.error {
+            self.add_problem(NetnsProblem::Unix(error));
+        }
         if known.addresses.is_cut() {
             self.add_problem(NetnsProblem::TooManyAddresses);
         }
@@ -246,6 +255,7 @@ pub struct NetnsScanner {
     is_watched: bool,
     focus: NetnsScanFocus,
     includes_closed: bool,
+    includes_unix: bool,
     without_process: BTreeMap<Netns, NetnsHandle>,
     known: HashMap<Netns, NetnsCache>,
 }
@@ -268,6 +278,7 @@ impl NetnsScanner {
             is_watched: true,
             focus: NetnsScanFocus::default(),
             includes_closed: true,
+            includes_unix: false,
             without_process: BTreeMap::new(),
             known: HashMap::new(),
         }
@@ -299,6 +310,11 @@ impl NetnsScanner {
     /// closed connections.
     pub fn include_closed(&mut self, includes_closed: bool) {
         self.includes_closed = includes_closed;
+    }
+
+    /// Sets whether the next scans include Unix sockets. They are read at most once per [`TCP_INFO_INTERVAL`].
+    pub fn include_unix(&mut self, includes_unix: bool) {
+        self.includes_unix = includes_unix;
     }
 
     /// Makes the next scan read the UDP sockets of the namespaces that have one of these addresses. A loopback address stands for
@@ -469,8 +485,9 @@ impl NetnsScanner {
         }
         let of_connections = known.connections.update(here, &known.listeners, &mut scans.dumped)?;
         let of_datagrams = known.datagrams.update(here);
+        let of_unix = known.unix.update(here, self.includes_unix);
         known.addresses.update(now, known.connections.sockets.iter().chain(known.listeners.iter()));
-        let difference = of_listeners.max(of_connections).max(of_datagrams);
+        let difference = of_listeners.max(of_connections).max(of_datagrams).max(of_unix);
         if had_connections || difference != SocketDifference::Unchanged {
             known.active_in = interval;
         }
@@ -498,6 +515,7 @@ impl NetnsScanner {
                     listeners: listeners.into(),
                     connections: connections.into(),
                     datagrams: datagrams.into(),
+                    unix: Arc::default(),
                     freshness: SocketDifference::Sockets,
                     networks: Arc::default(),
                     ephemeral,

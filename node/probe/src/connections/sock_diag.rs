@@ -13,6 +13,7 @@ mod handshake;
 mod message;
 mod reader;
 mod request;
+pub mod unix;
 
 use std::net::{IpAddr, SocketAddr};
 

@@ -20,6 +20,7 @@ use foldhash::{HashMap, HashMapExt as _, HashSet, HashSetExt as _};
 use topology::{Netns, ProcessId};
 
 use super::netns::{HeldSocket, NetnsProcesses, NetnsScan, SocketDifference};
+use super::sock_diag::unix::UnixRole;
 use super::sock_diag::{InetSocket, SocketState};
 use walk::FdWalk;
 
@@ -430,7 +431,11 @@ fn held(scan: &NetnsScan) -> impl Iterator<Item = (u64, OwnedSocketKind)> {
         SocketState::Bound { .. } => of(OwnedSocketKind::Listener)(socket),
         _ => of(OwnedSocketKind::Connection)(socket),
     });
-    listeners.chain(connections).chain(datagrams)
+    let unix = scan.unix.iter().map(|socket| match socket.role {
+        UnixRole::Server(_) => (socket.inode, OwnedSocketKind::Listener),
+        UnixRole::Client(_) | UnixRole::Sender(_) => (socket.inode, OwnedSocketKind::Connection),
+    });
+    listeners.chain(connections).chain(datagrams).chain(unix)
 }
 
 #[cfg(test)]

@@ -17,6 +17,8 @@
 //! traffic hold COUNT TO...                 opens COUNT connections to each TO, and sends a byte per second on each
 //! traffic push TO BYTES                    opens one connection and sends BYTES per second on it, evenly
 //! traffic storm TO COUNT                   sends one datagram from each of COUNT local ports
+//! traffic serve-unix PATH                  accepts connections on a Unix socket, and keeps them open
+//! traffic hold-unix PATH                   opens one connection to a Unix socket, and keeps it open
 //! traffic serve-in NETNS PORT              like `serve`, but only the socket is in the network namespace at this path
 //! traffic without-main-thread COMMAND...   runs one of the above on another thread, and ends the main thread
 //! ```
@@ -28,6 +30,7 @@ use std::fs::File;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::process::Command;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -64,6 +67,10 @@ fn run(arguments: &[String]) -> Outcome {
         ["serve", port] => serve(port.parse()?),
         ["serve-in", netns, port] => serve_in(netns, port.parse()?),
         ["hand-over", port, seconds] => hand_over(port.parse()?, Duration::from_secs(seconds.parse()?)),
+        ["serve-unix", path] => Ok(UnixListener::bind(path)?.incoming().for_each(std::mem::forget)),
+        ["hold-unix", path] => loop {
+            thread::sleep(UnixStream::connect(path).as_ref().map_or(RETRY, |_| FOREVER));
+        },
         ["serve-udp", port] => serve_udp(port.parse()?),
         ["connect", to, rate, life_ms, seconds] => {
             let life = Duration::from_millis(life_ms.parse()?);

@@ -15,6 +15,7 @@ use super::sleep::NetnsSleep;
 use super::tcp_info_schedule::had_turn;
 use super::{EPHEMERAL_DEFAULT, NetnsScan, SocketDifference, SocketSource, ephemeral, proc_net};
 use crate::connections::netlink::{DumpExtent, NetlinkError};
+use crate::connections::sock_diag::unix::{self, UnixSocket};
 use crate::connections::sock_diag::{self, InetSocket, SocketQuery};
 
 /// Number of intervals ([`TCP_INFO_INTERVAL`](super::TCP_INFO_INTERVAL)) after which connections are dumped again, even if
@@ -45,6 +46,7 @@ pub(super) struct NetnsCache {
     pub(super) listed: DumpExtent,
     pub(super) connections: CachedTcpConnections,
     pub(super) datagrams: CachedUdpSockets,
+    pub(super) unix: CachedUnixSockets,
     pub(super) addresses: NetnsAddresses,
     pub(super) sleep: NetnsSleep,
     /// Number of the last interval with a new process, a new connection or a changed socket.
@@ -80,7 +82,7 @@ impl NetnsCache {
 
     /// Whether sockets were left out because of a limit.
     pub(super) fn is_truncated(&self) -> bool {
-        [self.listed, self.connections.extent, self.datagrams.extent].contains(&DumpExtent::Truncated)
+        [self.listed, self.connections.extent, self.datagrams.extent, self.unix.extent].contains(&DumpExtent::Truncated)
     }
 
     /// Returns the remembered sockets as a scan of `netns`.
@@ -90,6 +92,7 @@ impl NetnsCache {
             listeners: Arc::clone(&self.listeners),
             connections: Arc::clone(&self.connections.sockets),
             datagrams: Arc::clone(&self.datagrams.sockets),
+            unix: Arc::clone(&self.unix.sockets),
             freshness,
             networks: self.addresses.networks(),
             ephemeral: self.connections.ephemeral.clone(),
@@ -296,6 +299,34 @@ fn dump_datagrams(here: NetnsReadContext<'_>) -> (DumpExtent, Vec<InetSocket>) {
             let net = here.proc_root.join("thread-self/net");
             proc_net::read(&net, Protocol::Udp, here.limit).unwrap_or((DumpExtent::Whole, sockets))
         }
+    }
+}
+
+/// The Unix sockets of a namespace at the last dump.
+#[derive(Default)]
+pub(super) struct CachedUnixSockets {
+    /// Number of the interval in which the last dump was made.
+    dumped: Option<u64>,
+    extent: DumpExtent,
+    pub(super) error: Option<NetlinkError>,
+    sockets: Arc<[UnixSocket]>,
+}
+
+impl CachedUnixSockets {
+    /// Dumps the sockets once per interval, because no counter shows their changes.
+    pub(super) fn update(&mut self, here: NetnsReadContext<'_>, is_wanted: bool) -> SocketDifference {
+        let interval = is_wanted.then_some(here.interval);
+        if std::mem::replace(&mut self.dumped, interval) == interval {
+            return SocketDifference::Unchanged;
+        }
+        let mut sockets = Vec::new();
+        let result = if is_wanted { unix::dump(here.limit, &mut sockets) } else { Ok(DumpExtent::Whole) };
+        (self.extent, self.error) = (result.unwrap_or_default(), result.err());
+        if *self.sockets == sockets {
+            return SocketDifference::Unchanged;
+        }
+        self.sockets = sockets.into();
+        SocketDifference::Sockets
     }
 }
 

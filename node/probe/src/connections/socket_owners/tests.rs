@@ -58,6 +58,7 @@ fn scan(listeners: &[u64], connections: &[u64]) -> NetnsScan {
         listeners: listeners.iter().map(socket(SocketState::Listen { v6_only: false })).collect(),
         connections: connections.iter().map(socket(SocketState::Established)).collect(),
         datagrams: Arc::default(),
+        unix: Arc::default(),
         freshness: SocketDifference::Sockets,
         networks: Arc::default(),
         ephemeral: EPHEMERAL_DEFAULT,
