@@ -41,6 +41,9 @@ const WATCHED_PERCENT_MIN: u64 = 90;
 /// Maximum number of clients that are listed for a port.
 const USERS_MAX: usize = 16;
 
+/// Maximum number of containers that [`unix_problem`] names.
+const UNCERTAIN_NAMED_MAX: usize = 4;
+
 /// The sources of the responses.
 pub(super) struct Queries<'a> {
     pub(super) file: &'a Connection,
@@ -164,11 +167,17 @@ impl Queries<'_> {
         // Other containers need its network namespace.
         let shared: BTreeSet<_> = owners.iter().filter(|(it, owner)| it.id != owner.id).map(|(_, it)| &it.id).collect();
         let running = owners.iter().map(|(it, _)| *it).filter(|it| is_tracked(it) && !shared.contains(&it.id));
+        let mut uncertain = Vec::new();
         let unused = running.filter_map(|container| {
             let subject = End::of_container(graph.name(), container);
             let last = self.state.inventory.last_uses.get(&subject)?;
             let memory_kib = host.metrics.container(&container.id, |block| &block.memory_kib).next_back();
-            (last.running_since <= since && last.incoming.is_none_or(|at| at < since)).then(|| UnusedContainer {
+            let is_idle = last.running_since <= since && last.incoming.is_none_or(|at| at < since);
+            if is_idle && let Some(path) = graph.shared_unix_socket(container) {
+                uncertain.push(format!("{} ({path})", container.name));
+                return None;
+            }
+            is_idle.then(|| UnusedContainer {
                 listens: listening.contains(&subject),
                 subject,
                 id: container.id.clone(),
@@ -182,6 +191,7 @@ impl Queries<'_> {
         let mut unused: Vec<_> = unused.collect();
         unused.sort_by_key(|container| (Reverse(container.memory_bytes), container.name.clone()));
         let problem = self.state.loss_since(since).filter(|_| !unused.is_empty());
+        let problem = problem.into_iter().chain(unix_problem(&uncertain)).reduce(|a, b| format!("{a}; {b}"));
         HostResponse { problem, ..self.response(unused, 0, Timestamp(0)) }
     }
 
@@ -279,4 +289,12 @@ impl Queries<'_> {
         rows.truncate(self.rows_max);
         HostResponse { known_since: self.known_since(deleted_until).unwrap_or_default(), rows, omitted, problem: None }
     }
+}
+
+/// A text for people about the containers that had no client, but have a shared Unix socket.
+fn unix_problem(containers: &[String]) -> Option<String> {
+    let (named, others) = containers.split_at(containers.len().min(UNCERTAIN_NAMED_MAX));
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let text = "short connections over Unix sockets may be missed, so scope cannot be sure whether anybody uses";
+    (!named.is_empty()).then(|| format!("{text} {}{more}", named.join(", ")))
 }

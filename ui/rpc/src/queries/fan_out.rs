@@ -14,13 +14,15 @@ use super::fair_queue::QueryQueue;
 use super::query::HistoryQuery;
 use super::rows::Row;
 use super::table::TableRoute;
-use crate::quoted;
 
 /// Time limit for all hosts together. A request may take 30 seconds.
 const DEADLINE: Duration = Duration::from_secs(20);
 
 /// Maximum number of rows of all hosts together. Each host has an equal share, so a busy host cannot displace the others.
 const MERGED_ROWS_MAX: usize = 10_000;
+
+/// Maximum length of the problem of a host. It can name several containers.
+const PROBLEM_CHARS_MAX: usize = 600;
 
 /// The responses of several hosts. Times are by our clock.
 #[derive(Debug)]
@@ -84,7 +86,7 @@ impl<R: Row> HostResponses<R> {
         rows.iter_mut().for_each(|row| row.adopt(host));
         self.rows.push((host.id.clone(), rows));
         let coverage = &mut self.coverage;
-        coverage.problems.extend(problem.map(|problem| note(host, quoted(&problem))));
+        coverage.problems.extend(problem.map(|problem| note(host, problem.chars().take(PROBLEM_CHARS_MAX).collect())));
         coverage.omitted = coverage.omitted.saturating_add(omitted);
         coverage.known_since = coverage.known_since.max(Some(host.clock.ours(known_since)));
         coverage.hosts += 1;

@@ -159,6 +159,40 @@ fn a_container_is_unused_if_its_name_has_run_for_the_whole_period_without_a_clie
 }
 
 #[test]
+fn a_server_with_a_shared_unix_socket_is_never_plainly_unused() {
+    use topology::model::fact::{Fact, Flow, FlowKey, FlowOwner, Mount, Protocol, UnixListener};
+
+    let mut peer = Peer::started();
+    let mut serve = |name, inode, path: &str| {
+        let volume = Mount { target: "/var/run/db".into(), source: "sockets".into(), ..Mount::default() };
+        let owner = peer.run_with(name, "app:1", |container| container.mounts.push(volume)).process.id;
+        let address = UnixListener::address_of(inode);
+        peer.put(Fact::UnixListener(UnixListener { address, path: path.into(), owner }));
+        address
+    };
+    serve("private", 1, "/run/db.sock");
+    serve("quiet", 2, "/run/db/quiet");
+    let remote = serve("used", 3, "/run/db/used");
+    let client = peer.spawn("backup").process;
+    peer.pass(2 * HOUR);
+    let (owner, netns) = (FlowOwner::Process(client.id), client.netns.unwrap());
+    let key = FlowKey { owner, direction: Direction::Outgoing, protocol: Protocol::Unix, remote, port: 0 };
+    peer.put(Fact::Flow(Flow::new(key, 1, netns, peer.now)));
+    peer.usage.push(topology::model::usage::FlowUsage::new(key, netns));
+    peer.pass(MINUTE);
+    let listed = unused(&mut peer, HOUR);
+    assert!(
+        listed.len() == 2 && listed[0] == "private" && listed[1].ends_with("uses quiet (/run/db/quiet)"),
+        "{listed:?}"
+    );
+
+    peer.restart(0);
+    peer.pass(MINUTE);
+    let seen = peer.table.relations(START, peer.now, 1).unwrap().rows.remove(0);
+    assert_eq!((&*seen.key.server.name, seen.key.protocol, seen.addresses.len()), ("used", Protocol::Unix, 0));
+}
+
+#[test]
 fn the_report_of_the_client_has_priority_in_a_merge() {
     let mut peer = Peer::started();
     let web = peer.run("web", "curl:1");
