@@ -67,7 +67,10 @@ fn run(arguments: &[String]) -> Outcome {
         ["serve", port] => serve(port.parse()?),
         ["serve-in", netns, port] => serve_in(netns, port.parse()?),
         ["hand-over", port, seconds] => hand_over(port.parse()?, Duration::from_secs(seconds.parse()?)),
-        ["serve-unix", path] => Ok(UnixListener::bind(path)?.incoming().for_each(std::mem::forget)),
+        ["serve-unix", path] => {
+            UnixListener::bind(path)?.incoming().for_each(std::mem::forget);
+            Ok(())
+        }
         ["hold-unix", path] => loop {
             thread::sleep(UnixStream::connect(path).as_ref().map_or(RETRY, |_| FOREVER));
         },
