@@ -5,7 +5,8 @@ import { byId, node, finish, graphOf } from "./fixtures";
 
 /**
  * The names on the map after some events. `3+curl1` starts a process `curl` at second 3, `5-curl1` ends it, and `9=` only lets the
- * time pass. The result has the nodes that connect to `web`. Processes with a number above 6 connect to nothing.
+ * time pass. The result has the nodes that connect to `web`. Processes with a number above 6 connect to nothing. `api` and `job`
+ * are containers of Compose, and `job` is a one-off container.
  */
 function mapAfter(events: string): string {
   const nodes = byId([node("web")]);
@@ -16,6 +17,8 @@ function mapAfter(events: string): string {
       rank: id.replace(/\d/, ""),
       adjacency: /[7-9]/.test(id) ? [] : ["web"],
       parents: [{ id: "tokyo" }],
+      label: id.replace("job", "shop-api-run-"),
+      metadata: /api|job/.test(id) ? [{ id: "compose_service", label: "Service", value: "api" }] : [],
     };
     const diff = {
       reset: false,
@@ -44,6 +47,9 @@ test.each([
   ["a process that stays leaves the series", "0+curl1 2-curl1 10+curl2 40=", "curl2"],
   ["an old edge disappears", "0+curl1 2-curl1 100+curl7 102-curl7 200+curl8 202-curl8", ""],
   ["a process that stays takes its edge along", "0+curl7 1-curl7 2+curl8 3-curl8 4+curl1 40=", "curl1"],
+  ["a successor that stays ends the series", "0+pod1 2-pod1 3+pod2 5-pod2 6+pod7 40=", ""],
+  ["replicas that are replaced at once are no series", "0+api1 2-api1 3+api2 5-api2 6+api7", ""],
+  ["one-off containers of a service are a series", "0+job1 2-job1 10+job2", "job ×2"],
   ["long runs are no series", "0+curl1 60-curl1 61+curl2", "curl2"],
 ])("%s", (_, events, want) => {
   expect(mapAfter(events)).toBe(want);

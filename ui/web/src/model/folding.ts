@@ -6,7 +6,7 @@ import { boxTitled, FREE, LEFT, RIGHT, titleOf } from "../layout/boxes";
 import { edgeKey } from "../layout/geometry";
 import { sumOfStats, type EdgeStats, type StatsByEdge } from "./edges";
 import type { Graph } from "./graph";
-import { groupOf, type Grouping } from "./grouping";
+import { groupOf, isOfService, type Grouping } from "./grouping";
 import type { Metric, NodeSummary } from "./protocol";
 import type { Series } from "./series";
 import { statusOf } from "./status";
@@ -264,8 +264,7 @@ function* hostsOfBoxes(
 
 /** The name of a node without that of its box. Without the number, if there is only one container of its service. */
 function labelOf(node: NodeSummary, { box, stem, key }: Kind, replicas: ReadonlyMap<string, number>): string {
-  const isService = node.metadata.some(({ id }) => id === "compose_service" || id === "swarm_service");
-  return isService && replicas.get(key) === 1
+  return isOfService(node) && replicas.get(key) === 1
     ? stem
     : withoutBox(node.label, titleOf(box)).replace(SWARM_TASK, "$1");
 }

@@ -72,3 +72,8 @@ export function searchForGroup(grouping: Grouping, title: string): string {
 export function labelOfGrouping(grouping: Grouping): string {
   return grouping.startsWith(LABEL) ? grouping.slice(LABEL.length) : "";
 }
+
+/** Whether a node is a container of a service of Compose or Swarm. */
+export function isOfService({ metadata }: NodeSummary): boolean {
+  return metadata.some(({ id }) => id === "compose_service" || id === "swarm_service");
+}

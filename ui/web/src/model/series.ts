@@ -2,7 +2,7 @@
  * Some processes and containers live only for seconds and start again and again, for example the `curl` of a health check. They
  * form a series, which is one steady node on the map. The page recognises a series when the first of them has ended.
  */
-import { groupOf } from "./grouping";
+import { groupOf, isOfService } from "./grouping";
 import type { Diff, NodeSummary } from "./protocol";
 
 /** A node that stays longer than this belongs to no series. */
@@ -43,7 +43,7 @@ export class SeriesTracker {
     for (const node of diff.remove.flatMap((id) => before.get(id) ?? [])) this.end(node, nowMs);
     for (const node of diff.reset ? [] : diff.nodes) {
       const known = before.get(node.id);
-      if (!known && node.parents.length > 0)
+      if (!known && node.parents.length > 0 && !isReplica(node))
         this.young.set(node.id, { seriesId: seriesIdOf(node), startMs: nowMs });
       if (known?.adjacency !== node.adjacency) this.join(node);
     }
@@ -53,7 +53,12 @@ export class SeriesTracker {
   }
 
   private expire(nowMs: number): void {
-    for (const [id, { startMs }] of this.young) if (nowMs - startMs > SHORT_MS) this.leave(id, -1);
+    for (const [id, { seriesId, startMs }] of this.young) {
+      if (nowMs - startMs <= SHORT_MS) continue;
+      this.leave(id, -1);
+      // If the newest run stays, the earlier ones were its predecessors, and their edges are gone.
+      if (this.series.get(seriesId)?.lastStartMs === startMs) this.series.delete(seriesId);
+    }
     for (const [id, { lastStartMs }] of this.series)
       if (nowMs - lastStartMs > PAUSE_MAX_MS) this.series.delete(id);
   }
@@ -103,6 +108,11 @@ export class SeriesTracker {
     const members = series.members.filter((member) => member !== id);
     this.series.set(series.node.id, { ...series, members, runs: series.runs + correction });
   }
+}
+
+/** Whether a node is a replica of a service, which is meant to stay. Compose names its one-off containers `PROJECT-SERVICE-run-ID`. */
+function isReplica(node: NodeSummary): boolean {
+  return isOfService(node) && !/[-_]run[-_][0-9a-f]+$/.test(node.label);
 }
 
 /** The runs of a series have the same program or image, the same parents, and the same project. */
