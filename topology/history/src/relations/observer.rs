@@ -20,6 +20,7 @@ mod recent_ends;
 mod shares;
 #[cfg(test)]
 mod tests;
+mod usual_clients;
 mod waiting;
 
 use std::net::IpAddr;
@@ -37,6 +38,7 @@ use ends::{EndFinder, FoundEnds, Outcome};
 use known_flows::KnownFlows;
 use recent_ends::RecentEnds;
 use shares::Shares;
+use usual_clients::UsualClients;
 use waiting::{Waiting, WaitingUsage};
 
 /// Minimum time between two attempts to find the ends of waiting usage.
@@ -77,6 +79,7 @@ pub(crate) struct Observer {
     retried_at: Duration,
     flows: KnownFlows,
     recent: RecentEnds,
+    usual: UsualClients,
     waiting: Waiting,
     shares: Shares,
     dropped: u64,
@@ -106,8 +109,8 @@ type Sightings = HashMap<(LocalRelation, Option<Arc<str>>, Option<IpAddr>), Sigh
 
 impl Observer {
     pub(crate) fn new(own: HostId) -> Self {
-        let (uptime, retried_at, flows, recent, waiting, shares) = Default::default();
-        Self { own, last_now: None, uptime, retried_at, flows, recent, waiting, shares, dropped: 0 }
+        let (uptime, retried_at, flows, recent, usual, waiting, shares) = Default::default();
+        Self { own, last_now: None, uptime, retried_at, flows, recent, usual, waiting, shares, dropped: 0 }
     }
 
     /// Takes a relation that an earlier run has seen at `address`. Connections and DNS caches outlive a restart of the peer, so
@@ -129,6 +132,7 @@ impl Observer {
         let uptime = self.uptime;
         if let Some(own) = cluster.host(&self.own) {
             self.flows.follow(own, uptime);
+            self.usual.follow(&own.graph, uptime);
         }
         let mut due = Vec::new();
         if uptime >= self.retried_at.saturating_add(RETRY_INTERVAL) {
@@ -139,7 +143,7 @@ impl Observer {
         let due = due.into_iter().chain(usage.into_iter().map(|usage| WaitingUsage::new(usage, uptime)));
 
         let mut sightings = Sightings::default();
-        let mut finder = EndFinder::new(cluster, &self.own, &mut self.flows, &mut self.recent, uptime);
+        let mut finder = EndFinder::new(cluster, &self.own, &mut self.flows, &mut self.recent, &mut self.usual, uptime);
         for mut waiting in due {
             let ends = match finder.find(&mut waiting) {
                 Outcome::Ignored => continue,
@@ -168,7 +172,8 @@ impl Observer {
             |WaitingUsage { usage, .. }: &&WaitingUsage| (usage.connections, usage.sent, usage.received) != (0, 0, 0);
         let held = held.iter().map(|usage| WaitingUsage::new(usage.clone(), uptime));
         let mut sightings = Sightings::default();
-        let mut finder = EndFinder::new(cluster, &self.own, &mut self.flows, &mut self.recent, uptime).provisional();
+        let mut finder = EndFinder::new(cluster, &self.own, &mut self.flows, &mut self.recent, &mut self.usual, uptime)
+            .provisional();
         for mut waiting in self.waiting.iter().filter(has_traffic).cloned().chain(held) {
             if let Outcome::Found(ends) = finder.find(&mut waiting) {
                 count(&mut sightings, &ends, &waiting.usage, waiting.arrived_at(now, uptime), |relation| relation);

@@ -7,7 +7,7 @@
 //! | an unknown machine in a private network | [`FACTS_WAIT`] | its DNS name or address |
 //! | a server in the Internet | [`NAME_WAIT`], if it has no name | its DNS name or address |
 //! | a client in the Internet | no | its address |
-//! | nothing: the flow has no edge | [`FACTS_WAIT`] | "unknown client" for a client; a server is left out |
+//! | nothing: the flow has no edge | [`FACTS_WAIT`] | a [usual client](super::usual_clients) or "unknown client"; a server is left out |
 //!
 //! After the start of the peer, all ends outside the cluster wait, because they can be hosts whose facts have not arrived.
 //!
@@ -28,6 +28,7 @@ use super::endpoint_names::{EndpointNames, ServerPort, is_starting, lacks_name};
 use super::known_flows::{KnownFlow, KnownFlows};
 use super::recent_ends::{Place, RecentEnd, RecentEnds};
 use super::shares::Origin;
+use super::usual_clients::UsualClients;
 use super::waiting::{LocalEnd, WaitingUsage};
 use super::{LocalRelation, RemoteEnd};
 use crate::relations::{End, EndKind};
@@ -72,6 +73,7 @@ struct Search<'a> {
     names: EndpointNames<'a>,
     clients: ClientFlows<'a>,
     recent: &'a mut RecentEnds,
+    usual: &'a mut UsualClients,
     now: Duration,
     /// See [`EndFinder::provisional`].
     is_provisional: bool,
@@ -83,6 +85,7 @@ impl<'a> EndFinder<'a> {
         own: &HostId,
         flows: &'a mut KnownFlows,
         recent: &'a mut RecentEnds,
+        usual: &'a mut UsualClients,
         now: Duration,
     ) -> Self {
         let (names, clients) = (EndpointNames::new(cluster), ClientFlows::default());
@@ -94,6 +97,7 @@ impl<'a> EndFinder<'a> {
                 names,
                 clients,
                 recent,
+                usual,
                 now,
                 is_provisional: false,
             }),
@@ -154,11 +158,11 @@ impl<'a> Search<'a> {
         if waiting.local.is_none() {
             waiting.local = self.local_end(&waiting.usage, known, age);
         }
-        let Some(local) = waiting.local.clone() else { return wait_for_facts(age, None) };
+        let Some(local) = waiting.local.clone() else { return wait_for_facts(age) };
         let usage = &waiting.usage;
         let FlowKey { direction, protocol, port, .. } = usage.key;
         let port = known.server_socket.map_or(port, |(_, port)| port);
-        let mut ends = FoundEnds {
+        let ends = FoundEnds {
             relation: LocalRelation { local: local.end, remote: RemoteEnd::Other, direction, protocol, port },
             origin: Origin::Cluster,
             program: local.program,
@@ -178,11 +182,21 @@ impl<'a> Search<'a> {
             None if self.is_public(usage.key.remote) && age >= FACTS_WAIT => {
                 self.with_outside(ends, usage, known, flow_age)
             }
-            None => {
-                ends.relation.remote = RemoteEnd::Named(self.names.shared(End::unknown_client(self.own.graph.name())));
-                wait_for_facts(age, is_incoming.then_some(ends))
-            }
+            None if is_incoming && age >= FACTS_WAIT => Outcome::Found(self.with_usual_clients(ends, usage)),
+            None => wait_for_facts(age),
         }
+    }
+
+    /// The cluster shows no client for an incoming flow.
+    fn with_usual_clients(&mut self, mut ends: FoundEnds, usage: &FlowUsage) -> FoundEnds {
+        let host = self.own.graph.name();
+        let mut clients = self.usual.at(usage.key.remote.to_canonical(), &ends.relation, host);
+        ends.relation.remote = RemoteEnd::Named(match clients.len() {
+            0 => self.names.shared(End::unknown_client(host)),
+            1 => clients.remove(0),
+            _ => self.names.shared(End::several_clients(host)),
+        });
+        FoundEnds { clients, ..ends }
     }
 
     fn local_end(&mut self, usage: &FlowUsage, known: &mut KnownFlow, age: Duration) -> Option<LocalEnd> {
@@ -242,7 +256,7 @@ impl<'a> Search<'a> {
         }
         match known.remote_end.clone() {
             Some(end) => self.confirmed(end, ends, usage),
-            None => wait_for_facts(age, None),
+            None => wait_for_facts(age),
         }
     }
 
@@ -282,7 +296,7 @@ impl<'a> Search<'a> {
         };
         match around.or_else(|| self.names.of_endpoint(&Endpoint::Host(host.graph.peer.clone()), None)) {
             Some(end) => self.confirmed(end, FoundEnds { clients, ..ends }, usage),
-            None => wait_for_facts(age, None),
+            None => wait_for_facts(age),
         }
     }
 
@@ -344,6 +358,8 @@ impl<'a> Search<'a> {
         if !self.is_provisional && end.host != self.own.graph.name() {
             let recent = RecentEnd { end: end.clone(), port: ends.relation.port, confirmed_at: self.now };
             self.recent.remember(place(&ends, usage), recent);
+        } else if !self.is_provisional {
+            self.usual.confirm(&ends.relation, end.clone(), self.now);
         }
         ends.relation.remote = RemoteEnd::Named(end);
         Outcome::Found(ends)
@@ -354,9 +370,9 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Waits for [`FACTS_WAIT`], and then gives `fallback`.
-fn wait_for_facts(age: Duration, fallback: Option<FoundEnds>) -> Outcome {
-    if age < FACTS_WAIT { Outcome::Uncertain(None) } else { fallback.map_or(Outcome::Ignored, Outcome::Found) }
+/// Waits for [`FACTS_WAIT`], and then leaves the usage out.
+fn wait_for_facts(age: Duration) -> Outcome {
+    if age < FACTS_WAIT { Outcome::Uncertain(None) } else { Outcome::Ignored }
 }
 
 fn place(ends: &FoundEnds, usage: &FlowUsage) -> Place {

@@ -58,6 +58,34 @@ fn a_container_that_starts_at_the_address_of_an_ended_client_is_no_client() {
 }
 
 #[test]
+fn a_client_whose_start_is_reported_after_its_first_connection_is_known() {
+    let mut world = World::new();
+    let db = world.container("a", service("db", 10, "172.17.1.2"));
+    world.listen(db, 5432);
+    let started_at = Some(Timestamp(world.now.0 + 1));
+    let web = world.container("a", topology::model::fact::Container { started_at, ..service("web", 20, "172.17.1.3") });
+    let usage = vec![world.connect(web, "172.17.1.2:5432"), world.accept(db, 5432, "172.17.1.3")];
+    assert_eq!(world.finally(usage), ["out shop/web@a > shop/db@a:5432 x1", "in shop/web@a > shop/db@a:5432 x1"]);
+}
+
+#[test]
+fn a_usual_client_that_was_just_removed_is_known_only_at_its_usual_port() {
+    let mut world = World::new();
+    let web = world.container("a", service("web", 10, "172.17.1.2"));
+    world.container("a", service("db", 20, "172.17.1.3"));
+    let usage = world.connect(web, "172.17.1.3:5432");
+    world.observe(vec![usage]);
+    world.remove_container(20);
+    world.remove_container(10);
+    let db = world.container("a", service("db", 30, "172.17.1.4"));
+    let usage = [5432, 22].map(|port| world.accept(db, port, "172.17.1.2"));
+    let want = ["in shop/web@a > shop/db@a:5432 x1", "in unknown client@a > shop/db@a:22 x1"];
+    assert_eq!(world.finally(usage.to_vec()), want);
+    world.after(usual_clients::ADDRESS_KEPT);
+    assert_eq!(world.finally(usage[..1].to_vec()), ["in unknown client@a > shop/db@a:5432 x1"]);
+}
+
+#[test]
 fn an_address_that_gets_no_owner_only_counts_as_a_client() {
     let mut world = World::new();
     let web = world.container("a", service("web", 10, "172.17.1.2"));
