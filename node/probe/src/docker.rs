@@ -34,6 +34,7 @@ mod endpoint;
 pub(crate) mod event;
 mod event_feed;
 mod exchange;
+mod exits;
 #[cfg(test)]
 mod fake_daemon;
 pub(crate) mod ports;

@@ -6,6 +6,7 @@
 
 pub mod cgroup;
 pub mod connections;
+mod container_settings;
 pub mod cri;
 pub mod docker;
 pub mod host;

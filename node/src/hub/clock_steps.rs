@@ -101,9 +101,14 @@ pub(super) fn has_times(fact: &Fact) -> bool {
 /// The known times of a container or a flow.
 fn times(fact: &mut Fact) -> impl Iterator<Item = &mut Timestamp> {
     let times = match fact {
-        Fact::Container(container) => [Some(&mut container.created_at), container.started_at.as_mut()],
-        Fact::Flow(flow) => [Some(&mut flow.first_seen), None],
-        _ => [None, None],
+        Fact::Container(container) => [
+            Some(&mut container.created_at),
+            container.started_at.as_mut(),
+            container.last_exit.as_mut().map(|exit| &mut exit.at),
+            container.oom_kill_at.as_mut(),
+        ],
+        Fact::Flow(flow) => [Some(&mut flow.first_seen), None, None, None],
+        _ => [None, None, None, None],
     };
     times.into_iter().flatten().filter(|time| time.0 > 0)
 }

@@ -167,7 +167,7 @@ fn of_container(container: &Container, clock: ClockOffset, until: Timestamp) -> 
     let created = if container.created_at.0 > 0 { clock.ours(container.created_at).to_string() } else { String::new() };
     let state = human(container.state);
     let health = health(container.health);
-    let oom_killed = if container.oom_killed { "a process was killed" } else { "" };
+    let oom_killed = if container.is_out_of_memory() { "a process was killed" } else { "" };
     let runtime = match (container.runtime.as_str(), container.user) {
         ("", _) => String::new(),
         (runtime, Some(user)) => format!("{runtime} of user {user}"),

@@ -5,9 +5,12 @@
 //! Metric values change all the time. So they are not in the fact of the host, container, process or flow, but in
 //! separate blocks: see [`crate::model::metrics`]. Only a small summary of them is a fact.
 
+mod container;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::Path;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -16,6 +19,7 @@ use crate::model::address;
 use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
+pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
 
 /// One fact about a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,9 +191,22 @@ pub struct Container {
     /// Result of its health check; `None` if it has no health check.
     #[serde(default)]
     pub health: Option<ContainerHealth>,
-    /// Whether the kernel has killed one of its processes for lack of memory since the container was last started.
+    /// The runtime's flag that the kernel has killed one of its processes for lack of memory. Some runtimes keep it after a restart,
+    /// so see [`Self::is_out_of_memory`].
     #[serde(default)]
     pub oom_killed: bool,
+    /// The newest such kill since the container was last started. Only Docker reports these times.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oom_kill_at: Option<Timestamp>,
+    /// Its newest known exit. It stays when the container runs again, until the peer restarts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_exit: Option<ContainerExit>,
+    /// Its limits. `None` if they are unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<ResourceLimits>,
+    /// Only the peer of its host has them. `None` if the settings are unknown.
+    #[serde(skip)]
+    pub setting_hashes: Option<Arc<SettingHashes>>,
     /// Number of restarts by its restart policy.
     #[serde(default)]
     pub restart_count: u64,
@@ -274,6 +291,10 @@ impl Container {
             state: ContainerState::default(),
             health: None,
             oom_killed: false,
+            oom_kill_at: None,
+            last_exit: None,
+            limits: None,
+            setting_hashes: None,
             restart_count: 0,
             hostname: String::new(),
             network_mode: String::new(),
@@ -288,6 +309,13 @@ impl Container {
             init_pid: None,
             omitted: OmittedEntries::default(),
         }
+    }
+
+    /// Whether the container was killed for lack of memory, and has not started again.
+    #[must_use]
+    pub fn is_out_of_memory(&self) -> bool {
+        !self.state.has_processes()
+            && self.last_exit.map_or(self.oom_killed, |exit| exit.cause == ExitCause::OutOfMemory)
     }
 
     /// Whether the container shares the host's network namespace.
@@ -361,6 +389,12 @@ impl ContainerState {
     #[must_use]
     pub fn is_running(self) -> bool {
         matches!(self, Self::Running | Self::Paused | Self::Restarting)
+    }
+
+    /// Whether the container has processes.
+    #[must_use]
+    pub fn has_processes(self) -> bool {
+        matches!(self, Self::Running | Self::Paused)
     }
 }
 

@@ -4,6 +4,7 @@
 //! contain such a text.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::fact::{Container, Fact, Image, OmittedEntries, Process};
 
@@ -46,6 +47,7 @@ impl Redaction {
             command,
             labels,
             env,
+            setting_hashes,
             omitted: OmittedEntries { labels: more_labels, env: more_env, networks: _, ports: _, mounts: _, tags: _ },
             id: _,
             name: _,
@@ -56,6 +58,9 @@ impl Redaction {
             state: _,
             health: _,
             oom_killed: _,
+            oom_kill_at: _,
+            last_exit: _,
+            limits: _,
             restart_count: _,
             hostname: _,
             network_mode: _,
@@ -69,6 +74,7 @@ impl Redaction {
         } = container;
         if self.env {
             (*env, *more_env) = (BTreeMap::new(), 0);
+            setting_hashes.iter_mut().for_each(|hashes| Arc::make_mut(hashes).variables = None);
         }
         if self.args {
             *command = String::new();

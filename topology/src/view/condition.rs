@@ -19,7 +19,7 @@ pub fn troubles(subject: &NodeSubject) -> impl Iterator<Item = &'static str> {
         [
             (container.state == ContainerState::Restarting).then_some("restarting"),
             (container.health == Some(ContainerHealth::Unhealthy)).then_some("unhealthy"),
-            container.oom_killed.then_some("out of memory"),
+            container.is_out_of_memory().then_some("out of memory"),
         ]
     });
     troubles.flatten()

@@ -205,7 +205,6 @@ fn a_container_shows_its_health_its_orchestrator_its_network_and_its_mounts() {
         "Service: store_web",
         "State: Running",
         "Health: unhealthy",
-        "Out of memory: a process was killed",
         "Restart #: 0",
         "Network of: vpn",
     ];

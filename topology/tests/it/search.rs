@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use topology::cluster::ClusterWriter;
 use topology::describe::summary::Summary;
-use topology::model::fact::{Container, ContainerHealth, ContainerState, Fact, Mount};
+use topology::model::fact::{Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Fact, Mount};
 use topology::model::graph::FactChange;
 use topology::model::metrics::{ByteRate, ContainerMetrics, ContainerSample, IoRates, MetricBlock};
 use topology::search::{Search, SearchResult, completions};
@@ -45,6 +45,7 @@ fn shop() -> Cluster {
     let web = Container {
         created_at: Timestamp(NOW.0 - 5 * MINUTE_MS),
         health: Some(ContainerHealth::Healthy),
+        oom_killed: true,
         labels: [label("com.docker.compose.project", "shop"), label("team", "Frontend"), label("env", "prod")].into(),
         ..container("web")
     };
@@ -58,6 +59,7 @@ fn shop() -> Cluster {
     let cache = Container {
         state: ContainerState::Restarting,
         restart_count: 7,
+        last_exit: Some(ContainerExit { at: NOW, code: 137, cause: ExitCause::OutOfMemory }),
         mounts: vec![Mount { target: "/data".into(), source: "cache-data".into(), ..Mount::default() }],
         ..container("cache")
     };
@@ -158,6 +160,7 @@ fn a_search_finds_containers() {
         ("is:suspect", ""),
         ("is:trouble", "api cache"),
         ("trouble -unhealthy", "cache"),
+        ("\"out of memory\"", "cache"),
         // Numbers.
         ("port:80", "web"),
         ("port:8080", "web"),

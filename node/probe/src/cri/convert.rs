@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use topology::model::fact::{self, ContainerState, OmittedEntries, Port, Protocol};
+use topology::model::fact::{
+    self, ContainerExit, ContainerState, ExitCause, OmittedEntries, Port, Protocol, ResourceLimits,
+};
 use topology::model::workload::labels::{POD_CONTAINER, POD_NAME, POD_NAMESPACE, POD_SANDBOX, POD_UID};
 use topology::{ContainerId, Timestamp};
 
@@ -13,6 +15,7 @@ use super::messages::{
 };
 use super::runtime_info::{PodPort, PodPortProtocol, RuntimeInfo};
 use crate::SourceId;
+use crate::container_settings::{ReportedLimits, hashes};
 use crate::docker::convert::{MOUNTS_MAX, NAME_BYTES_MAX, PATH_BYTES_MAX, command, cut, env, image_id, labels, short};
 use crate::docker::event::id_of;
 use crate::docker::ports::bounded;
@@ -93,6 +96,7 @@ pub(super) fn container(
 ) -> fact::Container {
     let status = details.status.as_ref();
     let info = RuntimeInfo::of(&details.info);
+    let limits = info.spec.as_ref().map(|spec| limits(&spec.linux["resources"]));
     let process = info.spec.unwrap_or_default().process;
     let metadata = listed.metadata.clone().unwrap_or_default();
     let names = pod.map(|pod| pod.names.clone()).unwrap_or_default();
@@ -114,6 +118,7 @@ pub(super) fn container(
             messages::ContainerState::Unknown => ContainerState::Unknown,
         },
         oom_killed: status.is_some_and(|status| status.reason == "OOMKilled"),
+        limits,
         restart_count: metadata.attempt.into(),
         hostname: pod.map(|pod| pod.hostname.clone()).unwrap_or_default(),
         network_mode: pod.map(|pod| pod.network_mode.clone()).unwrap_or_default(),
@@ -126,7 +131,26 @@ pub(super) fn container(
     (container.mounts, omitted.mounts) = mounts(status.map(|status| status.mounts.as_slice()).unwrap_or_default());
     (container.labels, omitted.labels) = with_names(&listed.labels, &names, (POD_CONTAINER, &metadata.name));
     (container.env, omitted.env) = env(&process.env, config.variables);
+    container.setting_hashes = program.map(|_| hashes(&container, &process.args, &process.env, config.variables));
+    if let (ContainerState::Exited(code), Some(status)) = (container.state, status) {
+        let cause = if container.oom_killed { ExitCause::OutOfMemory } else { ExitCause::Unknown };
+        container.last_exit = time(status.finished_at).map(|at| ContainerExit { at, code, cause });
+    }
     container
+}
+
+/// Reads `linux.resources` of the OCI runtime specification. Kubernetes sets no other limits for a single container.
+fn limits(resources: &serde_json::Value) -> ResourceLimits {
+    let (memory, cpu) = (&resources["memory"], &resources["cpu"]);
+    ResourceLimits::from(ReportedLimits {
+        memory: memory["limit"].as_i64(),
+        memory_and_swap: memory["swap"].as_i64(),
+        cpu_quota: cpu["quota"].as_i64(),
+        cpu_period: cpu["period"].as_i64(),
+        cpuset: None,
+        pids: None,
+        open_files: None,
+    })
 }
 
 /// The fact of an image. `None` if its ID is not usable.

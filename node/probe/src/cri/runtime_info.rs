@@ -40,6 +40,8 @@ pub struct RuntimeSpec {
     pub process: RuntimeProcess,
     /// Notes of the runtime.
     pub annotations: HashMap<String, String>,
+    /// The settings for Linux, such as `resources`.
+    pub linux: serde_json::Value,
 }
 
 /// Description of a process.

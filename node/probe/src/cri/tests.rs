@@ -171,6 +171,7 @@ fn pod(method: &str, message: &Bytes, states: &[(&str, ContainerState)]) -> Resu
             let mount = |path: &str| Mount { container_path: path.to_owned(), ..Mount::default() };
             let status = ContainerStatus {
                 started_at: 1_796_126_401_000_000_000,
+                finished_at: 1_796_126_402_000_000_000,
                 exit_code: 3,
                 reason: "OOMKilled".to_owned(),
                 mounts: vec![mount("/srv"), mount("/etc/hosts")],
@@ -178,7 +179,7 @@ fn pod(method: &str, message: &Bytes, states: &[(&str, ContainerState)]) -> Resu
                 ..ContainerStatus::default()
             };
             let info = info(
-                r#"{"pid":42,"runtimeSpec":{"process":{"args":["nginx","-g","daemon off;"],
+                r#"{"pid":42,"runtimeSpec":{"linux":{"resources":{"memory":{"limit":4096},"cpu":{"quota":50000}}},"process":{"args":["nginx","-g","daemon off;"],
                 "env":["MODE=test","DB_PASSWORD=x7y"]}}}"#,
             );
             ContainerStatusResponse { status: Some(status), info }.encode_to_vec()
@@ -209,6 +210,10 @@ async fn the_containers_of_a_pod_share_the_network_of_its_sandbox() {
     assert_eq!((&web.env["MODE"], &web.env["DB_PASSWORD"]), (&Some("test".to_owned()), &None));
     assert!(web.mounts.iter().map(|mount| mount.target.as_str()).eq(["/etc/hosts", "/srv"]) && job.oom_killed);
     assert_eq!(job.state, topology::model::fact::ContainerState::Exited(3));
+    assert_eq!((job.last_exit.unwrap().to_string().as_str(), web.last_exit), ("exit code 3, out of memory", None));
+    let limits = web.limits.clone().unwrap();
+    assert_eq!((limits.memory_bytes, limits.cpu_millicores), (Some(4096), Some(500)));
+    assert!(web.setting_hashes.is_some() && refused.setting_hashes.is_none() && refused.limits.is_none());
     assert_eq!((refused.state, refused.init_pid), (topology::model::fact::ContainerState::Running, None));
     for container in [web, job, refused, sandbox] {
         assert_eq!(container.labels["io.kubernetes.pod.name"], "shop-7d4b9", "{}", container.name);

@@ -4,15 +4,18 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 
 use bollard::models::{
-    ContainerInspectResponse, ContainerState as InspectedState, ContainerSummary, EndpointSettings, ImageInspect,
-    MountPoint,
+    ContainerInspectResponse, ContainerState as InspectedState, ContainerSummary, EndpointSettings, HostConfig,
+    ImageInspect, MountPoint,
 };
-use topology::model::fact::{Container, ContainerHealth, ContainerState, Image, Mount};
+use topology::model::fact::{
+    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits,
+};
 use topology::{ImageId, Timestamp};
 
 use super::configured_networks::configured_networks;
 use super::event::id_of;
 use super::{ShownVariables, ports};
+use crate::container_settings::{ReportedLimits, hashes};
 use crate::limits::{first, shortened};
 use crate::secrets::{MASK, masked, masked_value};
 
@@ -53,10 +56,12 @@ pub(super) fn container(
     container.runtime = runtime.to_owned();
     let mode = response.host_config.as_ref().and_then(|config| config.network_mode.as_deref());
     container.network_mode = network_mode(mode);
+    container.limits = response.host_config.as_ref().map(limits);
     if let Some(state) = &response.state {
         container.state = state_of(state);
         container.health = state.health.as_ref().and_then(|health| health_of(health.status?.as_ref()));
         container.oom_killed = state.oom_killed.unwrap_or_default();
+        container.last_exit = exit(state).filter(|_| !container.state.has_processes());
         container.started_at = state.started_at.as_deref().and_then(time);
         container.init_pid = state.pid.and_then(|pid| u32::try_from(pid).ok()).filter(|pid| *pid > 0);
     }
@@ -74,6 +79,9 @@ pub(super) fn container(
     (container.ports, container.omitted.ports) =
         ports::of_inspected(settings.and_then(|settings| settings.ports.as_ref()), exposed);
     (container.mounts, container.omitted.mounts) = mounts(response.mounts.as_deref().unwrap_or_default());
+    container.setting_hashes = response.config.as_ref().map(|config| {
+        hashes(&container, (&response.path, &response.args), config.env.as_deref().unwrap_or_default(), variables)
+    });
     Some(container)
 }
 
@@ -175,6 +183,26 @@ fn state_of(state: &InspectedState) -> ContainerState {
         Some(true) => ContainerState::Running,
         Some(false) if has_started => ContainerState::Exited(state.exit_code.unwrap_or_default()),
         _ => ContainerState::Unknown,
+    })
+}
+
+/// The exit of a container that does not run. Its cause is left to [`Exits`](super::exits::Exits).
+fn exit(state: &InspectedState) -> Option<ContainerExit> {
+    Some(ContainerExit { at: time(state.finished_at.as_deref()?)?, code: state.exit_code?, cause: ExitCause::Unknown })
+}
+
+fn limits(config: &HostConfig) -> ResourceLimits {
+    let nano_cpus = config.nano_cpus.filter(|cpus| *cpus > 0);
+    let is_open_files = |name: &str| ["nofile", "RLIMIT_NOFILE"].contains(&name);
+    let open_files = config.ulimits.iter().flatten().find(|limit| limit.name.as_deref().is_some_and(is_open_files));
+    ResourceLimits::from(ReportedLimits {
+        memory: config.memory,
+        memory_and_swap: config.memory_swap,
+        cpu_quota: nano_cpus.or(config.cpu_quota),
+        cpu_period: nano_cpus.map(|_| 1_000_000_000).or(config.cpu_period),
+        cpuset: config.cpuset_cpus.as_deref(),
+        pids: config.pids_limit,
+        open_files: open_files.and_then(|limit| limit.soft),
     })
 }
 
@@ -353,6 +381,10 @@ mod tests {
             state: ContainerState::Running,
             health: None,
             oom_killed: false,
+            oom_kill_at: None,
+            last_exit: None,
+            limits: Some(ResourceLimits::default()),
+            setting_hashes: got.setting_hashes.clone(),
             restart_count: 0,
             hostname: "web.shop.example".to_owned(),
             network_mode: "shop".to_owned(),
@@ -554,6 +586,21 @@ mod tests {
         let hidden = || Some("scope1-***".to_owned());
         let want = [("MESH", hidden()), ("SCOPE_SECRET", None), ("scope1-***", Some("x".to_owned()))];
         assert_eq!(got.env, want.map(|(name, value)| (name.to_owned(), value)).into());
+    }
+
+    #[test]
+    fn hashes_show_a_changed_secret_and_are_never_encoded() {
+        let with_password = |password: &str| {
+            let mut response: ContainerInspectResponse = fixture!("inspect-web.json");
+            response.args = Some(vec![format!("--password={password}")]);
+            response.config.as_mut().expect("recorded").env = Some(vec![format!("DB_PASSWORD={password}")]);
+            inspected(&response)
+        };
+        let [old, same, new] = ["one", "one", "two"].map(with_password);
+        assert_eq!(old, same);
+        let [before, after] = [&old, &new].map(|it| it.setting_hashes.clone().expect("inspected"));
+        assert!(before.command != after.command && before.variables != after.variables);
+        assert_eq!(codec::encode(&Fact::Container(old)), codec::encode(&Fact::Container(new)));
     }
 
     #[test]

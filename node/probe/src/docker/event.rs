@@ -1,21 +1,24 @@
 //! Finds the request that an event of the daemon causes, if any.
 //!
-//! Most events change nothing that the page shows, for example `attach`, or `exec_start` of a health check. `kill` is not
-//! needed, because the end of the container causes `die`. The filter of the subscription ([`filter`]) excludes these events.
-//! If the daemon sends them anyway, the probe ignores them.
+//! Most events change nothing that the page shows, for example `attach`, or `exec_start` of a health check. The filter of the
+//! subscription ([`filter`]) excludes these events. If the daemon sends them anyway, the probe ignores them.
 
 use std::collections::HashMap;
 
 use bollard::models::{EventMessage, EventMessageTypeEnum};
-use topology::{ContainerId, ImageId};
+use topology::{ContainerId, ImageId, Timestamp};
+
+use super::exits::RunEvent;
 
 /// Types of objects whose events are used.
 const TYPES: [&str; 3] = ["container", "image", "network"];
 /// Names of the events that are used. Includes podman's names where they differ from Docker's.
-const ACTIONS: [&str; 22] = [
+const ACTIONS: [&str; 24] = [
     "create",
     "start",
     "restart",
+    "kill",
+    "stop",
     "die",
     "died",
     "pause",
@@ -36,6 +39,9 @@ const ACTIONS: [&str; 22] = [
     "load",
     "loadfromarchive",
 ];
+
+/// Numbers of the signals that usually do not end a program: `HUP`, `USR1`, `USR2` and `WINCH`.
+const RELOAD_SIGNALS: [&str; 4] = ["1", "10", "12", "28"];
 
 /// The event filter of the subscription.
 pub(super) fn filter() -> HashMap<String, Vec<String>> {
@@ -62,23 +68,40 @@ pub(super) enum DockerEventAction {
 pub(super) fn action(event: &EventMessage) -> DockerEventAction {
     let name = event.action.as_deref().unwrap_or_default();
     let subject = event.actor.as_ref().and_then(|actor| actor.id.as_deref()).unwrap_or_default();
-    let attribute = |name: &str| {
-        let attributes = event.actor.as_ref().and_then(|actor| actor.attributes.as_ref());
-        attributes.and_then(|attributes| attributes.get(name)).map(String::as_str)
-    };
     match event.typ {
         Some(EventMessageTypeEnum::CONTAINER) => container(name, subject),
         Some(EventMessageTypeEnum::NETWORK) if matches!(name, "connect" | "disconnect") => {
             // In podman's event, the actor is the container. In Docker's, it is the network.
-            let container = id_of(attribute("container").unwrap_or(subject));
+            let container = id_of(attribute(event, "container").unwrap_or(subject));
             container.map_or(DockerEventAction::Ignore, DockerEventAction::Inspect)
         }
         Some(EventMessageTypeEnum::IMAGE) if ACTIONS.contains(&name) => DockerEventAction::Images {
             id: ImageId::new(subject.trim_start_matches("sha256:")).ok(),
-            names: [Some(subject), attribute("name")].into_iter().flatten().map(str::to_owned).collect(),
+            names: [Some(subject), attribute(event, "name")].into_iter().flatten().map(str::to_owned).collect(),
         },
         _ => DockerEventAction::Ignore,
     }
+}
+
+/// What `event` says about the run of a container, and its time.
+pub(super) fn run_event(event: &EventMessage) -> Option<(ContainerId, Timestamp, RunEvent)> {
+    let kind = match event.action.as_deref().filter(|_| event.typ == Some(EventMessageTypeEnum::CONTAINER))? {
+        "start" => RunEvent::Started,
+        "kill" if attribute(event, "signal").is_none_or(|it| !RELOAD_SIGNALS.contains(&it)) => RunEvent::Signalled,
+        // podman reports no `kill` for the signals of a stop.
+        "stop" => RunEvent::Signalled,
+        "oom" => RunEvent::OomKill,
+        "die" | "died" => {
+            RunEvent::Died(attribute(event, "exitCode").or(attribute(event, "containerExitCode"))?.parse().ok()?)
+        }
+        _ => return None,
+    };
+    let at = Timestamp(u64::try_from(event.time_nano? / 1_000_000).ok()?);
+    Some((id_of(event.actor.as_ref()?.id.as_deref()?)?, at, kind))
+}
+
+fn attribute<'a>(event: &'a EventMessage, name: &str) -> Option<&'a str> {
+    event.actor.as_ref()?.attributes.as_ref()?.get(name).map(String::as_str)
 }
 
 fn container(name: &str, subject: &str) -> DockerEventAction {

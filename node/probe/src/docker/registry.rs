@@ -18,9 +18,10 @@ use std::time::Duration;
 use limits::Backoff;
 use tokio::time::Instant;
 use topology::model::fact::{Container, ContainerState, Fact, Image};
-use topology::{ContainerId, FactKey, ImageId};
+use topology::{ContainerId, FactKey, ImageId, Timestamp};
 
 use super::event::DockerEventAction;
+use super::exits::{Exits, RunEvent};
 use crate::image_names::{self, is_same_name};
 use crate::{ContainerInit, ContainerInits};
 
@@ -36,6 +37,9 @@ const BACKGROUND_MAX: usize = 6;
 const RETRIES_MAX: usize = 2;
 /// Longest wait before a retry.
 const RETRY_MAX: Duration = Duration::from_secs(60);
+/// A container keeps its fact for this time after its exit, even if it is removed at once. Otherwise the history would miss the exit
+/// of `docker run --rm`.
+const EXIT_KEPT: Duration = Duration::from_millis(500);
 
 /// An object to inspect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,6 +90,9 @@ struct ContainerRecord {
     /// `None` until a list or an inspection describes the container.
     container: Option<Container>,
     is_inspected: bool,
+    exits: Exits,
+    /// When the event of its last exit arrived.
+    died_at: Option<Instant>,
     /// The image in the last list. Docker lists the id instead of a name that has moved to another image.
     listed_image: Option<String>,
     progress: InspectState,
@@ -130,6 +137,8 @@ pub(super) struct ContainerRegistry {
     /// Maximum number of containers. Further containers are not shown. The status reports their number.
     containers_max: usize,
     containers: BTreeMap<ContainerId, ContainerRecord>,
+    /// Removed containers, each with the end of its [`EXIT_KEPT`].
+    removed: Vec<(Instant, Container)>,
     images: BTreeMap<ImageId, ImageRecord>,
     queue: BTreeMap<(InspectPriority, u64), ContainerId>,
     waiting: BTreeMap<(Instant, u64), ContainerId>,
@@ -162,6 +171,7 @@ impl ContainerRegistry {
             retry_min,
             containers_max,
             containers: BTreeMap::new(),
+            removed: Vec::new(),
             images: BTreeMap::new(),
             queue: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -199,6 +209,24 @@ impl ContainerRegistry {
             DockerEventAction::Images { id, names } => self.refresh_images(id.as_ref(), &names),
             DockerEventAction::Ignore => {}
         }
+    }
+
+    /// Takes an event that has happened `at` by the daemon's clock.
+    pub(super) fn take_run_event(&mut self, id: &ContainerId, at: Timestamp, event: RunEvent, now: Instant) {
+        let Some(entry) = self.containers.get_mut(id) else { return };
+        // The fact changes with the inspection that follows, so that its exit fits its state.
+        entry.exits.take_event(at, event);
+        entry.died_at = matches!(event, RunEvent::Died(_)).then_some(now).or(entry.died_at);
+    }
+
+    /// Drops the facts of removed containers whose [`EXIT_KEPT`] has passed.
+    pub(super) fn forget_removed(&mut self, now: Instant) {
+        self.is_changed |= self.removed.extract_if(.., |(until, _)| *until <= now).count() > 0;
+    }
+
+    /// When [`Self::forget_removed`] is due.
+    pub(super) fn forget_at(&self) -> Option<Instant> {
+        self.removed.iter().map(|(until, _)| *until).min()
     }
 
     /// Must be called before a list is requested. [`Self::listed`] needs the result.
@@ -373,6 +401,7 @@ impl ContainerRegistry {
     pub(super) fn take_facts(&mut self) -> BTreeMap<FactKey, Fact> {
         self.is_changed = false;
         let containers = self.containers.values().filter_map(|entry| entry.container.as_ref());
+        let containers = self.removed.iter().map(|(_, container)| container).chain(containers);
         let used: BTreeSet<&ImageId> = containers.clone().filter_map(|container| container.image_id.as_ref()).collect();
         self.images.retain(|id, entry| entry.is_asked || used.contains(id));
         image_names::facts(containers, self.images.values().filter_map(|entry| entry.image.as_ref()))
@@ -447,7 +476,7 @@ impl ContainerRegistry {
         InspectRequest::Container(id)
     }
 
-    fn list_one(&mut self, listed: Container, all: bool) {
+    fn list_one(&mut self, mut listed: Container, all: bool) {
         let entry = self.containers.entry(listed.id.clone()).or_insert_with(|| ContainerRecord::new(0));
         let is_known = entry.is_inspected && entry.container.as_ref().is_some_and(|known| is_same(known, &listed));
         let id = listed.id.clone();
@@ -458,6 +487,7 @@ impl ContainerRegistry {
         {
             record.is_outdated = true;
         }
+        entry.exits.describe(&mut listed);
         if !entry.is_inspected && entry.container.as_ref() != Some(&listed) {
             entry.container = Some(listed);
             self.is_changed = true;
@@ -470,11 +500,13 @@ impl ContainerRegistry {
         self.want_image(image);
     }
 
-    fn found(&mut self, container: Container) {
+    fn found(&mut self, mut container: Container) {
         let image = container.image_id.clone();
         let Some(entry) = self.containers.get_mut(&container.id) else { return };
         self.silent -= usize::from(entry.backoff.take().is_some());
         entry.is_inspected = true;
+        entry.exits.take_inspected(&container);
+        entry.exits.describe(&mut container);
         if entry.container.as_ref() != Some(&container) {
             entry.container = Some(container);
             self.is_changed = true;
@@ -506,6 +538,9 @@ impl ContainerRegistry {
             }
             InspectState::Idle => {}
         }
+        if self.removed.len() < self.containers_max {
+            self.removed.extend(entry.into_removed());
+        }
     }
 
     fn want_image(&mut self, id: Option<ImageId>) {
@@ -535,12 +570,24 @@ impl ContainerRecord {
         Self {
             container: None,
             is_inspected: false,
+            exits: Exits::default(),
+            died_at: None,
             listed_image: None,
             progress,
             touched,
             backoff: None,
             is_refused: false,
         }
+    }
+
+    /// The entry for [`ContainerRegistry::removed`]. `None` if no event has reported an exit.
+    fn into_removed(self) -> Option<(Instant, Container)> {
+        let mut container = self.container?;
+        self.exits.describe(&mut container);
+        let exit = container.last_exit?;
+        (container.state, container.init_pid) = (ContainerState::Exited(exit.code), None);
+        container.networks.values_mut().for_each(Vec::clear);
+        Some((self.died_at? + EXIT_KEPT, container))
     }
 }
 

@@ -166,6 +166,9 @@ impl<'a> DaemonSession<'a> {
             self.probe.publisher.nudge();
         }
         self.probe.registry.apply(action);
+        if let Some((id, at, event)) = event::run_event(event) {
+            self.probe.registry.take_run_event(&id, at, event, self.heard_at);
+        }
     }
 
     /// Applies a response of the daemon.
@@ -283,6 +286,7 @@ impl<'a> DaemonSession<'a> {
     /// has passed.
     async fn publish(&mut self) -> Result<(), HubClosed> {
         let now = Instant::now();
+        self.probe.registry.forget_removed(now);
         if !self.has_settled && self.listed_at.is_some() && self.probe.registry.is_settled() {
             self.has_settled = true;
             self.publish_at = now;
@@ -363,7 +367,15 @@ impl<'a> DaemonSession<'a> {
         let publishing = registry.is_changed().then_some(self.publish_at);
         let statistics =
             (!self.probe.unreadable.borrow().is_empty() || self.stats.is_active()).then_some(self.stats_at);
-        let others = [listing, publishing, statistics, registry.due_at(), self.slow_at, self.probe.grace_end()];
+        let others = [
+            listing,
+            publishing,
+            statistics,
+            registry.due_at(),
+            registry.forget_at(),
+            self.slow_at,
+            self.probe.grace_end(),
+        ];
         others.into_iter().flatten().fold(self.ping_at(), Instant::min)
     }
 

@@ -286,3 +286,16 @@ fn an_image_that_loses_its_name_without_an_event_is_inspected_again() {
     registry.image_responded(&image, InspectOutcome::Gone);
     assert_eq!(registry.take_facts()[&FactKey::Container(id("a"))], Fact::Container(made("i1")));
 }
+
+#[test]
+fn a_container_that_is_removed_at_its_exit_shows_this_exit_for_a_moment() {
+    let (mut registry, now) = (ContainerRegistry::new(RETRY_MIN, CONTAINERS_MAX), Instant::now());
+    list(&mut registry, running(&["job"]), true);
+    registry.take_run_event(&id("job"), Timestamp(2), RunEvent::Died(3), now);
+    registry.apply(DockerEventAction::Remove(id("job")));
+    registry.forget_removed(now);
+    let facts: Vec<Fact> = registry.take_facts().into_values().collect();
+    assert!(matches!(&facts[..], [Fact::Container(it)] if it.name == "job" && it.last_exit.is_some()), "{facts:?}");
+    registry.forget_removed(registry.forget_at().expect("a removed container"));
+    assert!(registry.is_changed() && registry.take_facts().is_empty());
+}
