@@ -29,7 +29,9 @@ pub(crate) fn ps(args: &PsArgs) -> Result<()> {
     let peer = local_peer::find(&args.running)?;
     let matching = format!("{}?q={}", view(listed), encoded(&words.join(" ")));
     let mut nodes = block_on(nodes::read(&peer, &matching))?;
-    nodes.retain(|node| !node.0.pseudo && (args.all || !is_left_out(node)));
+    // A search such as `is:trouble` must find these containers, although they do not run.
+    let is_found_dead = |node: &Node| !words.is_empty() && is_out_of_memory(node);
+    nodes.retain(|node| !node.0.pseudo && (args.all || !is_left_out(node) || is_found_dead(node)));
     if args.json {
         return print_line(json!(nodes));
     }
@@ -51,6 +53,10 @@ fn is_left_out(node: &Node) -> bool {
     let state = node.metadata("docker_container_state_human");
     let has_ended = ["Created", "Exited", "Dead"].iter().any(|ended| state.starts_with(ended));
     has_ended || node.metadata("docker_container_runtime") == "systemd"
+}
+
+fn is_out_of_memory(node: &Node) -> bool {
+    !node.metadata("docker_container_oom_killed").is_empty()
 }
 
 /// The table with its header.
@@ -75,11 +81,12 @@ fn table<const CELLS: usize>(
 fn container(node: &Node) -> [String; 7] {
     let [image, tag] = ["docker_image_name", "docker_image_tag"].map(|id| node.metadata(id));
     let id: String = node.metadata("docker_container_id").chars().take(SHORT_ID_CHARS).collect();
+    let cause = if is_out_of_memory(node) { ", out of memory" } else { "" };
     let state = node.metadata("docker_container_state_human");
     [
         Container::of(node).map_or_else(|| name(node.name()), |container| container.label()),
         name(&if tag.is_empty() { image.to_owned() } else { format!("{image}:{tag}") }),
-        if node.0.stale.is_some() { "host is silent".to_owned() } else { name(state) },
+        if node.0.stale.is_some() { "host is silent".to_owned() } else { name(state) + cause },
         uptime(node.metadata("docker_container_uptime")),
         percent(node.metric("docker_cpu_total_usage")),
         bytes(node.metric("docker_memory_usage")),

@@ -96,14 +96,6 @@ fn problems_of_a_container_and_a_shared_network_are_in_its_details() {
     let host = lab.host("alpha");
     let docker = Dockerd::start(&host);
     let peer = Peer::launch(&host, &[]);
-    // Docker can miss a kill that comes just after the start of a container, or that ends the container.
-    docker.run("hungry", &["--memory=16m"], &["sleep", "100000"]);
-    docker.docker(&["exec", "--detach", "hungry", "busybox", "tail", "/dev/zero"]);
-    wait_for("Docker's event of the kill", MAP_BOUND, || {
-        let events = docker.docker(&["events", "--since=1h", "--until=0s", "--filter=event=oom"]);
-        ensure(events.contains("hungry"), || events)
-    });
-    docker.docker(&["kill", "hungry"]);
     let check = ["--health-cmd=cat /well", "--health-interval=300ms", "--health-retries=1"];
     docker.run("web", &check, &["sh", "-c", "echo >/well; sleep 100000"]);
     docker.run("sidecar", &["--network=container:web"], &["sleep", "100000"]);
@@ -121,7 +113,6 @@ fn problems_of_a_container_and_a_shared_network_are_in_its_details() {
     docker.docker(&["exec", "web", "busybox", "rm", "/well"]);
     wait_detail("web", "Health", "unhealthy");
     wait_detail("sidecar", "Network of", "web");
-    wait_detail("hungry", "Out of memory", "a process was killed");
     wait_detail("crashing", "Restart #", "2");
 }
 

@@ -10,7 +10,7 @@ use testkit::lab;
 use testkit::logs::Log;
 use testkit::peers::api::MAP_BOUND;
 use testkit::peers::mesh::{MEET_BOUND, Mesh};
-use testkit::peers::peer;
+use testkit::peers::peer::{self, Peer};
 use testkit::process::Process;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::TRAFFIC;
@@ -69,8 +69,13 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
     wait_line(alpha, "ports", &[], &["beta/shop/db", "5432/tcp", "its networks", "beta/shop/web"]);
 
     on_beta.docker(&["rm", "--force", "db"]);
-    run_service(&on_beta, "db", &[], 5432);
-    wait_line(alpha, "changes", &[], &["replaced", "beta/shop/db"]);
+    run_service(&on_beta, "db", &["--env=DB_PASSWORD=other", "--pids-limit=99"], 5432);
+    wait_line(
+        alpha,
+        "changes",
+        &[],
+        &["replaced", "beta/shop/db", "variables added: DB_PASSWORD; process limit none → 99"],
+    );
     wait_for("the event", RESPONSE_BOUND, || has_line(&events.text(), &["replaced", "beta/shop/db"]));
     assert_eq!(events.text().matches("alpha/client  to beta/shop/web 80/tcp").count(), 1, "both hosts report it");
 
@@ -87,6 +92,45 @@ fn a_peer_responds_to_queries_about_the_history_of_all_hosts() {
     );
     assert!(without_beta.rows.contains("alpha/client"), "{without_beta:?}");
     wait_for("the note", RESPONSE_BOUND, || has_line(&events.text(), &["no response from beta"]));
+    wait_line(alpha, "changes", &[], &["host lost  ", "  beta  ", "seen from alpha"]);
+}
+
+#[test]
+fn changes_keep_the_causes_that_docker_reports() {
+    let lab = lab!();
+    let host = lab.host("alpha");
+    let docker = Dockerd::start(&host);
+    let peer = Peer::launch(&host, &[]);
+    let on_request = |then: &str| format!("until busybox rm /go; do sleep 1; done 2>/dev/null; {then}");
+    docker.run("crashing", &["--restart=always"], &["sh", "-c", &on_request("exit 3")]);
+    docker.run("job", &["--rm"], &["sh", "-c", &on_request("exit 4")]);
+    // Docker can miss a kill that ends the container at once. So the first process ends later, as a supervisor does.
+    docker.run("hungry", &["--memory=16m"], &["sh", "-c", &on_request("busybox tail /dev/zero; sleep 1; exit 137")]);
+    docker.run("worker", &["--memory=16m"], &["sh", "-c", &on_request("busybox tail /dev/zero; sleep 100000")]);
+    let names = ["crashing", "job", "hungry", "worker"];
+    for name in names {
+        wait_line(&host, "changes", &[], &["created", name]);
+        docker.docker(&["exec", "--detach", name, "sh", "-c", "echo >/go"]);
+    }
+    docker.docker(&["update", "--cpus=0.5", "crashing"]);
+    docker.docker(&["network", "create", "back"]);
+    docker.docker(&["network", "connect", "back", "worker"]);
+    wait_line(&host, "ps", &["is:trouble"], &["hungry", "Exited (137), out of memory"]);
+    docker.docker(&["start", "hungry"]);
+    peer.api().wait_view("containers", |view| view.has(&["hungry"]));
+    for row in [
+        ["restarted", "crashing", "by its restart policy"],
+        ["stopped", "crashing", "exit code 3"],
+        ["stopped", "job", "exit code 4"],
+        ["stopped", "hungry", "exit code 137, out of memory (limit 16 MB)"],
+        ["out of memory", "worker", "a process was killed"],
+        ["updated", "crashing", "CPU limit none → 0.5"],
+        ["updated", "worker", "networks added: back"],
+    ] {
+        wait_line(&host, "changes", &[], &row);
+    }
+    let in_trouble = ask(&host, "ps", &["--all", "is:trouble"]).rows;
+    assert!(!names.iter().any(|name| in_trouble.contains(name)), "{in_trouble}");
 }
 
 /// Starts a server with the labels of a service of the Compose project `shop`.

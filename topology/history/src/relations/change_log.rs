@@ -4,6 +4,7 @@
 //! become "replaced". Streams get such a change after a delay, so that they usually see only the final one.
 //!
 //! Each subject has a budget for each kind of change. Beyond it, one row shows the newest change and counts the others.
+//! If the detail of a change names a cause, each detail has its own budget. So this row never hides another cause of its subject.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -88,6 +89,14 @@ fn burst(kind: ChangeKind) -> u32 {
     }
 }
 
+/// The part of a change's detail that must not be folded into another change.
+fn cause(change: &Change) -> &str {
+    match change.kind {
+        ChangeKind::ContainerStopped | ChangeKind::ContainerReplaced | ChangeKind::ContainerUpdated => &change.detail,
+        _ => "",
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct ChangeLog {
     next_id: i64,
@@ -99,8 +108,8 @@ pub(super) struct ChangeLog {
     /// The positions of this run. They start at a number that depends on the time, so that those of other runs differ.
     first_position: u64,
     position: u64,
-    /// The key has no subject for the budget of the host.
-    budgets: HashMap<(Option<End>, ChangeKind), Budget>,
+    /// By subject and [`cause`], and by kind. The budget of the host has only a kind.
+    budgets: HashMap<(Option<(End, String)>, ChangeKind), Budget>,
     /// When a change was last lost.
     pub(super) lost_at: Option<Time>,
 }
@@ -199,7 +208,8 @@ impl ChangeLog {
         if self.budgets.len() >= BUDGETS_MAX {
             self.budgets.retain(|_, budget| budget.full_at > time.uptime);
         }
-        let (burst, own) = (burst(change.kind), (Some(change.subject.clone()), change.kind));
+        let (burst, own) =
+            (burst(change.kind), (Some((change.subject.clone(), cause(change).to_owned())), change.kind));
         let has_own = self.budgets.len() < BUDGETS_MAX || self.budgets.contains_key(&own);
         if has_own && !self.budgets.entry(own.clone()).or_default().take(time, burst, REFILL_INTERVAL) {
             return self.budgets.get_mut(&own);

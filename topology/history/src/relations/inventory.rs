@@ -4,6 +4,8 @@
 //! source, so something counts as gone only if its source responds.
 
 mod container_changes;
+mod differences;
+mod host_changes;
 mod known_container;
 mod last_uses;
 mod port_changes;
@@ -22,6 +24,7 @@ use super::open_ports::FoundPort;
 use super::stored_map::{Stored, StoredMap};
 use super::watch::Time;
 use container_changes::KnownContainers;
+use host_changes::KnownHosts;
 pub(super) use known_container::is_tracked;
 pub(super) use last_uses::LastUses;
 use port_changes::KnownPorts;
@@ -74,6 +77,7 @@ pub(super) struct Inventory {
     baseline_end: Option<Duration>,
     containers: KnownContainers,
     ports: KnownPorts,
+    pub(super) hosts: KnownHosts,
     pub(super) last_uses: LastUses,
     /// The facts and the uptime of the last comparison.
     compared: Option<(Arc<HostGraph>, Duration)>,
@@ -86,6 +90,7 @@ impl Inventory {
             baseline_end: None,
             containers: KnownContainers::load(connection)?,
             ports: KnownPorts::load(connection)?,
+            hosts: KnownHosts::load(connection)?,
             last_uses: LastUses::load(connection)?,
             compared: None,
         })
@@ -133,8 +138,14 @@ impl Inventory {
         self.ports.is_server(port)
     }
 
-    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 4] {
-        [&mut self.first_start, &mut self.containers.known, &mut self.ports.known, &mut self.last_uses.known]
+    pub(super) fn stored_parts(&mut self) -> [&mut dyn Stored; 5] {
+        [
+            &mut self.first_start,
+            &mut self.containers.known,
+            &mut self.ports.known,
+            &mut self.hosts.lost,
+            &mut self.last_uses.known,
+        ]
     }
 
     /// Begins and ends the baseline. Returns the time of the first start.

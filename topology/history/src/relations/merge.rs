@@ -5,12 +5,20 @@ use std::collections::BTreeMap;
 
 use super::{Change, MissingRelation, RelationKey, SeenRelation};
 
+/// Reports of the loss or return of a host are about the same event if they are at most this many milliseconds apart.
+const SAME_EVENT_MS: u64 = 120_000;
+
 /// Joins changes. The newest one comes first.
 #[must_use]
 pub fn merge_changes(rows: Vec<Change>) -> Vec<Change> {
     // A change with a detail stands for more than its relation.
     let mut rows = merge(rows, |change| change.relation.as_mut().filter(|_| change.detail.is_empty()));
     rows.sort_by_key(|change| Reverse(change.at));
+    let mut newer = BTreeMap::new();
+    rows.retain(|Change { at, kind, subject, .. }| {
+        let newer = kind.is_about_other_host().then(|| newer.insert(subject.clone(), (*kind, *at))).flatten();
+        newer.is_none_or(|(newer_kind, newer_at)| newer_kind != *kind || newer_at.0 - at.0 > SAME_EVENT_MS)
+    });
     rows
 }
 

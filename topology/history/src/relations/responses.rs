@@ -96,7 +96,7 @@ pub struct Change {
     pub at: Timestamp,
     /// The kind of change.
     pub kind: ChangeKind,
-    /// The container, image or program that has changed. For a relation, its end on the reporting host.
+    /// The container, image, program or host that has changed. For a relation, its end on the reporting host.
     pub subject: End,
     /// A short text for people, for example `image nginx:1.26 → nginx:1.27`. Can be empty.
     #[serde(default)]
@@ -116,10 +116,22 @@ pub enum ChangeKind {
     ContainerReplaced,
     /// The same container has started again.
     ContainerRestarted,
-    /// A container has stopped, and still exists.
+    /// A container has stopped. If it has crashed, this change stays after its restart, replacement or removal.
     ContainerStopped,
     /// A container was removed.
     ContainerGone,
+    /// The kernel has killed a process of a container for lack of memory, and the container has not ended at once.
+    ContainerOomKill,
+    /// The health check of a container has begun to fail.
+    ContainerUnhealthy,
+    /// The health check of an unhealthy container succeeds again.
+    ContainerHealthy,
+    /// The limits or the networks of a container have changed.
+    ContainerUpdated,
+    /// The reporting host has lost contact with another host, which is the subject.
+    HostLost,
+    /// The reporting host has contact with a lost host again.
+    HostBack,
     /// The first container of an image has appeared.
     ImageNew,
     /// The last container of an image was removed.
@@ -133,6 +145,14 @@ pub enum ChangeKind {
     /// A kind that this version does not know.
     #[serde(other)]
     Other,
+}
+
+impl ChangeKind {
+    /// Whether the subject is another host than the one that reports the change.
+    #[must_use]
+    pub fn is_about_other_host(self) -> bool {
+        matches!(self, Self::HostLost | Self::HostBack)
+    }
 }
 
 /// A relation that is usually there, but not now, although both ends run.

@@ -11,7 +11,8 @@ use crate::database::Schema;
 
 pub(super) static SCHEMA: Schema = Schema {
     application_id: i32::from_be_bytes(*b"ScRl"),
-    migrations: &[|file| file.execute_batch(VERSION_1)],
+    // Version 2 has more kinds of changes.
+    migrations: &[|file| file.execute_batch(VERSION_1), |_| Ok(())],
     delete_oldest,
 };
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rusqlite::{Connection, params};
-use topology::Timestamp;
 use topology::model::fact::Direction;
 use topology::model::graph::HostGraph;
+use topology::{Cluster, Timestamp};
 
 use super::cache::{RelationCache, UnknownRelation};
 use super::change_log::ChangeLog;
@@ -83,6 +83,14 @@ impl State {
             }
         }
         self.log.release(time);
+    }
+
+    /// Finds the hosts that were lost or are back, at the time of the last [`Self::observe`].
+    pub(super) fn observe_hosts(&mut self, cluster: &Cluster) {
+        if let Some(time) = self.watch.time() {
+            self.inventory.hosts.compare(cluster, time, &mut self.log);
+            self.log.release(time);
+        }
     }
 
     /// Notes that some connections have just been left out because of a limit.

@@ -112,8 +112,11 @@ impl Relations {
         let sightings = table.observer.observe(now, cluster, usage);
         let has_dropped = table.observer.dropped() > dropped;
         table.advance(now, sightings);
-        if let Some(state) = table.state.as_mut().filter(|_| has_dropped) {
-            state.note_loss();
+        if let Some(state) = &mut table.state {
+            state.observe_hosts(cluster);
+            if has_dropped {
+                state.note_loss();
+            }
         }
     }
 

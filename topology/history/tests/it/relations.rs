@@ -1,6 +1,7 @@
 //! The table of relations.
 
 mod containers;
+mod evidence;
 mod faults;
 mod floods;
 mod peer;

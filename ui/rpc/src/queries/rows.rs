@@ -58,7 +58,12 @@ impl Row for SeenRelation {
 impl Row for Change {
     fn adopt(&mut self, host: &AskedHost) {
         self.at = host.clock.ours(self.at);
-        move_to(&mut self.subject, host);
+        if self.kind.is_about_other_host() {
+            self.subject = End::of_host(&self.subject.name);
+            self.detail = format!("{}, seen from {}", self.detail, host.name);
+        } else {
+            move_to(&mut self.subject, host);
+        }
         self.relation.iter_mut().for_each(|relation| relation.adopt(host));
     }
 

@@ -27,7 +27,7 @@
 
   function markOf({ kind }: Change): ChangeMark {
     if (/-(new|created|opened)$/.test(kind)) return "new";
-    return /-(gone|stopped|closed)$/.test(kind) ? "gone" : "changed";
+    return /-(gone|stopped|closed|lost|oom-kill|unhealthy)$/.test(kind) ? "gone" : "changed";
   }
 
   function detailOf({ relation, detail }: Change): string {

@@ -2,17 +2,20 @@
 //!
 //! A container is "created" when it starts for the first time. A replacement has several steps in any order: the old container stops
 //! and is removed, and the new one starts. Each step adds its change at once. A later step retracts it.
+//!
+//! This folding keeps each exit. A crash has its own change, which stays. The folded change names any other exit.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use rusqlite::Connection;
-use topology::model::fact::{Container, ContainerState};
+use topology::model::fact::{Container, ContainerExit, ContainerState, ExitCause};
 use topology::model::graph::HostGraph;
 use topology::{ContainerId, Timestamp};
 
+use super::differences::joined;
 use super::known_container::{KnownContainer, Phase, is_tracked, source_responds};
-use super::{Comparison, START_DURATION};
+use super::{Comparison, START_DURATION, differences};
 use crate::relations::change_log::{ChangeId, ChangeLog};
 use crate::relations::stored_map::StoredMap;
 use crate::relations::watch::Time;
@@ -32,6 +35,9 @@ const END_DELAY: Duration = Duration::from_secs(3);
 
 /// The delay for streams if the other container of a replacement already exists. Docker waits 10 s for a container to stop.
 const REPLACEMENT_DELAY: Duration = Duration::from_secs(15);
+
+/// An OOM kill is the cause of an exit that happens within this number of milliseconds.
+const OOM_EXIT_MS: u64 = 5_000;
 
 /// For this time after a container has started or ended, its ports can still come back.
 const SETTLING_DURATION: Duration = Duration::from_secs(30);
@@ -110,35 +116,111 @@ struct Comparer<'a> {
 impl Comparer<'_> {
     fn compare_present(&mut self, container: &Container) {
         let id = &container.id;
-        let old = self.containers.known.get(id);
+        let old = self.containers.known.get(id).cloned();
         if old.is_none() && self.containers.known.len() >= CONTAINERS_MAX {
             return;
         }
-        let new = KnownContainer::of(self.comparison.graph, container, old);
-        let has_started = old.is_some_and(|old| new.has_started_since(old));
-        let is_same_run = old.is_some_and(|old| old.started_at.is_some() && old.started_at == container.started_at);
+        let new = KnownContainer::of(self.comparison.graph, container, old.as_ref());
         let is_older_than_file =
             self.comparison.is_before_first_start(container.created_at).unwrap_or(self.comparison.is_baseline);
-        let old_phase = old.map(|old| old.phase);
         self.containers.known.insert(id.clone(), new.clone());
 
-        match (old_phase, new.phase) {
-            (None, _) if is_older_than_file => self.containers.adopted_at = Some(self.comparison.time.uptime),
-            (_, Phase::NotStarted) => {}
-            (None | Some(Phase::NotStarted), phase) => {
+        match old.as_ref().filter(|old| old.phase != Phase::NotStarted) {
+            None if old.is_none() && is_older_than_file => {
+                self.containers.adopted_at = Some(self.comparison.time.uptime);
+            }
+            _ if new.phase == Phase::NotStarted => {}
+            None => {
                 self.start(id, &new);
-                if phase != Phase::Running {
-                    self.end(id, &new, ChangeKind::ContainerStopped, stop_reason(container));
+                self.compare_state(id, &new.before_start(), &new);
+                self.crash(id, &new);
+                if new.phase != Phase::Running {
+                    self.stop(id, &new);
                 }
             }
-            (Some(Phase::Running), Phase::Running) if !has_started => {}
-            // It has only been missing from the facts while its runtime did not respond.
-            (Some(_), Phase::Running) if is_same_run => drop(self.take_step(|step| step.id == *id && !step.is_start)),
-            (Some(_), Phase::Running) => self.restart(id, &new),
-            (Some(Phase::Running), _) => self.end(id, &new, ChangeKind::ContainerStopped, stop_reason(container)),
-            (Some(_), _) => {}
+            Some(old) => {
+                self.compare_state(id, old, &new);
+                self.compare_runs(container, old, &new);
+            }
         }
         self.containers.seen.insert(id.clone());
+    }
+
+    /// Finds the restart, the exit and the end of a container that has started before.
+    fn compare_runs(&mut self, container: &Container, old: &KnownContainer, new: &KnownContainer) {
+        let id = &container.id;
+        let (ran, runs) = (old.phase == Phase::Running, new.phase == Phase::Running);
+        let is_same_run = old.started_at.is_some() && old.started_at == container.started_at;
+        let has_restarted = new.has_started_since(old) || (runs && !ran && !is_same_run);
+        // Files of older versions have no exits.
+        let could_exit = !old.has_exited && (ran || self.containers.seen.contains(id));
+        let has_new_exit =
+            (new.has_exited && could_exit) || (has_restarted && new.exit.map(|it| it.at) != old.exit.map(|it| it.at));
+        let has_new_cause = old.exit.zip(new.exit).is_some_and(|(old, new)| old.at == new.at && old.cause != new.cause);
+        if has_new_exit {
+            self.crash(id, new);
+        } else if let Some(change) =
+            old.crash_change.filter(|_| has_new_cause && new.exit.is_some_and(ContainerExit::is_failure))
+        {
+            self.log.retract(change);
+            self.crash(id, new);
+        }
+        if has_restarted {
+            self.restart(id, new, if has_new_exit && !new.has_exited { new.exit } else { old.final_exit() });
+        } else if runs && !ran {
+            // It has only been missing from the facts while its runtime did not respond.
+            self.take_step(|step| step.id == *id && !step.is_start);
+        }
+        if !runs && (ran || has_restarted) {
+            self.stop(id, new);
+        }
+    }
+
+    /// Finds the changes that need no restart: OOM kills, health, limits and networks.
+    fn compare_state(&mut self, id: &ContainerId, old: &KnownContainer, new: &KnownContainer) {
+        let now = self.comparison.time.now;
+        if let Some(at) = new.oom_kill_at.filter(|_| new.oom_kill_at != old.oom_kill_at && !new.has_moved_since(old)) {
+            let detail = format!("a process was killed{}", new.memory_limit_note());
+            let change = self.note(ChangeKind::ContainerOomKill, new, &detail, self.plausible(at), END_DELAY);
+            self.containers
+                .known
+                .get_deferred(id)
+                .into_iter()
+                .for_each(|known| known.oom_kill_change = change.zip(Some(at)));
+        }
+        if new.is_unhealthy != old.is_unhealthy {
+            let (kind, detail) = match new.is_unhealthy {
+                true => (ChangeKind::ContainerUnhealthy, "its health check fails"),
+                false => (ChangeKind::ContainerHealthy, "its health check succeeds again"),
+            };
+            self.note(kind, new, detail, now, Duration::ZERO);
+        }
+        for detail in [differences::of_limits(old, new), differences::of_networks(old, new)] {
+            if !detail.is_empty() {
+                self.note(ChangeKind::ContainerUpdated, new, &detail, now, Duration::ZERO);
+            }
+        }
+    }
+
+    /// Adds the change about the newest exit of a container, if this exit is a failure. It replaces the change about its OOM kill.
+    fn crash(&mut self, id: &ContainerId, container: &KnownContainer) {
+        let Some(exit) = container.exit.filter(|exit| exit.is_failure()) else { return };
+        let is_oom = exit.cause == ExitCause::OutOfMemory;
+        let detail = format!("{exit}{}", if is_oom { container.memory_limit_note() } else { String::new() });
+        let change =
+            self.add(ChangeKind::ContainerStopped, container, &detail, self.plausible(exit.at), Duration::ZERO);
+        let Some(known) = self.containers.known.get_deferred(id) else { return };
+        known.crash_change = change;
+        if let Some((kill, _)) =
+            known.oom_kill_change.take_if(|(_, at)| is_oom && at.0.abs_diff(exit.at.0) <= OOM_EXIT_MS)
+        {
+            self.log.retract(kill);
+        }
+    }
+
+    fn stop(&mut self, id: &ContainerId, container: &KnownContainer) {
+        let detail = container.final_exit().map(|exit| exit.to_string()).unwrap_or_default();
+        self.end(id, container, ChangeKind::ContainerStopped, &detail);
     }
 
     fn compare_absent(&mut self, id: &ContainerId) {
@@ -148,7 +230,7 @@ impl Comparer<'_> {
         if source_responds(graph, &old.source).unwrap_or(was_seen || time.uptime >= START_DURATION) {
             self.containers.known.remove(id);
             if matches!(old.phase, Phase::Running | Phase::Stopped) {
-                self.end(id, &old, ChangeKind::ContainerGone, "");
+                self.end(id, &old, ChangeKind::ContainerGone, &after(old.final_exit()));
             }
             self.containers.seen.remove(id);
         } else if was_seen && old.phase == Phase::Running {
@@ -170,14 +252,16 @@ impl Comparer<'_> {
         self.add_step(id, new, true, [image.flatten(), created]);
     }
 
-    fn restart(&mut self, id: &ContainerId, container: &KnownContainer) {
+    /// `exit` has ended the previous run.
+    fn restart(&mut self, id: &ContainerId, container: &KnownContainer, exit: Option<ContainerExit>) {
         self.take_step(|step| step.id == *id && !step.is_start);
         let count = container.restart_count;
         let detail = if count > 0 { format!("restart {count} by its restart policy") } else { String::new() };
+        let detail = joined([detail, after(exit)]);
         self.add(ChangeKind::ContainerRestarted, container, &detail, self.start_time(container), Duration::ZERO);
     }
 
-    fn end(&mut self, id: &ContainerId, old: &KnownContainer, kind: ChangeKind, detail: impl Into<String>) {
+    fn end(&mut self, id: &ContainerId, old: &KnownContainer, kind: ChangeKind, detail: &str) {
         let now = self.comparison.time.now;
         let was_running = self.take_step(|step| step.id == *id && !step.is_start).is_none();
         let started_before = self.containers.steps.iter().position(|step| step.id == *id).map_or(0, |index| index + 1);
@@ -191,10 +275,11 @@ impl Comparer<'_> {
             return self.replace(id, old, &step.container, now);
         }
         let was_seen = self.containers.seen.contains(id);
-        let detail = [detail.into(), if was_seen { String::new() } else { "noticed when scope started".to_owned() }];
-        let detail = detail.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; ");
+        let detail = joined([detail, if was_seen { "" } else { "noticed when scope started" }]);
         let delay = if self.has_counterpart(id, old, Phase::NotStarted) { REPLACEMENT_DELAY } else { END_DELAY };
-        let ended = self.add(kind, old, &detail, now, delay);
+        let is_reported =
+            kind == ChangeKind::ContainerStopped && old.final_exit().is_some_and(ContainerExit::is_failure);
+        let ended = if is_reported { None } else { self.add(kind, old, &detail, now, delay) };
         let is_image_gone = kind == ChangeKind::ContainerGone && self.is_only_user_of_image(id, old);
         let image = is_image_gone.then(|| self.add_image(ChangeKind::ImageGone, old, now, delay));
         self.add_step(id, old, false, [ended, image.flatten()]);
@@ -208,9 +293,10 @@ impl Comparer<'_> {
         }
         // Kubernetes restarts a container by creating another one. A machine gets another id when its host boots.
         if new.has_same_image(old) && (new.restart_count > old.restart_count || new.image.is_empty()) {
-            self.add(ChangeKind::ContainerRestarted, new, "", at, Duration::ZERO);
+            self.add(ChangeKind::ContainerRestarted, new, &after(old.final_exit()), at, Duration::ZERO);
         } else {
-            self.add(ChangeKind::ContainerReplaced, new, &new.image_difference(old), at, Duration::ZERO);
+            let detail = joined([differences::of_successor(old, new), after(old.final_exit())]);
+            self.add(ChangeKind::ContainerReplaced, new, &detail, at, Duration::ZERO);
         }
     }
 
@@ -270,13 +356,17 @@ impl Comparer<'_> {
         !container.image.is_empty() && !others.any(|(_, other)| other.has_same_image(container))
     }
 
-    /// The fact knows the time better, for example if the peer did not run then.
     fn start_time(&self, container: &KnownContainer) -> Timestamp {
-        let now = self.comparison.time.now;
-        let is_plausible = |at: &Timestamp| *at <= now && self.comparison.is_before_first_start(*at) == Some(false);
-        container.started_at.filter(is_plausible).unwrap_or(now)
+        self.plausible(container.started_at.unwrap_or_default())
     }
 
+    /// A time from a fact, or else the present. The fact knows the time better, for example if the peer did not run then.
+    fn plausible(&self, at: Timestamp) -> Timestamp {
+        let now = self.comparison.time.now;
+        if at <= now && self.comparison.is_before_first_start(at) == Some(false) { at } else { now }
+    }
+
+    /// Adds the change about a start or an end.
     fn add(
         &mut self,
         kind: ChangeKind,
@@ -285,10 +375,20 @@ impl Comparer<'_> {
         at: Timestamp,
         delay: Duration,
     ) -> Option<ChangeId> {
-        let time = self.comparison.time;
-        self.containers.changed_at.insert(of.subject.clone(), time.uptime);
+        self.containers.changed_at.insert(of.subject.clone(), self.comparison.time.uptime);
+        self.note(kind, of, detail, at, delay)
+    }
+
+    fn note(
+        &mut self,
+        kind: ChangeKind,
+        of: &KnownContainer,
+        detail: &str,
+        at: Timestamp,
+        delay: Duration,
+    ) -> Option<ChangeId> {
         let change = Change { at, kind, subject: of.subject.clone(), detail: detail.to_owned(), relation: None };
-        self.log.add(change, delay, time)
+        self.log.add(change, delay, self.comparison.time)
     }
 
     fn add_image(&mut self, kind: ChangeKind, of: &KnownContainer, at: Timestamp, delay: Duration) -> Option<ChangeId> {
@@ -297,10 +397,7 @@ impl Comparer<'_> {
     }
 }
 
-fn stop_reason(container: &Container) -> String {
-    match container.state {
-        ContainerState::Exited(code) if container.oom_killed => format!("exit code {code}, out of memory"),
-        ContainerState::Exited(code) => format!("exit code {code}"),
-        _ => String::new(),
-    }
+/// Names an exit in the change that follows it. Empty for a failure, which has its own change.
+fn after(exit: Option<ContainerExit>) -> String {
+    exit.filter(|exit| !exit.is_failure()).map(|exit| format!("after {exit}")).unwrap_or_default()
 }

@@ -1,11 +1,18 @@
 //! A container in the inventory, and the rules that find its restarts and its successor.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
-use topology::model::fact::{Container, ContainerState, SourceState};
+use topology::model::fact::{
+    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, ResourceLimits, SettingHashes, SourceState,
+};
 use topology::model::graph::HostGraph;
+use topology::model::units::whole_size;
 use topology::model::workload::{is_sandbox, replica_name};
 use topology::{ImageId, Timestamp};
 
+use crate::relations::change_log::ChangeId;
 use crate::relations::open_ports::is_described;
 use crate::relations::{End, EndKind};
 
@@ -45,6 +52,31 @@ pub(super) struct KnownContainer {
     pub(super) started_at: Option<Timestamp>,
     init_pid: Option<u32>,
     pub(super) restart_count: u64,
+    /// Its newest known exit.
+    #[serde(default)]
+    pub(super) exit: Option<ContainerExit>,
+    /// Whether `exit` has ended the run that began at `started_at`, and not an earlier one.
+    #[serde(default)]
+    pub(super) has_exited: bool,
+    #[serde(default)]
+    pub(super) oom_kill_at: Option<Timestamp>,
+    /// The last result of its health check while it ran.
+    #[serde(default)]
+    pub(super) is_unhealthy: bool,
+    #[serde(default)]
+    pub(super) limits: Option<ResourceLimits>,
+    /// The names of its networks when it last ran.
+    #[serde(default)]
+    pub(super) networks: Option<BTreeSet<String>>,
+    /// `None` if the container has not been described in this run of the peer.
+    #[serde(skip)]
+    pub(super) setting_hashes: Option<Arc<SettingHashes>>,
+    /// The change about its newest OOM kill, and the time of this kill.
+    #[serde(skip)]
+    pub(super) oom_kill_change: Option<(ChangeId, Timestamp)>,
+    /// The change about its newest crash.
+    #[serde(skip)]
+    pub(super) crash_change: Option<ChangeId>,
 }
 
 impl KnownContainer {
@@ -56,6 +88,13 @@ impl KnownContainer {
             _ if old.is_some_and(|old| old.phase == Phase::Replaced) => Phase::Replaced,
             _ => Phase::Stopped,
         };
+        // A list of containers has only the code.
+        let listed_exit = match container.state {
+            ContainerState::Exited(code) => Some(ContainerExit { at: Timestamp(0), code, cause: ExitCause::Unknown }),
+            _ => None,
+        };
+        let exit = container.last_exit.or(listed_exit);
+        let runs = container.state == ContainerState::Running;
         Self {
             subject: End::of_container(graph.name(), container),
             place: replica_name(container),
@@ -67,7 +106,44 @@ impl KnownContainer {
             started_at: container.started_at.or_else(|| old?.started_at),
             init_pid: container.init_pid.or_else(|| old.filter(|_| container.started_at.is_none())?.init_pid),
             restart_count: container.restart_count,
+            exit: exit.or_else(|| old?.exit),
+            has_exited: exit.is_some_and(|exit| {
+                !container.state.has_processes() || container.started_at.is_some_and(|start| start <= exit.at)
+            }),
+            oom_kill_at: container.oom_kill_at,
+            // Docker calls each stopped or paused container unhealthy.
+            is_unhealthy: match container.health.filter(|_| runs) {
+                Some(ContainerHealth::Unhealthy) => true,
+                Some(ContainerHealth::Healthy) => false,
+                _ => old.is_some_and(|old| old.is_unhealthy),
+            },
+            limits: container.limits.clone().or_else(|| old?.limits.clone()),
+            networks: runs.then(|| container.networks.keys().cloned().collect()).or_else(|| old?.networks.clone()),
+            setting_hashes: container.setting_hashes.clone().or_else(|| old?.setting_hashes.clone()),
+            oom_kill_change: old.and_then(|old| old.oom_kill_change),
+            crash_change: old.and_then(|old| old.crash_change),
         }
+    }
+
+    /// The container before its first start.
+    pub(super) fn before_start(&self) -> Self {
+        Self { oom_kill_at: None, is_unhealthy: false, ..self.clone() }
+    }
+
+    /// Whether the times in the facts have moved since it was `old`, because the clock was set.
+    pub(super) fn has_moved_since(&self, old: &Self) -> bool {
+        self.started_at != old.started_at && !self.has_started_since(old)
+    }
+
+    /// The exit that has ended its newest run.
+    pub(super) fn final_exit(&self) -> Option<ContainerExit> {
+        self.exit.filter(|_| self.has_exited)
+    }
+
+    /// Its limit of memory, for the end of a text: ` (limit 48 MB)`.
+    pub(super) fn memory_limit_note(&self) -> String {
+        let limit = self.limits.as_ref().and_then(|limits| limits.memory_bytes);
+        limit.map(|bytes| format!(" (limit {})", whole_size(bytes))).unwrap_or_default()
     }
 
     /// Whether the container has started since it was `old`. If the clock is set, the times in the facts move without a start.

@@ -24,20 +24,20 @@ fn each_step_in_the_life_of_a_container_is_a_change() {
     assert_eq!(peer.streamed(0), peer.changes_since(START));
     assert_eq!(peer.changes_of(|peer| peer.start(&mut web)), ["ContainerRestarted web"]);
     assert_eq!(peer.changes_of(|peer| peer.stop(&mut web)), ["ContainerStopped web: exit code 0"]);
-    assert_eq!(peer.changes_of(|peer| peer.start(&mut web)), ["ContainerRestarted web"]);
+    assert_eq!(peer.changes_of(|peer| peer.start(&mut web)), ["ContainerRestarted web: after exit code 0"]);
     let restart = peer.changes_of(|peer| {
         peer.stop(&mut web);
         peer.pass(SECOND);
         peer.start(&mut web);
     });
-    assert_eq!(restart, ["ContainerRestarted web"]);
+    assert_eq!(restart, ["ContainerRestarted web: after exit code 0"]);
 
     let position = peer.table.changes_after(None).position;
     peer.stop(&mut web);
     peer.pass(SECOND);
     peer.delete(&web);
     peer.pass(4 * SECOND);
-    assert_eq!(peer.streamed(position), ["ContainerGone web", "ImageGone nginx: nginx:1"]);
+    assert_eq!(peer.streamed(position), ["ContainerGone web: after exit code 0", "ImageGone nginx: nginx:1"]);
 }
 
 #[test]
@@ -73,7 +73,8 @@ fn a_replacement_is_one_change_in_any_order_of_its_steps() {
             peer.pass(20 * SECOND);
             peer.listen(&new, "0.0.0.0:80");
         });
-        assert_eq!(changes, [format!("ContainerReplaced {subject}: image a:1 → a:2")], "{order}");
+        let exit = if order.contains("stop") { "; after exit code 0" } else { "" };
+        assert_eq!(changes, [format!("ContainerReplaced {subject}: image a:1 → a:2{exit}")], "{order}");
         assert_eq!(peer.streamed(0), changes, "{order}");
     }
 }
@@ -146,7 +147,7 @@ fn a_restart_of_the_peer_reports_only_what_has_changed_in_its_downtime() {
     });
     let want = [
         "ContainerRestarted restarted",
-        "ContainerReplaced replaced: image a:1 → a:2",
+        "ContainerReplaced replaced: image a:1 → a:2; not compared: command, variables, mounts",
         "ContainerGone removed: noticed when scope started",
         "PortClosed removed: 80/tcp, was reachable from container networks",
     ];

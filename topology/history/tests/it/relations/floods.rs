@@ -73,7 +73,7 @@ fn a_crash_loop_takes_a_few_rows_and_its_newest_restart_is_listed() {
     assert!(changes.len() <= 7, "{changes:#?}");
     assert_eq!(
         peer.changes_since(peer.now),
-        ["ContainerRestarted web: 194 more of this kind since 2027-01-15T08:06:06Z"]
+        ["ContainerRestarted web: after exit code 0; 194 more of this kind since 2027-01-15T08:06:06Z"]
     );
 }
 

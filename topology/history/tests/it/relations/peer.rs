@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use history::relations::{Change, ROWS_MAX, Relations, SeenRelation};
 use tempfile::TempDir;
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
     Container, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Host, InterfaceAddress, Listener,
-    ListenerKey, Port, ProbeStatus, Process, Protocol, RemoteName, SourceState, SourceStatus,
+    ListenerKey, Port, ProbeStatus, Process, Protocol, RemoteName, ResourceLimits, SettingHashes, SourceState,
+    SourceStatus,
 };
 use topology::model::graph::FactChange;
 use topology::model::usage::FlowUsage;
@@ -124,6 +126,8 @@ impl Peer {
             created_at: self.now,
             started_at: Some(self.now),
             init_pid: Some(number),
+            limits: Some(ResourceLimits::default()),
+            setting_hashes: Some(hashes(0, &[], &[])),
             networks: [("net".into(), vec![Ipv4Addr::from_bits(0xac11_0000 + number).into()])].into(),
             ..Container::new(ContainerId::new(&format!("{number:016x}{:048}", 0)).unwrap())
         };
@@ -296,6 +300,12 @@ impl Peer {
 pub(super) fn change_text(change: &Change) -> String {
     let subject = change.relation.as_ref().map_or_else(|| change.subject.to_string(), relation_text);
     format!("{:?} {subject}: {}", change.kind, change.detail).trim_end_matches(": ").to_owned()
+}
+
+/// The hashes of a command, of variables and of mounts.
+pub(super) fn hashes(command: u64, variables: &[(&str, u64)], mounts: &[(&str, u64)]) -> Arc<SettingHashes> {
+    let table = |rows: &[(&str, u64)]| Some(rows.iter().map(|(name, hash)| ((*name).to_owned(), *hash)).collect());
+    Arc::new(SettingHashes { command, variables: table(variables), mounts: table(mounts) })
 }
 
 /// Publishes a TCP port of a container.
