@@ -11,6 +11,7 @@ mod text;
 mod workloads;
 
 use topology::Timestamp;
+use topology::model::fact::Protocol;
 use topology::model::graph::HostGraph;
 
 use crate::relations::SeenRelation;
@@ -50,9 +51,9 @@ pub struct HostRelations<'a> {
 }
 
 impl HostRelations<'_> {
-    /// The relations, ordered by their ends.
+    /// The relations that use a network, ordered by their ends.
     fn ordered(&self) -> Vec<&SeenRelation> {
-        let mut relations = Vec::from_iter(&self.relations);
+        let mut relations = Vec::from_iter(self.relations.iter().filter(|seen| seen.key.protocol != Protocol::Unix));
         relations.sort_by_key(|seen| &seen.key);
         relations
     }

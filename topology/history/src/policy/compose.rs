@@ -25,7 +25,7 @@ const NOTES: &str = "\
 There is one document for each project and host; --project and --host select one. Save it as policy.yaml, and run:
   docker compose -f compose.yaml -f policy.yaml up -d
 This needs Compose 2.24.4. You can also make the same changes in compose.yaml.
-scope does not read configuration files. A program that looks up a name but never connects, as nginx does when it starts, can need a network.";
+scope sees no ping, and reads no configuration files. A program that only looks up a name, as nginx does when it starts, can need a network.";
 
 /// Words that YAML 1.1 does not read as text.
 const YAML_WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];

@@ -41,7 +41,7 @@ const WATCHED_PERCENT_MIN: u64 = 90;
 /// Maximum number of clients that are listed for a port.
 const USERS_MAX: usize = 16;
 
-/// Maximum number of containers that [`unix_problem`] names.
+/// Maximum number of containers that [`uncertain_problem`] names.
 const UNCERTAIN_NAMED_MAX: usize = 4;
 
 /// The sources of the responses.
@@ -161,8 +161,8 @@ impl Queries<'_> {
             return response;
         }
         let graph = &host.graph;
-        let ports = open_ports(graph).into_iter().filter(|port| self.state.inventory.is_server(port));
-        let listening: BTreeSet<End> = ports.map(|port| port.row.owner).collect();
+        let servers = open_ports(graph).into_iter().filter(|port| self.state.inventory.is_server(port));
+        let ports: Vec<OpenPort> = servers.map(|port| port.row).collect();
         let owners = graph.namespace_owners();
         // Other containers need its network namespace.
         let shared: BTreeSet<_> = owners.iter().filter(|(it, owner)| it.id != owner.id).map(|(_, it)| &it.id).collect();
@@ -173,12 +173,19 @@ impl Queries<'_> {
             let last = self.state.inventory.last_uses.get(&subject)?;
             let memory_kib = host.metrics.container(&container.id, |block| &block.memory_kib).next_back();
             let is_idle = last.running_since <= since && last.incoming.is_none_or(|at| at < since);
-            if is_idle && let Some(path) = graph.shared_unix_socket(container) {
-                uncertain.push(format!("{} ({path})", container.name));
+            let mut own_ports = ports.iter().filter(|port| port.owner == subject);
+            let listens = own_ports.clone().next().is_some();
+            let blind_spot = || {
+                let port = own_ports.find(|port| port.blind_spot.is_some() && port.reachable > Reachable::Container);
+                let port = port.map(|port| format!("{}/{}", port.port, port.protocol.as_str()));
+                graph.shared_unix_socket(container).map(str::to_owned).or(port)
+            };
+            if let Some(socket) = is_idle.then(blind_spot).flatten() {
+                uncertain.push(format!("{} ({socket})", container.name));
                 return None;
             }
             is_idle.then(|| UnusedContainer {
-                listens: listening.contains(&subject),
+                listens,
                 subject,
                 id: container.id.clone(),
                 name: container.name.clone(),
@@ -191,7 +198,7 @@ impl Queries<'_> {
         let mut unused: Vec<_> = unused.collect();
         unused.sort_by_key(|container| (Reverse(container.memory_bytes), container.name.clone()));
         let problem = self.state.loss_since(since).filter(|_| !unused.is_empty());
-        let problem = problem.into_iter().chain(unix_problem(&uncertain)).reduce(|a, b| format!("{a}; {b}"));
+        let problem = problem.into_iter().chain(uncertain_problem(&uncertain)).reduce(|a, b| format!("{a}; {b}"));
         HostResponse { problem, ..self.response(unused, 0, Timestamp(0)) }
     }
 
@@ -291,10 +298,10 @@ impl Queries<'_> {
     }
 }
 
-/// A text for people about the containers that had no client, but have a shared Unix socket.
-fn unix_problem(containers: &[String]) -> Option<String> {
+/// A text for people about the containers that had no client, but whose clients scope can miss.
+fn uncertain_problem(containers: &[String]) -> Option<String> {
     let (named, others) = containers.split_at(containers.len().min(UNCERTAIN_NAMED_MAX));
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-    let text = "short connections over Unix sockets may be missed, so scope cannot be sure whether anybody uses";
+    let text = "scope can miss UDP and short connections over Unix sockets, so it cannot be sure whether anybody uses";
     (!named.is_empty()).then(|| format!("{text} {}{more}", named.join(", ")))
 }

@@ -51,7 +51,8 @@ impl NodeName {
             }
             NodeSubject::Process { host, process, container, .. } => {
                 let container = container.as_ref().filter(|container| !container.id.is_service());
-                let (owner, place) = container.map_or((String::new(), on(host)), |container| of_container(container, host));
+                let (owner, place) =
+                    container.map_or((String::new(), on(host)), |container| of_container(container, host));
                 Self::placed(or_unnamed(&process.name), &owner, place, grouping)
             }
             NodeSubject::Pseudo { host: Some(host) } => Self::placed("Uncontained", "", on(host), grouping),

@@ -69,7 +69,7 @@ fn program() -> End {
 
 #[test]
 fn a_service_leaves_only_networks_that_no_relation_needs() {
-    let cases: [(&str, Change, &[&str]); 9] = [
+    let cases: [(&str, Change, &[&str]); 10] = [
         ("no traffic: the last network stays", |_| {}, &["back"]),
         ("a client in front", |it| _ = it.connect(here("shop/proxy"), here("shop/web")), &["back"]),
         ("a server in back", |it| _ = it.connect(here("shop/web"), here("shop/db")), &["front"]),
@@ -79,6 +79,7 @@ fn a_service_leaves_only_networks_that_no_relation_needs() {
             |it| it.connect(here("shop/web"), here("shop/db")).published_port = Some(81),
             &[],
         ),
+        ("a Unix socket", |it| it.connect(here("shop/web"), here("shop/db")).key.protocol = Protocol::Unix, &["back"]),
         ("its replicas", |it| _ = it.connect(here("shop/web"), here("shop/web")), &[]),
         (
             "a server in back, and the Internet",

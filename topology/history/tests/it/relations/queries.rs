@@ -264,3 +264,15 @@ fn a_container_whose_network_namespace_others_use_is_not_unused() {
     peer.stop(&mut app);
     assert_eq!(unused(&mut peer, HOUR), ["vpn"]);
 }
+
+#[test]
+fn a_server_that_others_can_reach_with_udp_is_never_plainly_unused() {
+    let mut peer = Peer::started();
+    for (name, at) in [("blocker", "0.0.0.0:53/udp"), ("private", "127.0.0.1:53/udp")] {
+        let server = peer.run(name, "dns:1");
+        peer.listen(&server, at);
+    }
+    peer.pass(2 * HOUR);
+    let listed = unused(&mut peer, HOUR);
+    assert!(listed.len() == 2 && listed[0] == "private" && listed[1].ends_with("uses blocker (53/udp)"), "{listed:?}");
+}
