@@ -3,6 +3,7 @@
 //!
 //! Anybody who builds an image can set these texts, and the page shows the result as links. So each URL is built from checked parts.
 
+mod caddy;
 mod traefik;
 mod traefik_rule;
 
@@ -26,7 +27,7 @@ const PATH_BYTES_MAX: usize = 128;
 /// The first [`URLS_MAX`] URLs of a container. If a proxy serves a place with HTTP and with HTTPS, only HTTPS is listed.
 pub(crate) fn of(container: &Container) -> Vec<String> {
     let mut urls: Vec<Url> = Vec::new();
-    for url in traefik::urls(&container.labels).chain(of_caddy(&container.labels)).chain(of_nginx_proxy(container)) {
+    for url in traefik::urls(&container.labels).chain(caddy::urls(&container.labels)).chain(of_nginx_proxy(container)) {
         let has_room = urls.len() < URLS_MAX;
         match urls.iter_mut().find(|known| known.place == url.place) {
             Some(known) => known.is_https |= url.is_https,
@@ -35,6 +36,23 @@ pub(crate) fn of(container: &Container) -> Vec<String> {
         }
     }
     urls.iter().map(Url::to_string).collect()
+}
+
+/// One way to fulfil the conditions of a proxy. `None` stands for any host or path. The texts are not checked yet.
+#[derive(Clone, Copy, Default)]
+struct Route<'a> {
+    host: Option<&'a str>,
+    path: Option<&'a str>,
+}
+
+/// The routes that fulfil two rules. Their number is limited, because each `&&` can multiply it.
+fn both<'a>(left: &[Route<'a>], right: &[Route<'a>]) -> Vec<Route<'a>> {
+    let pairs = left.iter().flat_map(|left| right.iter().map(move |right| (left, right)));
+    let possible = pairs.filter(|(left, right)| left.host.zip(right.host).is_none_or(|(one, other)| one == other));
+    // Of two prefixes that both match, the longer one is the greater one.
+    let joined =
+        possible.map(|(left, right)| Route { host: left.host.or(right.host), path: left.path.max(right.path) });
+    joined.take(URLS_MAX).collect()
 }
 
 /// A URL that is safe as the target of a link.
@@ -95,30 +113,6 @@ fn labels_below<'a>(labels: &'a BTreeMap<String, String>, prefix: &'a str) -> im
 /// The entries of a list that is separated by commas or spaces.
 fn entries(list: &str) -> impl Iterator<Item = &str> {
     list.split([',', ' ', '\t', '\n']).filter(|entry| !entry.is_empty())
-}
-
-/// The labels `caddy`, `caddy_0`, `caddy_1` and so on each list the addresses of a site.
-fn of_caddy(labels: &BTreeMap<String, String>) -> impl Iterator<Item = Url> {
-    let is_number = |text: &str| text.parse::<u32>().is_ok();
-    labels_below(labels, "caddy")
-        .filter(move |(rest, _)| rest.is_empty() || rest.strip_prefix('_').is_some_and(is_number))
-        // A snippet or a template.
-        .filter(|(_, addresses)| !addresses.contains(['(', '{']))
-        .flat_map(|(_, addresses)| entries(addresses))
-        .filter_map(caddy_address)
-}
-
-/// Parses `[SCHEME://]HOST[:PORT][/PATH]`. Without a scheme, Caddy uses HTTPS on all ports except 80.
-fn caddy_address(address: &str) -> Option<Url> {
-    let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let is_https = match scheme {
-        "" => !authority.ends_with(":80"),
-        "http" => false,
-        "https" => true,
-        _ => return None,
-    };
-    Url::new(is_https, authority, path.strip_suffix('*').unwrap_or(path))
 }
 
 /// `VIRTUAL_HOST` lists the names. A name has a certificate if `LETSENCRYPT_HOST` lists it too, or if `CERT_NAME` is set.

@@ -93,6 +93,27 @@ fn the_settings_of_other_proxies_give_urls() {
 }
 
 #[test]
+fn the_matchers_of_caddy_give_hosts_and_paths() {
+    // Columns: the site; its labels without `caddy.`; the URLs.
+    let cases = [
+        ("*.example", "@a=host a.example; handle=@a; handle.reverse_proxy={{upstreams}}", "https://a.example"),
+        ("*.example", "1_@a.host=a.example b.other; reverse_proxy=@a {{upstreams 80}}", "https://a.example"),
+        (":80", "@a.host=a; @a.path=/x/* /y; reverse_proxy=@a {{upstreams}}", "http://a/x/, http://a/y"),
+        ("a", "handle_path=/api/*; handle_path.0_reverse_proxy={{upstreams}}", "https://a/api/"),
+        ("a:8443", "route_1=/x*; route_1.reverse_proxy=web:80; route_2=/y; route_2.respond=no", "https://a:8443/x"),
+        ("a", "reverse_proxy=/api/* {{upstreams}}; reverse_proxy_1=/login/* auth:9000", "https://a/api/"),
+        ("a", "@no.path=/secret; respond=@no 404; reverse_proxy=* {{upstreams}}", "https://a"),
+        ("a", "@open.not.path=/secret; reverse_proxy=@open {{upstreams}}", "https://a"),
+        ("a", "reverse_proxy=@elsewhere {{upstreams}}", ""),
+        ("*.example", "reverse_proxy={{upstreams}}", ""),
+    ];
+    for (site, labels, want) in cases {
+        let labels: String = labels.split("; ").map(|label| format!("\ncaddy.{label}")).collect();
+        assert_eq!(urls(&format!("caddy={site}{labels}")), want, "{labels}");
+    }
+}
+
+#[test]
 fn hostile_labels_give_no_urls_or_few() {
     let long = "a".repeat(64);
     for address in ["javascript://a", "javascript:alert", "u@a", "u:p@a", "a\\b", "a?b", "0x7f.1", "ä.b", "-a", &long]

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::traefik_rule::{self, Route};
-use super::{Url, entries, labels_below};
+use super::{Route, Url, entries, labels_below, traefik_rule};
 
 /// The labels of one router or frontend.
 #[derive(Default)]

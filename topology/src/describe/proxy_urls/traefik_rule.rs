@@ -1,16 +1,9 @@
 //! Finds the hosts and paths in a rule of Traefik. All other conditions, and all negated ones, count as fulfilled.
 
-use super::{URLS_MAX, entries};
+use super::{Route, URLS_MAX, both, entries};
 
 /// Maximum number of nested brackets and negations.
 const DEPTH_MAX: usize = 16;
-
-/// One way to fulfil a rule. `None` stands for any host or path. The texts are not checked yet.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Route<'a> {
-    pub(super) host: Option<&'a str>,
-    pub(super) path: Option<&'a str>,
-}
 
 /// Parses a rule of version 2 or 3, such as ``Host(`a`) && (Path(`/b`) || Path(`/c`))``. An invalid rule has no routes.
 pub(super) fn parse(rule: &str) -> Vec<Route<'_>> {
@@ -34,16 +27,6 @@ fn of_matcher<'a>(name: &str, values: impl Iterator<Item = &'a str>) -> Vec<Rout
         }
         _ => vec![Route::default()],
     }
-}
-
-/// The routes that fulfil two rules. Their number is limited, because each `&&` can multiply it.
-fn both<'a>(left: &[Route<'a>], right: &[Route<'a>]) -> Vec<Route<'a>> {
-    let pairs = left.iter().flat_map(|left| right.iter().map(move |right| (left, right)));
-    let possible = pairs.filter(|(left, right)| left.host.zip(right.host).is_none_or(|(one, other)| one == other));
-    // Of two prefixes that both match, the longer one is the greater one.
-    let joined =
-        possible.map(|(left, right)| Route { host: left.host.or(right.host), path: left.path.max(right.path) });
-    joined.take(URLS_MAX).collect()
 }
 
 /// A recursive descent parser. Its methods return `None` at a syntax error.
