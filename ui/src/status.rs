@@ -74,7 +74,7 @@ async fn health(State(api): State<Arc<StatusApi>>, request: Parts) -> Json<Healt
 }
 
 /// The metrics of the peer, for Prometheus.
-#[utoipa::path(get, path = "/metrics", responses((status = 200, body = String, content_type = "application/openmetrics-text")))]
+#[utoipa::path(get, path = "/metrics", responses((status = 200, body = String, content_type = "text/plain")))]
 async fn metrics(State(api): State<Arc<StatusApi>>) -> Response {
     api.store_metrics.update(&api.history).await;
     let cluster = api.server.cluster.borrow().clone();

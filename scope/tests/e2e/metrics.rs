@@ -6,26 +6,24 @@ use testkit::lab;
 use testkit::peers::peer::Peer;
 
 #[test]
-fn all_metrics_have_the_format_of_openmetrics() {
+fn all_metrics_have_the_text_format_of_prometheus() {
     let lab = lab!();
     let host = lab.host("alpha");
     let peer = Peer::launch(&host, &[]);
     peer.api().wait_source("host", &["ok"]);
     let (_, text) = peer.api().get("/metrics").expect("a response");
-    let body =
-        text.strip_suffix("# EOF\n").and_then(|text| text.strip_prefix("# HELP ")).expect("the first and last line");
+    let body = text.strip_prefix("# HELP ").expect("the first line");
     let mut names = BTreeSet::new();
     for family in body.split("# HELP ") {
-        let mut lines = family.lines().filter(|line| !line.starts_with("# UNIT "));
+        let mut lines = family.lines();
         let (name, help) = lines.next().and_then(|line| line.split_once(' ')).expect("a help text");
         let kind = lines.next().and_then(|line| line.strip_prefix(&format!("# TYPE {name} "))).expect("a type");
         assert!(names.insert(name), "{name} is described twice");
         assert!(help.ends_with('.') && !help.ends_with(".."), "{name}: {help}");
         assert!(kind == "counter" || !help.contains(" since "), "{name} only grows, so it is a counter");
+        assert_eq!(kind == "counter", name.ends_with("_total"), "promtool checks this for {name}");
         let suffixes: &[&str] = match kind {
-            "counter" => &["_total"],
-            "gauge" => &[""],
-            "info" => &["_info"],
+            "counter" | "gauge" => &[""],
             "histogram" => &["_bucket", "_count", "_sum"],
             _ => panic!("{name} has the type {kind}"),
         };

@@ -1,4 +1,4 @@
-//! Metrics of the HTTP server in the OpenMetrics text format. The request histogram has the same name and labels as in Weave
+//! Metrics of the HTTP server in the text format of Prometheus. The request histogram has the same name and labels as in Weave
 //! Scope.
 
 use std::sync::atomic::Ordering;
@@ -10,14 +10,13 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
 use topology::ViewKind;
 
 use crate::PeerAbout;
 
 /// Media type of [`HttpMetrics::text`].
-pub(crate) const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+pub(crate) const MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Upper bounds of the request histogram in seconds. A response with status 304 is faster than the first bound. A large view
 /// takes tens of milliseconds, and longer if it waits for a render permit.
@@ -111,8 +110,9 @@ impl HttpMetrics {
     }
 
     fn register(&self, to: &mut Registry, about: &PeerAbout) {
-        let build = Info::new([("version", about.version)]);
-        to.register("build", "Version of scope", build);
+        let build = Family::<_, Gauge>::default();
+        build.get_or_create(&[("version", about.version)]).set(1);
+        to.register("build_info", "Version of scope", build);
         let seconds = Unit::Seconds;
         to.register_with_unit("request_duration", "Time to respond to a request", seconds, self.requests.clone());
         to.register("view_updates", "Number of times a view was rendered or updated", self.updates.clone());
@@ -165,6 +165,19 @@ impl HttpMetrics {
         self.version.inner().store(now.version, Ordering::Relaxed);
         let mut text = String::new();
         text::encode(&mut text, &self.registry).expect("writing to a String cannot fail");
-        text
+        prometheus_text(&text)
     }
+}
+
+/// Converts OpenMetrics, the only text format of the library. More programs read the format of Prometheus, for example `promtool`.
+/// There, the description of a counter has the name of its samples.
+fn prometheus_text(open_metrics: &str) -> String {
+    let family = |family: &str| {
+        let name = family.split(' ').next().unwrap_or_default();
+        let is_counter = family.contains(&format!("\n# TYPE {name} counter\n"));
+        let family = if is_counter { family.replacen(name, &format!("{name}_total"), 2) } else { family.to_owned() };
+        let is_kept = |line: &&str| !line.starts_with("# UNIT ") && !line.starts_with("# EOF");
+        format!("# HELP {}", family.split_inclusive('\n').filter(is_kept).collect::<String>())
+    };
+    open_metrics.split("# HELP ").skip(1).map(family).collect()
 }
