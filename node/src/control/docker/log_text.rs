@@ -6,7 +6,8 @@
 //!
 //! Docker puts a timestamp before each message. A message is a line. If a line is longer than 16 KiB, Docker splits it into several
 //! messages. Each message has its own frame. The log of a terminal has no frames, so a message ends there at the end of its line, or
-//! after 16 KiB.
+//! after 16 KiB. All messages of a line have the time of the first one, and the other channel can write between them. So the times
+//! grow only within a channel.
 //!
 //! When Docker starts a new log file while somebody follows the log, it sometimes sends the first messages of this file twice.
 
@@ -32,11 +33,11 @@ const TIME_BYTES_MIN: usize = 20;
 /// few milliseconds, so it repeats only few messages.
 const RECENT_MAX: usize = 4096;
 
-/// A place in a log. Several messages can have the same time.
+/// A place in the log of one channel. Several messages can have the same time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LogPosition {
     /// The time of the last message, as Docker writes it (RFC 3339). Empty before the first message.
-    pub(super) time: String,
+    time: String,
     /// Number of messages with this time that were read.
     messages: usize,
 }
@@ -47,18 +48,23 @@ pub(super) struct LogText {
     has_terminal: bool,
     /// Whether the lines keep their timestamps.
     timestamps: bool,
-    position: LogPosition,
-    /// Docker repeats the messages up to this position, so they are skipped. `None` if only new messages follow.
-    known: Option<LogPosition>,
-    /// Hashes of the times of the last messages.
+    /// Whether the current response can contain a message twice.
+    pub(super) may_repeat: bool,
+    /// The positions of standard output and of standard error.
+    positions: [LogPosition; 2],
+    /// Docker repeats the messages of a channel up to this position, so they are skipped. `None` if only new messages follow.
+    known: [Option<LogPosition>; 2],
+    /// Hashes of the channels and times of the last messages.
     recent: VecDeque<u64>,
     hasher: RandomState,
-    /// Whether Docker has sent a message of its own after [`Self::position`], for example an error. If it cannot read the rest of the
+    /// Whether Docker has sent a message of its own after the last line, for example an error. If it cannot read the rest of the
     /// log, it repeats this error in each response.
     has_notice: bool,
     part: Part,
     /// The bytes of the current timestamp that have arrived.
     time: Vec<u8>,
+    /// The last three bytes of the text of a terminal.
+    last_bytes: [u8; 3],
     channel: OutputChannel,
     /// Whether the last byte of standard output and of standard error ended a line.
     at_line_start: [bool; 2],
@@ -74,8 +80,8 @@ enum Part {
     Time,
     /// The text of a message.
     Text {
-        /// Number of bytes until Docker splits the line.
-        left: usize,
+        /// Number of bytes that a terminal has written into this message.
+        length: usize,
         /// Whether the message was read before.
         is_known: bool,
     },
@@ -86,13 +92,15 @@ impl LogText {
         Self {
             has_terminal,
             timestamps,
-            position: LogPosition::default(),
-            known: None,
+            may_repeat: false,
+            positions: Default::default(),
+            known: Default::default(),
             recent: VecDeque::new(),
             hasher: RandomState::new(),
             has_notice: false,
             part: Part::Time,
             time: Vec::new(),
+            last_bytes: [0; 3],
             channel: OutputChannel::Stdout,
             at_line_start: [true; 2],
             output: VecDeque::new(),
@@ -104,15 +112,19 @@ impl LogText {
         Self { part: Part::Plain, ..Self::new(false, false) }
     }
 
-    /// The position of the last message that was read.
-    pub(super) fn position(&self) -> &LogPosition {
-        &self.position
+    /// The positions of the last messages that were read.
+    pub(super) fn positions(&self) -> &[LogPosition; 2] {
+        &self.positions
     }
 
-    /// Prepares for a new response of Docker. The response repeats the messages that have the time of [`Self::position`].
-    pub(super) fn resume(&mut self) {
+    /// Prepares for a new response of Docker, and returns the time at which it must begin: that of the last message, or of an
+    /// older line that has not ended. Empty before the first message.
+    pub(super) fn resume(&mut self) -> &str {
         self.end_message();
-        self.known = Some(self.position.clone());
+        self.known = self.positions.clone().map(Some);
+        let times = self.positions.iter().map(|position| position.time.as_str());
+        let open = times.clone().zip(self.at_line_start).filter(|(time, has_ended)| !has_ended && !time.is_empty());
+        open.map(|(time, _)| time).min().or(times.max()).unwrap_or_default()
     }
 
     /// Reads the next piece of the log.
@@ -126,7 +138,7 @@ impl LogText {
             match self.part {
                 Part::Plain => self.write(&std::mem::take(&mut input)),
                 Part::Time => self.push_time(&mut input),
-                Part::Text { left, is_known } => self.push_text(&mut input, left, is_known),
+                Part::Text { length, is_known } => self.push_text(&mut input, length, is_known),
             }
         }
     }
@@ -164,10 +176,11 @@ impl LogText {
     /// Starts the text after a timestamp.
     fn begin_message(&mut self) {
         let time = std::str::from_utf8(&self.time).expect("a timestamp is ASCII");
-        if self.known.is_none() && self.is_sent_again(time) {
-            self.known = Some(self.position.clone());
+        let channel = self.channel as usize;
+        if self.known[channel].is_none() && self.is_sent_again(time) {
+            self.known[channel] = Some(self.positions[channel].clone());
         }
-        let is_known = match &mut self.known {
+        let is_known = match &mut self.known[channel] {
             None => false,
             Some(known) => match time.cmp(known.time.as_str()) {
                 Ordering::Less => true,
@@ -176,7 +189,7 @@ impl LogText {
                     true
                 }
                 _ => {
-                    self.known = None;
+                    self.known[channel] = None;
                     false
                 }
             },
@@ -186,20 +199,21 @@ impl LogText {
             if self.recent.len() == RECENT_MAX {
                 self.recent.pop_front();
             }
-            self.recent.push_back(self.hasher.hash_one(time));
-            if self.position.time != time {
-                time.clone_into(&mut self.position.time);
-                self.position.messages = 0;
+            self.recent.push_back(self.hasher.hash_one((channel, time)));
+            let position = &mut self.positions[channel];
+            if position.time != time {
+                time.clone_into(&mut position.time);
+                position.messages = 0;
             }
-            self.position.messages += 1;
-            if self.timestamps && self.at_line_start[self.channel as usize] {
+            position.messages += 1;
+            if self.timestamps && self.at_line_start[channel] {
                 let time = std::mem::take(&mut self.time);
                 self.write(&time);
                 self.write(b" ");
             }
         }
         self.time.clear();
-        self.part = Part::Text { left: MESSAGE_BYTES_MAX, is_known };
+        self.part = Part::Text { length: 0, is_known };
     }
 
     /// Whether Docker has sent the message with this time before. Two different messages can have the same time if the clock is not
@@ -207,10 +221,12 @@ impl LogText {
     fn is_sent_again(&self, time: &str) -> bool {
         let fraction = time.split_once('.').map_or("", |(_, fraction)| fraction);
         let is_exact = fraction.bytes().take_while(u8::is_ascii_digit).any(|digit| digit != b'0');
-        is_exact
-            && match time.cmp(self.position.time.as_str()) {
-                Ordering::Less => self.recent.contains(&self.hasher.hash_one(time)),
-                Ordering::Equal => self.at_line_start[self.channel as usize],
+        let channel = self.channel as usize;
+        self.may_repeat
+            && is_exact
+            && match time.cmp(self.positions[channel].time.as_str()) {
+                Ordering::Less => self.recent.contains(&self.hasher.hash_one((channel, time))),
+                Ordering::Equal => self.at_line_start[channel],
                 Ordering::Greater => false,
             }
     }
@@ -218,11 +234,11 @@ impl LogText {
     /// Begins a message without a timestamp. The bytes in `time` belong to its text.
     fn end_message_without_time(&mut self) {
         let text = std::mem::take(&mut self.time);
-        let is_known = std::mem::replace(&mut self.has_notice, true) && self.known.is_some();
+        let is_known = std::mem::replace(&mut self.has_notice, true) && self.known.iter().any(Option::is_some);
         if !is_known {
             self.write(&text);
         }
-        self.part = Part::Text { left: MESSAGE_BYTES_MAX, is_known };
+        self.part = Part::Text { length: 0, is_known };
     }
 
     fn end_message(&mut self) {
@@ -232,19 +248,33 @@ impl LogText {
         self.part = Part::Time;
     }
 
-    fn push_text(&mut self, input: &mut Bytes, left: usize, is_known: bool) {
-        let text = if self.has_terminal {
-            let line = input.iter().take(left).position(|byte| *byte == b'\n');
-            input.split_to(line.map_or(left.min(input.len()), |end| end + 1))
-        } else {
-            std::mem::take(input)
-        };
+    fn push_text(&mut self, input: &mut Bytes, mut length: usize, is_known: bool) {
+        let end = if self.has_terminal { self.end_in_terminal(input, &mut length) } else { None };
+        let text = input.split_to(end.unwrap_or(input.len()));
         if !is_known {
             self.write(&text);
         }
-        let left = left.saturating_sub(text.len());
-        let has_ended = self.has_terminal && (left == 0 || text.ends_with(b"\n"));
-        self.part = if has_ended { Part::Time } else { Part::Text { left, is_known } };
+        self.part = if end.is_some() { Part::Time } else { Part::Text { length, is_known } };
+    }
+
+    /// The end of the current message of a terminal, if `input` contains it. Adds the bytes before it to `length`.
+    fn end_in_terminal(&mut self, input: &[u8], length: &mut usize) -> Option<usize> {
+        for (at, &byte) in input.iter().enumerate() {
+            let continues_character = byte & 0xc0 == 0x80;
+            if *length >= MESSAGE_BYTES_MAX && !continues_character {
+                return Some(at);
+            }
+            if byte == b'\n' {
+                return Some(at + 1);
+            }
+            *length += 1;
+            // If Docker splits a line within a character, its log file has U+FFFD for each byte of this character.
+            self.last_bytes = [self.last_bytes[1], self.last_bytes[2], byte];
+            if self.last_bytes == "\u{fffd}".as_bytes() {
+                *length = length.saturating_sub(2);
+            }
+        }
+        None
     }
 
     /// Adds text to the output of the current channel.
@@ -366,7 +396,7 @@ mod tests {
             let bytes = format!("2026-12-01T12:00:00.{nanoseconds:09}Z {text}").into();
             OutputPiece { channel, bytes, begins_frame: true }
         };
-        let mut log = LogText::new(false, false);
+        let mut log = LogText { may_repeat: true, ..LogText::new(false, false) };
         // Columns: channel; time; text. Standard output and standard error can be a little out of order.
         let messages = [
             (Stdout, 10, "a\n"),
@@ -389,6 +419,34 @@ mod tests {
         }
         let text: String = output(&mut log).into_iter().map(|(_, text)| text).collect();
         assert_eq!(text, "a\nb\nc\nd\ne, which is long\nf\ng\n");
+    }
+
+    #[test]
+    fn a_long_line_stays_whole_if_the_other_channel_writes_between_its_parts() {
+        let messages =
+            [(Stdout, 1, "a "), (Stderr, 2, "e\n"), (Stdout, 1, "b "), (Stderr, 3, "f\n"), (Stdout, 1, "c\n")];
+        let time = |nanoseconds: u32| format!("2026-12-01T12:00:00.{nanoseconds:09}Z");
+        let push = |log: &mut LogText, &(channel, at, text): &(_, u32, &str)| {
+            log.push(OutputPiece { channel, bytes: format!("{} {text}", time(at)).into(), begins_frame: true });
+        };
+        for read in 0..=messages.len() {
+            let mut log = LogText { may_repeat: true, ..LogText::new(false, false) };
+            messages[..read].iter().for_each(|message| push(&mut log, message));
+            let since = log.resume().to_owned();
+            messages.iter().skip_while(|(_, at, _)| time(*at) < since).for_each(|message| push(&mut log, message));
+            let text: String = output(&mut log).into_iter().map(|(_, text)| text).collect();
+            assert_eq!(text, "a e\nb f\nc\n", "resumed after {read} messages");
+        }
+    }
+
+    #[test]
+    fn the_long_line_of_a_terminal_can_be_split_within_a_character() {
+        let time = "2026-12-01T12:00:01.000000000Z ";
+        let text = "1".repeat(MESSAGE_BYTES_MAX - 1);
+        let mut log = LogText::new(true, false);
+        let bytes = format!("{time}{text}\u{fffd}{time}\u{fffd}{text}{time}end\r\n").into();
+        log.push(OutputPiece { channel: Stdout, bytes, begins_frame: false });
+        assert!(output(&mut log) == [(Stdout, format!("{text}\u{fffd}\u{fffd}{text}end\r\n"))]);
     }
 
     #[test]

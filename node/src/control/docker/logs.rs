@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{FutureExt as _, stream};
 use http_body_util::BodyExt as _;
+use hyper::Response;
 use hyper::body::Incoming;
 use jiff::Timestamp;
 use limits::backoff;
@@ -92,13 +93,12 @@ async fn request(
     let path = format!("/containers/{id}/logs?stdout=1&stderr=1&follow={}&{query}", u8::from(follow));
     let request = DockerRequest::get(path);
     if !follow {
-        return Ok(LogResponse::Arriving(client.send(request).await?.into_body()));
+        return Ok(LogResponse::Arriving(client.send(request).await?.into()));
     }
     let (client, request) = (client.clone(), request.limit(Duration::MAX));
-    let mut response: ControlFuture<'static, Incoming> =
-        Box::pin(async move { Ok(client.send(request).await?.into_body()) });
+    let mut response: ControlFuture<'static, _> = Box::pin(async move { client.send(request).await });
     match timeout(SILENT_AFTER, &mut response).await {
-        Ok(body) => Ok(LogResponse::Arriving(body?)),
+        Ok(response) => Ok(LogResponse::Arriving(response?.into())),
         Err(_) => Ok(LogResponse::Awaited(response)),
     }
 }
@@ -107,8 +107,8 @@ async fn request(
 enum LogResponse {
     /// It has not begun. Before version 5.3, podman responds to a request for a followed log only when there is a line, which can take
     /// days.
-    Awaited(ControlFuture<'static, Incoming>),
-    Arriving(Incoming),
+    Awaited(ControlFuture<'static, Response<Incoming>>),
+    Arriving(Box<Response<Incoming>>),
 }
 
 struct LogReader {
@@ -125,7 +125,7 @@ struct LogReader {
     decoder: OutputDecoder,
     text: LogText,
     /// Where the current response began. `None` for the first response.
-    resumed: Option<LogPosition>,
+    resumed: Option<[LogPosition; 2]>,
     /// Number of responses in a row without anything new.
     empty_responses: u32,
 }
@@ -139,8 +139,11 @@ impl LogReader {
             let response = match &mut self.response {
                 Some(LogResponse::Arriving(response)) => response,
                 Some(LogResponse::Awaited(response)) => {
-                    let response = response.await.map_err(io::Error::other)?;
-                    self.response = Some(LogResponse::Arriving(response));
+                    self.response = match response.await {
+                        Ok(response) => Some(LogResponse::Arriving(response.into())),
+                        Err(error) if self.resumed.is_some() && is_removed(&error) => None,
+                        Err(error) => return Err(io::Error::other(error)),
+                    };
                     continue;
                 }
                 None => {
@@ -153,6 +156,8 @@ impl LogReader {
                     continue;
                 }
             };
+            // podman repeats nothing, and gives the same time to all lines that it has read at once.
+            self.text.may_repeat = self.follow && !response.headers().contains_key("libpod-api-version");
             // Docker sends each line separately. Lines that have already arrived are joined.
             let frame = match response.frame().now_or_never() {
                 Some(frame) => frame,
@@ -175,7 +180,7 @@ impl LogReader {
 
     /// Waits until the container may have new logs, and continues to read them. Returns false if the container has been removed.
     async fn resume(&mut self) -> io::Result<bool> {
-        let has_new = self.resumed.as_ref() != Some(self.text.position());
+        let has_new = self.resumed.as_ref() != Some(self.text.positions());
         self.empty_responses = if has_new { 0 } else { self.empty_responses.saturating_add(1) };
         loop {
             sleep(backoff::delay(self.empty_responses.saturating_add(1), RESUME_BACKOFF, RESUME_BACKOFF_MAX)).await;
@@ -188,19 +193,23 @@ impl LogReader {
             if container.state.pid == 0 && last_run == self.last_run {
                 continue;
             }
-            let since = self.text.position().time.parse().unwrap_or(self.since);
+            let since = self.text.resume().parse().unwrap_or(self.since);
             match request(&self.client, &self.id, true, &format!("timestamps=1&since={}", unix_time(since))).await {
                 Ok(response) => self.response = Some(response),
-                Err(ControlError::NotFound(_)) => return Ok(false),
+                Err(error) if is_removed(&error) => continue,
                 Err(error) => return Err(io::Error::other(error)),
             }
             self.last_run = last_run;
-            self.resumed = Some(self.text.position().clone());
+            self.resumed = Some(self.text.positions().clone());
             self.decoder = OutputDecoder::new(self.is_tty);
-            self.text.resume();
             return Ok(true);
         }
     }
+}
+
+/// Whether Docker refuses a log that it has sent before, because it removes the container.
+fn is_removed(error: &ControlError) -> bool {
+    matches!(error, ControlError::NotFound(_) | ControlError::NotPossible(_))
 }
 
 /// A time in seconds since 1970, as Docker accepts it.
