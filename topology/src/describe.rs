@@ -3,6 +3,7 @@
 pub mod detail;
 pub(crate) mod metadata;
 pub(crate) mod metric;
+pub mod names;
 pub mod ports;
 pub(crate) mod proxy_urls;
 pub mod sharing;

@@ -21,6 +21,7 @@ use axum::response::{IntoResponse as _, Response};
 use history::relations::{Change, MissingRelation, NodeFinder, OpenPort, Relations, UnusedContainer};
 use rpc::Rpc;
 use rpc::queries::{AskedHost, HistoryQuery, MergedResponse, Query, Row, Tables, ask_all};
+use topology::describe::names::is_host_called;
 use topology::{Cluster, HostId, Timestamp, ViewKind};
 
 use crate::auth::Auth;
@@ -204,6 +205,9 @@ fn time(query: &Query, name: &'static str, default: &str) -> Result<Timestamp, A
 fn selected_hosts(cluster: &Cluster, wanted: Option<&str>) -> Result<Vec<AskedHost>, QueryError> {
     let all = cluster.hosts().map(|(id, entry)| AskedHost::new(id, entry));
     let Some(wanted) = wanted else { return Ok(all.collect()) };
-    let hosts: Vec<_> = all.filter(|host| host.name == wanted || host.id.as_str() == wanted).collect();
+    let mut hosts: Vec<_> = all.filter(|host| is_host_called(&host.id, &host.name, wanted)).collect();
+    if hosts.iter().any(|host| host.name == wanted) {
+        hosts.retain(|host| host.name == wanted);
+    }
     if hosts.is_empty() { Err(QueryError::NoHost(quoted(wanted))) } else { Ok(hosts) }
 }

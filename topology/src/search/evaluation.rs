@@ -65,6 +65,10 @@ impl<'a> SearchedView<'a> {
                 });
                 Some(vec![reason?])
             }),
+            Term::Name(name) => self.select(|node| {
+                let is_called = self.subjects(node).any(|subject| values::is_called(subject, name));
+                is_called.then(|| vec![format!("name: {name}")])
+            }),
             Term::Number { name, field, comparison, limit } => self.select(|node| {
                 let found = self.numbers(*field, node).find(|value| comparison(value, limit))?;
                 Some(vec![format!("{name}: {}", field.unit().text(found))])

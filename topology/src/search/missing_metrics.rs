@@ -56,7 +56,7 @@ pub(super) fn metric_terms(term: &Term, kind: ViewKind) -> Vec<MetricTerm> {
         {
             vec![MetricTerm { label, comparison, limit }]
         }
-        Term::Number { .. } | Term::Text { .. } => Vec::new(),
+        Term::Number { .. } | Term::Text { .. } | Term::Name(_) => Vec::new(),
     }
 }
 

@@ -33,6 +33,8 @@ pub(super) enum Term {
         fields: Vec<(&'static str, TextField)>,
         pattern: Pattern,
     },
+    /// A name that commands accept for a container, such as `db1/shop/api`.
+    Name(String),
     /// A number in a field, compared with a limit.
     Number {
         name: &'static str,
@@ -135,7 +137,10 @@ impl<'a> Parser<'a> {
             FieldKind::Text(text) if text.is_searched_by_words() => Some((field.name, text)),
             _ => None,
         };
-        Ok(Term::Text { pattern: self.pattern("web")?, fields: FIELDS.iter().filter_map(searched).collect() })
+        let word = self.word().trim_matches('"');
+        let text = Term::Text { pattern: self.pattern("web")?, fields: FIELDS.iter().filter_map(searched).collect() };
+        // The fields contain the names that have only one part.
+        Ok(if word.contains(['/', ':']) { Term::Any(vec![text, Term::Name(word.to_owned())]) } else { text })
     }
 
     /// Skips a `-` that belongs to the next term. In `->` and `--flag` it is part of the text.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::fields::TextField;
 use crate::describe::summary::{container_label, label};
-use crate::describe::{metadata, proxy_urls};
+use crate::describe::{metadata, names, proxy_urls};
 use crate::model::fact::{Container, Host, Process};
 use crate::view::condition;
 use crate::view::node::{Node, NodeSubject};
@@ -89,6 +89,14 @@ fn names<'a>(node: &Node, subject: &'a NodeSubject) -> Vec<Cow<'a, str>> {
         NodeSubject::Container { container, .. } => borrowed([container_label(container), &container.name]),
         NodeSubject::Group { .. } => owned([label(node).0]),
         NodeSubject::Service { .. } | NodeSubject::Pseudo { .. } => owned(<[String; 2]>::from(label(node))),
+    }
+}
+
+/// Whether commands accept `name` for the container of a subject.
+pub(super) fn is_called(subject: &NodeSubject, name: &str) -> bool {
+    match (subject.peer(), Facts::of(subject)) {
+        (Some(peer), Facts { host: Some(host), container: Some(it), .. }) => names::is_called(peer, host, it, name),
+        _ => false,
     }
 }
 

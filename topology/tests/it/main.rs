@@ -11,6 +11,7 @@ mod fixture;
 mod incremental;
 mod life;
 mod metric_summary;
+mod names;
 mod outside;
 mod owner_changes;
 mod proxy_urls;

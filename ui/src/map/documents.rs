@@ -11,6 +11,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use topology::cluster::aggregates::FetchedAddresses;
 use topology::describe::detail::EdgeDetail;
+use topology::describe::names::{self, NameMatch};
 use topology::describe::sharing::Sharing;
 use topology::search::{FieldCompletion, Search, SearchResult};
 use topology::{NodeId, ViewKind, ViewOptions};
@@ -80,6 +81,14 @@ pub(crate) async fn search_fields(
     let options = ViewOptions::from_query(kind, &query);
     let fields = || SharedJson::new(&shown.views().search_fields(kind, options, shown.now()));
     Ok(shown.server().if_changed(&headers, shown.server().renders.run(fields).await))
+}
+
+/// The containers that a name means. The name is ambiguous if the list has several entries.
+#[utoipa::path(get, path = "/api/containers", responses((status = 200, body = Vec<NameMatch>)),
+    params(At, ("name" = Option<String>, Query, description = "A container or a workload, such as `shop/api`, or the beginning of an ID.")))]
+pub(crate) async fn containers(shown: Shown, Params(query): Params) -> Json<Vec<NameMatch>> {
+    let name = query.get("name").map_or("", String::as_str);
+    Json(shown.server().renders.run(|| names::resolve(&shown.cluster(), name)).await)
 }
 
 /// The edges of a view, with their metrics.

@@ -21,6 +21,7 @@ pub(crate) fn routes(api: &Arc<MapApi>) -> OpenApiRouter {
         .routes(routes!(documents::edge))
         .routes(routes!(documents::search))
         .routes(routes!(documents::search_fields))
+        .routes(routes!(documents::containers))
         .routes(routes!(diagram::svg))
         .routes(routes!(diagram::mermaid))
         .routes(routes!(diagram::d2))

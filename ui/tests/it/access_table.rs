@@ -69,7 +69,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 87] = [
+const ROWS: [Row; 88] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -84,6 +84,7 @@ const ROWS: [Row; 87] = [
     get("/api/edge/{source}/{target}"),
     get("/api/search/{t}"),
     get("/api/search/{t}/fields"),
+    get("/api/containers"),
     get("/api/map.svg"),
     get("/api/map.mmd"),
     get("/api/map.d2"),

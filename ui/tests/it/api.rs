@@ -14,13 +14,13 @@ use topology::model::services::{RulePattern, ServiceRule};
 use super::harness::{Served, extra, id};
 
 const JSON: &str = "application/json";
-const TEXT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 #[tokio::test]
 async fn every_route_responds() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
-    let cases: [(&str, &str, u16, &str); 36] = [
+    let cases: [(&str, &str, u16, &str); 37] = [
         ("GET", "/api", 200, JSON),
         ("GET", "/api/topology", 200, JSON),
         ("HEAD", "/api/topology", 200, JSON),
@@ -31,6 +31,7 @@ async fn every_route_responds() {
         ("GET", "/api/topology/hosts/edges", 200, JSON),
         ("GET", "/api/search/containers", 200, JSON),
         ("GET", "/api/search/containers/fields", 200, JSON),
+        ("GET", "/api/containers?name=web", 200, JSON),
         ("GET", "/api/screen?hosts=x,,%20", 200, JSON),
         ("GET", "/api/report", 200, JSON),
         ("GET", "/api/sharing", 200, JSON),
@@ -382,7 +383,13 @@ async fn metrics_count_requests_by_route() {
     let text = String::from_utf8(served.get("/metrics").await.body.to_vec()).expect("text");
     let node = r#"scope_request_duration_seconds_count{method="GET",route="/api/topology/{t}/{*id}",status_code="404",ws="false"} 1"#;
     let odd = r#"scope_request_duration_seconds_count{method="other",route="/api",status_code="405",ws="false"} 1"#;
-    for line in [node, odd, "scope_hosts 1", "scope_build_info{version=\"0.1.0\"} 1", "# EOF"] {
+    for line in [
+        node,
+        odd,
+        "scope_hosts 1",
+        "scope_build_info{version=\"0.1.0\"} 1",
+        "# TYPE scope_cluster_changes_total counter",
+    ] {
         assert!(text.lines().any(|it| it == line), "{line} in {text}");
     }
 }
