@@ -39,7 +39,7 @@ pub use ui::control::OutputChannel;
 
 use self::cri::Cri;
 use self::docker::Docker;
-use self::processes::HostProcesses;
+use self::processes::{HostProcesses, SESSION_VARIABLE};
 use self::runtime::{ContainerRuntime, ExecRequest};
 use self::sessions::TerminalSessions;
 
@@ -196,9 +196,13 @@ impl HostControls for Controls {
         let TerminalRequest { target, tty, size } = request;
         Box::pin(async move {
             match target {
-                TerminalTarget::Exec { container, command } => {
+                TerminalTarget::Exec { container, command, options } => {
+                    if options.variables.contains_key(SESSION_VARIABLE) {
+                        let reason = format!("scope needs the variable {SESSION_VARIABLE} to end the command");
+                        return Err(ControlError::NotPossible(reason));
+                    }
                     let (runtime, id) = self.container(&container).await?;
-                    runtime.exec(id, ExecRequest { command, tty, size, host_access }).await
+                    runtime.exec(id, ExecRequest { command, options, tty, size, host_access }).await
                 }
                 TerminalTarget::Attach(container) => {
                     let (runtime, id) = self.container(&container).await?;

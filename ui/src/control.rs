@@ -3,6 +3,7 @@
 
 pub(crate) mod no_controls;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
 
@@ -48,7 +49,8 @@ pub trait HostControls: Send + Sync + 'static {
     /// The current state of a container, from its runtime.
     fn container(&self, id: &str) -> ControlFuture<'_, ContainerState>;
 
-    /// Changes the state of a container. Returns when the runtime has done it.
+    /// Changes the state of a container. Returns when the runtime has done it. Stopping a stopped container and starting a running
+    /// one succeed.
     fn change(&self, id: &str, change: ContainerChange) -> ControlFuture<'_, ()>;
 
     /// Everything that the runtime knows of a container, as JSON, with masked secrets.
@@ -177,11 +179,24 @@ pub enum TerminalTarget {
         container: String,
         /// The command with its arguments. Empty: the shell of the container's user.
         command: Vec<String>,
+        /// How the command differs from the container's main process.
+        options: ExecOptions,
     },
     /// The main process of the container with this full ID.
     Attach(String),
     /// A shell of the user who runs this peer, on the host.
     HostShell,
+}
+
+/// The user, the directory and further variables of a command.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExecOptions {
+    /// `USER` or `USER:GROUP`, each a name or a number.
+    pub user: Option<String>,
+    /// An absolute path.
+    pub workdir: Option<String>,
+    /// The values by name.
+    pub variables: BTreeMap<String, String>,
 }
 
 /// A running terminal session. When [`Terminal::session`] is dropped, all processes that the session has started are killed.

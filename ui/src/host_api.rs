@@ -19,10 +19,13 @@ use std::time::Duration;
 
 use api::control::{Action, Environment, HostRole, Nonce, StillWorking};
 use axum::Json;
+use axum::body::Body;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use futures_util::{FutureExt as _, stream};
 use rpc::Rpc;
 use serde_json::Value;
 use tokio::time::timeout;
@@ -38,7 +41,7 @@ use crate::control::{ContainerChange, ControlError, HostControls, Signal};
 use crate::host_api::weave_scope::Pipes;
 use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::fair_limit::FairLimit;
-use crate::http::params::{Params, path_parameters};
+use crate::http::params::{Params, flag, path_parameters};
 use crate::http::shared_params::WithSignal;
 use crate::server::Server;
 use actions::{container_actions, host_actions, process_actions};
@@ -103,7 +106,7 @@ pub(crate) async fn access(State(api): State<Arc<HostApi>>, caller: Caller) -> J
 /// A number for one signed request.
 #[utoipa::path(get, path = "/api/hosts/{host}/nonce", responses((status = 200, body = Nonce)))]
 pub(crate) async fn nonce(State(api): State<Arc<HostApi>>) -> Json<Nonce> {
-    Json(Nonce { nonce: api.auth.nonces.create(), accepts_delegation: true })
+    Json(Nonce { nonce: api.auth.nonces.create(), accepts_delegation: true, accepts_exec_options: true })
 }
 
 /// The actions that are possible with a host.
@@ -162,14 +165,15 @@ pub(crate) async fn environment(
 
 /// Changes the state of a container.
 ///
-/// After 15 s the status is 202, and the change continues. Until it ends, further changes get 409, except `kill`.
+/// After 15 s the status is 202, and the change continues. Until it ends, further changes get 409, except `kill`. Stopping a stopped
+/// container and starting a running one succeed.
 #[utoipa::path(post, path = "/api/hosts/{host}/containers/{id}/{change}", responses((status = 204), (status = 202, body = StillWorking)),
-    params(WithSignal))]
+    params(WithSignal, ("wait" = Option<bool>, Query, description = "The body of a 202 arrives when the change has ended.")))]
 pub(crate) async fn change(
     State(api): State<Arc<HostApi>>,
     caller: Caller,
     path: Result<Path<(String, String, String)>, PathRejection>,
-    Params(query): Params,
+    query: Params,
 ) -> Result<Response, ApiError> {
     let (_, id, name) = path_parameters(path)?;
     let (name, change) = match name.as_str() {
@@ -179,20 +183,21 @@ pub(crate) async fn change(
         "pause" => ("pause", ContainerChange::Pause),
         "unpause" => ("unpause", ContainerChange::Unpause),
         "remove" => ("remove", ContainerChange::Remove),
-        "kill" => ("kill", ContainerChange::Kill(parse_signal(query.get("signal"), SIGKILL)?)),
+        "kill" => ("kill", ContainerChange::Kill(parse_signal(query.0.get("signal"), SIGKILL)?)),
         _ => return Err(RequestError::NoRoute(quoted(&format!("the action {name}"))).into()),
     };
-    change_container(&api, &caller, id, name, change).await
+    change_container(&api, &caller, id, name, change, flag(&query, "wait")).await
 }
 
 /// Changes a container. Responds with 204, or 202 if the runtime needs longer than [`RESPONSE_AFTER`]. The change also continues if the client
-/// leaves. Responds with 409 while the container has another change.
+/// leaves. Responds with 409 while the container has another change. With `waits`, the body of a 202 has the result.
 pub(crate) async fn change_container(
     api: &Arc<HostApi>,
     caller: &Caller,
     id: String,
     name: &'static str,
     change: ContainerChange,
+    waits: bool,
 ) -> Result<Response, ApiError> {
     let action = AuditedAction::new(&api.auth, caller, name, &id)?;
     let running = match api.changes.begin(&id, name, change) {
@@ -206,12 +211,22 @@ pub(crate) async fn change_container(
         drop(running);
         action.record(result)
     });
-    match timeout(RESPONSE_AFTER, changed).await {
-        Ok(Ok(result)) => Ok(result.map(|()| StatusCode::NO_CONTENT.into_response())?),
-        Ok(Err(_)) => Err(ControlError::Failed(format!("the peer could not {name} the container")).into()),
+    let failed = move |_| Err(ControlError::Failed(format!("the peer could not {name} the container")));
+    let mut changed = changed.map(move |result| result.unwrap_or_else(failed));
+    match timeout(RESPONSE_AFTER, &mut changed).await {
+        Ok(result) => Ok(result.map(|()| StatusCode::NO_CONTENT.into_response())?),
+        Err(_) if waits => {
+            let body = changed.map(move |result| {
+                let succeeded = Some(result.is_ok());
+                let message = result.map_or_else(|error| error.to_string(), |()| format!("this is done: {name}"));
+                serde_json::to_vec(&StillWorking { message, succeeded })
+            });
+            let body = Body::from_stream(stream::once(body));
+            Ok((StatusCode::ACCEPTED, [(CONTENT_TYPE, "application/json")], body).into_response())
+        }
         Err(_) => {
             let message = format!("the container runtime still works on this: {name}");
-            Ok((StatusCode::ACCEPTED, Json(StillWorking { message })).into_response())
+            Ok((StatusCode::ACCEPTED, Json(StillWorking { message, succeeded: None })).into_response())
         }
     }
 }

@@ -137,7 +137,7 @@ impl ContainerRuntime for Cri {
         Box::pin(async move {
             let CriContainer { client, status, .. } = self.find(&id).await?;
             if status.state() != State::Running {
-                return Err(ControlError::NotPossible("this container does not run".to_owned()));
+                return Ok(());
             }
             let grace_period = status.annotations.get(GRACE_PERIOD).and_then(|seconds| seconds.parse().ok());
             let grace_period: u32 = grace_period.unwrap_or(GRACE_PERIOD_DEFAULT);

@@ -34,7 +34,7 @@ use super::masked_json::{masked_environment, masked_inspection};
 use super::runtime::{ContainerRuntime, ExecRequest};
 use super::sessions::TerminalSessions;
 
-/// Time limit of a change. Docker responds only when the container has stopped, and each container has its own stop timeout.
+/// Time limit of a change, in addition to the stop timeout of the container. Docker responds only when the container has stopped.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The containers of one daemon.
@@ -67,7 +67,11 @@ impl ContainerRuntime for Docker {
 
     fn change(&self, id: ContainerId, change: ContainerChange) -> ControlFuture<'_, ()> {
         Box::pin(async move {
-            let request = change_request(&id, change).limit(CHANGE_TIMEOUT);
+            let stop_timeout = match change {
+                ContainerChange::Stop | ContainerChange::Restart => self.client.container(&id).await?.stop_timeout(),
+                _ => Duration::ZERO,
+            };
+            let request = change_request(&id, change).limit(CHANGE_TIMEOUT.saturating_add(stop_timeout));
             let response = self.client.send(request).await;
             response.map(drop).map_err(|error| no_such_container(&id, error))
         })

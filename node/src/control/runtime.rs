@@ -1,10 +1,14 @@
 //! The interface of a container runtime.
 
+use std::collections::BTreeMap;
+
 use topology::ContainerId;
 use ui::control::{
-    ContainerChange, ContainerState, ControlFuture, Environment, HostAccess, LogOptions, OutputStream, Terminal,
-    TerminalSize,
+    ContainerChange, ContainerState, ControlFuture, Environment, ExecOptions, HostAccess, LogOptions, OutputStream,
+    Terminal, TerminalSize,
 };
+
+use super::processes::SESSION_VARIABLE;
 
 /// A program that runs containers, such as Docker. Its methods do the same as the methods of [`ui::control::HostControls`] with
 /// the same names.
@@ -36,12 +40,21 @@ pub(super) trait ContainerRuntime: Send + Sync {
 pub(super) struct ExecRequest {
     /// The program and its arguments. Empty: the shell of the container's user, see [`default_shell`].
     pub(super) command: Vec<String>,
+    pub(super) options: ExecOptions,
     /// Whether the program gets a terminal.
     pub(super) tty: bool,
     /// Size of the terminal.
     pub(super) size: TerminalSize,
     /// Whether the command may control the host.
     pub(super) host_access: HostAccess,
+}
+
+impl ExecRequest {
+    /// The variables that replace or extend those of the container. `mark` becomes the value of [`SESSION_VARIABLE`].
+    pub(super) fn variables<'a>(&'a self, mark: &'a str) -> BTreeMap<&'a str, &'a str> {
+        let wanted = self.options.variables.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        self.tty.then_some(("TERM", TERM)).into_iter().chain(wanted).chain([(SESSION_VARIABLE, mark)]).collect()
+    }
 }
 
 /// Path of the shell. Every image that has a shell has one at this path.

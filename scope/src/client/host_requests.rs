@@ -49,7 +49,8 @@ impl HostRequests {
         let path = format!("/api/hosts/{host}/{path}");
         let token = match self.signer.as_ref().filter(|_| host != self.about.id) {
             Some(signer) => {
-                let Nonce { nonce, accepts_delegation } = self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
+                let Nonce { nonce, accepts_delegation, .. } =
+                    self.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
                 let proof =
                     TokenClaims::proof(signer.id, Role::Host, host, SignedRequest::new(&nonce, method.as_str(), &path));
                 Some(

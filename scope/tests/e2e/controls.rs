@@ -17,8 +17,8 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use ui::control::{
-    ContainerChange, ContainerPhase, ControlError, HostControls as _, LogOptions, OutputChannel, OutputStream, Signal,
-    Terminal, TerminalRequest, TerminalSize, TerminalTarget,
+    ContainerChange, ContainerPhase, ControlError, ExecOptions, HostControls as _, LogOptions, OutputChannel,
+    OutputStream, Signal, Terminal, TerminalRequest, TerminalSize, TerminalTarget,
 };
 
 /// Time limit of a wait, long enough for a busy machine.
@@ -69,6 +69,7 @@ fn a_command_without_a_terminal_has_separate_outputs_and_an_end_of_its_input() {
         assert!(printed == text, "{} bytes instead of {}", printed.len(), text.len());
         assert_eq!(errors, "problem\n");
         assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(4)));
+        check_exec_options(&controls, &id).await;
 
         let Terminal { output, mut session, .. } = exec(&controls, &id, &["missing"], false).await.unwrap();
         let (printed, _) = read_all(output).await;
@@ -286,6 +287,8 @@ fn each_change_of_a_container_has_its_effect() {
             (Unpause, Running),
             (Restart, Running),
             (Stop, Exited),
+            (Stop, Exited),
+            (Start, Running),
             (Start, Running),
             (Kill(Signal(9)), Exited),
         ];
@@ -296,7 +299,7 @@ fn each_change_of_a_container_has_its_effect() {
             })
             .await;
         }
-        for impossible in [Stop, Pause, Kill(Signal(9))] {
+        for impossible in [Pause, Kill(Signal(9))] {
             let refused = controls.change(&id, impossible).await;
             assert!(matches!(refused, Err(ControlError::NotPossible(_))), "{impossible:?}: {refused:?}");
         }
@@ -365,7 +368,23 @@ fn run(program: &str, arguments: &[&str]) -> String {
 
 pub(crate) async fn exec(controls: &Controls, id: &str, command: &[&str], tty: bool) -> Result<Terminal, ControlError> {
     let command = command.iter().map(|argument| (*argument).to_owned()).collect();
-    controls.terminal(request(TerminalTarget::Exec { container: id.to_owned(), command }, tty), Ok(())).await
+    controls
+        .terminal(
+            request(TerminalTarget::Exec { container: id.to_owned(), command, options: ExecOptions::default() }, tty),
+            Ok(()),
+        )
+        .await
+}
+
+/// Checks that a command gets the user, the directory and the variables that the request names.
+pub(crate) async fn check_exec_options(controls: &Controls, id: &str) {
+    let variables = [("PATH", "/x:/bin"), ("NEW", "a=b")].map(|(name, value)| (name.into(), value.into())).into();
+    let options = ExecOptions { user: Some("12:34".into()), workdir: Some("/proc".into()), variables };
+    let command =
+        ["/bin/sh", "-c", "echo $(busybox id -u):$(busybox id -g) $(pwd) $PATH $NEW"].map(String::from).into();
+    let target = TerminalTarget::Exec { container: id.to_owned(), command, options };
+    let terminal = controls.terminal(request(target, false), Ok(())).await.unwrap();
+    assert_eq!(read_all(terminal.output).await, ("12:34 /proc /x:/bin a=b\n".to_owned(), String::new()));
 }
 
 fn request(target: TerminalTarget, tty: bool) -> TerminalRequest {

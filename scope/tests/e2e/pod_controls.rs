@@ -26,7 +26,8 @@ use ui::control::{
 };
 
 use crate::controls::{
-    PATIENCE, STUBBORN, exec, read_all, read_until, running, state_dir, wait_until, wait_until_ended,
+    PATIENCE, STUBBORN, check_exec_options, exec, read_all, read_until, running, state_dir, wait_until,
+    wait_until_ended,
 };
 
 /// Asks containerd whether it knows a command in a container. Without `exec_id`, the request is about the main process.
@@ -115,6 +116,7 @@ fn a_command_in_a_pod_has_separate_outputs_and_an_end_of_its_input() {
         assert!(printed == text, "{} bytes instead of {}", printed.len(), text.len());
         assert_eq!(errors, "problem\n");
         assert_eq!(timeout(PATIENCE, session.exit_code()).await.unwrap(), Ok(Some(4)));
+        check_exec_options(&controls, &id).await;
 
         let refused = exec(&controls, &id, &["missing"], false).await.map(drop);
         assert!(matches!(&refused, Err(ControlError::Failed(reason)) if reason.contains("missing")), "{refused:?}");
@@ -201,8 +203,8 @@ fn a_container_of_a_pod_has_logs_and_can_be_stopped() {
 
         let size = TerminalSize { columns: 80, rows: 24 };
         let attach = TerminalRequest { target: TerminalTarget::Attach(id.clone()), tty: true, size };
+        controls.change(&id, ContainerChange::Stop).await.unwrap();
         let refusals = [
-            controls.change(&id, ContainerChange::Stop).await,
             controls.change(&id, ContainerChange::Restart).await,
             controls.terminal(attach, Ok(())).await.map(drop),
             exec(&controls, &id, &[], true).await.map(drop),

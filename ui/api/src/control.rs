@@ -25,6 +25,9 @@ pub struct Nonce {
     /// Whether the host accepts proofs of delegated keys, and names of people in proofs. Version 0.1.0 does not.
     #[serde(default)]
     pub accepts_delegation: bool,
+    /// Whether `exec` has the parameters `user`, `workdir` and `env`. Version 0.1.0 ignores them.
+    #[serde(default)]
+    pub accepts_exec_options: bool,
 }
 
 /// An action that is possible in the current state.
@@ -58,6 +61,9 @@ pub struct Environment {
 pub struct StillWorking {
     /// A sentence for people.
     pub message: String,
+    /// With the parameter `wait`: the result of the change. Version 0.1.0 does not wait.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub succeeded: Option<bool>,
 }
 
 /// Media type of logs that keep standard output and standard error apart. Each piece has a header of eight bytes: the channel, three

@@ -140,7 +140,7 @@ pub(super) async fn forward(
             parts.headers.insert(AUTHORIZATION, authorization(&token)?);
         }
         Credential::Signed(signer, role) => {
-            let Nonce { nonce, accepts_delegation } = peer.nonce().await?;
+            let Nonce { nonce, accepts_delegation, .. } = peer.nonce().await?;
             let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
             let request = SignedRequest::new(&nonce, parts.method.as_str(), path);
             let claims = TokenClaims::proof(token_id(caller), role, host.as_str(), request);

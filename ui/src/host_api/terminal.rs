@@ -35,10 +35,10 @@ pub(crate) use permits::TerminalPermits;
 use crate::auth::audit::AuditedAction;
 use crate::auth::token_end::TokenEnd;
 use crate::auth::{Caller, credentials};
-use crate::control::{TerminalRequest, TerminalSize, TerminalTarget};
+use crate::control::{ExecOptions, TerminalRequest, TerminalSize, TerminalTarget};
 use crate::host_api::error::HostApiError;
 use crate::host_api::{ContainerPath, HostApi, container_id};
-use crate::http::error::{ApiError, RequestError, bad_parameter};
+use crate::http::error::{ApiError, RequestError, bad_parameter, quoted};
 use crate::http::params::{Params, flag, path_parameters};
 use crate::http::shared_params::WithTerminal;
 use crate::http::source::RequestConnection;
@@ -56,6 +56,9 @@ pub(crate) const DEFAULT_SIZE: TerminalSize = TerminalSize { columns: 80, rows: 
         WithTerminal,
         ("command" = Option<Vec<String>>, Query, description = "The words of the command. The default is a shell."),
         ("tty" = Option<bool>, Query, description = "Whether the command gets a terminal."),
+        ("user" = Option<String>, Query, description = "`USER` or `USER:GROUP`. containerd needs `UID:GID` or `root`."),
+        ("workdir" = Option<String>, Query, description = "The directory of the command, an absolute path."),
+        ("env" = Option<Vec<String>>, Query, description = "Further variables, each as `NAME=VALUE`."),
     ))]
 pub(crate) async fn exec(
     State(api): State<Arc<HostApi>>,
@@ -64,7 +67,8 @@ pub(crate) async fn exec(
     query: Params,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let target = TerminalTarget::Exec { container: container_id(path)?, command: command(request.uri())? };
+    let (command, options) = (values(request.uri(), "command")?, exec_options(&query, request.uri())?);
+    let target = TerminalTarget::Exec { container: container_id(path)?, command, options };
     let wanted = TerminalRequest { target, tty: flag(&query, "tty"), size: size(&query)? };
     open(&api, &caller, wanted, window(&query)?, request)
 }
@@ -97,11 +101,23 @@ pub(crate) async fn shell(
     open(&api, &caller, wanted, window(&query)?, request)
 }
 
-/// The words of a command, each in a parameter `command`.
-fn command(uri: &Uri) -> Result<Vec<String>, ApiError> {
+fn exec_options(Params(query): &Params, uri: &Uri) -> Result<ExecOptions, ApiError> {
+    let [user, workdir] = ["user", "workdir"].map(|name| query.get(name).filter(|value| !value.is_empty()).cloned());
+    if let Some(relative) = workdir.as_ref().filter(|path| !path.starts_with('/')) {
+        return Err(bad_parameter("workdir", relative, "it is an absolute path"));
+    }
+    let variable = |text: &String| match text.split_once('=') {
+        Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
+        _ => Err(bad_parameter("env", text, "it is NAME=VALUE")),
+    };
+    Ok(ExecOptions { user, workdir, variables: values(uri, "env")?.iter().map(variable).collect::<Result<_, _>>()? })
+}
+
+/// All values of a parameter.
+fn values(uri: &Uri, parameter: &str) -> Result<Vec<String>, ApiError> {
     let pairs = Query::<Vec<(String, String)>>::try_from_uri(uri);
     let Query(pairs) = pairs.map_err(|rejection| RequestError::BadPath(rejection.body_text()))?;
-    Ok(pairs.into_iter().filter(|(name, _)| name == "command").map(|(_, word)| word).collect())
+    Ok(pairs.into_iter().filter(|(name, _)| name == parameter).map(|(_, value)| value).collect())
 }
 
 fn size(query: &Params) -> Result<TerminalSize, ApiError> {
@@ -184,8 +200,9 @@ pub(crate) fn start(
 /// The action and its target for the audit file. Arguments of a command can be secret, so the file has only its first word.
 fn describe(target: &TerminalTarget) -> (&'static str, String) {
     match target {
-        TerminalTarget::Exec { container, command } => {
-            ("exec", format!("{container} {}", command.first().map_or("(shell)", String::as_str)))
+        TerminalTarget::Exec { container, command, options } => {
+            let user = options.user.as_ref().map(|user| format!(" as {}", quoted(user))).unwrap_or_default();
+            ("exec", format!("{container}{user} {}", command.first().map_or("(shell)", String::as_str)))
         }
         TerminalTarget::Attach(container) => ("attach", container.clone()),
         TerminalTarget::HostShell => ("shell", "this host".to_owned()),

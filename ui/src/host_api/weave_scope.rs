@@ -96,7 +96,7 @@ pub(crate) async fn control(
     };
     let (target, resize) = match control {
         Control::Change(name, change) => {
-            let changed = change_container(&api, &caller, container()?, name, change).await?;
+            let changed = change_container(&api, &caller, container()?, name, change, false).await?;
             return Ok(match change {
                 // The runtime still works on the change, and may fail.
                 _ if changed.status() != StatusCode::NO_CONTENT => changed,
@@ -110,9 +110,10 @@ pub(crate) async fn control(
             api.pipes.resize(&arguments)?;
             return Ok(Json(json!({})).into_response());
         }
-        Control::Exec => {
-            (TerminalTarget::Exec { container: container()?, command: Vec::new() }, "docker_resize_exec_tty")
-        }
+        Control::Exec => (
+            TerminalTarget::Exec { container: container()?, command: Vec::new(), options: Default::default() },
+            "docker_resize_exec_tty",
+        ),
         Control::Attach => (TerminalTarget::Attach(container()?), "docker_resize_exec_tty"),
         Control::HostShell => (TerminalTarget::HostShell, "host_resize_exec_tty"),
     };

@@ -38,7 +38,7 @@ pub(crate) const WEB: &str = "web0";
 pub(crate) const OLD: &str = "old0";
 
 /// ID of a container that needs 20 seconds for each change.
-const SLOW: &str = "slow";
+pub(crate) const SLOW: &str = "slow";
 
 /// ID of a privileged container.
 pub(crate) const PRIVILEGED: &str = "priv0";
@@ -342,7 +342,7 @@ impl HostControls for FakeHost {
     fn terminal(&self, request: TerminalRequest, host_access: HostAccess) -> ControlFuture<'_, Terminal> {
         self.record(format!("{request:?}"));
         let (container, command) = match request.target {
-            TerminalTarget::Exec { container, command } => (container, command),
+            TerminalTarget::Exec { container, command, .. } => (container, command),
             TerminalTarget::Attach(container) => (container, Vec::new()),
             TerminalTarget::HostShell => (WEB.to_owned(), Vec::new()),
         };

@@ -19,7 +19,7 @@ use ui::{RevokedTokens, Tls};
 
 use super::harness::{Response, ask_on, extra};
 use super::hosts::{
-    HostOptions, MESH, OLD, STUBBORN, TestHost, TestMesh, WEB, bearer, host_key, localhost, login, operator_key,
+    HostOptions, MESH, OLD, SLOW, STUBBORN, TestHost, TestMesh, WEB, bearer, host_key, localhost, login, operator_key,
     session, terminal_protocols,
 };
 
@@ -330,6 +330,13 @@ async fn a_container_has_one_change_at_a_time() {
         response = ask("stop") => panic!("it does not stop: {response:?}"),
         () = others => {}
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_can_wait_for_the_result_of_a_slow_change() {
+    let host = start(HostOptions::default()).await;
+    let response = host.ask_as_root("POST", &host.path(&format!("containers/{SLOW}/stop?wait=1")), &Value::Null).await;
+    assert_eq!((response.status.as_u16(), &response.json()["succeeded"]), (202, &json!(true)));
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ use probe::cri::messages::ContainerState;
 use probe::cri::{RuntimeClient, RuntimeError};
 use probe::secrets::masked;
 use rustix::fs::{CWD, Mode, mkfifoat, unlink};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::io::AsyncWrite;
 use tokio::net::unix::pipe;
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
@@ -30,9 +30,9 @@ use super::CriContainer;
 use super::tasks::{
     Any, CloseIoRequest, DeleteProcessRequest, ExecProcessRequest, ResizePtyRequest, StartRequest, WaitRequest,
 };
-use crate::control::processes::{SESSION_VARIABLE, SessionStart};
+use crate::control::processes::SessionStart;
 use crate::control::pty::END_OF_INPUT;
-use crate::control::runtime::{ExecRequest, TERM, default_shell};
+use crate::control::runtime::{ExecRequest, default_shell};
 use crate::control::sessions::{OpenSession, TerminalSessions};
 
 /// Name of the type that describes a process, in containerd's API.
@@ -71,24 +71,41 @@ pub(super) async fn start(
 }
 
 /// Describes the command for containerd. This is the description of the container's main process, with other arguments. So the command
-/// has the same user, permissions and variables.
+/// has the same user, permissions and variables, unless the request has other ones.
 fn process(mut spec: Value, request: &ExecRequest, mark: &str) -> Result<Vec<u8>, ControlError> {
     let process = spec.get_mut("process").and_then(Value::as_object_mut);
     let Some(process) = process else {
         return Err(ControlError::Failed("containerd does not describe the main process of this container".to_owned()));
     };
-    let ExecRequest { command, tty, .. } = request;
+    let ExecRequest { command, options, tty, .. } = request;
     let command = if command.is_empty() { default_shell() } else { command.clone() };
     let mut variables = process.get_mut("env").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default();
-    variables.push(format!("{SESSION_VARIABLE}={mark}").into());
-    if *tty {
-        variables.retain(|variable| !variable.as_str().is_some_and(|variable| variable.starts_with("TERM=")));
-        variables.push(format!("TERM={TERM}").into());
+    for (name, value) in request.variables(mark) {
+        variables.retain(|old| old.as_str().and_then(|old| old.split('=').next()) != Some(name));
+        variables.push(format!("{name}={value}").into());
+    }
+    if let Some(user) = &options.user {
+        process.insert("user".to_owned(), numeric_user(user)?);
+    }
+    if let Some(workdir) = &options.workdir {
+        process.insert("cwd".to_owned(), workdir.as_str().into());
     }
     process.insert("args".to_owned(), command.into());
     process.insert("env".to_owned(), variables.into());
     process.insert("terminal".to_owned(), (*tty).into());
     Ok(Value::Object(std::mem::take(process)).to_string().into_bytes())
+}
+
+/// Describes a user for containerd, which knows no names, and does not look up the group of a user.
+fn numeric_user(user: &str) -> Result<Value, ControlError> {
+    let number = |text: &str| if text == "root" { Some(0) } else { text.parse::<u32>().ok() };
+    let ids = match user.split_once(':') {
+        Some((user, group)) => number(user).zip(number(group)),
+        None => (number(user) == Some(0)).then_some((0, 0)),
+    };
+    let refused =
+        || ControlError::NotPossible("containerd needs the user as UID:GID, such as 1000:1000, or root".into());
+    ids.map(|(uid, gid)| json!({ "uid": uid, "gid": gid })).ok_or_else(refused)
 }
 
 /// A command in a container.

@@ -105,7 +105,8 @@ impl DockerClient {
         prepare(&mut http);
         let response = timeout(limit, exchange(&self.endpoint, self.user, http)).await;
         let response = response.map_err(|_| self.silent(limit))?.map_err(|error| self.failed(&error))?;
-        if response.status().is_success() || response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        // With 304, the container already has the wanted state.
+        if response.status().is_success() || matches!(response.status().as_u16(), 101 | 304) {
             return Ok(response);
         }
         Err(refusal(response.status(), message(response).await))
@@ -124,7 +125,6 @@ impl DockerClient {
 /// Converts an HTTP status of the daemon into an error.
 fn refusal(status: StatusCode, message: String) -> ControlError {
     match status {
-        StatusCode::NOT_MODIFIED => ControlError::NotPossible("the container already has this state".to_owned()),
         StatusCode::NOT_FOUND => ControlError::NotFound(message),
         StatusCode::CONFLICT | StatusCode::NOT_IMPLEMENTED => ControlError::NotPossible(message),
         _ => ControlError::Failed(message),

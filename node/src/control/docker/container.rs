@@ -1,6 +1,7 @@
 //! The part of Docker's description of a container that the controls need.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::Deserialize;
 use ui::control::{ContainerPhase, ContainerState};
@@ -45,6 +46,9 @@ struct InspectedConfig {
     tty: bool,
     #[serde(default)]
     open_stdin: bool,
+    /// In seconds. -1 means no limit.
+    #[serde(default)]
+    stop_timeout: Option<i64>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -93,7 +97,7 @@ struct LogConfig {
 impl InspectedContainer {
     pub(super) fn into_state(self, controls_host: Option<String>) -> ContainerState {
         let phase = self.phase();
-        let Self { id, name, config: InspectedConfig { tty, open_stdin }, .. } = self;
+        let Self { id, name, config: InspectedConfig { tty, open_stdin, .. }, .. } = self;
         let name = name.trim_start_matches('/').to_owned();
         ContainerState { id, name, phase, tty, open_stdin, controls_host }
     }
@@ -126,6 +130,11 @@ impl InspectedContainer {
     /// Whether the main process has a terminal.
     pub(super) fn has_terminal(&self) -> bool {
         self.config.tty
+    }
+
+    /// Time until the daemon kills the container after it has asked it to stop. Zero if the container has the daemon's default.
+    pub(super) fn stop_timeout(&self) -> Duration {
+        u64::try_from(self.config.stop_timeout.unwrap_or(0)).map_or(Duration::MAX, Duration::from_secs)
     }
 
     /// Name of the program or service that stores the logs.

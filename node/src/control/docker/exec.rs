@@ -21,8 +21,8 @@ use ui::control::{ContainerPhase, ControlError, ControlFuture, Terminal, Termina
 use super::client::{DockerClient, DockerRequest, RESPONSE_TIMEOUT};
 use super::no_such_container;
 use super::terminal::{DETACH_KEYS, connect};
-use crate::control::processes::{ProcessSession, SESSION_VARIABLE, SessionStart};
-use crate::control::runtime::{ExecRequest, TERM, default_shell};
+use crate::control::processes::{ProcessSession, SessionStart};
+use crate::control::runtime::{ExecRequest, default_shell};
 use crate::control::sessions::{OpenSession, START_TIMEOUT, TerminalSessions};
 
 /// Time limit for Docker to report an exit code.
@@ -54,14 +54,14 @@ pub(super) async fn start(
     if container.phase() != ContainerPhase::Running {
         return Err(ControlError::NotPossible("this container does not run".to_owned()));
     }
-    container.reach(sessions.processes()).check(sessions, request.host_access).await?;
+    container.reach(sessions.processes()).check(sessions, request.host_access.clone()).await?;
     if !sessions.processes().open(container.state.pid)?.is_in(&id, client.user) {
         let reason = "scope does not see the processes of this container, so it could not end the command";
         return Err(ControlError::NotPossible(reason.to_owned()));
     }
     let (reply, response) = oneshot::channel();
     let command = Command { client, container: id, size: request.size, tty: request.tty, id: String::new() };
-    sessions.spawn(command.run(sessions.clone(), request.command, slot, reply));
+    sessions.spawn(command.run(sessions.clone(), request, slot, reply));
     response.await.unwrap_or_else(|_| Err(ControlError::Unavailable("this peer stops".to_owned())))
 }
 
@@ -101,12 +101,12 @@ impl Command {
     async fn run(
         mut self,
         sessions: TerminalSessions,
-        arguments: Vec<String>,
+        request: ExecRequest,
         _slot: OwnedSemaphorePermit,
         reply: oneshot::Sender<Result<Terminal, ControlError>>,
     ) {
         let start = SessionStart::now(Some(self.container.clone())).of_user(self.client.user);
-        match sessions.before_stop(self.create(arguments, &start.mark)).await {
+        match sessions.before_stop(self.create(&request, &start.mark)).await {
             Some(Ok(id)) => self.id = id,
             Some(Err(error)) => return drop(reply.send(Err(no_such_container(&self.container, error)))),
             None => return,
@@ -163,20 +163,20 @@ impl Command {
         progress.send_replace(Progress::Ended(code.and_then(Result::ok).flatten()));
     }
 
-    /// Tells Docker what to run. `mark` becomes the value of [`SESSION_VARIABLE`]. Returns Docker's ID of the command.
-    async fn create(&self, arguments: Vec<String>, mark: &str) -> Result<String, ControlError> {
+    /// Tells Docker what to run. `mark` identifies the session. Returns Docker's ID of the command.
+    async fn create(&self, request: &ExecRequest, mark: &str) -> Result<String, ControlError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "PascalCase")]
         struct Created {
             id: String,
         }
-        let arguments = if arguments.is_empty() { default_shell() } else { arguments };
+        let arguments = if request.command.is_empty() { default_shell() } else { request.command.clone() };
+        let variables = Vec::from_iter(request.variables(mark).iter().map(|(name, value)| format!("{name}={value}")));
         let mut body = json!({
             "AttachStdin": true, "AttachStdout": true, "AttachStderr": true, "Tty": self.tty, "Cmd": arguments,
-            "DetachKeys": DETACH_KEYS, "Env": [format!("{SESSION_VARIABLE}={mark}")],
+            "DetachKeys": DETACH_KEYS, "Env": variables, "User": request.options.user, "WorkingDir": request.options.workdir,
         });
         if self.tty {
-            body["Env"] = json!([format!("{SESSION_VARIABLE}={mark}"), format!("TERM={TERM}")]);
             // Docker 23 and newer use the size when the command starts. Older ones ignore it.
             body["ConsoleSize"] = json!([self.size.rows, self.size.columns]);
         }
@@ -292,7 +292,8 @@ mod tests {
         let processes = Arc::new(HostProcesses::new("/proc".into()));
         let sessions = TerminalSessions::new(processes, StateDir::create(state_dir.path()).unwrap(), &[]);
         let size = TerminalSize { columns: 80, rows: 24 };
-        let request = ExecRequest { command: Vec::new(), tty: true, size, host_access: Ok(()) };
+        let request =
+            ExecRequest { command: Vec::new(), options: Default::default(), tty: true, size, host_access: Ok(()) };
         let refused = start(client, &sessions, ContainerId::new("a").unwrap(), request).await.map(drop);
         assert!(matches!(&refused, Err(ControlError::NotPossible(reason)) if reason.contains("tcp://")), "{refused:?}");
     }
