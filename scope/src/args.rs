@@ -185,7 +185,7 @@ pub(crate) enum CliCommand {
     ///
     /// Example: `scope show incident.sqlite`.
     Show(ShowArgs),
-    /// Print the logs of a container
+    /// Print the logs of a container, or of all replicas of a workload
     ///
     /// In a terminal, control characters other than colors are escaped.
     ///

@@ -19,11 +19,11 @@ pub(crate) struct ReachArgs {
 /// Flags of `scope logs`.
 #[derive(Debug, Args)]
 pub(crate) struct LogsArgs {
-    /// The container: a name, `HOST/NAME`, `POD/NAME`, or the beginning of an ID
+    /// A container, or all replicas of a workload: a name such as `api`, `shop/api` or `db1/shop-api-1`, or the beginning of an ID
     #[arg(value_name = "NODE")]
     pub(crate) node: String,
 
-    /// Wait for new lines, until Ctrl-C
+    /// Wait for new lines, also those of successors and new replicas, until Ctrl-C
     #[arg(short, long)]
     pub(crate) follow: bool,
 
@@ -31,7 +31,7 @@ pub(crate) struct LogsArgs {
     #[arg(long, value_name = "TIME", value_parser = past)]
     pub(crate) since: Option<i64>,
 
-    /// Only this number of lines from the end
+    /// Only this number of lines from the end of each log
     #[arg(short = 'n', long, value_name = "LINES")]
     pub(crate) tail: Option<u32>,
 
@@ -54,10 +54,23 @@ pub(crate) struct ExecArgs {
     #[arg(short, long)]
     pub(crate) tty: bool,
 
+    /// Run the command as this user: a name or a number, optionally with `:GROUP`
+    #[arg(short, long, value_name = "USER")]
+    pub(crate) user: Option<String>,
+
+    /// Set a variable. Without `=VALUE`, it has the same value as here, if it has one
+    #[arg(short, long, value_name = "NAME=VALUE")]
+    pub(crate) env: Vec<String>,
+
+    /// Run the command in this directory
+    #[arg(short, long, value_name = "PATH")]
+    pub(crate) workdir: Option<String>,
+
     #[command(flatten)]
     pub(crate) reach: ReachArgs,
 
-    /// The container: a name, `HOST/NAME`, `POD/NAME`, or the beginning of an ID. `HOST/` is the host itself
+    /// A container, or one replica of a workload: a name such as `api`, `shop/api` or `db1/shop-api-1`, or the beginning of an ID.
+    /// `HOST/` is the host itself
     #[arg(value_name = "NODE")]
     pub(crate) node: String,
 
@@ -71,7 +84,7 @@ pub(crate) struct ExecArgs {
 pub(crate) enum ContainerCommand {
     /// Start stopped containers
     Start(ContainerArgs),
-    /// Ask containers to end; kill them after their stop timeout
+    /// Ask containers to end; kill them after their stop timeout. Returns when they have stopped
     Stop(ContainerArgs),
     /// Stop containers and start them again
     Restart(ContainerArgs),
@@ -90,9 +103,9 @@ pub(crate) enum ContainerCommand {
     },
     /// Remove containers with everything that they have written outside of volumes
     ///
-    /// Asks before it removes anything. A running container is killed first.
+    /// Asks before it removes anything.
     Rm {
-        /// Do not ask
+        /// Do not ask, kill running containers, and accept names that do not exist
         #[arg(short, long)]
         force: bool,
 
@@ -104,9 +117,13 @@ pub(crate) enum ContainerCommand {
 /// The containers to change.
 #[derive(Debug, Args)]
 pub(crate) struct ContainerArgs {
-    /// The containers: names, `HOST/NAME`, `POD/NAME`, or beginnings of IDs
+    /// Containers or workloads: names such as `api`, `shop/api` or `db1/shop-api-1`, or beginnings of IDs
     #[arg(value_name = "NODE", required = true)]
     pub(crate) nodes: Vec<String>,
+
+    /// Do not ask, also if a name means several replicas
+    #[arg(short, long)]
+    pub(crate) yes: bool,
 
     #[command(flatten)]
     pub(crate) reach: ReachArgs,

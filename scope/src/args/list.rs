@@ -52,9 +52,9 @@ impl PsArgs {
 /// Flags of `scope edges`.
 #[derive(Debug, Args)]
 pub(crate) struct EdgesArgs {
-    /// List only the connections of this container, with their ports [default: the connections of all containers]
+    /// List only the connections of this container or workload, with their ports [default: the connections of all containers]
     ///
-    /// A name, `HOST/NAME`, or the beginning of an ID.
+    /// A name such as `api`, `shop/api` or `db1/shop-api-1`, or the beginning of an ID.
     #[arg(value_name = "NODE")]
     pub(crate) node: Option<String>,
 

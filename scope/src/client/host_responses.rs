@@ -18,15 +18,13 @@ use topology::model::fact::Protocol;
 use crate::args::{AskArgs, PastTime};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
+use crate::client::target::NAME_COLUMNS_MAX;
 use crate::output::age::{age, precise_age};
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 
 /// Exit code if the output is valid, but may lack rows.
 pub(crate) const INCOMPLETE: u8 = 3;
-
-/// Maximum width of a name in a table.
-const NAME_COLUMNS_MAX: usize = 64;
 
 /// Maximum width of a longer text.
 pub(crate) const TEXT_COLUMNS_MAX: usize = 200;

@@ -6,7 +6,6 @@ use anyhow::Result;
 use api::client::LocalPeer;
 use api::map::Nodes;
 use serde::Serialize;
-use topology::NodeId;
 use topology::describe::summary::{ParentNode, Summary};
 
 /// A node of the map: the summary from `/api/topology/{t}`.
@@ -37,9 +36,10 @@ impl Node {
         self.parent_name("hosts")
     }
 
-    /// Peer ID of the node's host.
-    pub(crate) fn host(&self) -> Option<&str> {
-        if let NodeId::Host(host) = &self.parent("hosts")?.id { Some(host.as_str()) } else { None }
+    /// `HOST/NAME` or `HOST/POD/NAME`. If the node is a container, other commands accept this name.
+    pub(crate) fn full_name(&self) -> String {
+        let parts = [self.host_name(), self.metadata("kubernetes_pod"), self.name()];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/")
     }
 
     /// Name of the node in the view `topology` that contains this node, for example the container of a process.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::client::{PeerWebSocket, encoded};
+use api::control::Nonce;
 use api::printable::{REASON_COLUMNS_MAX, fitted};
 use api::terminal::{ClientMessage, Output, OutputChannel, PROTOCOL, ServerMessage, TerminalSize};
 use futures_util::stream::{SplitSink, SplitStream};
@@ -19,8 +20,9 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::args::ExecArgs;
 use crate::client::host_requests::HostRequests;
+use crate::client::host_responses::{note, parameter};
 use crate::client::local_peer::block_on;
-use crate::client::target::{self, find_container, find_host};
+use crate::client::target::{self, label};
 use crate::control::raw_terminal::{self, RawTerminal};
 use crate::process::signals::{SIGNAL_BASE, end_signal, wait_for};
 
@@ -74,16 +76,42 @@ impl Mode {
 async fn target(requests: &HostRequests, args: &ExecArgs, mode: Mode) -> Result<(String, String)> {
     let (columns, rows) = raw_terminal::size().unwrap_or(USUAL_SIZE);
     let size = format!("columns={columns}&rows={rows}");
+    let options = options(args);
     if let Some(name) = args.node.strip_suffix('/').filter(|name| !name.is_empty()) {
         ensure!(args.command.is_empty(), "a host offers only a shell: type the command there");
-        let hosts = target::hosts(&requests.peer).await?;
-        return Ok((find_host(&hosts, name)?.id.clone(), format!("shell?{size}")));
+        ensure!(options.is_empty(), "a host offers only a shell, without --user, --env and --workdir");
+        return Ok((target::find_host(&requests.peer, name).await?.to_string(), format!("shell?{size}")));
     }
-    let containers = target::containers(&requests.peer).await?;
-    let container = find_container(&containers, &args.node)?;
+    let replicas = target::find(&requests.peer, &args.node).await?.containers;
+    // A replica on this host needs no key.
+    let container =
+        replicas.iter().min_by_key(|it| (it.is_stale, it.state != "running", it.host.as_str() != requests.about.id));
+    let container = container.expect("a name that was found has a container");
+    if replicas.len() > 1 {
+        note(&format!("using {}, one of {} replicas", label(container), replicas.len()));
+    }
+    let host = container.host.to_string();
+    if !options.is_empty() {
+        let nonce: Nonce = requests.peer.get(&format!("/api/hosts/{host}/nonce")).await?;
+        let reason = "runs an older version of scope, which would ignore --user, --env and --workdir: upgrade it";
+        ensure!(nonce.accepts_exec_options, "the host of {} {reason}", label(container));
+    }
     let command: String = args.command.iter().map(|word| format!("command={}&", encoded(word))).collect();
-    let tty = u8::from(mode.tty);
-    Ok((container.host.id.clone(), format!("containers/{}/exec?{command}tty={tty}&{size}", encoded(&container.id))))
+    let (id, tty) = (encoded(container.id.as_str()), u8::from(mode.tty));
+    Ok((host, format!("containers/{id}/exec?{command}tty={tty}&{size}{options}")))
+}
+
+/// The parameters for the user, the directory and the variables.
+fn options(args: &ExecArgs) -> String {
+    let with_value = |variable: &String| match variable.contains('=') {
+        true => Some(variable.clone()),
+        false => std::env::var(variable).ok().map(|value| format!("{variable}={value}")),
+    };
+    let variables = args.env.iter().map(|variable| parameter("env", with_value(variable)));
+    [parameter("user", args.user.as_ref()), parameter("workdir", args.workdir.as_ref())]
+        .into_iter()
+        .chain(variables)
+        .collect()
 }
 
 /// Connects this program's input and output with the command until the command ends. Returns the exit code.

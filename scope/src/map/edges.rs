@@ -15,12 +15,9 @@ use crate::args::EdgesArgs;
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
-use crate::client::target::{Container, find_container};
+use crate::client::target::{self, NAME_COLUMNS_MAX};
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
-
-/// Maximum width of a name in the table.
-const NAME_COLUMNS_MAX: usize = 64;
 
 /// Connections from one node to another. Unknown numbers are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -43,7 +40,7 @@ struct Edge {
     received: Option<u64>,
 }
 
-/// Prints the edges of one container, or of all.
+/// Prints the edges of one container or workload, or of all.
 pub(crate) fn edges(args: &EdgesArgs) -> Result<()> {
     let peer = local_peer::find(&args.running)?;
     let edges = block_on(read(&peer, args.node.as_deref()))?;
@@ -57,11 +54,17 @@ async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
     let nodes = nodes::read(peer, "containers").await?;
     let names = nodes.iter().map(|node| (node.0.id.to_string(), name(node))).collect();
     let mut edges = if let Some(wanted) = wanted {
-        let containers: Vec<Container> = nodes.iter().filter_map(Container::of).collect();
-        let container = find_container(&containers, wanted)?;
-        let id = format!("{};<container>", container.id);
-        let details: NodeDetails = peer.get(&format!("/api/topology/containers/{}", encoded(&id))).await?;
-        of_container(&id, &details.node.connections, &names)
+        let mut edges = Vec::new();
+        for container in target::find(peer, wanted).await?.containers {
+            let id = format!("{};<container>", container.id);
+            let details: NodeDetails = peer.get(&format!("/api/topology/containers/{}", encoded(&id))).await?;
+            // The details of both replicas have the edges between them.
+            let is_same = |a: &Edge, b: &Edge| (&a.client, &a.server, a.port) == (&b.client, &b.server, b.port);
+            let mut own = of_container(&id, &details.node.connections, &names);
+            own.retain(|edge| !edges.iter().any(|known| is_same(known, edge)));
+            edges.extend(own);
+        }
+        edges
     } else {
         let view: Edges = peer.get("/api/topology/containers/edges").await?;
         of_view(&view, &names)
@@ -73,9 +76,8 @@ async fn read(peer: &LocalPeer, wanted: Option<&str>) -> Result<Vec<Edge>> {
 /// The name of a node. If the node is a container, other commands accept this name.
 fn name(node: &Node) -> String {
     match (node.host_name(), node.0.label_minor.as_str()) {
-        ("", "") => node.name().to_owned(),
-        ("", minor) => format!("{} ({minor})", node.name()),
-        (host, _) => format!("{host}/{}", node.name()),
+        ("", minor) if !minor.is_empty() => format!("{} ({minor})", node.name()),
+        _ => node.full_name(),
     }
 }
 

@@ -12,13 +12,13 @@ use crate::args::{Listed, PsArgs};
 use crate::client::local_peer;
 use crate::client::local_peer::block_on;
 use crate::client::nodes::{self, Node};
-use crate::client::target::{Container, SHORT_ID_CHARS};
+use crate::client::target::NAME_COLUMNS_MAX;
 use crate::output::age::age;
 use crate::output::stdout::print_line;
 use crate::output::table::aligned;
 
-/// Maximum width of a name in a table.
-const NAME_COLUMNS_MAX: usize = 64;
+/// Number of characters of a container's ID that people see. Docker shows the same number.
+const SHORT_ID_CHARS: usize = 12;
 
 /// Maximum width of a command line in a table.
 const COMMAND_COLUMNS_MAX: usize = 120;
@@ -84,7 +84,7 @@ fn container(node: &Node) -> [String; 7] {
     let cause = if is_out_of_memory(node) { ", out of memory" } else { "" };
     let state = node.metadata("docker_container_state_human");
     [
-        Container::of(node).map_or_else(|| name(node.name()), |container| container.label()),
+        name(&node.full_name()),
         name(&if tag.is_empty() { image.to_owned() } else { format!("{image}:{tag}") }),
         if node.0.stale.is_some() { "host is silent".to_owned() } else { name(state) + cause },
         uptime(node.metadata("docker_container_uptime")),

@@ -131,6 +131,46 @@ fn commands_on_one_host_control_a_container_on_another() {
     assert_eq!(follow.status(), None, "the container can start again, so its logs have not ended");
     follow.signal(Signal::INT);
     follow.wait_exit(STEP_BOUND);
+
+    use_workload(&cluster);
+}
+
+/// Uses a service of Compose that has a replica on each of the other hosts.
+fn use_workload(cluster: &Cluster) {
+    let start = |host: usize, text: &str| {
+        let labels = ["project=shop", "service=api"].map(|label| format!("--label=com.docker.compose.{label}"));
+        let command = ["sh", "-c", &format!("echo {text}; exec sleep 100000")];
+        cluster.docker[host].run(&format!("shop-api-{host}"), &[&labels[0], &labels[1], "--stop-timeout=0"], &command);
+    };
+    let scope = |command: &[&str], arguments: &[&str]| {
+        let output = output(&mut control(cluster.alpha(), command, arguments));
+        (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    };
+    start(2, "first");
+    start(1, "second");
+    wait_for("the logs of both replicas", MAP_BOUND, || {
+        let (_, text) = scope(&["logs"], &["shop/api"]);
+        ensure(text == "gamma/shop-api-2 | first\nbeta/shop-api-1 | second\n", || text)
+    });
+    let [merged, single] = ["api", "shop-api-2"].map(|name| {
+        let (log, mut follow) = (Log::create("followed"), control(cluster.alpha(), &["logs"], &["--follow", name]));
+        follow.stdout(log.writer());
+        let process = Process::spawn(follow);
+        wait_text(&log, "first\n");
+        (log, process)
+    });
+    cluster.docker[2].docker(&["rm", "--force", "shop-api-2"]);
+    start(2, "third");
+    wait_text(&merged.0, "gamma/shop-api-2 | third\n");
+    wait_text(&single.0, "first\nthird\n");
+
+    let exec =
+        ["-u", "12", "-w", "/proc", "-e", "A=b c", "gamma/shop/api", "sh", "-c", "echo $(busybox id -u) $PWD $A"];
+    assert_eq!(scope(&["exec"], &exec), (true, "12 /proc b c\n".to_owned()));
+    let (is_done, text) = scope(&["container", "stop"], &["api"]);
+    assert!(!is_done && text.contains("beta/shop-api-1") && text.contains("--yes"), "{text}");
+    let stopped = "Stopped beta/shop-api-1\nStopped gamma/shop-api-2\n";
+    assert_eq!(scope(&["container", "stop"], &["--yes", "api"]), (true, stopped.to_owned()));
 }
 
 #[test]

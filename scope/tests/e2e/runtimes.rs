@@ -1,7 +1,7 @@
 //! Tests of a host with several container runtimes.
 
 use testkit::lab;
-use testkit::peers::peer::Peer;
+use testkit::peers::peer::{self, Peer};
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::podman::Podman;
 use testkit::wait::ensure;
@@ -12,13 +12,19 @@ fn a_stopped_docker_hides_neither_its_own_running_containers_nor_those_of_podman
     let host = lab.host("alpha");
     let (mut docker, podman) = (Dockerd::start(&host), Podman::start(&host));
     docker.run("by-docker", &[], &["sleep", "100000"]);
-    podman.run("by-podman", &["sleep", "100000"]);
+    podman.run("by-podman", &["sh", "-c", "busybox seq 3; exec sleep 100000"]);
     let peer = Peer::launch(&host, &[]);
     let api = peer.api();
     api.wait_view("containers", |view| view.has(&["by-docker", "by-podman"]));
     for source in ["docker", "podman"] {
         api.wait_source(source, &["ok"]);
     }
+    let scope =
+        |command, arguments: &[&str]| String::from_utf8(peer::run(&host, command, arguments).stdout).expect("text");
+    let exec = ["-u", "12", "-w", "/proc", "-e", "A=b", "by-podman", "sh", "-c", "echo $(busybox id -u) $PWD $A"];
+    assert_eq!(scope("exec", &exec), "12 /proc b\n");
+    // podman gives the same time to these lines.
+    assert_eq!(scope("logs", &["--timestamps", "by-podman"]).lines().count(), 3);
 
     docker.kill();
     let source = api.wait_source("docker", &["off"]);

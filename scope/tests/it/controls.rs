@@ -35,14 +35,14 @@ fn targets(requests: &[FakeRequest]) -> Vec<&str> {
 fn each_change_has_its_route_and_prints_what_was_done() {
     let route = |rest: &str| format!("POST /api/hosts/{OWN_HOST}/containers/aaaa1111/{rest}");
     let cases: [(&[&str], String, &str); 8] = [
-        (&["start", "web"], route("start"), "Started alpha/web\n"),
-        (&["stop", "alpha/web"], route("stop"), "Stopped alpha/web\n"),
-        (&["restart", "aaaa"], route("restart"), "Restarted alpha/web\n"),
-        (&["pause", "web"], route("pause"), "Paused alpha/web\n"),
-        (&["unpause", "web"], route("unpause"), "Unpaused alpha/web\n"),
-        (&["kill", "web"], route("kill?signal=KILL"), "Sent the signal to alpha/web\n"),
-        (&["kill", "-s", "hup", "web"], route("kill?signal=HUP"), "Sent the signal to alpha/web\n"),
-        (&["rm", "--force", "web"], route("remove"), "Removed alpha/web\n"),
+        (&["start", "web"], route("start?wait=1"), "Started alpha/web\n"),
+        (&["stop", "web"], route("stop?wait=1"), "Stopped alpha/web\n"),
+        (&["restart", "web"], route("restart?wait=1"), "Restarted alpha/web\n"),
+        (&["pause", "web"], route("pause?wait=1"), "Paused alpha/web\n"),
+        (&["unpause", "web"], route("unpause?wait=1"), "Unpaused alpha/web\n"),
+        (&["kill", "web"], route("kill?wait=1&signal=KILL"), "Sent the signal to alpha/web\n"),
+        (&["kill", "-s", "hup", "web"], route("kill?wait=1&signal=HUP"), "Sent the signal to alpha/web\n"),
+        (&["rm", "--force", "web"], route("remove?wait=1"), "Removed alpha/web\n"),
     ];
     let peer = FakePeer::start(|_| FakeResponse::Json(200, Value::Null));
     for (at, (arguments, target, printed)) in cases.iter().enumerate() {
@@ -63,12 +63,32 @@ fn container(peer: &FakePeer, arguments: &[&str]) -> std::process::Command {
 }
 
 #[test]
-fn nothing_is_removed_if_nobody_can_confirm_it() {
+fn only_force_removes_a_running_container_and_accepts_a_missing_one() {
     let peer = FakePeer::start(|_| FakeResponse::Json(200, Value::Null));
     let output = run(&mut container(&peer, &["rm", "web"]));
     assert_eq!(output.status.code(), Some(1));
     assert!(said(&output).contains("--force"), "{}", said(&output));
+    assert_eq!(run(&mut container(&peer, &["rm", "--force", "missing"])).status.code(), Some(0));
     assert_eq!(targets(&peer.requests()), [""; 0]);
+}
+
+#[test]
+fn a_slow_change_succeeds_only_if_the_host_says_so() {
+    // Version 0.1.0 does not wait for the result.
+    for (succeeded, code, text) in [(json!(true), 0, ""), (json!(false), 1, "why"), (Value::Null, 1, "older version")] {
+        let body = json!({ "message": "why", "succeeded": succeeded });
+        let peer = FakePeer::start(move |_| FakeResponse::Json(202, body.clone()));
+        let output = run(&mut container(&peer, &["stop", "web"]));
+        assert!(output.status.code() == Some(code) && said(&output).contains(text), "{output:?}");
+    }
+}
+
+#[test]
+fn an_older_host_gets_no_command_whose_options_it_would_ignore() {
+    let peer = FakePeer::start(|_| FakeResponse::Json(200, json!({ "nonce": "n1" })));
+    let output = run(scope("exec", peer.state_dir()).args(["--user", "nobody", "db", "true"]));
+    assert!(output.status.code() == Some(125) && said(&output).contains("older version"), "{output:?}");
+    assert_eq!(targets(&peer.requests()), [format!("GET /api/hosts/{OTHER_HOST}/nonce")]);
 }
 
 #[test]
@@ -82,7 +102,7 @@ fn requests_for_other_hosts_are_signed_for_one_use() {
     assert_eq!(output.status.code(), Some(0), "{}", said(&output));
 
     let requests = peer.requests();
-    let route = format!("/api/hosts/{OTHER_HOST}/containers/bbbb2222/stop");
+    let route = format!("/api/hosts/{OTHER_HOST}/containers/bbbb2222/stop?wait=1");
     assert_eq!(targets(&requests), [format!("GET /api/hosts/{OTHER_HOST}/nonce"), format!("POST {route}")]);
     let token = requests[1].headers["authorization"].strip_prefix("Bearer ").expect("a token");
     let login = other_host(&key).verify(token, Timestamp::now()).expect("the host accepts the token");

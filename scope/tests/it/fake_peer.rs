@@ -105,6 +105,15 @@ fn map(target: &str, is_open: bool) -> Option<Value> {
             nodes.iter().map(|node| (node["id"].as_str().expect("a text").to_owned(), node.clone())).collect();
         json!({ "nodes": nodes })
     };
+    if let Some(wanted) = target.strip_prefix("GET /api/containers?name=") {
+        let named = |id: &str, host: &str, name: &str| json!({ "id": id, "host": host, "name": name, "place": name, "state": "running", "isStale": false });
+        let (web, db) = (named("aaaa1111", OWN_HOST, "alpha/web"), named("bbbb2222", OTHER_HOST, "beta/db"));
+        return Some(match wanted {
+            "web" => json!([{ "name": "alpha/web", "containers": [web] }]),
+            "db" => json!([{ "name": "beta/db", "containers": [db] }]),
+            _ => json!([]),
+        });
+    }
     match target.strip_suffix("?q=").unwrap_or(target) {
         "GET /api" => Some(json!(About { id: OWN_HOST.into(), open_mesh: is_open, ..About::default() })),
         "GET /api/topology/containers" => Some(nodes(&[
