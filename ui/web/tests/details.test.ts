@@ -157,7 +157,12 @@ test("each open port shows its program and its clients", () => {
         topologyId: "containers",
         connections: [
           connection("c1", "client", { port: "80", count: "1", open: "0" }),
-          connection("c2", "in-theinternet", { port: "8080", server_port: "80", remote: "198.51.100.7" }, "The Internet"),
+          connection(
+            "c2",
+            "in-theinternet",
+            { port: "8080", server_port: "80", remote: "198.51.100.7" },
+            "The Internet",
+          ),
           connection("c3", "client", { port: "53", protocol: "udp" }),
         ],
       },
