@@ -277,6 +277,31 @@ test("logs are followed, searched and downloaded, and continue after an interrup
   ignoreErrors("net::ERR");
 });
 
+test("the logs of a workload merge its replicas, and follow a redeployment", async () => {
+  const replica = (number, id) =>
+    container(`shop-cart-${number}`, {
+      project: "shop",
+      service: "cart",
+      id: `${id.repeat(64)};<container>`,
+    });
+  const card = new URLSearchParams({ node: `containers~${replica(1, "1").id}` });
+  await openAs("logs");
+  mock.put(replica(1, "1"), replica(2, "2"));
+  const tab = await browser.context.newPage();
+  await tab.goto(`${url}#/pane/logs?${card}`);
+  const lines = tab.getByRole("region", { name: "Logs: shop/cart" }).locator(".line");
+  await lines.nth(5).waitFor();
+  const texts = (await lines.allTextContents()).map((line) => /tokyo\/shop-cart-\d \| (\w+)/.exec(line)?.[1]);
+  assert.deepEqual(texts, ["INFO", "INFO", "GET", "GET", "WARN", "WARN"]);
+
+  await tab.getByRole("button", { name: "All replicas (2)" }).click();
+  const own = tab.getByRole("region", { name: "Logs: shop-cart-1" }).locator(".line", { hasText: "INFO" });
+  await own.waitFor();
+  mock.remove(replica(1, "1").id);
+  mock.put(replica(1, "3"));
+  await own.nth(1).waitFor();
+});
+
 test("many followed logs do not block the other requests of the page", async () => {
   await openAs("lifecycle");
   for (const label of ["client", "web", "api", "redis"]) {

@@ -135,12 +135,25 @@ export class MockPeer {
     if (route === "") return this.about(time);
     if (route === "peers") return { time, mesh: MESH, discovery: [], peers: this.peers };
     if (route === "probes") return this.peers.filter(({ host }) => host).map(({ host }) => probe(host, time));
+    if (route === "containers") return this.meanings(params.get("name"));
     if (route === "unwatched") return { total: 0, machines: [], command: "" };
     if (route === "sharing") return { networks: [], volumes: [], namespaces: [], omitted: 0 };
     if (route === "search")
       return second === "fields" ? [] : this.search(this.view(first, params), params.get("q"));
     if (route === "edge") return this.edge(this.nodes.get(first), this.nodes.get(second), time);
     if (route === "topology") return first ? this.details(first, second, time) : this.topologies();
+  }
+
+  /** The containers with this ID, `HOST/NAME` or `PROJECT/SERVICE`. */
+  meanings(name) {
+    const named = [...this.nodes.values()].map(({ id, label, labelMinor: host, metadata = [] }) => {
+      const value = (row) => metadata.find(({ id }) => id === row)?.value;
+      const workload = value("compose_service") && `${value("compose_project")}/${value("compose_service")}`;
+      const place = `${host}/${label}`;
+      return { id: id.split(";")[0], host, name: place, place, workload, state: "running", isStale: false };
+    });
+    const containers = named.filter(({ id, place, workload }) => [id, place, workload].includes(name));
+    return containers.length > 0 ? [{ name, containers }] : [];
   }
 
   about(time) {

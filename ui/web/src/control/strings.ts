@@ -42,7 +42,10 @@ export const paneStrings = {
   logStderr: "Lines with a bar at the left come from standard error.",
   logRemoved: (lines: number): string =>
     `${plural(lines, "older line is", "older lines are")} not shown. Download the logs to see all.`,
-  logGone: "The container was removed, so no more lines follow.",
+  logGone: "The container was removed. If it gets a successor, its lines follow here.",
+  logAllReplicas: (replicas: number): string => `All replicas (${replicas})`,
+  logOfReplica: (replica: string, problem: string): string => `Replica ${replica}: ${problem}`,
+  logTooMany: (replicas: number): string => `Only the logs of ${replicas} replicas are shown.`,
   logLost: "The connection is interrupted.",
   logAgain: "Trying again…",
 

@@ -2,9 +2,7 @@
   import { onDestroy } from "svelte";
   import type { Target } from "../../model/control";
   import { formatLogTime, sentence } from "../../model/format";
-  import { errorOf } from "../../net/api";
-  import { logsUrl, type LogRange } from "../../net/control";
-  import { authorization } from "../../net/token";
+  import type { LogRange } from "../../net/control";
   import { actionStrings } from "../action-strings";
   import { paneStrings } from "../strings";
   import IconButton from "../../kit/IconButton.svelte";
@@ -15,8 +13,8 @@
   import type { Found, LineView, ViewLine } from "./line-view";
   import Lines from "./Lines.svelte";
   import LineTools from "./LineTools.svelte";
-  import type { LogLine } from "./lines";
-  import { LogStream, type LogState } from "./stream";
+  import { readLogs, ReplicaLogs, type ReplicaLine, type Workload } from "./replicas";
+  import type { LogState } from "./stream";
 
   interface Props {
     target: Target;
@@ -28,9 +26,13 @@
   /** Start of each range, in seconds before now. */
   const SINCE: Partial<Record<RangeName, number>> = { minutes: 600, hour: 3600, day: 86_400 };
   const RECENT_LINES = 1000;
+  const COLOURS_MAX = 100;
 
   let view: LineView | undefined;
-  let stream: LogStream | undefined;
+  let stream: ReplicaLogs | undefined;
+  let workload = $state.raw<Workload>();
+  /** The names of the replicas, in the order of their colours. */
+  let colours: string[] = [];
   let status = $state.raw<LogState>({ type: "loading" });
   let found = $state.raw<Found | null>(null);
   let query = "";
@@ -46,11 +48,15 @@
   let onlyFound = $state(false);
   let download = $state.raw<AbortController | null>(null);
   let downloadProblem = $state("");
-  /** Continues the stream that waits because the view is full. */
-  let readOn: (() => void) | undefined;
+  /** Continue the streams that wait because the view is full. */
+  const waiting: (() => void)[] = [];
+
+  const title = $derived(
+    workload?.isMerged ? paneStrings.paneTitle(paneStrings.paneNames.logs, workload.name) : frame.title,
+  );
 
   $effect(() => {
-    if (isFollowing) readOn?.();
+    if (isFollowing) for (const readOn of waiting.splice(0)) readOn();
   });
   onDestroy(() => download?.abort());
 
@@ -65,11 +71,17 @@
     view?.clear();
     [lines, removed, hasStderr, isFollowing, firstSecond] = [0, 0, false, true, null];
     status = { type: "loading" };
-    stream = new LogStream(target, range(), {
+    stream = new ReplicaLogs(target, range(), workload?.isMerged, {
       onLines: add,
       onState: (next) => (status = next),
+      onWorkload: (next) => (workload = next),
       whenReady,
     });
+  }
+
+  function toggleReplicas(): void {
+    if (workload) workload = { ...workload, isMerged: !workload.isMerged };
+    restart();
   }
 
   function range(): LogRange {
@@ -82,10 +94,10 @@
 
   /** While somebody reads older lines, no line is removed. So the stream waits when the view is full. */
   async function whenReady(): Promise<void> {
-    if (!isFollowing && view?.isFull) await new Promise<void>((done) => (readOn = done));
+    if (!isFollowing && view?.isFull) await new Promise<void>((done) => waiting.push(done));
   }
 
-  function add(next: readonly LogLine[]): void {
+  function add(next: readonly ReplicaLine[]): void {
     if (!view) return;
     view.append(next.map(viewLine));
     if (lines === 0) firstSecond = Math.floor(Date.parse(next[0]?.time ?? "") / 1000) || null;
@@ -95,13 +107,20 @@
     if (query !== "") found = view.found;
   }
 
-  function viewLine({ channel, time, text, omitted }: LogLine): ViewLine {
+  function viewLine({ channel, time, text, omitted, replica }: ReplicaLine): ViewLine {
+    const name = replica === "" ? [] : [{ text: `${replica} | `, style: colourOf(replica) }];
     return {
       prefix: formatLogTime(time),
-      spans: parseAnsi(text),
+      spans: [...name, ...parseAnsi(text)],
       suffix: omitted > 0 ? paneStrings.lineOmitted(omitted) : "",
       style: channel === "stderr" ? "stderr" : "",
     };
+  }
+
+  /** One of five colours. Red would look like an error. */
+  function colourOf(replica: string): string {
+    if (!colours.includes(replica)) colours = [...(colours.length < COLOURS_MAX ? colours : []), replica];
+    return `ansi-${6 - (colours.indexOf(replica) % 5)}`;
   }
 
   function search(next: string): void {
@@ -131,10 +150,9 @@
     downloadProblem = "";
     try {
       const whole = firstSecond === null ? range() : { sinceSeconds: firstSecond, tail: null };
-      const url = logsUrl(document.baseURI, target, whole, false);
-      const response = await fetch(url, { headers: authorization(), signal: off.signal });
-      if (response.ok) saveFile(`${target.name}.log`, await response.blob());
-      else downloadProblem = actionStrings.actionFailed(paneStrings.download, await errorOf(response));
+      const logs = await readLogs(stream?.targets.length ? stream.targets : [target], whole, off.signal);
+      if (typeof logs === "string") downloadProblem = actionStrings.actionFailed(paneStrings.download, logs);
+      else saveFile(`${workload?.isMerged ? workload.name : target.name}.log`, logs);
     } catch {
       if (!off.signal.aborted) downloadProblem = actionStrings.actionFailed(paneStrings.download, "");
     }
@@ -142,8 +160,13 @@
   }
 </script>
 
-<PaneFrame {frame}>
+<PaneFrame frame={workload?.isMerged ? { ...frame, title, note: "" } : frame}>
   {#snippet tools()}
+    {#if workload && (workload.replicas > 1 || workload.isMerged)}
+      <button type="button" class="button replicas" aria-pressed={workload.isMerged} onclick={toggleReplicas}
+        >{paneStrings.logAllReplicas(workload.replicas)}</button
+      >
+    {/if}
     <LineTools {found} bind:onlyFound bind:isWrapped enterStep={-1} onsearch={search} ongo={go} />
     <IconButton
       icon="clock"
@@ -192,20 +215,15 @@
   {/if}
   {#if downloadProblem !== ""}<p class="banner caution" role="alert">{downloadProblem}</p>{/if}
   {#if removed > 0}<p class="banner">{paneStrings.logRemoved(removed)}</p>{/if}
-  <Lines
-    label={frame.title}
-    {isWrapped}
-    {onlyFound}
-    hidesPrefix={hidesTimes}
-    bind:isFollowing
-    onready={start}
-  />
+  <Lines label={title} {isWrapped} {onlyFound} hidesPrefix={hidesTimes} bind:isFollowing onready={start} />
   {#if hasStderr}<p class="legend banner"><i></i>{paneStrings.logStderr}</p>{/if}
 </PaneFrame>
 
 <style>
-  select {
+  select,
+  .replicas {
     block-size: 24px;
+    min-block-size: 0;
     padding-inline: 4px;
   }
 

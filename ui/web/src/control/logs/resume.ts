@@ -39,6 +39,12 @@ export class Resume {
   }
 }
 
+/** The lines in the order of their times. Lines with equal times keep their order. */
+export function byTime<Line extends { time: string }>(lines: readonly Line[]): Line[] {
+  const keyed = lines.map((line) => ({ line, key: sortKey(line.time) }));
+  return keyed.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key)).map(({ line }) => line);
+}
+
 const SECONDS_DIGITS = 12;
 const FRACTION_DIGITS = 9;
 

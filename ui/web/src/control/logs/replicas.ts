@@ -1,0 +1,200 @@
+/**
+ * Reads the logs of a container or of all its replicas, and those of their successors. The peer finds these containers, as it does
+ * for `scope logs`.
+ */
+import type { Target } from "../../model/control";
+import { list, shownText, text, withId, type Fields } from "../../model/parse";
+import { errorOf, get, pathUrl, poll } from "../../net/api";
+import { logsUrl, type LogRange } from "../../net/control";
+import { authorization } from "../../net/token";
+import { paneStrings } from "../strings";
+import { LINES_MAX } from "./line-view";
+import type { LogLine } from "./lines";
+import { byTime } from "./resume";
+import { LogStream, type LogEvents, type LogState } from "./stream";
+
+/** Interval of the search for successors and new replicas. */
+const SEARCH_MS = 2000;
+
+/** The old lines of all replicas arrive within this time, and are ordered. Later lines are shown as they arrive. */
+const ORDER_MS = 1000;
+
+/** Maximum number of logs. A host allows another peer as many. */
+const STREAMS_MAX = 32;
+
+interface Replica {
+  id: string;
+  host: string;
+  name: string;
+  /** A name that its successor has too. */
+  place: string;
+  /** Empty if no orchestrator has started it. */
+  workload: string;
+  state: string;
+}
+
+export interface Workload {
+  name: string;
+  replicas: number;
+  /** Whether the logs of all replicas are read. */
+  isMerged: boolean;
+}
+
+export interface ReplicaEvents extends Omit<LogEvents, "onLines"> {
+  onLines(lines: readonly ReplicaLine[]): void;
+  onWorkload(workload: Workload): void;
+}
+
+/** `replica` is empty unless the logs are merged. */
+export type ReplicaLine = LogLine & { replica: string };
+
+export class ReplicaLogs {
+  private readonly streams = new Map<string, { target: Target; stream: LogStream; state: LogState }>();
+  private own: Replica | undefined;
+  private hasStarted = false;
+  private hasTooMany = false;
+  /** The lines that wait for those of the other replicas. */
+  private held: ReplicaLine[] | null = null;
+  private timer: ReturnType<typeof setTimeout> | undefined;
+  private readonly stopSearch: () => void;
+
+  /** If `isMerged` is undefined, the logs are merged if the container is one of several replicas, and runs. */
+  constructor(
+    private readonly target: Target,
+    private readonly range: LogRange,
+    private isMerged: boolean | undefined,
+    private readonly events: ReplicaEvents,
+  ) {
+    this.stopSearch = poll(SEARCH_MS, (signal) => this.search(signal));
+  }
+
+  /** The containers that have not been removed. */
+  get targets(): Target[] {
+    const exists = (state: LogState): boolean => state.type !== "refused" || state.reason !== "";
+    return [...this.streams.values()].filter(({ state }) => exists(state)).map(({ target }) => target);
+  }
+
+  close(): void {
+    this.stopSearch();
+    clearTimeout(this.timer);
+    for (const { stream } of this.streams.values()) stream.close();
+  }
+
+  private async search(signal: AbortSignal): Promise<void> {
+    this.own ??= (await find(this.target.id, signal))?.containers[0];
+    const name = this.own?.workload || this.own?.place;
+    const found = name ? await find(name, signal) : undefined;
+    if (signal.aborted) return;
+    // While the containers are missing, the name can mean other ones.
+    const all = found && found.name === name ? found.containers : [];
+    const isFirst = !this.hasStarted;
+    this.hasStarted = true;
+    this.isMerged ??= all.length > 1 && this.own?.state === "running";
+    if (isFirst && this.isMerged) {
+      this.held = [];
+      this.timer = setTimeout(() => this.release(), ORDER_MS);
+    } else if (isFirst) this.open(this.target, this.range);
+    const wanted = all.filter(
+      ({ place, state }) => state !== "created" && (this.isMerged || place === this.own?.place),
+    );
+    this.follow(wanted, isFirst ? this.range : { ...this.range, tail: null });
+    this.events.onWorkload({ name: shownText(name), replicas: all.length, isMerged: this.isMerged });
+    this.events.onState(this.state());
+  }
+
+  private follow(wanted: readonly Replica[], range: LogRange): void {
+    // Swarm keeps old containers, so their logs never end.
+    for (const [id, { stream }] of this.streams) {
+      if (this.streams.size < STREAMS_MAX || wanted.length === 0 || wanted.some((it) => it.id === id))
+        continue;
+      stream.close();
+      this.streams.delete(id);
+    }
+    this.hasTooMany = wanted.length > STREAMS_MAX;
+    for (const { id, host, name } of wanted)
+      if (!this.streams.has(id) && this.streams.size < STREAMS_MAX)
+        this.open({ ...this.target, id, host, name }, range);
+  }
+
+  private open(target: Target, range: LogRange): void {
+    const replica = this.isMerged ? target.name : "";
+    const stream = new LogStream(target, range, {
+      onLines: (lines) => this.add(lines.map((line) => ({ ...line, replica }))),
+      onState: (state) => {
+        entry.state = state;
+        this.events.onState(this.state());
+      },
+      whenReady: () => this.events.whenReady(),
+    });
+    const entry = { target, stream, state: { type: "loading" } as LogState };
+    this.streams.set(target.id, entry);
+  }
+
+  private add(lines: readonly ReplicaLine[]): void {
+    if (!this.held) return this.events.onLines(lines);
+    this.held = this.held.concat(lines);
+    if (this.held.length > LINES_MAX) this.release();
+  }
+
+  private release(): void {
+    const lines = byTime(this.held ?? []);
+    this.held = null;
+    if (lines.length > 0) this.events.onLines(lines);
+    this.events.onState(this.state());
+  }
+
+  /** The first problem of a replica. The removal of a container is none while another one exists. */
+  private state(): LogState {
+    const all = [...this.streams.values()];
+    for (const { target, state } of all)
+      if (state.type === "lost" || (state.type === "refused" && state.reason !== ""))
+        return this.isMerged
+          ? { ...state, reason: paneStrings.logOfReplica(target.name, state.reason || paneStrings.logLost) }
+          : state;
+    if (this.hasTooMany) return { type: "refused", reason: paneStrings.logTooMany(STREAMS_MAX) };
+    if (this.held) return { type: "loading" };
+    return all.find(({ state }) => state.type !== "refused")?.state ?? { type: "refused", reason: "" };
+  }
+}
+
+/** The logs of containers as one file, or the reason of a refusal. With several containers, each line begins with a name. */
+export async function readLogs(
+  targets: readonly Target[],
+  range: LogRange,
+  signal: AbortSignal,
+): Promise<Blob | string> {
+  const lines: { time: string; text: string }[] = [];
+  for (const target of targets) {
+    const response = await fetch(logsUrl(document.baseURI, target, range, false), {
+      headers: authorization(),
+      signal,
+    });
+    if (!response.ok) return errorOf(response);
+    if (targets.length === 1) return response.blob();
+    for (const line of (await response.text()).split("\n"))
+      if (line !== "") lines.push({ time: line.split(" ", 1)[0] ?? "", text: `${target.name} | ${line}\n` });
+  }
+  return new Blob(byTime(lines).map((line) => line.text));
+}
+
+/** The meaning of a name. Undefined if it has none or several, or if the request has failed. */
+async function find(
+  name: string,
+  signal: AbortSignal,
+): Promise<{ name: string; containers: Replica[] } | undefined> {
+  const replica = withId("id", (f: Fields<"NamedContainer">, id) => ({
+    id,
+    host: text(f.host),
+    name: shownText(f.name),
+    place: text(f.place),
+    workload: text(f.workload),
+    state: text(f.state),
+  }));
+  const meaning = withId("name", (f: Fields<"NameMatch">, name) => ({
+    name,
+    containers: list(f.containers, replica),
+  }));
+  const response = await get(pathUrl(document.baseURI, "api/containers", { name }), signal);
+  const meanings = response.type === "ok" ? list(response.body, meaning) : [];
+  return meanings.length === 1 ? meanings[0] : undefined;
+}
