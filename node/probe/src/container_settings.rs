@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, Hash, RandomState};
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use topology::model::fact::{Container, ResourceLimits, SettingHashes};
 use topology::model::workload::labels::POD_NAME;
@@ -50,7 +50,7 @@ pub(crate) fn hashes(
     command: impl Hash,
     variables: &[String],
     shown: ShownVariables,
-) -> Arc<SettingHashes> {
+) -> SettingHashes {
     let has_variables = shown != ShownVariables::None && variables.len() <= VARIABLES_MAX;
     let variables = variables.iter().map(|variable| variable.split_once('=').unwrap_or((variable, "")));
     // Runtimes give each container another `HOSTNAME`, and each pod other directories on the host.
@@ -60,14 +60,15 @@ pub(crate) fn hashes(
     let mounts = container.mounts.iter().map(|mount| {
         (mount.target.clone(), hash((&mount.kind, mount.read_only, (!is_in_pod).then_some(&mount.source))))
     });
-    Arc::new(SettingHashes {
+    SettingHashes {
         command: hash(command),
         variables: has_variables.then(|| variables.collect()),
         mounts: (container.omitted.mounts == 0).then(|| mounts.collect::<BTreeMap<_, _>>()),
-    })
+        ..SettingHashes::default()
+    }
 }
 
-fn hash(value: impl Hash) -> u64 {
+pub(crate) fn hash(value: impl Hash) -> u64 {
     static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
     KEY.hash_one(value)
 }

@@ -27,7 +27,6 @@
 //! only seconds. After that, it shows only the containers that still have processes.
 
 mod client;
-mod configured_networks;
 pub(crate) mod convert;
 mod cpu_budget;
 mod endpoint;
@@ -37,6 +36,7 @@ mod exchange;
 mod exits;
 #[cfg(test)]
 mod fake_daemon;
+mod network_settings;
 pub(crate) mod ports;
 mod publisher;
 mod registry;

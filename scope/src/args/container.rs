@@ -105,7 +105,7 @@ pub(crate) enum ContainerCommand {
     ///
     /// Asks before it removes anything.
     Rm {
-        /// Do not ask, kill running containers, and accept names that do not exist
+        /// Kill running containers, accept names that do not exist, and ask only if a name means several replicas
         #[arg(short, long)]
         force: bool,
 

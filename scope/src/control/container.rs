@@ -63,7 +63,7 @@ async fn apply(change: &Change, args: &ContainerArgs) -> Result<()> {
     let requests = HostRequests::new(&args.reach).await?;
     let is_forced = change.removal == Some(Removal::Forced);
     // All containers are found before the first one is changed. So a typing error in one name changes nothing.
-    let (mut wanted, mut must_ask) = (Vec::<NamedContainer>::new(), change.removal.is_some());
+    let (mut wanted, mut must_ask) = (Vec::<NamedContainer>::new(), change.removal == Some(Removal::OfStopped));
     for name in &args.nodes {
         let meanings = target::meanings(&requests.peer, name).await?;
         if meanings.is_empty() && is_forced {
@@ -79,7 +79,7 @@ async fn apply(change: &Change, args: &ContainerArgs) -> Result<()> {
     if let Some(running) = running.filter(|_| change.removal == Some(Removal::OfStopped)) {
         return Err(anyhow!("{} runs: stop it first, or use --force", label(running)));
     }
-    if must_ask && !args.yes && !is_forced {
+    if must_ask && !args.yes {
         // The question follows, also if standard error is closed.
         let _ = writeln!(io::stderr(), "{}", target::listed(&wanted));
         let loss = if change.removal.is_some() { ", with everything written outside of volumes" } else { "" };

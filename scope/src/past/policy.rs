@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::{Result, ensure};
 use api::client::ApiRequest;
-use history::policy::WARNING;
+use history::policy::{PERIOD, WARNING};
 use hyper::Method;
 
 use crate::args::{PolicyArgs, PolicyFormat};
@@ -18,8 +18,9 @@ pub(crate) fn policy(args: &PolicyArgs) -> Result<ExitCode> {
     let request = ApiRequest::new(Method::GET, path(args)?);
     // The peer has replaced all characters that are not printable ASCII.
     let text = block_on(async { Ok(local_peer::find(&args.running)?.read(request).await?) })?.into_body();
-    print_bytes(&text)?;
     let text = String::from_utf8_lossy(&text);
+    ensure!(text.contains(PERIOD), "the peer runs an older version, whose policies can break connections; restart it");
+    print_bytes(text.as_bytes())?;
     let warnings: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix(WARNING)).collect();
     warnings.iter().copied().for_each(note);
     Ok(if warnings.is_empty() { ExitCode::SUCCESS } else { INCOMPLETE.into() })

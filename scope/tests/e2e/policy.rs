@@ -35,7 +35,7 @@ const SERVICES: [(&str, &[&str], &[&str], &str); 7] = [
     ("api", &["mail_default", "proxy"], &["8082:80"], "--label=traefik.docker.network=proxy"),
     ("admin", &["mail_default"], &["8083:80"], ""),
     ("blocker", &["mail_inner", "--ip=10.77.9.53 lan"], &[], ""),
-    ("job", &["mail_default"], &[], ""),
+    ("job", &["mail_default"], &["80:80"], ""),
 ];
 
 /// The client, the address and port that it connects to, and its text in a policy. The client `lan` is another machine.
@@ -58,6 +58,9 @@ const SUGGESTIONS: &str = r#"services:
   db:
     networks:
       default: !reset null
+  job:
+    ports: !override []
+    expose: ["80/tcp"]
   resolver:
     networks:
       spare: !reset null
@@ -83,6 +86,7 @@ fn all_connections_of_a_stack_work_after_its_policies_are_applied() {
     peer.api().wait_source("ebpf", &["ok"]);
     peer.api().wait_view("containers", |view| view.has(&SERVICES.map(|(name, ..)| name)));
 
+    assert!(stack.connects("job", "127.0.0.1", 80), "this connection does not use the published port");
     stack.connect_all();
     for (client, .., text) in CONNECTIONS {
         // The firewall does not filter the host.
@@ -127,7 +131,7 @@ impl Stack<'_> {
             run(self.docker, &format!("create --name={name} {labels} {options} {ports} {IMAGE} traffic serve 80"));
             run(self.docker, &format!("network disconnect bridge {name}"));
             for network in networks.iter().filter(|network| !is_left(network.rsplit(' ').next().expect("a name"))) {
-                run(self.docker, &format!("network connect {network} {name}"));
+                run(self.docker, &format!("network connect --alias={name} {network} {name}"));
             }
             self.docker.engine().start(name);
             self.docker.wait_socket(name, Awaited::Listener(80));

@@ -23,6 +23,9 @@ pub use nftables::{Verdict, nftables};
 /// The beginning of each line that says why a policy may forbid connections that are needed.
 pub const WARNING: &str = "# WARNING: ";
 
+/// The beginning of the second line. Version 0.1.0 has no such line.
+pub const PERIOD: &str = "# scope has observed the connections ";
+
 /// The period of a policy, and what is known to be missing from it.
 #[derive(Clone, Debug)]
 pub struct Evidence {

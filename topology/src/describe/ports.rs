@@ -14,6 +14,9 @@ use crate::model::id::{ContainerId, Netns};
 /// The address of Docker's DNS server in each container. Its ports are random, and do not belong to the container.
 const DOCKER_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 
+/// Why a port of another protocol can have unknown clients.
+pub const NOT_TCP: &str = "scope can miss clients that do not use TCP";
+
 /// From where a port can be reached. Each variant includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -82,7 +85,7 @@ impl<'a> HostPort<'a> {
         match self.listener {
             _ if self.protocol == Protocol::Tcp => None,
             Some(listener) if listener.owners.is_empty() => Some("scope does not see tunnels of the kernel"),
-            _ => Some("scope can miss clients that do not use TCP"),
+            _ => Some(NOT_TCP),
         }
     }
 }

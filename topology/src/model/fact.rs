@@ -19,7 +19,7 @@ use crate::model::address;
 use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
-pub use container::{ContainerExit, ExitCause, ResourceLimits, SettingHashes};
+pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
 
 /// One fact about a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -219,10 +219,9 @@ pub struct Container {
     /// Addresses by name of the network.
     #[serde(default)]
     pub networks: BTreeMap<String, Vec<IpAddr>>,
-    /// The networks that its settings refer to: with a fixed address, an alias, a link, an option, or the value of a variable.
-    /// `None` if this is unknown.
+    /// How its networks and ports were configured. `None` if this is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub configured_networks: Option<BTreeSet<String>>,
+    pub network_settings: Option<NetworkSettings>,
     /// Exposed and published ports.
     #[serde(default)]
     pub ports: Vec<Port>,
@@ -299,7 +298,7 @@ impl Container {
             hostname: String::new(),
             network_mode: String::new(),
             networks: BTreeMap::new(),
-            configured_networks: None,
+            network_settings: None,
             ports: Vec::new(),
             mounts: Vec::new(),
             labels: BTreeMap::new(),

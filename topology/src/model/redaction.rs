@@ -65,7 +65,7 @@ impl Redaction {
             hostname: _,
             network_mode: _,
             networks: _,
-            configured_networks: _,
+            network_settings: _,
             ports: _,
             mounts: _,
             runtime: _,

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use topology::cluster::ClusterWriter;
-use topology::model::fact::{Container, Fact, Host, Port, Protocol};
+use topology::model::fact::{Container, Fact, Host, NetworkSettings, Port, Protocol};
 use topology::model::graph::FactChange;
 use topology::{ClockOffset, HostId, HostLiveness, Timestamp};
 use ui::History;
@@ -312,7 +312,12 @@ async fn a_host_cannot_add_to_the_policy_of_another_one_with_the_same_name() {
     let labels = [("project", "shop"), ("service", "db")];
     let labels = labels.map(|(label, value)| (format!("com.docker.compose.{label}"), value.to_owned())).into();
     let ports = vec![Port { container_port: 1, protocol: Protocol::Tcp, published: "0.0.0.0:1".parse().ok() }];
-    let db = Fact::Container(Container { labels, ports, ..Container::new(id('1')) });
+    let db = Fact::Container(Container {
+        labels,
+        ports,
+        network_settings: Some(NetworkSettings::default()),
+        ..Container::new(id('1'))
+    });
     let at = now().to_string();
     let forged = json!({
         "server": { "kind": "service", "project": "shop", "name": "db", "host": "a" }, "client": { "kind": "outside", "name": "evil.example" },

@@ -131,7 +131,8 @@ pub(super) fn container(
     (container.mounts, omitted.mounts) = mounts(status.map(|status| status.mounts.as_slice()).unwrap_or_default());
     (container.labels, omitted.labels) = with_names(&listed.labels, &names, (POD_CONTAINER, &metadata.name));
     (container.env, omitted.env) = env(&process.env, config.variables);
-    container.setting_hashes = program.map(|_| hashes(&container, &process.args, &process.env, config.variables));
+    container.setting_hashes =
+        program.map(|_| hashes(&container, &process.args, &process.env, config.variables).into());
     if let (ContainerState::Exited(code), Some(status)) = (container.state, status) {
         let cause = if container.oom_killed { ExitCause::OutOfMemory } else { ExitCause::Unknown };
         container.last_exit = time(status.finished_at).map(|at| ContainerExit { at, code, cause });

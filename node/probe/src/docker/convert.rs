@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use bollard::models::{
     ContainerInspectResponse, ContainerState as InspectedState, ContainerSummary, EndpointSettings, HostConfig,
     ImageInspect, MountPoint,
 };
 use topology::model::fact::{
-    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits,
+    Container, ContainerExit, ContainerHealth, ContainerState, ExitCause, Image, Mount, ResourceLimits, SettingHashes,
 };
 use topology::{ImageId, Timestamp};
 
-use super::configured_networks::configured_networks;
 use super::event::id_of;
-use super::{ShownVariables, ports};
+use super::{ShownVariables, network_settings, ports};
 use crate::container_settings::{ReportedLimits, hashes};
 use crate::limits::{first, shortened};
 use crate::secrets::{MASK, masked, masked_value};
@@ -74,13 +74,15 @@ pub(super) fn container(
     let settings = response.network_settings.as_ref();
     (container.networks, container.omitted.networks) =
         networks(settings.and_then(|settings| settings.networks.as_ref()));
-    container.configured_networks = Some(configured_networks(response, &container));
+    container.network_settings = Some(network_settings::of(response, &container));
     let exposed = response.config.as_ref().and_then(|config| config.exposed_ports.as_deref()).unwrap_or_default();
     (container.ports, container.omitted.ports) =
         ports::of_inspected(settings.and_then(|settings| settings.ports.as_ref()), exposed);
     (container.mounts, container.omitted.mounts) = mounts(response.mounts.as_deref().unwrap_or_default());
     container.setting_hashes = response.config.as_ref().map(|config| {
-        hashes(&container, (&response.path, &response.args), config.env.as_deref().unwrap_or_default(), variables)
+        let (command, env) = ((&response.path, &response.args), config.env.as_deref().unwrap_or_default());
+        let (names, words) = network_settings::names_and_words(response, &container);
+        Arc::new(SettingHashes { names, words, ..hashes(&container, command, env, variables) })
     });
     Some(container)
 }
@@ -345,7 +347,7 @@ pub(super) fn id(text: &str) -> topology::ContainerId {
 mod tests {
     use bollard::models::ContainerConfig;
     use topology::model::codec;
-    use topology::model::fact::{Fact, OmittedEntries, Port, Protocol};
+    use topology::model::fact::{Fact, NetworkSettings, OmittedEntries, Port, Protocol};
 
     use super::*;
 
@@ -390,7 +392,7 @@ mod tests {
             network_mode: "shop".to_owned(),
             networks: [("shop".to_owned(), vec![address("172.30.0.2"), address("fd00:30::2")])].into(),
             mounts: Vec::new(),
-            configured_networks: Some([].into()),
+            network_settings: Some(NetworkSettings { configured: ["shop".to_owned()].into(), ..Default::default() }),
             ports: vec![
                 port(53, Protocol::Udp, "0.0.0.0:5353"),
                 port(53, Protocol::Udp, "[::]:5353"),
@@ -677,7 +679,11 @@ mod tests {
         assert_eq!(listed_container(&ContainerSummary::default(), "docker"), None);
         assert_eq!(image(&ImageInspect::default()), None);
         let bare = ContainerInspectResponse { id: Some("ab".to_owned()), ..ContainerInspectResponse::default() };
-        let want = Container { runtime: "podman".to_owned(), ..Container::new(id("ab")) };
+        let want = Container {
+            runtime: "podman".to_owned(),
+            network_settings: Some(NetworkSettings::default()),
+            ..Container::new(id("ab"))
+        };
         assert_eq!(container(&bare, "podman", ShownVariables::Masked), Some(want));
     }
 }

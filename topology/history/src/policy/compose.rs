@@ -9,7 +9,6 @@ mod references;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use topology::Timestamp;
 use topology::describe::ports::{HostPort, Reachable};
 use topology::model::fact::Protocol;
 use topology::model::graph::HostGraph;
@@ -22,10 +21,15 @@ use crate::relations::{End, SeenRelation};
 use references::References;
 
 const NOTES: &str = "\
-There is one document for each project and host; --project and --host select one. Save it as policy.yaml, and run:
-  docker compose -f compose.yaml -f policy.yaml up -d
+There is one document for each project and host; --project and --host select one. Save it as a new file.
+Start the project with all its usual files and options, also compose.override.yaml and earlier policies, and add this file last.
 This needs Compose 2.24.4. You can also make the same changes in compose.yaml.
 scope sees no ping, and reads no configuration files. A program that only looks up a name, as nginx does when it starts, can need a network.";
+
+/// A relation in this share of the hours of a period shows that its ends have run for the whole period.
+const STEADY_PERCENT: u64 = 90;
+
+const HOUR_MS: u64 = 3_600_000;
 
 /// Words that YAML 1.1 does not read as text.
 const YAML_WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
@@ -37,7 +41,7 @@ pub fn compose(evidence: &Evidence, hosts: &[HostRelations<'_>], only_project: O
         PolicyText::new("Networks and published ports that Compose projects have not needed.", evidence, NOTES);
     let mut hosts = Vec::from_iter(hosts);
     hosts.sort_by_key(|host| host.graph.name());
-    let mut has_projects = false;
+    let (mut has_projects, mut names) = (false, ServiceNames::default());
     for seen_by in hosts {
         let workloads = Workloads::of(seen_by.graph);
         let mut projects = BTreeMap::<&str, Vec<&End>>::new();
@@ -51,7 +55,13 @@ pub fn compose(evidence: &Evidence, hosts: &[HostRelations<'_>], only_project: O
         has_projects = true;
         seen_by.write_warnings(&mut text);
         let host = ObservedHost::new(seen_by, &workloads, evidence);
-        projects.iter().for_each(|(name, services)| host.write_project(name, services, &mut text));
+        projects.iter().for_each(|(name, services)| host.write_project(name, services, &mut names, &mut text));
+    }
+    // Compose merges all documents of a file.
+    if let Some(name) = names.changed.intersection(&names.repeated).next() {
+        text.warning(&format!(
+            "several projects or hosts have a service {name}, and Compose would change all; use --project and --host"
+        ));
     }
     if !has_projects {
         let which = only_project.map(|name| format!(" with the name {name}")).unwrap_or_default();
@@ -67,6 +77,14 @@ fn is_service(end: &End, workload: &Workload<'_>) -> bool {
     workload.first().state.is_running()
         && labels.get(labels::COMPOSE_PROJECT) == Some(&end.project)
         && labels.get(labels::COMPOSE_SERVICE) == Some(&end.name)
+}
+
+/// The names of the services in all documents.
+#[derive(Default)]
+struct ServiceNames {
+    all: BTreeSet<String>,
+    repeated: BTreeSet<String>,
+    changed: BTreeSet<String>,
 }
 
 /// The result for one service.
@@ -122,24 +140,54 @@ impl<'a> ObservedHost<'a> {
         self.relations.get(end).map_or(&[], Vec::as_slice)
     }
 
-    /// Why a running workload was not observed for the whole period. An older relation shows that an earlier container has run.
+    /// Why a workload was not observed for the whole period. A relation in almost all hours shows that earlier containers have run.
     fn late_start(&self, end: &End) -> Option<String> {
-        let since = self.evidence.since;
-        let started_at: Timestamp = self.workloads.0.get(end)?.running().filter_map(|it| it.started_at).min()?;
-        (started_at > since && self.relations_of(end).iter().all(|seen| seen.first_seen > since))
+        let Evidence { since, until, .. } = *self.evidence;
+        let Some(started_at) = self.workloads.0.get(end)?.running().filter_map(|it| it.started_at).min() else {
+            return Some(format!("{end} does not run"));
+        };
+        let hours = until.0.saturating_sub(since.0) / HOUR_MS;
+        let is_steady = |seen: &&SeenRelation| {
+            seen.first_seen <= since && 100 * u64::from(seen.hours_seen) >= STEADY_PERCENT * hours
+        };
+        (started_at > since && !self.relations_of(end).iter().any(is_steady))
             .then(|| format!("{end} has run only since {}; choose a later --since", whole_seconds(started_at)))
     }
 
-    fn write_project(&self, name: &str, services: &[&End], text: &mut PolicyText) {
+    fn write_project(&self, name: &str, services: &[&End], names: &mut ServiceNames, text: &mut PolicyText) {
         text.line("---");
         text.comment("", &format!("Project {name} on {}", self.graph.name()));
+        let first = |service: &End| self.workloads.0[service].first();
+        if let Some(files) = services.iter().find_map(|it| first(it).labels.get(labels::COMPOSE_FILES)) {
+            text.comment("", &format!("Its files: {files}"));
+            if let Some(earlier) =
+                files.split([',', '/']).find(|name| name.starts_with("policy") && name.ends_with("ml"))
+            {
+                text.warning(&format!(
+                    "this document does not repeat what {earlier} has removed; keep using that file too"
+                ));
+            }
+        }
         let mut settings = PolicyText::default();
         for service in services {
             let mut advice = Advice::default();
-            networks::advise(self, service, &mut advice);
-            ports::advise(self, service, &mut advice);
+            let mut settings_of_replicas = self.workloads.0[service].running().flat_map(|it| &it.network_settings);
+            match &first(service).network_settings {
+                None => advice.doubts.push("all: its host does not report its settings; upgrade scope there".into()),
+                Some(_) if settings_of_replicas.any(|it| it.has_manual_network) => {
+                    advice.doubts.push("all: a new container would lose a network of `docker network connect`".into());
+                }
+                Some(_) => {
+                    networks::advise(self, service, &mut advice);
+                    ports::advise(self, service, &mut advice);
+                }
+            }
+            if !names.all.insert(service.name.clone()) {
+                names.repeated.insert(service.name.clone());
+            }
             advice.doubts.iter().for_each(|doubt| text.comment("", &format!("{} keeps {doubt}.", service.name)));
             if !advice.settings.is_empty() {
+                names.changed.insert(service.name.clone());
                 settings.line(&format!("  {}:", scalar(&service.name)));
                 settings.append(&advice.settings);
             }

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use topology::cluster::ClusterWriter;
 use topology::model::fact::{
-    Container, ContainerState, Fact, Host, InterfaceAddress, Listener, ListenerKey, Namespace, Port, ProbeStatus,
-    Process, Protocol, SourceState, SourceStatus,
+    Container, ContainerState, Fact, Host, InterfaceAddress, Listener, ListenerKey, Namespace, NetworkSettings, Port,
+    ProbeStatus, Process, Protocol, SourceState, SourceStatus,
 };
 use topology::model::graph::FactChange;
 use topology::{Cluster, ContainerId, HostId, Netns, ProcessId, Timestamp};
@@ -22,6 +22,8 @@ fn service(project: &str, name: &str, number: u8) -> Container {
         name: format!("{project}-{name}-1"),
         labels: labels.map(|(label, value)| (format!("com.docker.compose.{label}"), value.to_owned())).into(),
         networks: [("default".to_owned(), vec![IpAddr::from([172, 18, 0, number])])].into(),
+        network_settings: Some(NetworkSettings::default()),
+        started_at: Some(SINCE),
         ..Container::new(ContainerId::new(&format!("{number:064x}")).unwrap())
     }
 }
@@ -152,6 +154,25 @@ fn a_policy_warns_if_it_has_no_project_or_its_host_has_no_ebpf() {
     let facts = [Fact::Container(service("shop", "db", 2)), Fact::Status(ProbeStatus::default())];
     for policy in policies(&cluster_of(facts.into_iter()), Vec::new(), &[]) {
         assert!(policy.contains("# WARNING: eBPF does not work fully on alpha"), "{policy}");
+    }
+}
+
+#[test]
+fn a_policy_warns_if_compose_would_apply_a_suggestion_to_another_project() {
+    for (name, warns) in [("web", true), ("db", false)] {
+        let containers = vec![published(service("shop", "web", 2), "0.0.0.0:80", 80), service("blog", name, 3)];
+        let [policy, _] = policies(&cluster(containers), Vec::new(), &[]);
+        assert_eq!(policy.contains(WARNING), warns, "{policy}");
+    }
+}
+
+#[test]
+fn a_policy_warns_that_it_does_not_replace_an_earlier_one() {
+    for (files, warns) in [("/srv/policy/compose.yaml", false), ("/srv/compose.yaml,/srv/policy-1.yaml", true)] {
+        let mut web = service("shop", "web", 2);
+        web.labels.insert("com.docker.compose.project.config_files".into(), files.into());
+        let [policy, _] = policies(&cluster(vec![web]), Vec::new(), &[]);
+        assert_eq!(policy.contains(WARNING), warns, "{policy}");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use topology::Timestamp;
 
-use super::{Evidence, WARNING};
+use super::{Evidence, PERIOD, WARNING};
 use crate::relations::{End, SeenRelation};
 
 /// Maximum number of characters of a comment.
@@ -17,7 +17,7 @@ impl PolicyText {
     pub(super) fn new(title: &str, evidence: &Evidence, notes: &str) -> Self {
         let mut text = Self::default();
         text.comment("", title);
-        text.comment("", &format!("scope has observed the connections {}.", evidence.period()));
+        text.line(&format!("{PERIOD}{}.", evidence.period()));
         evidence.warnings.iter().for_each(|warning| text.warning(warning));
         text.line("#");
         notes.lines().for_each(|note| text.comment("", note));

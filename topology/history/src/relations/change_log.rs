@@ -93,6 +93,7 @@ fn burst(kind: ChangeKind) -> u32 {
 fn cause(change: &Change) -> &str {
     match change.kind {
         ChangeKind::ContainerStopped | ChangeKind::ContainerReplaced | ChangeKind::ContainerUpdated => &change.detail,
+        ChangeKind::ContainerRestarted => change.detail.split_once("after ").map_or("", |(_, exit)| exit),
         _ => "",
     }
 }

@@ -1,8 +1,12 @@
-//! Decides whether a relation needs a published port. `scope ports`, the page and `scope policy` give the same advice with it.
+//! Decides whether a relation needs a published port. `scope ports`, the page and `scope policy` share these rules.
 
+use topology::describe::ports::NOT_TCP;
 use topology::model::fact::{Container, Protocol};
 
 use super::{End, EndKind, SeenRelation};
+
+/// So many consecutive published ports are a range.
+const RANGE_MIN: u16 = 3;
 
 /// Where the port of a server must be published for a client. Each variant includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,12 +31,21 @@ impl PublishedUse {
         if is_known && !is_published { Self::None } else { Self::Network }
     }
 
-    /// Why the relations can lack clients of a published port, as text for people.
-    pub(crate) fn blind_spot(container: &Container, protocol: Protocol) -> Option<&'static str> {
-        match protocol {
-            _ if container.user.is_some() => Some("a rootless runtime hides the addresses of clients"),
-            Protocol::Tcp => None,
-            _ => Some("scope can miss clients that do not use TCP"),
+    /// Why a published port can be needed although it has no known clients, as text for people.
+    pub(crate) fn doubt(container: &Container, protocol: Protocol, port: u16) -> Option<&'static str> {
+        let published = container.ports.iter().filter(|it| it.published.is_some());
+        let has = |protocol, port| published.clone().any(|it| (it.protocol, it.container_port) == (protocol, port));
+        let is_range = |first: u16| (0..RANGE_MIN).all(|offset| has(protocol, first.saturating_add(offset)));
+        if container.user.is_some() {
+            Some("a rootless runtime hides the addresses of clients")
+        } else if protocol != Protocol::Tcp {
+            Some(NOT_TCP)
+        } else if has(Protocol::Udp, port) {
+            Some("clients of the same UDP port can fall back to TCP, as those of DNS do")
+        } else if (0..RANGE_MIN).any(|offset| is_range(port.saturating_sub(offset))) {
+            Some("it is part of a range, from which a server can choose any port, as FTP does")
+        } else {
+            None
         }
     }
 }

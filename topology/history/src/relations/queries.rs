@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 
 use rusqlite::{Connection, params};
 use topology::cluster::HostEntry;
@@ -131,7 +132,8 @@ impl Queries<'_> {
         let omitted = found.len().saturating_sub(self.rows_max) as u64;
         let deleted_until = deleted_until(self.file, true)?;
         let is_watched = self.known_since(deleted_until).is_some_and(|known_since| known_since <= since)
-            && self.state.watch.time().is_some_and(|time| self.gap(since, time.now).is_none());
+            && self.state.watch.time().is_some_and(|time| self.gap(since, time.now).is_none())
+            && host.is_some_and(|host| host.graph.status.counts_every_end());
         let mut ports = Vec::new();
         for mut port in found.into_iter().take(self.rows_max) {
             let needed = self.add_users(&mut port.row, since)?;
@@ -148,7 +150,7 @@ impl Queries<'_> {
     fn knows_published_use(&self, FoundPort { row, namespace_owner, .. }: &FoundPort<'_>, since: Timestamp) -> bool {
         row.reachable == Reachable::Network
             && row.published.iter().any(|at| !at.ip().is_loopback())
-            && namespace_owner.is_some_and(|owner| PublishedUse::blind_spot(owner, row.protocol).is_none())
+            && namespace_owner.is_some_and(|owner| PublishedUse::doubt(owner, row.protocol, row.port).is_none())
             && self.state.inventory.last_uses.get(&row.owner).is_some_and(|last| last.running_since <= since)
     }
 
@@ -263,7 +265,15 @@ impl Queries<'_> {
             );
         }
         let uses = users.iter().map(|row| PublishedUse::of(&row.key.seen(&row.usage, &[])));
-        let needed = if port.more_users > 0 { Some(PublishedUse::Network) } else { uses.max() };
+        // A client of many ports has port 0. If the translation was not seen, a client has the port of the host.
+        let mut unlisted = port.more_users;
+        for number in port.published.iter().map(SocketAddr::port).chain([0]).filter(|number| *number != port.port) {
+            for class in Class::ALL {
+                let values = params![owner, port.protocol.as_str(), number, class as u8, hour_of(since)];
+                unlisted += Row::count(self.file, condition, values)?;
+            }
+        }
+        let needed = if unlisted > 0 { Some(PublishedUse::Network) } else { uses.max() };
         users.sort_by_key(|row| (row.head.class.is_minor(), Reverse(row.usage.counters.last_seen)));
         port.more_users += users.len().saturating_sub(USERS_MAX) as u64;
         let user = |Row { key, usage, .. }| PortUser {

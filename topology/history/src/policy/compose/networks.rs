@@ -131,11 +131,10 @@ impl<'a> Service<'a> {
 
     fn doubt_by_settings(&self, network: &Network<'a>) -> Option<String> {
         let references = &self.host.references;
-        let Some(configured) = &self.container.configured_networks else {
-            return Some("its host does not report the settings of networks; upgrade scope there".to_owned());
-        };
-        if configured.contains(network.name) {
-            return Some("a fixed address, an alias, a link, an option or a variable refers to it".to_owned());
+        if self.container.network_settings.as_ref().is_some_and(|it| it.configured.contains(network.name)) {
+            return Some(
+                "a fixed address, an alias, a link, an option or a variable refers to it or to a member".to_owned(),
+            );
         }
         if let Some(other) = references.to_network(network.name) {
             return Some(format!("a label or the command of {other} refers to it"));

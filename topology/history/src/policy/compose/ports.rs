@@ -22,7 +22,7 @@ pub(super) fn advise(host: &ObservedHost<'_>, end: &End, advice: &mut Advice) {
         if clients.iter().any(|seen| PublishedUse::of(seen) == PublishedUse::Network) {
             continue;
         }
-        if let Some(why) = doubt(host, end, protocol) {
+        if let Some(why) = doubt(host, end, (port, protocol)) {
             advice.doubts.push(format!("the published port {name}: {why}"));
             continue;
         }
@@ -75,12 +75,15 @@ fn clients<'a>(
 }
 
 /// Why a port without known clients in the network can be needed.
-fn doubt(host: &ObservedHost<'_>, end: &End, protocol: Protocol) -> Option<String> {
+fn doubt(host: &ObservedHost<'_>, end: &End, (port, protocol): (u16, Protocol)) -> Option<String> {
     let workload = &host.workloads.0[end];
     let first = workload.first();
-    let why = match PublishedUse::blind_spot(first, protocol) {
+    let why = match PublishedUse::doubt(first, protocol, port) {
         Some(why) => why,
         None if first.omitted.ports > 0 => "scope does not know all of its ports",
+        None if first.network_settings.as_ref().is_some_and(|it| it.has_dynamic_port) => {
+            "the daemon chooses a port of the host, and a new list of ports would fix it"
+        }
         None if workload.running().any(|replica| replica.ports != first.ports) => "its replicas have different ports",
         None => return host.late_start(end),
     };

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use topology::model::fact::Container;
 use topology::model::graph::HostGraph;
 use topology::model::image_name::image_name;
-use topology::model::workload::labels;
+use topology::model::workload::{labels, name_words};
 
 use crate::policy::workloads::Workloads;
 use crate::relations::End;
@@ -21,7 +21,7 @@ pub(super) struct References<'a>(BTreeMap<&'a End, Words<'a>>);
 
 #[derive(Default)]
 struct Words<'a> {
-    /// The words in the command, and in the values of labels and variables.
+    /// The words in the command, and in the values of labels. The host searches the variables, because they can be secret.
     settings: BTreeSet<&'a str>,
     /// The programs that its labels are for: `traefik` for `traefik.enable`, and `caddy` for `caddy_0.reverse_proxy`.
     readers: BTreeSet<&'a str>,
@@ -63,10 +63,8 @@ impl<'a> Words<'a> {
             // The other labels of Compose only describe the container itself.
             *name == labels::COMPOSE_DEPENDS_ON || !(is_inherited || name.starts_with("com.docker."))
         });
-        let values = own_labels.clone().map(|(_, value)| value).chain(container.env.values().flatten());
-        let is_separator = |it: char| !(it.is_ascii_alphanumeric() || "._-".contains(it));
-        self.settings.extend(values.chain([&container.command]).flat_map(|text| text.split(is_separator)));
-        self.settings.remove("");
+        let values = own_labels.clone().map(|(_, value)| value);
+        self.settings.extend(values.chain([&container.command]).flat_map(|text| name_words(text)));
 
         // A name such as `com.example.team` does not begin with a program.
         let prefixes =

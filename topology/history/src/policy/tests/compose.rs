@@ -23,8 +23,6 @@ impl Stack {
                     (if net == 18 { "shop_front" } else { "shop_back" }.into(), vec![[172, net, 0, number].into()])
                 })
                 .collect(),
-            configured_networks: Some([].into()),
-            started_at: Some(SINCE),
             init_pid: Some(number.into()),
             ..service("shop", name, number)
         };
@@ -45,6 +43,14 @@ impl Stack {
 
     fn label(&mut self, name: &str, value: &str) {
         self.web.labels.insert(name.into(), value.into());
+    }
+
+    fn settings(&mut self) -> &mut NetworkSettings {
+        self.web.network_settings.as_mut().unwrap()
+    }
+
+    fn publish(&mut self, container_port: u16, protocol: Protocol) {
+        self.web.ports.push(Port { container_port, protocol, published: "127.0.0.1:1".parse().ok() });
     }
 
     fn policy(self) -> String {
@@ -126,9 +132,14 @@ fn a_network_without_traffic_stays_if_it_can_be_needed() {
         it.label("traefik.enable", "true");
         it.db.image = "library/traefik:3".into();
     };
-    let cases: [(Change, &str); 12] = [
-        (|it| it.web.configured_networks = Some(["shop_back".into()].into()), "a fixed address, an alias"),
-        (|it| it.web.configured_networks = None, "its host does not report"),
+    let long_pause: Change = |it| {
+        it.db.started_at = Some(Timestamp(SINCE.0 + 1000));
+        it.connect(here("shop/db"), outside());
+    };
+    let cases: [(Change, &str); 13] = [
+        (|it| _ = it.settings().configured.insert("shop_back".into()), "a fixed address, an alias"),
+        (|it| it.db.state = ContainerState::Exited(0), "shop/db does not run"),
+        (long_pause, "shop/db has run only since"),
         (|it| it.label("traefik.docker.network", "shop_back"), "a label or the command of shop/web refers"),
         (|it| it.proxy.command = "x --network=shop_back".into(), "a label or the command of shop/proxy refers"),
         (
@@ -159,7 +170,12 @@ fn a_port_is_published_only_where_its_clients_need_it() {
         let seen = it.connect(program(), here("shop/web"));
         (seen.published_port, seen.addresses) = (Some(8080), vec![[127, 0, 1, 1].into()]);
     };
-    let cases: [(&str, Change, Option<&str>); 10] = [
+    let cases: [(&str, Change, Option<&str>); 15] = [
+        ("a range", |it| [78, 79].into_iter().for_each(|port| it.publish(port, Protocol::Tcp)), None),
+        ("the same port for UDP", |it| it.publish(80, Protocol::Udp), None),
+        ("a dynamic port", |it| it.settings().has_dynamic_port = true, None),
+        ("a manual network", |it| it.settings().has_manual_network = true, None),
+        ("an old peer", |it| it.web.network_settings = None, None),
         ("no client", |_| {}, Some("")),
         ("a container by name", |it| _ = it.connect(here("shop/proxy"), here("shop/web")), Some("")),
         ("the host over loopback", over_loopback, Some(r#""127.0.0.1:8080:80/tcp", "127.0.1.1:8080:80/tcp""#)),

@@ -27,6 +27,9 @@ const CONTAINERS_MAX: usize = 8192;
 /// Two steps belong to one replacement or restart if they happen within this time. It allows for the pull of an image.
 const STEPS_INTERVAL_MAX: Duration = Duration::from_secs(120);
 
+/// A container that has ended by itself, and stays down for this time, has an outage.
+const OUTAGE_MIN: Duration = Duration::from_secs(10);
+
 /// Maximum number of steps that wait for the next one.
 const STEPS_MAX: usize = 256;
 
@@ -254,7 +257,13 @@ impl Comparer<'_> {
 
     /// `exit` has ended the previous run.
     fn restart(&mut self, id: &ContainerId, container: &KnownContainer, exit: Option<ContainerExit>) {
-        self.take_step(|step| step.id == *id && !step.is_start);
+        let is_end = |step: &Step| step.id == *id && !step.is_start;
+        let time = self.comparison.time;
+        if exit.is_some_and(|exit| exit.cause != ExitCause::Requested) {
+            // The change about this end stays, because it shows when an outage began.
+            self.containers.steps.retain(|step| !is_end(step) || time.since(step.uptime) < OUTAGE_MIN);
+        }
+        self.take_step(is_end);
         let count = container.restart_count;
         let detail = if count > 0 { format!("restart {count} by its restart policy") } else { String::new() };
         let detail = joined([detail, after(exit)]);

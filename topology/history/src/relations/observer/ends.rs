@@ -393,7 +393,7 @@ fn published_port(usage: &FlowUsage, known: &KnownFlow) -> Option<u16> {
         Direction::Outgoing => {
             let server = known.remote.as_ref()?.container()?;
             let is_direct = server.networks.values().flatten().any(|it| *it == usage.key.remote.to_canonical());
-            (server, !is_direct)
+            (server, !is_direct && netns != Some(usage.netns))
         }
         Direction::Incoming => (known.local.as_ref()?.container()?, netns != Some(usage.netns)),
     };

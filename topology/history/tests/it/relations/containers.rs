@@ -31,6 +31,12 @@ fn each_step_in_the_life_of_a_container_is_a_change() {
         peer.start(&mut web);
     });
     assert_eq!(restart, ["ContainerRestarted web: after exit code 0"]);
+    let outage = peer.changes_of(|peer| {
+        peer.stop(&mut web);
+        peer.pass(16 * SECOND);
+        peer.start(&mut web);
+    });
+    assert_eq!(outage, ["ContainerStopped web: exit code 0", "ContainerRestarted web: after exit code 0"]);
 
     let position = peer.table.changes_after(None).position;
     peer.stop(&mut web);

@@ -176,7 +176,7 @@ impl Peer {
 
     /// Sets the state of Docker. The connections probe works.
     pub(super) fn set_docker(&mut self, state: SourceState) {
-        let sources = [("docker", state), ("connections", SourceState::Ok)];
+        let sources = [("docker", state), ("connections", SourceState::Ok), (ProbeStatus::EBPF, SourceState::Ok)];
         let status = |(name, state): (&str, _)| {
             (name.into(), SourceStatus { state, mode: String::new(), reason: String::new() })
         };
@@ -305,7 +305,7 @@ pub(super) fn change_text(change: &Change) -> String {
 /// The hashes of a command, of variables and of mounts.
 pub(super) fn hashes(command: u64, variables: &[(&str, u64)], mounts: &[(&str, u64)]) -> Arc<SettingHashes> {
     let table = |rows: &[(&str, u64)]| Some(rows.iter().map(|(name, hash)| ((*name).to_owned(), *hash)).collect());
-    Arc::new(SettingHashes { command, variables: table(variables), mounts: table(mounts) })
+    Arc::new(SettingHashes { command, variables: table(variables), mounts: table(mounts), ..SettingHashes::default() })
 }
 
 /// Publishes a TCP port of a container.

@@ -55,7 +55,9 @@ impl BothEndsMetrics {
     pub(super) fn joined(self) -> ConnectionMetrics {
         let is_later = |(clients, servers): (Timestamp, Timestamp)| clients.0 > servers.0.saturating_add(LATER_MS);
         let is_late = self.clients_since.zip(self.servers_since).is_some_and(is_later);
-        ConnectionMetrics::joined(self.clients, !self.is_partial && !is_late, self.servers)
+        // Nobody counts at the end of a client outside the cluster.
+        let has_all = self.clients_since.is_some() && !self.is_partial && !is_late;
+        ConnectionMetrics::joined(self.clients, has_all, self.servers)
     }
 }
 
@@ -106,5 +108,16 @@ impl SharedFlowGroups {
             }
         }
         total
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_server_counts_the_short_connections_of_an_outside_client() {
+        let servers = ConnectionMetrics { open: Some(0), recent: Some(45), ..ConnectionMetrics::default() };
+        assert_eq!(BothEndsMetrics { servers, ..BothEndsMetrics::default() }.joined().recent, Some(45));
     }
 }
