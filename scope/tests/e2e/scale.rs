@@ -48,8 +48,9 @@ fn two_hundred_containers_appear_and_disappear_on_the_map() {
     watch.wait_until("an empty map", BOUND, |view| {
         ensure(view.labels().is_empty(), || format!("{} containers left", view.labels().len()))
     });
-    let all = peer.api().view("containers?stopped=both").expect("the view");
-    assert!(all.labels().is_empty(), "no stopped containers remain: {:?}", all.labels());
+    peer.api().wait_view("containers?stopped=both", |all| {
+        ensure(all.labels().is_empty(), || "stopped containers remain".to_owned())
+    });
 }
 
 /// Runs `work` on every item, on [`WORKERS`] threads. Returns the results in the order of the items.

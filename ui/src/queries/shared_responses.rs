@@ -25,7 +25,7 @@ const RUNNING_MAX: usize = 8;
 const KEPT_MAX: usize = 16;
 
 /// The parameters that change a response.
-const PARAMETERS: [&str; 8] = ["only", "since", "until", "days", "host", "topology", "format", "project"];
+const PARAMETERS: [&str; 9] = ["only", "since", "until", "days", "host", "topology", "format", "project", "enforce"];
 
 /// The kind of rows, and the parameters as the client wrote them. So `since=10m` stays the same query while time passes.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]

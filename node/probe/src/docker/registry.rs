@@ -38,9 +38,11 @@ const BACKGROUND_MAX: usize = 6;
 const RETRIES_MAX: usize = 2;
 /// Longest wait before a retry.
 const RETRY_MAX: Duration = Duration::from_secs(60);
-/// A container keeps its fact for this time after its exit, even if it is removed at once. Otherwise the history would miss the exit
-/// of `docker run --rm`.
-const EXIT_KEPT: Duration = Duration::from_millis(500);
+/// A container that is removed within this time after its exit is published once more. Otherwise the history would miss the exit of
+/// `docker run --rm`.
+const EXIT_RECENT: Duration = Duration::from_secs(30);
+/// It keeps its fact for this time then.
+const EXIT_KEPT: Duration = Duration::from_secs(1);
 
 /// An object to inspect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -138,7 +140,7 @@ pub(super) struct ContainerRegistry {
     /// Maximum number of containers. Further containers are not shown. The status reports their number.
     containers_max: usize,
     containers: BTreeMap<ContainerId, ContainerRecord>,
-    /// Removed containers, each with the end of its [`EXIT_KEPT`].
+    /// Removed containers, each with the time at which its fact ends.
     removed: Vec<(Instant, Container)>,
     images: BTreeMap<ImageId, ImageRecord>,
     queue: BTreeMap<(InspectPriority, u64), ContainerId>,
@@ -220,7 +222,12 @@ impl ContainerRegistry {
         entry.died_at = matches!(event, RunEvent::Died(_)).then_some(now).or(entry.died_at);
     }
 
-    /// Drops the facts of removed containers whose [`EXIT_KEPT`] has passed.
+    /// Notes that the facts have been published, which begins the [`EXIT_KEPT`] of removed containers.
+    pub(super) fn note_published(&mut self, now: Instant) {
+        self.removed.iter_mut().for_each(|(until, _)| *until = (*until).min(now + EXIT_KEPT));
+    }
+
+    /// Drops the facts of removed containers whose time has passed.
     pub(super) fn forget_removed(&mut self, now: Instant) {
         self.is_changed |= self.removed.extract_if(.., |(until, _)| *until <= now).count() > 0;
     }
@@ -590,7 +597,7 @@ impl ContainerRecord {
         let exit = container.last_exit?;
         (container.state, container.init_pid) = (ContainerState::Exited(exit.code), None);
         container.networks.values_mut().for_each(Vec::clear);
-        Some((self.died_at? + EXIT_KEPT, container))
+        Some((self.died_at? + EXIT_RECENT, container))
     }
 }
 

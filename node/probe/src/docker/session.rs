@@ -293,6 +293,7 @@ impl<'a> DaemonSession<'a> {
         }
         if self.probe.registry.is_changed() && now >= self.publish_at {
             let count = self.probe.publisher.facts(&mut self.probe.registry).await?;
+            self.probe.registry.note_published(Instant::now());
             let pace = PACE_PER_FACT * u32::try_from(count).unwrap_or(u32::MAX);
             let pace = if self.has_settled { pace } else { pace.max(FIRST_LIST_PATIENCE) };
             self.publish_at = now + pace.max(self.rest());

@@ -293,9 +293,12 @@ fn a_container_that_is_removed_at_its_exit_shows_this_exit_for_a_moment() {
     list(&mut registry, running(&["job"]), true);
     registry.take_run_event(&id("job"), Timestamp(2), RunEvent::Died(3), now);
     registry.apply(DockerEventAction::Remove(id("job")));
+    // A busy daemon can take seconds for the removal.
+    let now = now + 5 * EXIT_KEPT;
     registry.forget_removed(now);
     let facts: Vec<Fact> = registry.take_facts().into_values().collect();
     assert!(matches!(&facts[..], [Fact::Container(it)] if it.name == "job" && it.last_exit.is_some()), "{facts:?}");
-    registry.forget_removed(registry.forget_at().expect("a removed container"));
+    registry.note_published(now);
+    registry.forget_removed(now + EXIT_KEPT);
     assert!(registry.is_changed() && registry.take_facts().is_empty());
 }
