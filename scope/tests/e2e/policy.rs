@@ -51,13 +51,10 @@ const CONNECTIONS: [(&str, &str, u16, &str); 9] = [
     ("blocker", "db", 80, "mail/blocker -> mail/db 80"),
 ];
 
-/// What the policy removes.
+/// What the policy removes. `db` stays in both its networks, because its client `web` is in both.
 const SUGGESTIONS: &str = r#"services:
   admin:
     ports: !override ["127.0.0.1:8083:80/tcp"]
-  db:
-    networks:
-      default: !reset null
   job:
     ports: !override []
     expose: ["80/tcp"]
@@ -107,7 +104,7 @@ fn all_connections_of_a_stack_work_after_its_policies_are_applied() {
     stack.start(&settings);
     stack.connect_all();
     assert!(
-        !stack.connects("lan", "10.77.0.2", 8083) && !stack.connects("job", "db", 80),
+        !stack.connects("lan", "10.77.0.2", 8083) && !stack.connects("lan", "10.77.0.2", 80),
         "the policy removes nothing"
     );
 }
