@@ -60,6 +60,7 @@ impl FactRandomizer {
             | Fact::Namespace(_)
             | Fact::RemoteName(_)
             | Fact::Services(_)
+            | Fact::Symptom(_)
             | Fact::Summary(_)
             | Fact::Status(_)) => same,
         }

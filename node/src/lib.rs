@@ -14,6 +14,7 @@ pub mod doctor;
 mod exported_history;
 mod history_thread;
 mod hub;
+mod judge;
 mod membership;
 mod metrics;
 mod network;
@@ -218,10 +219,26 @@ async fn run_with_key(
         connections::AggregateChannels { cluster: cluster.clone(), names: names::ReceivedNames::default(), addresses };
     let (viewed_at, viewers) = watch::channel(None);
     let usage = connections::UsageQueue::default();
+    let stores = history_thread::stores(config, &peer);
     let mut threads = if let Some(config) = &config.probes {
-        let viewers = probe::Viewers::new(viewers);
-        let channels =
-            ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage: usage.clone(), viewers };
+        let (viewers, signals) = (probe::Viewers::new(viewers), probe::signals::SignalQueue::default());
+        let judge = judge::JudgeTask {
+            own: peer.clone(),
+            cluster: cluster.clone(),
+            signals: signals.clone(),
+            relations: stores.relations.clone(),
+            updates: updates.clone(),
+        };
+        tasks.spawn(stop.clone().run_until_cancelled_owned(judge.run()).map(|_| Ok(())));
+        let channels = ProbeChannels {
+            updates,
+            runtime_containers,
+            flows_to_mark,
+            aggregates,
+            usage: usage.clone(),
+            viewers,
+            signals,
+        };
         probes::start(config, listen, channels, &stop, &mut tasks).map_err(RunError::Thread)?
     } else {
         Vec::new()
@@ -236,7 +253,6 @@ async fn run_with_key(
         Some(containers) => start_demo(containers, peers, &stop, &mut tasks),
         None => (cluster, peers),
     };
-    let stores = history_thread::stores(config, &peer);
     let history = HistoryThread { stores: stores.clone(), cluster: cluster.clone(), usage };
     threads.extend(history.spawn(stop.clone()).map_err(RunError::Thread)?);
     let app = ui::App::new(this_peer, cluster, peers, registry, config.access.clone()).with_controls(controls);

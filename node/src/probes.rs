@@ -54,6 +54,7 @@ pub(crate) struct ProbeChannels {
     pub(crate) aggregates: connections::AggregateChannels,
     pub(crate) usage: connections::UsageQueue,
     pub(crate) viewers: probe::Viewers,
+    pub(crate) signals: probe::signals::SignalQueue,
 }
 
 /// Starts the configured probes. A probe that fails later does not end the peer.
@@ -63,7 +64,7 @@ pub(crate) struct ProbeChannels {
 pub(crate) fn start(
     config: &ProbeConfig,
     mesh_addresses: Vec<SocketAddr>,
-    ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage, viewers }: ProbeChannels,
+    ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage, viewers, signals: _signals }: ProbeChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> io::Result<Vec<thread::JoinHandle<()>>> {

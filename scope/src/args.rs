@@ -26,7 +26,7 @@ pub(crate) use launch::control::read_certificate;
 pub(crate) use launch::given::GivenFlags;
 pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
-pub(crate) use list::{EdgesArgs, Listed, PsArgs};
+pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs};
 pub(crate) use login::{LoginArgs, LoginCommand, NewLoginArgs, OpenArgs, RevokeArgs, TOKEN_DURATION};
 pub(crate) use map::MapArgs;
 pub(crate) use queries::{
@@ -119,6 +119,10 @@ pub(crate) enum CliCommand {
     /// Examples: `scope open db1 --key operator.key`; `scope open --service-token-file FILE --key operator.key` for the
     /// hosts of a hosted service.
     Open(Box<OpenArgs>),
+    /// List what is broken on all hosts, and why
+    ///
+    /// Each problem is one cause, with its evidence and the workloads that it affects. The worst one comes first.
+    Problems(ProblemsArgs),
     /// List containers, hosts, processes or images of all hosts
     ///
     /// Examples: `scope ps`; `scope ps --all nginx`; `scope ps processes port:5432`.

@@ -52,6 +52,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Doctor(launch) => return peer::doctor::doctor(&launch.with_implied_flags()),
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
+        CliCommand::Problems(wanted) => map::problems::problems(&wanted)?,
         CliCommand::Ps(wanted) => map::ps::ps(&wanted)?,
         CliCommand::Edges(wanted) => map::edges::edges(&wanted)?,
         CliCommand::Map(wanted) => return map::diagram::map(&wanted),

@@ -3,4 +3,5 @@
 pub(crate) mod diagram;
 pub(crate) mod edges;
 pub(crate) mod open;
+pub(crate) mod problems;
 pub(crate) mod ps;

@@ -46,6 +46,7 @@ pub mod demo;
 pub mod describe;
 pub mod export;
 pub mod model;
+pub mod problems;
 pub mod search;
 pub mod view;
 

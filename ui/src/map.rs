@@ -3,6 +3,7 @@
 pub(crate) mod diagram;
 mod documents;
 mod probes;
+mod problems;
 pub(crate) mod routes;
 mod screen;
 mod shown;

@@ -21,6 +21,7 @@ pub mod process;
 mod runtime_containers;
 pub mod schedule;
 pub mod secrets;
+pub mod signals;
 mod viewers;
 
 use std::collections::BTreeMap;
@@ -50,6 +51,8 @@ pub enum SourceId {
     Conntrack,
     /// Names of remote addresses.
     Names,
+    /// The judge, which turns the signals of the other sources into symptoms.
+    Symptoms,
     /// podman of the user with this id, without root permissions.
     UserPodman(u32),
     /// Docker of the user with this id, without root permissions.
@@ -92,6 +95,7 @@ impl fmt::Display for SourceId {
             Self::Ebpf => ProbeStatus::EBPF,
             Self::Conntrack => "conntrack",
             Self::Names => "names",
+            Self::Symptoms => "symptoms",
             Self::UserPodman(user) => return write!(f, "podman-{user}"),
             Self::UserDocker(user) => return write!(f, "docker-{user}"),
             Self::CriO => "cri-o",

@@ -31,6 +31,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
     let (_cluster, cluster) = watch::channel(Cluster::default());
     let addresses = watch::Sender::new(Arc::default());
     let channels = ProbeChannels {
+        signals: probe::signals::SignalQueue::default(),
         updates,
         runtime_containers: watch::Sender::default(),
         flows_to_mark: connections::FlowsToMark::default(),

@@ -65,3 +65,14 @@ pub(crate) struct EdgesArgs {
     #[command(flatten)]
     pub(crate) running: RunningPeerArgs,
 }
+
+/// Flags of `scope problems`.
+#[derive(Debug, Args)]
+pub(crate) struct ProblemsArgs {
+    /// Print the response of the API as a JSON document
+    #[arg(long)]
+    pub(crate) json: bool,
+
+    #[command(flatten)]
+    pub(crate) running: RunningPeerArgs,
+}

@@ -26,8 +26,8 @@ use tempfile::TempDir;
 use topology::demo::synthetic::SyntheticHost;
 use topology::model::codec;
 use topology::model::fact::{
-    ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, ProbeStatus, RemoteName, SourceState, SourceStatus,
-    UnixListener,
+    ContainerHealth, Fact, InterfaceAddress, Mount, Namespace, Party, ProbeStatus, RemoteName, SourceState,
+    SourceStatus, Symptom, SymptomKind, UnixListener,
 };
 use topology::model::metrics::MetricSummary;
 use topology::model::services::{RulePattern, ServiceRule};
@@ -218,6 +218,14 @@ fn sample() -> Vec<Fact> {
             address: UnixListener::address_of(7),
             path: "/run/db.sock".to_owned(),
             owner: topology::ProcessId { pid: 7, start: 70 },
+        }),
+        Fact::Symptom(Symptom {
+            serial: 1,
+            subject: Party::outside("shop/db".to_owned()),
+            kind: SymptomKind::Paused,
+            since: Timestamp(1),
+            is_in_use: true,
+            change: String::new(),
         }),
         Fact::Services(vec![ServiceRule {
             pattern: RulePattern::Suffix("example.org".to_owned()),

@@ -6,6 +6,7 @@
 //! separate blocks: see [`crate::model::metrics`]. Only a small summary of them is a fact.
 
 mod container;
+mod symptom;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -20,6 +21,7 @@ use crate::model::id::{ContainerId, ImageId, Netns, ProcessId, Timestamp};
 use crate::model::metrics::MetricSummary;
 use crate::model::services::{NAME_BYTES_MAX, ServiceRule};
 pub use container::{ContainerExit, ExitCause, NetworkSettings, ResourceLimits, SettingHashes};
+pub use symptom::{FailingEdge, Failure, Limit, Party, Symptom, SymptomKind};
 
 /// One fact about a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +48,8 @@ pub enum Fact {
     RemoteName(RemoteName),
     /// Rules by which the host's operator names services outside the cluster.
     Services(Vec<ServiceRule>),
+    /// A signal that the host has judged as bad.
+    Symptom(Symptom),
     /// CPU, memory and load of the machine.
     Summary(MetricSummary),
     /// State of the probe's sources.

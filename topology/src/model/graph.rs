@@ -10,7 +10,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::model::fact::{
-    Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName, UnixListener,
+    Container, Fact, Host, Image, Listener, ListenerKey, Namespace, ProbeStatus, Process, RemoteName, Symptom,
+    UnixListener,
 };
 use crate::model::id::{ContainerId, HostId, ImageId, Netns, ProcessId};
 use crate::model::key::FactKey;
@@ -60,6 +61,8 @@ pub struct HostGraph {
     pub names: FactMap<IpAddr, RemoteName>,
     /// Rules by which the host's operator names services outside the cluster.
     pub services: Arc<Vec<ServiceRule>>,
+    /// The signals that the host has judged as bad.
+    pub symptoms: FactMap<u32, Symptom>,
     /// State of the probe's sources.
     pub status: Arc<ProbeStatus>,
 }
@@ -110,6 +113,7 @@ impl HostGraph {
             namespaces: Arc::default(),
             names: Arc::default(),
             services: Arc::default(),
+            symptoms: Arc::default(),
             status: Arc::default(),
         }
     }
@@ -142,6 +146,7 @@ impl HostGraph {
             Fact::Process(it) => put(&mut self.processes, it.id, it),
             Fact::Listener(it) => put(&mut self.listeners, it.key, it),
             Fact::UnixListener(it) => put(&mut self.unix_listeners, it.address, it.bounded()),
+            Fact::Symptom(it) => put(&mut self.symptoms, it.serial, it),
             Fact::Flow(it) => {
                 flows.push((it.key, Some(it)));
                 false
@@ -166,6 +171,7 @@ impl HostGraph {
             FactKey::Process(id) => remove(&mut self.processes, id),
             FactKey::Listener(key) => remove(&mut self.listeners, key),
             FactKey::UnixListener(address) => remove(&mut self.unix_listeners, address),
+            FactKey::Symptom(serial) => remove(&mut self.symptoms, serial),
             FactKey::Flow(key) => {
                 flows.push((*key, None));
                 false

@@ -25,6 +25,8 @@ pub enum FactKey {
     UnixListener(IpAddr),
     /// A flow. Peers that do not know its protocol cannot parse the key, so they only relay the fact.
     Flow(FlowKey),
+    /// A symptom, by its serial number.
+    Symptom(u32),
     /// A network namespace.
     Namespace(Netns),
     /// DNS names of a remote address.
@@ -48,6 +50,7 @@ impl Fact {
             Self::Process(process) => FactKey::Process(process.id),
             Self::Listener(listener) => FactKey::Listener(listener.key),
             Self::UnixListener(listener) => FactKey::UnixListener(listener.address),
+            Self::Symptom(symptom) => FactKey::Symptom(symptom.serial),
             Self::Flow(flow) => FactKey::Flow(flow.key),
             Self::Namespace(namespace) => FactKey::Namespace(namespace.netns),
             Self::RemoteName(name) => FactKey::RemoteName(name.address),
@@ -66,6 +69,7 @@ impl fmt::Display for FactKey {
             Self::Services => f.write_str("services"),
             Self::Namespace(netns) => write!(f, "netns/{}", netns.0),
             Self::RemoteName(address) => write!(f, "name/{address}"),
+            Self::Symptom(serial) => write!(f, "symptom/{serial}"),
             Self::UnixListener(address) => write!(f, "unix/{address}"),
             Self::Container(id) => write!(f, "container/{id}"),
             Self::Image(id) => write!(f, "image/{id}"),
@@ -112,6 +116,7 @@ fn parse(text: &str) -> Option<FactKey> {
         "services" if text == "services" => FactKey::Services,
         "netns" => FactKey::Namespace(Netns(rest.parse().ok()?)),
         "name" => FactKey::RemoteName(rest.parse().ok()?),
+        "symptom" => FactKey::Symptom(rest.parse().ok()?),
         "unix" => FactKey::UnixListener(rest.parse().ok()?),
         "container" => FactKey::Container(ContainerId::new(rest).ok()?),
         "image" => FactKey::Image(ImageId::new(rest).ok()?),
@@ -196,6 +201,7 @@ mod tests {
             "flow/net.4026532000/incoming/udp/10.0.0.2/53",
             "flow/4711.88301/outgoing/unix/febf::7/0",
             "unix/febf::7",
+            "symptom/3",
             "netns/4026532000",
             "name/2606:2800:220:1::",
             "services",

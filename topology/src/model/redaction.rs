@@ -29,11 +29,14 @@ impl Redaction {
             Fact::Container(container) => self.redact_container(container),
             Fact::Image(image) => self.redact_image(image),
             Fact::Process(process) => self.redact_process(process),
+            // A change can name variables.
+            Fact::Symptom(symptom) if self.env => symptom.change.clear(),
             // These facts come from the kernel, from DNS and from the settings of a peer.
             Fact::Host(_)
             | Fact::Listener(_)
             | Fact::UnixListener(_)
             | Fact::Flow(_)
+            | Fact::Symptom(_)
             | Fact::Namespace(_)
             | Fact::RemoteName(_)
             | Fact::Services(_)

@@ -235,6 +235,7 @@ pub(crate) fn afresh(cluster: &Cluster) -> Cluster {
             .chain(graph.processes.values().map(|it| Fact::Process((**it).clone())))
             .chain(graph.listeners.values().map(|it| Fact::Listener((**it).clone())))
             .chain(graph.unix_listeners.values().map(|it| Fact::UnixListener((**it).clone())))
+            .chain(graph.symptoms.values().map(|it| Fact::Symptom((**it).clone())))
             .chain(graph.flows.values().cloned().map(Fact::Flow))
             .chain(graph.namespaces.values().map(|it| Fact::Namespace((**it).clone())))
             .chain(graph.names.values().map(|it| Fact::RemoteName((**it).clone())))

@@ -118,3 +118,10 @@ pub struct Nodes<N = BTreeMap<NodeId, Summary>> {
 
 /// The header of a diagram that has the number of its nodes.
 pub const DIAGRAM_NODES_HEADER: &str = "x-scope-nodes";
+
+/// The response of `/api/problems`.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Problems {
+    /// The worst one is first.
+    pub problems: Vec<topology::problems::Problem>,
+}

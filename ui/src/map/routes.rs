@@ -7,7 +7,7 @@ use tower_http::compression::CompressionLayer;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
-use super::{MapApi, diagram, documents, probes, screen, streams, unwatched};
+use super::{MapApi, diagram, documents, probes, problems, screen, streams, unwatched};
 use crate::http::error::missing;
 use crate::server::response_limit::limited;
 
@@ -22,6 +22,7 @@ pub(crate) fn routes(api: &Arc<MapApi>) -> OpenApiRouter {
         .routes(routes!(documents::search))
         .routes(routes!(documents::search_fields))
         .routes(routes!(documents::containers))
+        .routes(routes!(problems::problems))
         .routes(routes!(diagram::svg))
         .routes(routes!(diagram::mermaid))
         .routes(routes!(diagram::d2))

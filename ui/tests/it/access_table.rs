@@ -69,7 +69,7 @@ const fn post(path: &'static str) -> Row {
     row("POST", path, Kind::Plain)
 }
 
-const ROWS: [Row; 88] = [
+const ROWS: [Row; 89] = [
     get("/"),
     get("/healthz"),
     get("/metrics"),
@@ -85,6 +85,7 @@ const ROWS: [Row; 88] = [
     get("/api/search/{t}"),
     get("/api/search/{t}/fields"),
     get("/api/containers"),
+    get("/api/problems"),
     get("/api/map.svg"),
     get("/api/map.mmd"),
     get("/api/map.d2"),

@@ -20,7 +20,7 @@ const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 async fn every_route_responds() {
     let served = Served::start().await;
     let web = format!("/api/topology/containers/{}%3B%3Ccontainer%3E", id('b'));
-    let cases: [(&str, &str, u16, &str); 37] = [
+    let cases: [(&str, &str, u16, &str); 38] = [
         ("GET", "/api", 200, JSON),
         ("GET", "/api/topology", 200, JSON),
         ("HEAD", "/api/topology", 200, JSON),
@@ -32,6 +32,7 @@ async fn every_route_responds() {
         ("GET", "/api/search/containers", 200, JSON),
         ("GET", "/api/search/containers/fields", 200, JSON),
         ("GET", "/api/containers?name=web", 200, JSON),
+        ("GET", "/api/problems", 200, JSON),
         ("GET", "/api/screen?hosts=x,,%20", 200, JSON),
         ("GET", "/api/report", 200, JSON),
         ("GET", "/api/sharing", 200, JSON),

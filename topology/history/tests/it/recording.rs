@@ -164,6 +164,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
         namespaces,
         names,
         unix_listeners,
+        symptoms,
         services,
         status,
     } = graph;
@@ -174,6 +175,7 @@ fn facts(graph: &HostGraph) -> Vec<Fact> {
     facts.extend(processes.values().map(|it| Fact::Process((**it).clone())));
     facts.extend(listeners.values().map(|it| Fact::Listener((**it).clone())));
     facts.extend(unix_listeners.values().map(|it| Fact::UnixListener((**it).clone())));
+    facts.extend(symptoms.values().map(|it| Fact::Symptom((**it).clone())));
     facts.extend(flows.values().cloned().map(Fact::Flow));
     facts.extend(namespaces.values().map(|it| Fact::Namespace((**it).clone())));
     facts.extend(names.values().map(|it| Fact::RemoteName((**it).clone())));

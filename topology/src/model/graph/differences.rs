@@ -20,6 +20,7 @@ impl HostGraph {
         compare_maps(&earlier.processes, &self.processes, |id| keys.push(FactKey::Process(*id)));
         compare_maps(&earlier.listeners, &self.listeners, |key| keys.push(FactKey::Listener(*key)));
         compare_maps(&earlier.unix_listeners, &self.unix_listeners, |at| keys.push(FactKey::UnixListener(*at)));
+        compare_maps(&earlier.symptoms, &self.symptoms, |serial| keys.push(FactKey::Symptom(*serial)));
         compare_maps(&earlier.namespaces, &self.namespaces, |netns| keys.push(FactKey::Namespace(*netns)));
         compare_maps(&earlier.names, &self.names, |address| keys.push(FactKey::RemoteName(*address)));
         if !self.flows.is_shared_with(&earlier.flows) {
@@ -44,6 +45,7 @@ impl HostGraph {
             FactKey::Process(id) => copy(&self.processes, id).map(Fact::Process),
             FactKey::Listener(key) => copy(&self.listeners, key).map(Fact::Listener),
             FactKey::UnixListener(address) => copy(&self.unix_listeners, address).map(Fact::UnixListener),
+            FactKey::Symptom(serial) => copy(&self.symptoms, serial).map(Fact::Symptom),
             FactKey::Namespace(netns) => copy(&self.namespaces, netns).map(Fact::Namespace),
             FactKey::RemoteName(address) => copy(&self.names, address).map(Fact::RemoteName),
             FactKey::Flow(key) => self.flows.get(key).cloned().map(Fact::Flow),

@@ -1,0 +1,97 @@
+//! Signals: numbers and states that the probes measure all the time, so that the host can judge them. They never leave the host. A
+//! signal that stays bad becomes a [symptom](topology::model::fact::Symptom).
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use topology::model::fact::{Failure, FlowOwner, Limit};
+use topology::{ContainerId, Netns, ProcessId};
+
+/// Maximum number of signals that wait for the judge, which takes them every two seconds.
+const SIGNALS_MAX: usize = 8192;
+
+/// One measurement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Signal {
+    /// Attempts of a client since the last signal. A probe reports successes only for destinations that have recently failed.
+    Attempts {
+        /// The client. A look-up has only a namespace.
+        client: FlowOwner,
+        /// Its network namespace.
+        netns: Netns,
+        /// What it has tried to reach.
+        destination: Destination,
+        /// `None` if the attempts have succeeded.
+        failure: Option<Failure>,
+        /// Their number, at least 1.
+        count: u64,
+    },
+    /// The usage of a limit. A probe repeats it every 5 seconds while at least half of the limit is used, or a period is throttled.
+    Usage {
+        /// Who has the limit.
+        holder: Holder,
+        /// The kind of limit.
+        limit: Limit,
+        /// The volume or mount point of a file system, the port of an accept queue, or the program with the open files. Otherwise empty.
+        object: String,
+        /// The used part, from 0 to 100. For [`Limit::Cpu`], this is the part of the recent periods that were throttled.
+        percent: u8,
+        /// The value of the limit, in its unit.
+        max: u64,
+    },
+    /// A signal such as `SIGSTOP` has stopped this process, which listens or is the first one of its container. A probe repeats this
+    /// at least every 5 seconds.
+    Frozen(ProcessId),
+}
+
+/// What a client tries to reach.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Destination {
+    /// A TCP server, at the address that the client has dialled. An IPv4 address is never mapped into IPv6.
+    Address(SocketAddr),
+    /// A DNS name in lower case, as the program has asked for it: without a final dot, and without a suffix of the search list.
+    Name(String),
+}
+
+/// Who has a limit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Holder {
+    /// The host itself.
+    Host,
+    /// A container, or a service of systemd.
+    Container(ContainerId),
+    /// A process.
+    Process(ProcessId),
+}
+
+/// Carries the signals of all probes to the judge. A clone is the same queue.
+#[derive(Clone, Debug, Default)]
+pub struct SignalQueue(Arc<Mutex<Waiting>>);
+
+#[derive(Debug, Default)]
+struct Waiting {
+    signals: Vec<Signal>,
+    dropped: u64,
+}
+
+impl SignalQueue {
+    /// Adds signals. Those beyond the limit of the queue are dropped and counted.
+    pub fn send(&self, signals: impl IntoIterator<Item = Signal>) {
+        let mut waiting = self.0.lock();
+        for signal in signals {
+            if waiting.signals.len() < SIGNALS_MAX {
+                waiting.signals.push(signal);
+            } else {
+                waiting.dropped += 1;
+            }
+        }
+    }
+
+    /// The signals since the last call, and the number of dropped ones.
+    #[must_use]
+    pub fn take(&self) -> (Vec<Signal>, u64) {
+        let Waiting { signals, dropped } = std::mem::take(&mut *self.0.lock());
+        (signals, dropped)
+    }
+}

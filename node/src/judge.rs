@@ -1,0 +1,202 @@
+//! The judge watches the signals of this host, also while nobody looks. It publishes a symptom while a signal stays bad.
+//!
+//! ```text
+//! own edges ──▶ past use ──┬──▶ failing edges ─┐
+//! signals of the probes ───┤                   ├──▶ symptoms ──▶ hub
+//! facts of the containers ─┴──▶ conditions ────┘
+//! ```
+//!
+//! Only this file reads a clock. A signal must be bad for [`SUSTAINED`] before it can be critical, so a redeployment causes no alarm.
+
+mod conditions;
+mod failing_edges;
+mod past_use;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use history::relations::{Change, ChangeKind, Relations};
+use probe::schedule::read_clocks;
+use probe::signals::{Signal, SignalQueue};
+use probe::{ProbeUpdate, SourceId, UpdateSender};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+use topology::model::fact::{Fact, Party, SourceState, SourceStatus, Symptom, SymptomKind};
+use topology::{Cluster, FactKey, HostId, Timestamp};
+
+use conditions::Conditions;
+use failing_edges::FailingEdges;
+use past_use::PastUse;
+
+/// Time between two rounds.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// Half a minute, and the inaccuracy of two rounds.
+const SUSTAINED: Duration = Duration::from_secs(34);
+
+/// A use or a change of a workload matters for a symptom that begins within this time.
+const RECENT: Duration = Duration::from_secs(15 * 60);
+
+/// For this time after a limit was reached, the status says so.
+const LOSS_REPORTED: Duration = Duration::from_secs(60);
+
+/// Maximum number of workloads whose last change is remembered.
+const CHANGES_MAX: usize = 4096;
+
+/// Connects the judge with the peer.
+pub(crate) struct JudgeTask {
+    pub(crate) own: HostId,
+    pub(crate) cluster: watch::Receiver<Cluster>,
+    pub(crate) signals: SignalQueue,
+    /// Without this table, symptoms name no changes.
+    pub(crate) relations: Option<Arc<Relations>>,
+    pub(crate) updates: UpdateSender,
+}
+
+impl JudgeTask {
+    /// Runs until the hub has ended.
+    pub(crate) async fn run(self) {
+        let (start, mut judge, mut position) = (Instant::now(), Judge::new(self.own), None);
+        let (mut published, mut status) = (BTreeMap::new(), None);
+        loop {
+            let now = Moment { uptime: start.elapsed(), at: read_clocks().at };
+            if let Some(relations) = self.relations.clone() {
+                // A query can hold the table for a while.
+                let recent =
+                    tokio::task::spawn_blocking(move || relations.changes_after(position)).await.unwrap_or_default();
+                position = Some(recent.position);
+                recent.changes.iter().for_each(|change| judge.note_change(change, now.uptime));
+            }
+            let (cluster, (signals, dropped)) = (self.cluster.borrow().clone(), self.signals.take());
+            judge.lost_at = (dropped > 0).then_some(now.uptime).or(judge.lost_at);
+            let symptoms = judge.round(now, &cluster, signals).into_iter().map(Fact::Symptom);
+            let facts: BTreeMap<FactKey, Fact> = symptoms.map(|fact| (fact.key(), fact)).collect();
+            let mut updates = Vec::new();
+            if facts != published {
+                published = facts.clone();
+                updates.push(ProbeUpdate::Facts(SourceId::Symptoms, facts));
+            }
+            if status.replace(judge.status(now.uptime)) != status {
+                updates.push(ProbeUpdate::Status(SourceId::Symptoms, judge.status(now.uptime)));
+            }
+            for update in updates {
+                if self.updates.send(update).await.is_err() {
+                    return;
+                }
+            }
+            sleep(INTERVAL).await;
+        }
+    }
+}
+
+/// One time by two clocks.
+#[derive(Clone, Copy, Debug)]
+struct Moment {
+    /// Since the start of the judge. All decisions use this clock, because it never jumps.
+    uptime: Duration,
+    at: Timestamp,
+}
+
+/// A signal that has been bad for long enough.
+#[derive(Debug)]
+struct Verdict {
+    subject: Party,
+    kind: SymptomKind,
+    since: Moment,
+    /// Identifies it while it lasts.
+    serial: u32,
+}
+
+/// Gives serial numbers.
+#[derive(Debug, Default)]
+struct Serials(u32);
+
+impl Serials {
+    fn next(&mut self) -> u32 {
+        self.0 = self.0.wrapping_add(1);
+        self.0
+    }
+}
+
+struct Judge {
+    own: HostId,
+    past: PastUse,
+    failing: FailingEdges,
+    conditions: Conditions,
+    serials: Serials,
+    /// The last change of each workload, with its time.
+    changes: HashMap<String, (Duration, String)>,
+    /// The symptoms of the last round, by their serial numbers.
+    symptoms: BTreeMap<u32, Symptom>,
+    /// When a signal or a symptom was last left out.
+    lost_at: Option<Duration>,
+}
+
+impl Judge {
+    fn new(own: HostId) -> Self {
+        let (past, failing, conditions, serials, changes, symptoms) = Default::default();
+        Self { own, past, failing, conditions, serials, changes, symptoms, lost_at: None }
+    }
+
+    fn note_change(&mut self, Change { kind, subject, detail, .. }: &Change, now: Duration) {
+        let verb = match kind {
+            ChangeKind::ContainerReplaced => "replaced",
+            ChangeKind::ContainerUpdated => "updated",
+            _ => return,
+        };
+        self.changes.retain(|_, (at, _)| now.saturating_sub(*at) <= RECENT);
+        if self.changes.len() < CHANGES_MAX {
+            let name =
+                if subject.project.is_empty() { format!("{}/{subject}", subject.host) } else { subject.to_string() };
+            self.changes.insert(name, (now, format!("{verb}: {detail}")));
+        }
+    }
+
+    /// Takes the signals since the last round. Returns all symptoms.
+    fn round(&mut self, now: Moment, cluster: &Cluster, signals: Vec<Signal>) -> Vec<Symptom> {
+        let Some(host) = cluster.host(&self.own) else { return Vec::new() };
+        self.past.follow(cluster, host, now.uptime);
+        let (attempts, others): (Vec<_>, Vec<_>) =
+            signals.into_iter().partition(|it| matches!(it, Signal::Attempts { .. }));
+        let mut verdicts = self.conditions.round(now, &host.graph, others, &mut self.serials);
+        verdicts.extend(self.failing.round(now, (cluster, &host.graph), attempts, &self.past, &mut self.serials));
+
+        let mut symptoms: Vec<Symptom> = verdicts.into_iter().map(|verdict| self.symptom(verdict)).collect();
+        // If there are too many, those that cannot be critical are left out first.
+        symptoms.sort_by_key(|symptom| match &symptom.kind {
+            SymptomKind::Failing(edge) => (!edge.has_worked && edge.lost.is_empty(), symptom.serial),
+            _ => (!symptom.is_in_use, symptom.serial),
+        });
+        self.lost_at = (symptoms.len() > Symptom::PER_HOST_MAX).then_some(now.uptime).or(self.lost_at);
+        symptoms.truncate(Symptom::PER_HOST_MAX);
+        self.symptoms = symptoms.iter().map(|symptom| (symptom.serial, symptom.clone())).collect();
+        symptoms
+    }
+
+    /// A symptom keeps the use and the change that it has found once.
+    fn symptom(&self, Verdict { subject, kind, since, serial }: Verdict) -> Symptom {
+        let old = self.symptoms.get(&serial);
+        let is_recent = |at: Duration| since.uptime.saturating_sub(at) <= RECENT;
+        let change =
+            self.changes.get(&subject.name).filter(|(at, _)| is_recent(*at) && *at <= since.uptime + SUSTAINED);
+        Symptom {
+            is_in_use: old.is_some_and(|old| old.is_in_use) || self.past.last_served(&subject).is_some_and(is_recent),
+            change: change.map(|(_, text)| text).or(old.map(|old| &old.change)).cloned().unwrap_or_default(),
+            serial,
+            subject,
+            kind,
+            since: since.at,
+        }
+    }
+
+    fn status(&self, now: Duration) -> SourceStatus {
+        let (state, reason) = match self.lost_at.filter(|at| now.saturating_sub(*at) <= LOSS_REPORTED) {
+            Some(_) => (SourceState::Degraded, "too many failures at once: some problems of this host may be missing"),
+            None => (SourceState::Ok, ""),
+        };
+        SourceStatus { state, mode: "signals".to_owned(), reason: reason.to_owned() }
+    }
+}

@@ -1,0 +1,211 @@
+//! Judges the states of containers and the usage of limits.
+//!
+//! A *condition* begins when a signal is bad, and becomes a symptom when the signal has stayed bad for a time. A symptom ends when its
+//! signal has not been bad for a while. So a value that swings around a threshold causes one symptom.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use probe::signals::{Holder, Signal};
+use topology::Timestamp;
+use topology::model::fact::{Container, ContainerExit, ContainerHealth, ContainerState, Limit, Party, SymptomKind};
+use topology::model::graph::HostGraph;
+use topology::model::workload::{Workload, service_name};
+
+use super::{Moment, RECENT, SUSTAINED, Serials, Verdict};
+
+/// Time for which a state must last. Such a symptom is never critical by itself.
+const STATE_HOLD: Duration = Duration::from_secs(6);
+
+/// A measured condition ends after this time without a bad sample. The probes take one every 5 seconds.
+const SAMPLE_GRACE: Duration = Duration::from_secs(16);
+
+/// Number of crashes that make a loop.
+const CRASHES_MIN: usize = 3;
+
+/// A crash loop ends when the workload has run for this time.
+const STABLE: Duration = Duration::from_secs(60);
+
+/// Maximum number of conditions.
+const CONDITIONS_MAX: usize = 4096;
+
+/// The usage in percent from which a limit is exhausted, and below which it is not exhausted any more.
+fn thresholds(limit: Limit) -> (u8, u8) {
+    match limit {
+        Limit::Cpu => (51, 25),
+        Limit::Space | Limit::Inodes => (98, 95),
+        Limit::Memory | Limit::Conntrack => (95, 90),
+        Limit::Pids | Limit::OpenFiles | Limit::AcceptQueue => (90, 80),
+    }
+}
+
+/// Tells the conditions of one subject apart.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Topic {
+    Limit(Limit, String),
+    Frozen,
+    State(&'static str),
+}
+
+#[derive(Debug)]
+struct Condition {
+    subject: Party,
+    kind: SymptomKind,
+    since: Moment,
+    bad_at: Duration,
+    /// `None` until it is a symptom.
+    serial: Option<u32>,
+}
+
+/// The crashes of a workload without a stable run between them.
+#[derive(Debug)]
+struct Crashes {
+    first: (Moment, ContainerExit),
+    /// The time of the newest exit, and when the judge has seen it.
+    newest: (Timestamp, Duration),
+    count: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Conditions {
+    conditions: BTreeMap<(Party, Topic), Condition>,
+    /// By the name of the workload.
+    crashes: HashMap<String, Crashes>,
+}
+
+impl Conditions {
+    pub(super) fn round(
+        &mut self,
+        now: Moment,
+        graph: &HostGraph,
+        signals: Vec<Signal>,
+        serials: &mut Serials,
+    ) -> Vec<Verdict> {
+        signals.into_iter().for_each(|signal| self.take_signal(signal, graph, now));
+        self.take_states(graph, now);
+        self.conditions.retain(|(_, topic), it| match topic {
+            Topic::State(_) => it.bad_at == now.uptime,
+            Topic::Limit(..) | Topic::Frozen => now.uptime - it.bad_at <= SAMPLE_GRACE,
+        });
+        let verdict = |((_, topic), it): (&(Party, Topic), &mut Condition)| {
+            let hold = if matches!(topic, Topic::Limit(..)) { SUSTAINED } else { STATE_HOLD };
+            let serial =
+                (it.bad_at - it.since.uptime >= hold).then(|| *it.serial.get_or_insert_with(|| serials.next()))?;
+            Some(Verdict { subject: it.subject.clone(), kind: it.kind.clone(), since: it.since, serial })
+        };
+        self.conditions.iter_mut().filter_map(verdict).collect()
+    }
+
+    /// Notes that a signal is bad. `key` identifies the subject while the condition lasts.
+    fn note(&mut self, key: (Party, Topic), subject: Party, kind: SymptomKind, since: Moment, now: Moment) {
+        if self.conditions.len() < CONDITIONS_MAX || self.conditions.contains_key(&key) {
+            let serial = self.conditions.get(&key).and_then(|old| old.serial);
+            let since = self.conditions.get(&key).map_or(since, |old| old.since);
+            self.conditions.insert(key, Condition { subject, kind, since, bad_at: now.uptime, serial });
+        }
+    }
+
+    fn take_signal(&mut self, signal: Signal, graph: &HostGraph, now: Moment) {
+        match signal {
+            Signal::Usage { holder, limit, object, percent, max } => {
+                let Some(subject) = party(graph, &holder) else { return };
+                let key = (subject.clone(), Topic::Limit(limit, object.clone()));
+                let (begin, end) = thresholds(limit);
+                let is_symptom = self.conditions.get(&key).is_some_and(|it| it.serial.is_some());
+                if percent >= if is_symptom { end } else { begin } {
+                    self.note(key, subject, SymptomKind::Exhausted { limit, object, max }, now, now);
+                } else if !is_symptom
+                    && percent < end
+                    && self.conditions.get(&key).is_some_and(|it| it.bad_at < now.uptime)
+                {
+                    self.conditions.remove(&key);
+                }
+            }
+            Signal::Frozen(process) => {
+                if let Some(subject) = party(graph, &Holder::Process(process)) {
+                    self.note((subject.clone(), Topic::Frozen), subject, SymptomKind::Frozen, now, now);
+                }
+            }
+            Signal::Attempts { .. } => {}
+        }
+    }
+
+    fn take_states(&mut self, graph: &HostGraph, now: Moment) {
+        let mut looping = Vec::new();
+        for container in graph.containers.values() {
+            let crash = recent_crash(container, now.at);
+            let state = match (container.state, container.health) {
+                (ContainerState::Paused, _) => Some(("paused", SymptomKind::Paused)),
+                (ContainerState::Running, Some(ContainerHealth::Unhealthy)) => {
+                    Some(("unhealthy", SymptomKind::Unhealthy))
+                }
+                (ContainerState::Running, _) => None,
+                _ => crash
+                    .filter(|exit| !has_successor(graph, container, *exit))
+                    .map(|it| ("crashed", SymptomKind::Crashed(it))),
+            };
+            if state.is_none() && crash.is_none() {
+                continue;
+            }
+            let subject = Party::of_container(graph, container);
+            let is_down = matches!(state, Some((_, SymptomKind::Crashed(_))));
+            if let Some((topic, kind)) = state {
+                self.note((subject.clone(), Topic::State(topic)), subject.clone(), kind, now, now);
+            }
+            if let Some(exit) = crash {
+                self.count_crash(&subject.name, exit, now);
+                looping.push((subject, is_down));
+            }
+        }
+        let is_current = |name: &str, crashes: &Crashes| {
+            now.uptime - crashes.newest.1 <= STABLE || looping.iter().any(|(it, is_down)| *is_down && it.name == name)
+        };
+        self.crashes.retain(|name, crashes| is_current(name, crashes));
+        for (subject, _) in looping {
+            let Some(&Crashes { first: (since, exit), newest: (_, crashed_at), count }) =
+                self.crashes.get(&subject.name)
+            else {
+                continue;
+            };
+            if count >= CRASHES_MIN && crashed_at - since.uptime >= SUSTAINED {
+                // Kubernetes and Swarm create a new container for each restart.
+                let key = (Party { container: None, ..subject.clone() }, Topic::State("crash loop"));
+                self.note(key, subject, SymptomKind::CrashLoop(exit), since, now);
+            }
+        }
+    }
+
+    fn count_crash(&mut self, workload: &str, exit: ContainerExit, now: Moment) {
+        let newest = (exit.at, now.uptime);
+        match self.crashes.get_mut(workload) {
+            Some(crashes) if exit.at > crashes.newest.0 => {
+                (crashes.newest, crashes.count) = (newest, crashes.count + 1);
+            }
+            None if exit.at.seconds_until(now.at) < STABLE.as_secs() => {
+                self.crashes.insert(workload.to_owned(), Crashes { first: (now, exit), newest, count: 1 });
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The last exit of a container, if it is a recent failure. A one-off container has a person who sees its exit code.
+fn recent_crash(container: &Container, now: Timestamp) -> Option<ContainerExit> {
+    let exit =
+        container.last_exit.filter(|exit| exit.is_failure() && exit.at.seconds_until(now) <= RECENT.as_secs())?;
+    let name = Workload::of(container).name;
+    (service_name(&name) == name).then_some(exit)
+}
+
+/// Whether another container of the same workload has been created since an exit.
+fn has_successor(graph: &HostGraph, container: &Container, exit: ContainerExit) -> bool {
+    graph.containers.values().any(|other| other.created_at > exit.at && Workload::of(other) == Workload::of(container))
+}
+
+fn party(graph: &HostGraph, holder: &Holder) -> Option<Party> {
+    match holder {
+        Holder::Host => Some(Party::of_host(graph)),
+        Holder::Container(id) => Some(Party::of_container(graph, graph.containers.get(id)?)),
+        Holder::Process(id) => Some(Party::of_process(graph, graph.processes.get(id)?)),
+    }
+}

@@ -1,0 +1,247 @@
+//! Finds the destinations at which a client keeps failing.
+//!
+//! A *streak* begins with a failure, and ends when the attempts succeed or stop. It becomes a symptom when its failures span
+//! [`SUSTAINED`]. The key of a streak is the workload of the client, so the streak survives a restart or a replacement of the client.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use probe::signals::{Destination, Signal};
+use topology::model::fact::{Container, FailingEdge, Failure, FlowOwner, Party, SymptomKind};
+use topology::model::graph::HostGraph;
+use topology::model::workload::Workload;
+use topology::{Cluster, Netns};
+
+use super::past_use::{self, OWN_PROGRAM, PastUse};
+use super::{Moment, SUSTAINED, Serials, Verdict};
+
+/// Maximum number of streaks of a client towards addresses that have not worked, and names. A port scan fills only these.
+const UNKNOWN_PER_CLIENT_MAX: usize = 32;
+
+/// Maximum number of streaks.
+const STREAKS_MAX: usize = 2048;
+
+/// Number of rounds with failures that a symptom needs.
+const ROUNDS_MIN: u32 = 3;
+
+/// A streak ends after a success, if no failure follows for this time.
+const RECOVERY: Duration = Duration::from_secs(8);
+
+/// Without a success, a streak ends after three of its longest pauses, but within these times. Clients retry with a backoff.
+const SILENCE: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(15 * 60)];
+
+/// The assumed pause of a client that has failed in one round only.
+const FIRST_PAUSE: Duration = Duration::from_secs(60);
+
+/// A streak ends if there are more than this many successes for each failure.
+const SUCCESSES_PER_FAILURE_MAX: f64 = 4.0;
+
+/// The weight of older attempts in this ratio shrinks by this factor in each round.
+const DECAY: f64 = 0.9;
+
+#[derive(Debug)]
+struct Streak {
+    client: Party,
+    netns: Netns,
+    failure: Failure,
+    since: Moment,
+    failed_at: Duration,
+    longest_pause: Option<Duration>,
+    rounds: u32,
+    has_succeeded_since: bool,
+    /// Recent failures and successes, see [`DECAY`].
+    counts: [f64; 2],
+    /// The serial number and the content of its symptom.
+    verdict: Option<(u32, FailingEdge)>,
+}
+
+/// The streaks, by the name of the client and the destination.
+#[derive(Debug, Default)]
+pub(super) struct FailingEdges(BTreeMap<String, BTreeMap<Destination, Streak>>);
+
+impl FailingEdges {
+    pub(super) fn round(
+        &mut self,
+        now: Moment,
+        (cluster, graph): (&Cluster, &HostGraph),
+        attempts: Vec<Signal>,
+        past: &PastUse,
+        serials: &mut Serials,
+    ) -> Vec<Verdict> {
+        self.take(now, graph, attempts, past);
+        let mut verdicts = Vec::new();
+        for streaks in self.0.values_mut() {
+            streaks.retain(|destination, streak| streak.goes_on(destination, now.uptime, past));
+            for (destination, streak) in streaks {
+                if streak.verdict.is_none() && streak.is_sustained() {
+                    streak.verdict = Some((serials.next(), streak.edge(destination, cluster, graph, past)));
+                }
+                let Some((serial, edge)) = &streak.verdict else { continue };
+                let kind = SymptomKind::Failing(Box::new(edge.clone()));
+                verdicts.push(Verdict { subject: streak.client.clone(), kind, since: streak.since, serial: *serial });
+            }
+        }
+        self.0.retain(|_, streaks| !streaks.is_empty());
+        verdicts
+    }
+
+    fn take(&mut self, now: Moment, graph: &HostGraph, attempts: Vec<Signal>, past: &PastUse) {
+        let mut room = STREAKS_MAX.saturating_sub(self.0.values().map(BTreeMap::len).sum());
+        let mut clients = BTreeMap::new();
+        for signal in attempts {
+            let Signal::Attempts { client, netns, destination, failure, count } = signal else { continue };
+            let Some(client) = clients.entry(client).or_insert_with(|| party(graph, client, netns)) else { continue };
+            let streaks = self.0.entry(client.name.clone()).or_default();
+            if let Some(streak) = streaks.get_mut(&destination) {
+                streak.add(client, failure, count, now.uptime);
+            } else if let Some(failure) = failure.filter(|_| room > 0) {
+                let has_worked = match &destination {
+                    Destination::Address(address) => {
+                        past.server_at(&past_use::dialled(graph, client, netns, *address)).is_some()
+                    }
+                    Destination::Name(_) => false,
+                };
+                if !has_worked && streaks.len() >= UNKNOWN_PER_CLIENT_MAX {
+                    // The streaks of a scan have one round each, and give way to later ones.
+                    let single = streaks.iter().filter(|(_, it)| it.rounds == 1 && it.failed_at < now.uptime);
+                    let Some(oldest) = single.min_by_key(|(_, it)| it.failed_at).map(|(key, _)| key.clone()) else {
+                        continue;
+                    };
+                    streaks.remove(&oldest);
+                    room += 1;
+                }
+                streaks.insert(destination, Streak::new(client.clone(), netns, failure, count, now));
+                room -= 1;
+            }
+        }
+    }
+}
+
+impl Streak {
+    fn new(client: Party, netns: Netns, failure: Failure, count: u64, now: Moment) -> Self {
+        Self {
+            client,
+            netns,
+            failure,
+            since: now,
+            failed_at: now.uptime,
+            longest_pause: None,
+            rounds: 1,
+            has_succeeded_since: false,
+            counts: [count as f64, 0.0],
+            verdict: None,
+        }
+    }
+
+    fn add(&mut self, client: &Party, failure: Option<Failure>, count: u64, now: Duration) {
+        self.counts[usize::from(failure.is_none())] += count as f64;
+        self.has_succeeded_since = failure.is_none();
+        let Some(failure) = failure else { return };
+        if now > self.failed_at {
+            self.longest_pause = self.longest_pause.max(Some(now - self.failed_at));
+            (self.failed_at, self.rounds) = (now, self.rounds.saturating_add(1));
+        }
+        // A symptom keeps its first form. Otherwise it would change with each replica that fails.
+        if self.verdict.is_none() {
+            (self.client, self.failure) = (client.clone(), failure);
+        }
+    }
+
+    fn is_sustained(&self) -> bool {
+        self.rounds >= ROUNDS_MIN && self.failed_at - self.since.uptime >= SUSTAINED
+    }
+
+    /// Ends a round. Returns whether the streak goes on.
+    fn goes_on(&mut self, destination: &Destination, now: Duration, past: &PastUse) -> bool {
+        let silence = now.saturating_sub(self.failed_at);
+        let silence_max = (3 * self.longest_pause.unwrap_or(FIRST_PAUSE)).clamp(SILENCE[0], SILENCE[1]);
+        let [failures, successes] = self.counts;
+        self.counts = self.counts.map(|count| count * DECAY);
+        let uses_now = |is_wanted: &dyn Fn(SocketAddr, &Party) -> bool| {
+            past.used_by(&self.client.name).any(|(address, server, at)| at == now && is_wanted(address, server))
+        };
+        let has_other_way = || match destination {
+            // The client falls back from IPv6 to IPv4, or the other way round.
+            Destination::Address(failing) => {
+                self.is_sustained()
+                    && uses_now(&|other, _| other.port() == failing.port() && other.is_ipv4() != failing.is_ipv4())
+            }
+            // scope does not see all successful look-ups, but it sees the connections that follow.
+            Destination::Name(name) => {
+                let server = || past.server_called(&self.client.name, name);
+                silence >= RECOVERY && server().is_some_and(|server| uses_now(&|_, other| other.name == server.name))
+            }
+        };
+        let has_recovered = self.has_succeeded_since && silence >= RECOVERY;
+        !(has_recovered || silence > silence_max || successes > SUCCESSES_PER_FAILURE_MAX * failures || has_other_way())
+    }
+
+    fn edge(&self, destination: &Destination, cluster: &Cluster, graph: &HostGraph, past: &PastUse) -> FailingEdge {
+        let client = &self.client;
+        let (text, server, has_worked) = match destination {
+            Destination::Address(address) => {
+                let known = past.server_at(&past_use::dialled(graph, client, self.netns, *address)).cloned();
+                let server = known.clone().unwrap_or_else(|| self.owner_of(*address, cluster, graph));
+                let has_worked = known.is_some() || past.has_responded(&server.name, address.port());
+                (address.to_string(), server, has_worked)
+            }
+            Destination::Name(name) => match past.server_called(&client.name, name) {
+                Some(server) => (name.clone(), server.clone(), true),
+                None => (name.clone(), self.neighbour_called(name, graph), false),
+            },
+        };
+        let lost = if has_worked { Vec::new() } else { past.lost_by(&client.name, self.since.uptime) };
+        FailingEdge { failure: self.failure, destination: text, server, has_worked, lost }
+    }
+
+    /// The present owner of an address that has not worked.
+    fn owner_of(&self, address: SocketAddr, cluster: &Cluster, graph: &HostGraph) -> Party {
+        let ip = address.ip();
+        if ip.is_loopback() && graph.host.netns != Some(self.netns) {
+            return self.client.clone();
+        }
+        if let Some(container) =
+            graph.containers.values().find(|it| it.networks.values().flatten().any(|own| *own == ip))
+        {
+            return Party::of_container(graph, container);
+        }
+        let has_address = |host: &&HostGraph| {
+            let is_own = host.peer == graph.peer;
+            host.host.networks.iter().any(|it| it.address == ip && (is_own || it.local_bridge().is_none()))
+                || (is_own && ip.is_loopback())
+        };
+        let Some(host) = cluster.hosts().map(|(_, host)| &*host.graph).find(has_address) else {
+            return past_use::outside(&past_use::names_of(graph, ip, self.netns), ip);
+        };
+        let publishes =
+            |it: &&Container| it.ports.iter().any(|port| port.published.is_some_and(|at| at.port() == address.port()));
+        let container = host.containers.values().map(AsRef::as_ref).find(publishes);
+        container.map_or_else(|| Party::of_host(host), |container| Party::of_container(host, container))
+    }
+
+    /// The container with this name in a network of the client, even if it does not run.
+    fn neighbour_called(&self, name: &str, graph: &HostGraph) -> Party {
+        let own = self.client.container.as_ref().and_then(|id| graph.containers.get(id));
+        let is_it = |it: &&Container| {
+            (it.name == name || Workload::of(it).name == name)
+                && own.is_some_and(|own| own.networks.keys().any(|network| it.networks.contains_key(network)))
+        };
+        let container = graph.containers.values().map(AsRef::as_ref).find(is_it);
+        container.map_or_else(|| Party::outside(name.to_owned()), |container| Party::of_container(graph, container))
+    }
+}
+
+/// The workload of a client. `None` if it is unknown, or a peer.
+fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Option<Party> {
+    if let FlowOwner::Process(id) = client
+        && let Some(process) = graph.processes.get(&id)
+    {
+        return (process.name != OWN_PROGRAM).then(|| Party::of_process(graph, process));
+    }
+    if graph.host.netns == Some(netns) {
+        return Some(Party::of_host(graph));
+    }
+    let oldest = graph.processes.values().filter(|it| it.netns == Some(netns)).min_by_key(|it| it.id.start)?;
+    Some(Party::of_process(graph, oldest))
+}

@@ -1,0 +1,44 @@
+//! `scope problems`: lists what is broken on all hosts, and why.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use api::map::Problems;
+use api::printable::fitted;
+use node::probe::schedule::read_clocks;
+use serde_json::json;
+use topology::Timestamp;
+use topology::problems::{Problem, Severity};
+
+use crate::args::ProblemsArgs;
+use crate::client::host_responses::note;
+use crate::client::local_peer::{self, block_on};
+use crate::output::age::age;
+use crate::output::stdout::print_line;
+
+/// Maximum width of a sentence.
+const SENTENCE_COLUMNS_MAX: usize = 400;
+
+/// Prints the problems with their evidence.
+pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
+    let peer = local_peer::find(&args.running)?;
+    let response: Problems = block_on(async { Ok(peer.get("/api/problems").await?) })?;
+    if args.json {
+        return print_line(json!(response));
+    }
+    if response.problems.is_empty() {
+        note("no problem is known");
+    }
+    let now = read_clocks().at;
+    let paragraphs: Vec<String> = response.problems.iter().map(|problem| lines(problem, now).join("\n")).collect();
+    Some(paragraphs.join("\n\n")).filter(|text| !text.is_empty()).map_or(Ok(()), print_line)
+}
+
+fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
+    let text = |text: &str| fitted(text, SENTENCE_COLUMNS_MAX);
+    let severity = if problem.severity == Severity::Critical { "CRITICAL" } else { "WARNING " };
+    let ago = age(Duration::from_secs(problem.since.seconds_until(now)));
+    let impact = if problem.impact.is_empty() { String::new() } else { format!(" {}.", text(&problem.impact)) };
+    let head = format!("{severity}  {}, since {ago} ago.{impact}", text(&problem.summary));
+    [head].into_iter().chain(problem.evidence.iter().map(|line| format!("          - {}", text(line)))).collect()
+}

@@ -1,0 +1,162 @@
+//! Symptoms: signals that a host has judged as bad. [`crate::problems`] joins those of all hosts.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{Container, ContainerExit, Process};
+use crate::model::graph::HostGraph;
+use crate::model::id::{ContainerId, HostId, Timestamp};
+use crate::model::workload::{Workload, WorkloadKind};
+
+/// A signal that has been bad for a while. Its fact exists until the signal is good again. It has no rates, so it seldom changes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Symptom {
+    /// Identifies the symptom in this run of its peer.
+    pub serial: u32,
+    /// The workload of this host that has the symptom, or the host itself. For a failing edge, this is the client.
+    pub subject: Party,
+    /// What is bad.
+    pub kind: SymptomKind,
+    /// When the signal became bad.
+    pub since: Timestamp,
+    /// Whether others have used the subject shortly before, or since.
+    #[serde(default)]
+    pub is_in_use: bool,
+    /// A recent change of the subject, as text for people: `replaced: image api:1.0 → api:1.1`. Empty if there was none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub change: String,
+}
+
+impl Symptom {
+    /// Maximum number of symptoms of a host. Readers ignore further ones.
+    pub const PER_HOST_MAX: usize = 64;
+}
+
+/// The kinds of a [`Symptom`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SymptomKind {
+    /// Connections or look-ups of the subject fail.
+    Failing(Box<FailingEdge>),
+    /// The usage stays near a limit.
+    Exhausted {
+        /// The kind of limit.
+        limit: Limit,
+        /// The volume, path, port or program with the limit. Empty if it is a limit of the whole subject.
+        object: String,
+        /// The value of the limit, in its unit.
+        max: u64,
+    },
+    /// A container has failed, and does not run.
+    Crashed(ContainerExit),
+    /// The containers fail again and again. This is the first of these exits.
+    CrashLoop(ContainerExit),
+    /// The health check of a container fails.
+    Unhealthy,
+    /// A container is paused.
+    Paused,
+    /// A signal such as `SIGSTOP` has stopped the main process or a server.
+    Frozen,
+}
+
+/// The failing connections of a client to one destination, or its failing look-ups of one name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailingEdge {
+    /// How they fail.
+    pub failure: Failure,
+    /// The address with its port, or the name.
+    pub destination: String,
+    /// The last known owner of the destination.
+    pub server: Party,
+    /// Whether the host has seen connections to this server and port, or to this name.
+    pub has_worked: bool,
+    /// The names of the servers that the client has stopped using when the failures began.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost: Vec<String>,
+}
+
+/// How a connection or a look-up has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Failure {
+    /// Nothing listens on the port, or a firewall rejects the connection.
+    Refused,
+    /// The handshake got no response until the kernel or the client gave up.
+    TimedOut,
+    /// No route leads to the address, or no machine has it.
+    Unreachable,
+    /// The name does not exist (NXDOMAIN), or has no address.
+    NoSuchName,
+    /// The DNS server has reported an error, such as SERVFAIL or REFUSED.
+    LookupError,
+    /// The DNS server has not responded.
+    LookupTimedOut,
+}
+
+/// A limit that can be exhausted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Limit {
+    /// The CPU quota, in thousandths of a core.
+    Cpu,
+    /// Memory without reclaimable cache, in bytes.
+    Memory,
+    /// Processes and threads.
+    Pids,
+    /// Open files of one process.
+    OpenFiles,
+    /// Connections that wait until a server accepts them.
+    AcceptQueue,
+    /// Space of a file system, in bytes.
+    Space,
+    /// Inodes of a file system.
+    Inodes,
+    /// Entries of the kernel's table of tracked connections.
+    Conntrack,
+}
+
+/// A workload, a program, a host, or a server outside the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+pub struct Party {
+    /// `shop/db` for the workload of an orchestrator, which can span hosts. `db1/redis` for any other container or program, `db1` for
+    /// a host, and the DNS name or address of anything else.
+    pub name: String,
+    /// The peer ID of its host. Absent outside the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<HostId>,
+    /// One of its containers, which can have been removed since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub container: Option<ContainerId>,
+}
+
+impl Party {
+    /// The workload of a container.
+    #[must_use]
+    pub fn of_container(graph: &HostGraph, container: &Container) -> Self {
+        let Workload { kind, project, name } = Workload::of(container);
+        let is_in_project = matches!(kind, WorkloadKind::Orchestrated(_)) && !project.is_empty();
+        let name = format!("{}/{name}", if is_in_project { project } else { graph.name() });
+        Self { name, host: Some(graph.peer.clone()), container: Some(container.id.clone()) }
+    }
+
+    /// The workload of a process, or its program if it runs in no container.
+    #[must_use]
+    pub fn of_process(graph: &HostGraph, process: &Process) -> Self {
+        match graph.container_of(process) {
+            Some(container) => Self::of_container(graph, container),
+            None => Self { name: format!("{}/{}", graph.name(), process.name), ..Self::of_host(graph) },
+        }
+    }
+
+    /// A host itself.
+    #[must_use]
+    pub fn of_host(graph: &HostGraph) -> Self {
+        Self { name: graph.name().to_owned(), host: Some(graph.peer.clone()), container: None }
+    }
+
+    /// A server outside the cluster, with its DNS name or address.
+    #[must_use]
+    pub fn outside(name: String) -> Self {
+        Self { name, host: None, container: None }
+    }
+}

@@ -1,0 +1,112 @@
+//! Turns the symptoms of all hosts into problems: one for each cause. This is a function of the cluster alone, so all peers and all
+//! past moments agree.
+//!
+//! ```text
+//! symptoms ── blame ──▶ findings by subject ── follow the dependencies ──▶ one case for each cause ── describe ──▶ problems
+//! ```
+//!
+//! 1. A symptom of a workload is a finding about this workload. A failing edge is a finding about its server, if the destination has
+//!    worked before or the server is down. Otherwise it is a finding about its client.
+//! 2. A lost host takes all findings about its workloads.
+//! 3. Some findings can be the effect of a failing dependency, for example a full accept queue. If a workload has only such findings,
+//!    and depends on a workload with a critical problem, it is affected by that problem.
+//!
+//! [`rules`] has the words and the weight of each finding.
+
+mod cases;
+mod lost_hosts;
+mod rules;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::cluster::Cluster;
+use crate::model::fact::{Failure, Party};
+use crate::model::id::Timestamp;
+use crate::model::rfc3339;
+
+/// Maximum number of problems. The worst ones are kept.
+pub const PROBLEMS_MAX: usize = 200;
+
+/// One cause, with its evidence and the workloads that it affects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Problem {
+    /// Depends only on the subject. So it is equal on all peers, and stays the same if the diagnosis becomes more precise.
+    pub id: String,
+    /// How bad it is.
+    pub severity: Severity,
+    /// The kind of cause, such as `out-of-memory`, `stopped`, `refused` or `host-lost`. Later versions add kinds.
+    pub kind: String,
+    /// Where a person should look: a name such as `shop/db`, a host, or a server outside the cluster.
+    pub subject: String,
+    /// The cause in one sentence, without a final dot: `shop/db was killed: out of memory (limit 48 MB)`.
+    pub summary: String,
+    /// The effect in one sentence, without a final dot: `shop/api and shop/worker cannot reach it`. Empty if none is known.
+    pub impact: String,
+    /// What the hosts have observed. An inference contains the word "probably".
+    pub evidence: Vec<String>,
+    /// The names of the clients of the subject.
+    pub affected: Vec<String>,
+    /// When its first symptom began.
+    #[serde(with = "rfc3339")]
+    pub since: Timestamp,
+    /// When it ended. `null` while it lasts.
+    #[serde(with = "rfc3339::option")]
+    pub until: Option<Timestamp>,
+    /// The containers or hosts of the subject that have the problem.
+    pub parties: Vec<Party>,
+    /// The edges that fail because of it.
+    pub edges: Vec<ProblemEdge>,
+}
+
+/// How bad a problem is. The worst is first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// It harms clients, and has lasted for more than half a minute.
+    Critical,
+    /// Anything else.
+    Warning,
+}
+
+/// The failing connections or look-ups of one client. They never count as use of the server.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct ProblemEdge {
+    /// The client.
+    pub client: Party,
+    /// The last known owner of the destination.
+    pub server: Party,
+    /// The address with its port, or the name.
+    pub destination: String,
+    /// How they fail.
+    pub failure: Failure,
+}
+
+/// The problems of a cluster. The worst and then the oldest one is first. Costs nearly nothing while no host is lost or has a symptom.
+#[must_use]
+pub fn of(cluster: &Cluster) -> Vec<Problem> {
+    let mut problems = cases::Cases::of(cluster).into_problems();
+    problems.sort_by(|a, b| (a.severity, a.since, &a.subject).cmp(&(b.severity, b.since, &b.subject)));
+    problems.truncate(PROBLEMS_MAX);
+    problems
+}
+
+/// FNV-1a, because all versions and platforms must get the same result.
+fn id_of(subject: &str) -> String {
+    let hash = subject
+        .bytes()
+        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
+    format!("{hash:016x}")
+}
+
+/// `a`, `a and b`, `a, b and c`, or `a, b, c and 2 more`.
+fn listed(names: &[impl AsRef<str>]) -> String {
+    const NAMED_MAX: usize = 3;
+    let mut parts: Vec<String> = names.iter().take(NAMED_MAX).map(|name| name.as_ref().to_owned()).collect();
+    parts.extend((names.len() > NAMED_MAX).then(|| format!("{} more", names.len() - NAMED_MAX)));
+    match parts.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => parts.concat(),
+    }
+}

@@ -1,0 +1,295 @@
+//! Collects the findings about each subject, and joins the subjects that have one cause.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use foldhash::HashMap;
+
+use super::lost_hosts::LostHosts;
+use super::rules::{self, Rule, Weight};
+use super::{Problem, ProblemEdge, Severity, id_of, listed};
+use crate::cluster::claims::Endpoint;
+use crate::cluster::{Cluster, HostEntry};
+use crate::describe::summary::container_label;
+use crate::model::fact::{Container, Direction, FailingEdge, Party, Symptom, SymptomKind};
+use crate::model::id::{HostId, Timestamp};
+
+/// An effect can be noticed this many milliseconds before its cause, because hosts sample at intervals.
+const EFFECT_EARLIER_MS: u64 = 60_000;
+
+/// Maximum number of entries in each list of a problem.
+const LIST_MAX: usize = 32;
+
+/// Maximum length of a text, in bytes. Texts contain names from other hosts.
+const TEXT_BYTES_MAX: usize = 400;
+
+/// Everything that is known about one subject.
+#[derive(Debug)]
+struct Case {
+    /// The finding that explains the most.
+    best: Rule,
+    is_critical: bool,
+    since: Timestamp,
+    evidence: Vec<String>,
+    parties: BTreeSet<Party>,
+    edges: BTreeSet<ProblemEdge>,
+    /// The names of its clients, and of the subjects whose cases it has absorbed.
+    affected: BTreeSet<String>,
+}
+
+/// The cases of a cluster, by the name of their subject.
+pub(super) struct Cases<'a> {
+    cluster: &'a Cluster,
+    cases: BTreeMap<String, Case>,
+    /// The subject of the case of each lost host.
+    lost: BTreeMap<&'a HostId, String>,
+}
+
+impl<'a> Cases<'a> {
+    pub(super) fn of(cluster: &'a Cluster) -> Self {
+        let mut cases = Self { cluster, cases: BTreeMap::new(), lost: BTreeMap::new() };
+        LostHosts::of(cluster).iter().for_each(|hosts| cases.add_lost(hosts));
+        let symptoms = || {
+            let live = cluster.hosts().map(|(_, host)| host).filter(|host| host.life.is_live());
+            live.flat_map(|host| host.graph.symptoms.values().take(Symptom::PER_HOST_MAX).map(move |it| (host, &**it)))
+        };
+        for (host, symptom) in symptoms().filter(|(_, symptom)| !matches!(symptom.kind, SymptomKind::Failing(_))) {
+            cases.add_own(host, symptom);
+        }
+        let troubled: BTreeSet<String> = cases.cases.keys().cloned().collect();
+        for (host, symptom) in symptoms() {
+            if let SymptomKind::Failing(edge) = &symptom.kind {
+                cases.add_failing(host, symptom, edge, &troubled);
+            }
+        }
+        cases.add_clients();
+        cases.follow_dependencies();
+        cases
+    }
+
+    pub(super) fn into_problems(self) -> Vec<Problem> {
+        self.cases.into_iter().map(|(subject, case)| case.into_problem(&subject)).collect()
+    }
+
+    /// Adds a finding, and returns the case of its subject.
+    fn add(&mut self, subject: &str, rule: Rule, since: Timestamp) -> &mut Case {
+        let case = self.cases.entry(subject.to_owned()).or_insert_with(|| {
+            let (evidence, parties, edges, affected) = Default::default();
+            Case { best: rule.clone(), is_critical: false, since, evidence, parties, edges, affected }
+        });
+        case.since = case.since.min(since);
+        // A crash loop says more than its newest crash.
+        if (rule.weight, !rule.harms_clients) < (case.best.weight, !case.best.harms_clients) {
+            case.best = rule;
+        }
+        case
+    }
+
+    fn add_lost(&mut self, lost: &LostHosts<'a>) {
+        let names: Vec<&str> = lost.hosts.iter().map(|host| host.graph.name()).collect();
+        let (subject, others) = (names[0], &names[1..]);
+        let predicate = if others.is_empty() {
+            "does not respond".to_owned()
+        } else {
+            format!("and {} do not respond", others.join(", "))
+        };
+        let is_alone = self.cluster.hosts().filter(|(_, host)| host.life.is_live()).count() == 1;
+        self.lost.extend(lost.hosts.iter().map(|host| (&host.graph.peer, subject.to_owned())));
+        let case = self.add(subject, rules::rule("host-lost", Weight::Lost, false, predicate), lost.since);
+        case.is_critical |= lost.have_served();
+        case.parties.extend(lost.hosts.iter().map(|host| Party::of_host(&host.graph)));
+        case.note(format!("the mesh has lost contact with {}", listed(&names)));
+        if is_alone {
+            case.note("this host reaches no other one, so it may be cut off itself".to_owned());
+        }
+    }
+
+    /// Takes a symptom that is no failing edge.
+    fn add_own(&mut self, host: &HostEntry, symptom: &Symptom) {
+        let party = own_party(host, symptom);
+        let container = self.container_of(&party);
+        let rule = rules::of_symptom(&symptom.kind, container);
+        let (is_critical, text) = (rule.harms_clients && symptom.is_in_use, sentence(host, &party, container, &rule));
+        let case = self.add(&party.name, rule, host.clock.ours(symptom.since));
+        case.is_critical |= is_critical;
+        case.note(text);
+        case.note_change(symptom);
+        case.parties.insert(party);
+    }
+
+    /// Blames the server or the client of a failing edge. `troubled` has the subjects with a symptom of their own.
+    fn add_failing(&mut self, host: &HostEntry, symptom: &Symptom, edge: &FailingEdge, troubled: &BTreeSet<String>) {
+        let (client, server, since) = (own_party(host, symptom), &edge.server, host.clock.ours(symptom.since));
+        let lost_host = server.host.as_ref().and_then(|host| self.lost.get(host)).cloned();
+        let down = self.why_down(server).filter(|_| lost_host.is_none());
+        // The client can know a server by an alias.
+        let lost_server = edge.lost.iter().find(|name| server.host.is_none() && troubled.contains(*name));
+        let blames_server = edge.has_worked || down.is_some() || lost_host.is_some();
+        let observed = format!("{} {}", client.name, rules::of_client(edge));
+        let case = match lost_server.filter(|_| !blames_server) {
+            None if !blames_server => {
+                let case = self.add(&client.name, rules::of_symptom(&symptom.kind, None), since);
+                case.note(observed);
+                case.note_wrong_destination(symptom, edge);
+                case.parties.insert(client.clone());
+                case
+            }
+            _ => {
+                let subject = lost_host.as_ref().or(lost_server.filter(|_| !blames_server)).unwrap_or(&server.name);
+                let (rule, state) =
+                    down.map_or_else(|| (rules::of_server(edge), None), |(rule, text)| (rule, Some(text)));
+                let case = self.add(subject, rule, since);
+                state.into_iter().chain([observed]).for_each(|text| case.note(text));
+                case.parties.extend((*subject == server.name).then(|| server.clone()));
+                case.affected.insert(client.name.clone());
+                case
+            }
+        };
+        case.is_critical |= edge.has_worked || !edge.lost.is_empty();
+        let (server, destination) = (server.clone(), edge.destination.clone());
+        case.edges.insert(ProblemEdge { client, server, destination, failure: edge.failure });
+    }
+
+    fn container_of(&self, party: &Party) -> Option<&'a Container> {
+        self.cluster.host(party.host.as_ref()?)?.graph.containers.get(party.container.as_ref()?).map(AsRef::as_ref)
+    }
+
+    /// The rule and the evidence, if the facts show that a server does not run.
+    fn why_down(&self, server: &Party) -> Option<(Rule, String)> {
+        let host = self.cluster.host(server.host.as_ref()?).filter(|_| server.container.is_some())?;
+        let replicas =
+            || host.graph.containers.values().filter(|it| Party::of_container(&host.graph, it).name == server.name);
+        let newest = || replicas().max_by_key(|it| (it.state.has_processes(), it.created_at)).map(AsRef::as_ref);
+        let container = self.container_of(server).or_else(newest);
+        let rule = match container {
+            None => rules::rule("removed", Weight::Cause, false, "was removed"),
+            Some(container) if container.state.has_processes() => return None,
+            Some(container) => match container.last_exit {
+                Some(exit) => rules::of_exit(exit, Some(container)),
+                None => rules::rule("stopped", Weight::Cause, false, "does not run"),
+            },
+        };
+        let text = sentence(host, server, container, &rule);
+        Some((rule, text))
+    }
+
+    /// Adds the workloads that have edges to the subject of a critical case.
+    fn add_clients(&mut self) {
+        let critical = self.cases.iter().filter(|(_, case)| case.is_critical);
+        let containers = critical.flat_map(|(name, case)| case.parties.iter().map(move |party| (party, name)));
+        let containers: HashMap<_, _> =
+            containers.filter_map(|(it, name)| Some((it.container.clone()?, name.clone()))).collect();
+        if containers.is_empty() && self.lost.is_empty() {
+            return;
+        }
+        for (_, host) in self.cluster.hosts().filter(|(_, host)| host.life.is_live()) {
+            for edge in host.edges.iter().filter(|edge| edge.seen_from == Direction::Outgoing) {
+                let Some(server) = edge.server.container() else { continue };
+                let subject = containers.get(&server.id).or_else(|| self.lost.get(edge.server.peer()?));
+                let Some(case) = subject.and_then(|subject| self.cases.get_mut(subject)) else { continue };
+                match &edge.client {
+                    Endpoint::Process { process, .. } => {
+                        case.affected.insert(Party::of_process(&host.graph, process).name)
+                    }
+                    Endpoint::Container { container, .. } => {
+                        case.affected.insert(Party::of_container(&host.graph, container).name)
+                    }
+                    _ => false,
+                };
+            }
+        }
+    }
+
+    /// Moves each case that can be an effect into the case of its cause. The oldest cases go last, so they stay in a cycle.
+    fn follow_dependencies(&mut self) {
+        let mut effects: Vec<_> = self.cases.iter().filter(|(_, case)| case.best.weight > Weight::Cause).collect();
+        effects.sort_by_key(|(_, case)| std::cmp::Reverse(case.since));
+        let effects: Vec<String> = effects.into_iter().map(|(name, _)| name.clone()).collect();
+        for name in effects {
+            let Some(effect) = self.cases.remove(&name) else { continue };
+            let explains = |cause: &&mut Case| {
+                cause.is_critical
+                    && cause.affected.contains(&name)
+                    && cause.since.0 <= effect.since.0.saturating_add(EFFECT_EARLIER_MS)
+            };
+            match self.cases.values_mut().filter(explains).min_by_key(|cause| (cause.best.weight, cause.since)) {
+                Some(cause) => cause.absorb(&name, effect),
+                None => drop(self.cases.insert(name, effect)),
+            }
+        }
+    }
+}
+
+impl Case {
+    fn note(&mut self, text: String) {
+        if self.evidence.len() < LIST_MAX && !self.evidence.contains(&text) {
+            self.evidence.push(text);
+        }
+    }
+
+    fn note_change(&mut self, Symptom { subject, change, .. }: &Symptom) {
+        if !change.is_empty() {
+            self.note(format!("shortly before, {} was {change}", subject.name));
+        }
+    }
+
+    fn note_wrong_destination(&mut self, symptom: &Symptom, FailingEdge { destination, lost, .. }: &FailingEdge) {
+        self.note(format!("scope has seen no working connection to {destination}"));
+        if !lost.is_empty() {
+            let (client, lost) = (&symptom.subject.name, listed(lost));
+            self.note(format!("at the same time, {client} stopped using {lost}, so it probably has a wrong setting"));
+        }
+        self.note_change(symptom);
+    }
+
+    fn absorb(&mut self, name: &str, effect: Self) {
+        self.note(format!("{name} {}, probably as a result", effect.best.predicate));
+        self.affected.extend(effect.affected);
+        self.edges.extend(effect.edges);
+        self.since = self.since.min(effect.since);
+    }
+
+    fn into_problem(mut self, subject: &str) -> Problem {
+        self.affected.remove(subject);
+        let is_own = |edge: &&ProblemEdge| edge.server.name == subject || self.best.weight == Weight::Lost;
+        let failing: BTreeSet<&String> = self.edges.iter().filter(is_own).map(|edge| &edge.client.name).collect();
+        let failing = Vec::from_iter(failing.into_iter().filter(|name| *name != subject));
+        let impact = match (failing.len(), self.affected.len()) {
+            (0, 0) => String::new(),
+            (0, 1) => format!("{} depends on it", listed(&Vec::from_iter(&self.affected))),
+            (0, _) => format!("{} depend on it", listed(&Vec::from_iter(&self.affected))),
+            _ => format!("{} cannot reach it", listed(&failing)),
+        };
+        Problem {
+            id: id_of(subject),
+            severity: if self.is_critical { Severity::Critical } else { Severity::Warning },
+            kind: self.best.kind.to_owned(),
+            subject: cut(subject.to_owned()),
+            summary: cut(format!("{subject} {}", self.best.predicate)),
+            impact: cut(impact),
+            evidence: self.evidence.into_iter().map(cut).collect(),
+            affected: self.affected.into_iter().take(LIST_MAX).map(cut).collect(),
+            since: self.since,
+            until: None,
+            parties: self.parties.into_iter().take(LIST_MAX).collect(),
+            edges: self.edges.into_iter().take(LIST_MAX).collect(),
+        }
+    }
+}
+
+/// The subject of a symptom. It is on the host that reports it, whatever the fact says.
+fn own_party(host: &HostEntry, symptom: &Symptom) -> Party {
+    Party { host: Some(host.graph.peer.clone()), ..symptom.subject.clone() }
+}
+
+/// A finding as evidence. It names the replica.
+fn sentence(host: &HostEntry, party: &Party, container: Option<&Container>, rule: &Rule) -> String {
+    match container {
+        Some(container) => format!("{}/{} {}", host.graph.name(), container_label(container), rule.predicate),
+        None => format!("{} {}", party.name, rule.predicate),
+    }
+}
+
+fn cut(mut text: String) -> String {
+    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+    text
+}

@@ -1,0 +1,45 @@
+//! Finds the hosts that are lost together. A peer that was stopped has announced its leave, so its host is not in the cluster.
+
+use crate::cluster::claims::Endpoint;
+use crate::cluster::{Cluster, HostEntry};
+use crate::model::fact::Direction;
+use crate::model::id::Timestamp;
+use crate::model::liveness::HostLiveness;
+
+/// Two hosts are lost together if their last contacts are at most this many milliseconds apart. A live host can be silent for 45 s.
+const TOGETHER_MS: u64 = 60_000;
+
+/// Name of the process of a peer.
+const OWN_PROGRAM: &str = "scope";
+
+/// Hosts that were lost at about the same time.
+pub(super) struct LostHosts<'a> {
+    /// Ordered by name.
+    pub(super) hosts: Vec<&'a HostEntry>,
+    /// The earliest of their last contacts.
+    pub(super) since: Timestamp,
+}
+
+impl<'a> LostHosts<'a> {
+    pub(super) fn of(cluster: &'a Cluster) -> Vec<Self> {
+        let silent = cluster.hosts().filter_map(|(_, host)| Some((host.life.stale()?.since?, host)));
+        let mut silent: Vec<_> = silent.collect();
+        silent.sort_by_key(|(since, _)| *since);
+        let group = |group: &[(Timestamp, &'a HostEntry)]| {
+            let mut hosts: Vec<&HostEntry> = group.iter().map(|(_, host)| *host).collect();
+            hosts.sort_by_key(|host| host.graph.name());
+            Self { hosts, since: group[0].0 }
+        };
+        silent.chunk_by(|(one, _), (next, _)| next.0 - one.0 <= TOGETHER_MS).map(group).collect()
+    }
+
+    /// Whether one of them has been silent for half a minute, and its last facts show clients on other machines.
+    pub(super) fn have_served(&self) -> bool {
+        self.hosts.iter().filter(|host| matches!(host.life, HostLiveness::Gone { .. })).any(|host| {
+            host.edges.iter().any(|edge| {
+                let is_peer = matches!(&edge.server, Endpoint::Process { process, .. } if process.name == OWN_PROGRAM);
+                edge.seen_from == Direction::Incoming && edge.client.peer() != Some(&host.graph.peer) && !is_peer
+            })
+        })
+    }
+}

@@ -1,0 +1,121 @@
+//! The table of rules: the words and the weight of each kind of finding.
+
+use crate::model::fact::{Container, ContainerExit, ExitCause, FailingEdge, Failure, Limit, SymptomKind};
+use crate::model::units::whole_size;
+
+/// How well a finding explains a problem. The best one gives the summary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Weight {
+    /// The host of the subject is lost.
+    Lost,
+    /// It has its own cause, so no failing dependency explains it.
+    Cause,
+    /// A failing dependency can cause it.
+    CauseOrEffect,
+    /// It shows that something is wrong, but not what.
+    Sign,
+}
+
+/// What a finding means.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Rule {
+    /// See [`Problem::kind`](super::Problem::kind).
+    pub(super) kind: &'static str,
+    pub(super) weight: Weight,
+    /// Whether it is critical for a server in use, even if no connection fails.
+    pub(super) harms_clients: bool,
+    /// A sentence without its subject.
+    pub(super) predicate: String,
+}
+
+const HARMS: bool = true;
+const MAY_HARM: bool = false;
+
+pub(super) fn rule(kind: &'static str, weight: Weight, harms_clients: bool, predicate: impl Into<String>) -> Rule {
+    Rule { kind, weight, harms_clients, predicate: predicate.into() }
+}
+
+/// The rule for a symptom as a finding about its own subject. `container` is that of the subject, if it still exists.
+pub(super) fn of_symptom(symptom: &SymptomKind, container: Option<&Container>) -> Rule {
+    use Weight::{Cause, CauseOrEffect, Sign};
+    match symptom {
+        SymptomKind::Crashed(exit) => of_exit(*exit, container),
+        SymptomKind::CrashLoop(exit) if exit.cause == ExitCause::OutOfMemory => {
+            rule("crash-loop", Cause, HARMS, format!("is killed again and again: {}", out_of_memory(container)))
+        }
+        SymptomKind::CrashLoop(exit) => {
+            rule("crash-loop", CauseOrEffect, HARMS, format!("crashes again and again: {exit}"))
+        }
+        SymptomKind::Frozen => rule("frozen", Cause, MAY_HARM, "is frozen by a signal such as SIGSTOP"),
+        SymptomKind::Paused => rule("paused", Cause, MAY_HARM, "is paused"),
+        SymptomKind::Unhealthy => rule("unhealthy", Sign, MAY_HARM, "fails its health check"),
+        SymptomKind::Exhausted { limit, object, max } => of_limit(*limit, object, *max),
+        SymptomKind::Failing(edge) => rule("wrong-destination", CauseOrEffect, MAY_HARM, of_client(edge)),
+    }
+}
+
+fn of_limit(limit: Limit, object: &str, max: u64) -> Rule {
+    use Weight::{Cause, CauseOrEffect};
+    let (size, cores) = (whole_size(max), max as f64 / 1000.0);
+    let (kind, weight, predicate) = match limit {
+        Limit::Cpu => ("throttled", Cause, format!("is throttled by its CPU limit of {cores} cores")),
+        Limit::Space => ("disk-full", Cause, format!("has a full file system: {object} ({size})")),
+        Limit::Inodes => ("inodes-full", Cause, format!("has no free inodes in {object} ({max})")),
+        Limit::Conntrack => ("conntrack-full", Cause, format!("has a full conntrack table ({max} entries)")),
+        Limit::Memory => ("memory-full", CauseOrEffect, format!("is at its memory limit of {size}")),
+        Limit::Pids => ("pids-full", CauseOrEffect, format!("is at its limit of {max} processes and threads")),
+        Limit::OpenFiles => ("files-full", CauseOrEffect, format!("is at its limit of {max} open files ({object})")),
+        Limit::AcceptQueue => ("queue-full", CauseOrEffect, format!("has a full accept queue on port {object}")),
+    };
+    rule(kind, weight, HARMS, predicate)
+}
+
+/// The rule for a container that does not run.
+pub(super) fn of_exit(exit: ContainerExit, container: Option<&Container>) -> Rule {
+    use Weight::{Cause, CauseOrEffect};
+    match exit.cause {
+        ExitCause::OutOfMemory => {
+            rule("out-of-memory", Cause, MAY_HARM, format!("was killed: {}", out_of_memory(container)))
+        }
+        ExitCause::Requested => {
+            rule("stopped", Cause, MAY_HARM, format!("was stopped on request (exit code {})", exit.code))
+        }
+        ExitCause::Unknown if exit.is_failure() => {
+            rule("crashed", CauseOrEffect, MAY_HARM, format!("has crashed: {exit}"))
+        }
+        ExitCause::Unknown => rule("stopped", CauseOrEffect, MAY_HARM, format!("has stopped: {exit}")),
+    }
+}
+
+fn out_of_memory(container: Option<&Container>) -> String {
+    let limit = container.and_then(|container| container.limits.as_ref()?.memory_bytes);
+    limit.map_or_else(|| "out of memory".to_owned(), |bytes| format!("out of memory (limit {})", whole_size(bytes)))
+}
+
+/// The rule for a failing edge as a finding about its server.
+pub(super) fn of_server(FailingEdge { failure, destination, .. }: &FailingEdge) -> Rule {
+    let (kind, predicate) = match failure {
+        Failure::Refused => ("refused", format!("refuses connections at {destination}")),
+        Failure::TimedOut => ("timed-out", format!("does not respond at {destination}: connections time out")),
+        Failure::Unreachable => ("unreachable", format!("is unreachable at {destination}")),
+        Failure::NoSuchName => ("lookup-failed", format!("cannot be found: the name {destination} does not exist")),
+        Failure::LookupError | Failure::LookupTimedOut => {
+            ("lookup-failed", format!("cannot be found: look-ups of {destination} fail"))
+        }
+    };
+    rule(kind, Weight::Sign, MAY_HARM, predicate)
+}
+
+/// What the client of a failing edge observes, without the subject of the sentence.
+pub(super) fn of_client(FailingEdge { failure, destination, server, .. }: &FailingEdge) -> String {
+    let is_named = !destination.contains(&server.name);
+    let to = if is_named { format!("{} at {destination}", server.name) } else { destination.clone() };
+    match failure {
+        Failure::Refused => format!("cannot connect to {to}: refused"),
+        Failure::TimedOut => format!("cannot connect to {to}: timed out"),
+        Failure::Unreachable => format!("cannot connect to {to}: unreachable"),
+        Failure::NoSuchName => format!("cannot look up {destination}: no such name"),
+        Failure::LookupError => format!("cannot look up {destination}: the DNS server reports an error"),
+        Failure::LookupTimedOut => format!("cannot look up {destination}: the DNS server does not respond"),
+    }
+}
