@@ -4,6 +4,7 @@
 //! [`SUSTAINED`]. The key of a streak is the workload of the client, so the streak survives a restart or a replacement of the client.
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use topology::{Cluster, Netns};
 use super::past_use::{self, OWN_PROGRAM, PastUse};
 use super::{Moment, SUSTAINED, Serials, Verdict};
 
-/// Maximum number of streaks of a client towards addresses that have not worked, and names. A port scan fills only these.
+/// Maximum number of streaks of a client towards addresses that have not worked, and also towards names. A port scan fills only these.
 const UNKNOWN_PER_CLIENT_MAX: usize = 32;
 
 /// Maximum number of streaks.
@@ -102,9 +103,10 @@ impl FailingEdges {
                     }
                     Destination::Name(_) => false,
                 };
-                if !has_worked && streaks.len() >= UNKNOWN_PER_CLIENT_MAX {
+                let alike = streaks.iter().filter(|(other, _)| discriminant(*other) == discriminant(&destination));
+                if !has_worked && alike.clone().count() >= UNKNOWN_PER_CLIENT_MAX {
                     // The streaks of a scan have one round each, and give way to later ones.
-                    let single = streaks.iter().filter(|(_, it)| it.rounds == 1 && it.failed_at < now.uptime);
+                    let single = alike.filter(|(_, it)| it.rounds == 1 && it.failed_at < now.uptime);
                     let Some(oldest) = single.min_by_key(|(_, it)| it.failed_at).map(|(key, _)| key.clone()) else {
                         continue;
                     };

@@ -1,1 +1,326 @@
-//! Tests.
+//! Outages of a shop, from the signals to the problems: `api` and `worker` use `db` on host `a`, and `api` uses `payment` on host `b`.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use probe::signals::{Destination, Holder};
+use topology::cluster::ClusterWriter;
+use topology::model::fact::{
+    Container, ContainerExit, ContainerHealth, ContainerState, Direction, ExitCause, Failure, Flow, FlowKey, FlowOwner,
+    Host, InterfaceAddress, Limit, Listener, ListenerKey, Port, Process, Protocol, ResourceLimits,
+};
+use topology::model::graph::FactChange;
+use topology::problems::{self, Problem, Severity};
+use topology::{ContainerId, HostLiveness, Netns, ProcessId};
+
+use super::*;
+
+/// A container with one process. The number is its pid, its namespace, and the end of its address.
+#[derive(Clone, Copy)]
+struct Service(&'static str, &'static str, u8);
+
+const API: Service = Service("a", "api", 2);
+const WORKER: Service = Service("a", "worker", 3);
+const DB: Service = Service("a", "db", 4);
+const WEB: Service = Service("a", "web", 5);
+const ADMIN: Service = Service("a", "admin", 6);
+const PAYMENT: Service = Service("b", "payment", 7);
+
+/// The published port of `payment`.
+const PAYMENT_AT: &str = "10.0.0.2:80";
+const DB_AT: &str = "172.17.1.4:80";
+
+fn peer(host: &str) -> HostId {
+    HostId::new(&format!("peer-{host}")).unwrap()
+}
+
+fn number(host: &str) -> u8 {
+    host.as_bytes()[0] - b'a' + 1
+}
+
+impl Service {
+    fn process(self) -> ProcessId {
+        ProcessId { pid: self.2.into(), start: 0 }
+    }
+
+    fn netns(self) -> Netns {
+        Netns(self.2.into())
+    }
+
+    fn container(self) -> Container {
+        let Self(host, name, last) = self;
+        let labels = [("com.docker.compose.project", "shop"), ("com.docker.compose.service", name)];
+        let port = Port { container_port: 80, protocol: Protocol::Tcp, published: "0.0.0.0:80".parse().ok() };
+        Container {
+            name: format!("shop-{name}-1"),
+            labels: labels.map(|(label, value)| (label.to_owned(), value.to_owned())).into(),
+            networks: [("shop".to_owned(), vec![IpAddr::from([172, 17, number(host), last])])].into(),
+            ports: Vec::from_iter((host == "b").then_some(port)),
+            init_pid: Some(last.into()),
+            limits: Some(ResourceLimits { memory_bytes: Some(48 << 20), ..ResourceLimits::default() }),
+            ..Container::new(ContainerId::new(&format!("container-{name}")).unwrap())
+        }
+    }
+
+    fn flow(self, direction: Direction, to: &str) -> FlowKey {
+        let to: SocketAddr = to.parse().unwrap();
+        let owner = FlowOwner::Process(self.process());
+        FlowKey { owner, direction, protocol: Protocol::Tcp, remote: to.ip(), port: to.port() }
+    }
+}
+
+struct Shop {
+    writer: ClusterWriter,
+    judges: BTreeMap<&'static str, Judge>,
+    now: Moment,
+    /// The signals that each round repeats, with their hosts.
+    signals: Vec<(&'static str, Signal)>,
+    flows: u32,
+    was_critical: bool,
+}
+
+impl Shop {
+    /// The shop after two good minutes.
+    fn new() -> Self {
+        let judges = ["a", "b", "c"].map(|host| (host, Judge::new(peer(host)))).into();
+        let now = Moment { uptime: Duration::ZERO, at: Timestamp(1_800_000_000_000) };
+        let writer = ClusterWriter::default();
+        let mut shop = Self { writer, judges, now, signals: Vec::new(), flows: 0, was_critical: false };
+        for name in ["a", "b", "c"] {
+            let networks = [("eth0", [10, 0, 0, number(name)]), ("docker0", [172, 17, number(name), 1])];
+            let networks = networks.map(|(name, address)| InterfaceAddress::new(name, address.into(), 24)).into();
+            shop.put(name, Fact::Host(Host { name: name.into(), netns: Some(Netns(1)), networks, ..Host::default() }));
+        }
+        for service in [API, WORKER, DB, WEB, ADMIN, PAYMENT] {
+            let (container, netns) = (service.container(), service.netns());
+            let process = Process::new(service.process());
+            let process = Process { netns: Some(netns), container: Some(container.id.clone()), ..process };
+            let key = ListenerKey { netns, protocol: Protocol::Tcp, address: Ipv4Addr::UNSPECIFIED.into(), port: 80 };
+            let listener = Listener { key, v6_only: false, owners: vec![service.process()] };
+            for fact in [Fact::Container(container), Fact::Process(process), Fact::Listener(listener)] {
+                shop.put(service.0, fact);
+            }
+        }
+        for (client, to) in [(WEB, "172.17.1.2:80"), (API, DB_AT), (WORKER, DB_AT), (API, PAYMENT_AT)] {
+            shop.open(client, Direction::Outgoing, to);
+        }
+        shop.open(PAYMENT, Direction::Incoming, "10.0.0.1:80");
+        shop.pass(120);
+        shop
+    }
+
+    fn put(&mut self, host: &str, fact: Fact) {
+        self.writer.apply(&peer(host), [FactChange::put(fact)]);
+    }
+
+    fn open(&mut self, owner: Service, direction: Direction, other: &str) {
+        self.flows += 1;
+        let flow = Flow::new(owner.flow(direction, other), self.flows, owner.netns(), self.now.at);
+        self.put(owner.0, Fact::Flow(Flow { open: true, ..flow }));
+    }
+
+    fn close(&mut self, client: Service, to: &str) {
+        self.writer.apply(&peer(client.0), [FactChange::Remove(FactKey::Flow(client.flow(Direction::Outgoing, to)))]);
+    }
+
+    fn change(&mut self, service: Service, change: impl FnOnce(&mut Container)) {
+        let mut container = service.container();
+        change(&mut container);
+        self.put(service.0, Fact::Container(container));
+    }
+
+    fn exit(&mut self, service: Service, code: i64, cause: ExitCause) {
+        let last_exit = Some(ContainerExit { at: self.now.at, code, cause });
+        self.change(service, |it| (it.state, it.last_exit) = (ContainerState::Exited(code), last_exit));
+    }
+
+    /// `to` is an address with a port, or a name.
+    fn attempt(&mut self, client: Service, to: &str, failure: Option<Failure>, count: u64) {
+        let destination = to.parse().map_or_else(|_| Destination::Name(to.to_owned()), Destination::Address);
+        let (host, netns, client) = (client.0, client.netns(), FlowOwner::Process(client.process()));
+        self.signals.push((host, Signal::Attempts { client, netns, destination, failure, count }));
+    }
+
+    /// The client loses its connection to `old`, and fails at `new` from now on.
+    fn fail(&mut self, client: Service, [old, new]: [&str; 2], failure: Failure) {
+        self.close(client, old);
+        self.attempt(client, new, Some(failure), 1);
+    }
+
+    fn lose_db(&mut self, code: i64, cause: ExitCause) {
+        self.exit(DB, code, cause);
+        self.fail(API, [DB_AT, "db"], Failure::NoSuchName);
+        self.fail(WORKER, [DB_AT; 2], Failure::Unreachable);
+    }
+
+    fn use_up(&mut self, service: Service, limit: Limit, percent: u8) {
+        let holder = Holder::Container(service.container().id);
+        self.signals.push((service.0, Signal::Usage { holder, limit, object: "80".to_owned(), percent, max: 64 }));
+    }
+
+    fn lose_host(&mut self, host: &str) {
+        self.judges.remove(host);
+        self.writer.set_life(&peer(host), HostLiveness::Gone { since: self.now.at });
+    }
+
+    fn pass(&mut self, seconds: u64) {
+        for _ in 0..seconds / INTERVAL.as_secs() {
+            self.now.uptime += INTERVAL;
+            self.now.at.0 += 1000 * INTERVAL.as_secs();
+            let cluster = self.writer.cluster();
+            for (host, judge) in &mut self.judges {
+                let old = Vec::from_iter(judge.symptoms.keys().map(|it| FactChange::Remove(FactKey::Symptom(*it))));
+                let signals = self.signals.iter().filter(|(at, _)| at == host).map(|(_, signal)| signal.clone());
+                let new = judge.round(self.now, &cluster, signals.collect()).into_iter().map(Fact::Symptom);
+                self.writer.apply(&peer(host), old.into_iter().chain(new.map(FactChange::put)));
+            }
+            self.was_critical |= self.problems().iter().any(|it| it.severity == Severity::Critical);
+        }
+    }
+
+    fn problems(&mut self) -> Vec<Problem> {
+        problems::of(&self.writer.cluster())
+    }
+
+    /// Each problem as `SEVERITY SUBJECT KIND [AFFECTED]`, without the name of the project.
+    fn lines(&mut self) -> Vec<String> {
+        let line = |it: Problem| format!("{:?} {} {} [{}]", it.severity, it.subject, it.kind, it.affected.join(" "));
+        self.problems().into_iter().map(|it| line(it).replace("shop/", "")).collect()
+    }
+}
+
+type Incident = fn(&mut Shop);
+
+#[test]
+fn a_killed_database_is_one_problem_until_it_works_again() {
+    let mut shop = Shop::new();
+    shop.lose_db(137, ExitCause::OutOfMemory);
+    shop.pass(10);
+    let [early] = &shop.problems()[..] else { panic!("{:?}", shop.lines()) };
+    shop.pass(40);
+    let [problem] = &shop.problems()[..] else { panic!("{:?}", shop.lines()) };
+    assert_eq!((early.severity, problem.severity, &early.id), (Severity::Warning, Severity::Critical, &problem.id));
+    assert_eq!(problem.summary, "shop/db was killed: out of memory (limit 48 MB)");
+    assert_eq!(problem.impact, "shop/api and shop/worker cannot reach it");
+
+    let version = |shop: &mut Shop| shop.judges["a"].symptoms.clone();
+    let before = version(&mut shop);
+    shop.pass(600);
+    assert_eq!(version(&mut shop), before, "a lasting outage causes traffic in the mesh");
+
+    shop.signals.clear();
+    shop.change(DB, |_| {});
+    [API, WORKER].into_iter().for_each(|client| shop.open(client, Direction::Outgoing, DB_AT));
+    shop.pass(24);
+    assert_eq!(shop.lines(), [""; 0]);
+}
+
+#[test]
+fn each_cause_is_one_problem_with_the_right_subject() {
+    let cases: [(Incident, &[&str]); 12] = [
+        (|it| it.lose_db(0, ExitCause::Requested), &["Critical db stopped [api worker]"]),
+        (|it| it.fail(API, [PAYMENT_AT; 2], Failure::TimedOut), &["Critical payment timed-out [api]"]),
+        (|it| it.fail(API, [DB_AT, "172.17.1.4:81"], Failure::Refused), &["Critical api wrong-destination [web]"]),
+        (|it| it.fail(API, [PAYMENT_AT, "paymnet"], Failure::NoSuchName), &["Critical api wrong-destination [web]"]),
+        (|it| it.attempt(API, "metrics", Some(Failure::NoSuchName), 1), &["Warning api wrong-destination []"]),
+        (|it| it.use_up(API, Limit::Cpu, 90), &["Critical api throttled [web]"]),
+        (|it| it.use_up(ADMIN, Limit::Cpu, 90), &["Warning admin throttled []"]),
+        (|it| it.change(DB, |db| db.health = Some(ContainerHealth::Unhealthy)), &["Warning db unhealthy []"]),
+        (
+            |it| {
+                it.signals.push(("b", Signal::Frozen(PAYMENT.process())));
+                it.use_up(PAYMENT, Limit::AcceptQueue, 100);
+                it.fail(API, [PAYMENT_AT; 2], Failure::TimedOut);
+                it.use_up(API, Limit::OpenFiles, 100);
+            },
+            &["Critical payment frozen [api web]"],
+        ),
+        (
+            |it| {
+                it.use_up(PAYMENT, Limit::Space, 100);
+                it.pass(60);
+                it.lose_host("b");
+                it.lose_host("c");
+                it.fail(API, [PAYMENT_AT; 2], Failure::Unreachable);
+            },
+            &["Critical b host-lost [api]"],
+        ),
+        (
+            |it| {
+                it.use_up(PAYMENT, Limit::Space, 100);
+                it.pass(2);
+                it.lose_db(1, ExitCause::Unknown);
+            },
+            &["Critical payment disk-full [api]", "Critical db crashed [api worker]"],
+        ),
+        (
+            |it| {
+                for _ in 0..5 {
+                    it.lose_db(1, ExitCause::Unknown);
+                    it.pass(10);
+                }
+            },
+            &["Critical db crash-loop [api worker]"],
+        ),
+    ];
+    for (number, (incident, want)) in cases.into_iter().enumerate() {
+        let mut shop = Shop::new();
+        incident(&mut shop);
+        shop.pass(50);
+        assert_eq!(shop.lines(), want, "case {number}: {:#?}", shop.problems());
+    }
+}
+
+#[test]
+fn routine_work_is_never_critical() {
+    let cases: [(&str, Incident); 8] = [
+        ("a redeployment of 30 s", |it| {
+            it.lose_db(0, ExitCause::Requested);
+            it.pass(30);
+            it.signals.clear();
+        }),
+        ("a stop of an unused container", |it| it.exit(ADMIN, 0, ExitCause::Requested)),
+        ("a failed job", |it| it.exit(WORKER, 1, ExitCause::Unknown)),
+        ("a port scan", |it| {
+            (1000..1100).for_each(|port| it.attempt(API, &format!("172.17.1.4:{port}"), Some(Failure::Refused), 1));
+        }),
+        ("a fallback to IPv4", |it| it.attempt(API, "[fd00::4]:80", Some(Failure::Unreachable), 1)),
+        ("rare failures", |it| {
+            it.attempt(API, DB_AT, None, 100);
+            it.attempt(API, DB_AT, Some(Failure::TimedOut), 1);
+        }),
+        ("a laptop that leaves", |it| it.lose_host("c")),
+        ("peaks of the CPU", |it| {
+            for percent in [90, 0].repeat(10) {
+                it.signals.clear();
+                it.use_up(API, Limit::Cpu, percent);
+                it.pass(10);
+            }
+        }),
+    ];
+    for (what, work) in cases {
+        let mut shop = Shop::new();
+        work(&mut shop);
+        shop.pass(120);
+        assert!(!shop.was_critical, "{what}: {:#?}", shop.problems());
+    }
+}
+
+#[test]
+fn a_port_scan_does_not_hide_an_outage() {
+    let mut shop = Shop::new();
+    (1000..1100).for_each(|port| shop.attempt(API, &format!("172.17.1.6:{port}"), Some(Failure::Refused), 1));
+    shop.pass(60);
+    shop.lose_db(137, ExitCause::OutOfMemory);
+    shop.pass(50);
+    assert_eq!(shop.lines()[0], "Critical db out-of-memory [api worker]");
+}
+
+#[test]
+fn a_peer_that_loses_all_others_doubts_itself() {
+    let mut shop = Shop::new();
+    shop.lose_host("b");
+    let doubts = |shop: &mut Shop| shop.problems()[0].evidence.iter().any(|it| it.contains("cut off itself"));
+    assert!(!doubts(&mut shop));
+    shop.lose_host("c");
+    assert!(doubts(&mut shop));
+}

@@ -16,6 +16,7 @@ mod dead_addresses;
 mod discovery;
 mod dist;
 mod doctor;
+mod drills;
 mod edges;
 mod history;
 mod host_reach;
