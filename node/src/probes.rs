@@ -64,7 +64,7 @@ pub(crate) struct ProbeChannels {
 pub(crate) fn start(
     config: &ProbeConfig,
     mesh_addresses: Vec<SocketAddr>,
-    ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage, viewers, signals: _signals }: ProbeChannels,
+    ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage, viewers, signals }: ProbeChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
 ) -> io::Result<Vec<thread::JoinHandle<()>>> {
@@ -94,6 +94,7 @@ pub(crate) fn start(
         aggregates,
         usage,
         viewers: viewers.clone(),
+        signals: signals.clone(),
     };
     let joins = [
         host::spawn(host, updates.clone(), stop.clone()),

@@ -10,6 +10,7 @@
 
 pub(crate) mod address_changes;
 mod aggregates;
+mod attempts;
 pub mod conntrack;
 mod conntrack_source;
 mod destroyed_source;
@@ -47,9 +48,11 @@ use topology::{Netns, ProcessId};
 use super::host::host_path;
 use super::process::SHORT_PROCESS;
 use super::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use super::signals::SignalQueue;
 use super::{ProbeUpdate, ProcessTable, SourceId, UpdateSender, Viewers};
 pub use aggregates::AggregateChannels;
 use aggregates::Aggregates;
+use attempts::ConnectingSockets;
 use conntrack_source::ConntrackSource;
 use destroyed_source::DestroyedSocketSource;
 use ebpf_source::EbpfSource;
@@ -129,6 +132,8 @@ pub struct ConnectionProbeChannels {
     pub usage: UsageQueue,
     /// Without viewers, a host with many connections reads their byte counts less often.
     pub viewers: Viewers,
+    /// Receives the failed attempts to connect.
+    pub signals: SignalQueue,
 }
 
 /// Remote addresses of the host's flows, without the host's own addresses.
@@ -184,6 +189,7 @@ struct ConnectionProbe {
     owners: SocketOwners,
     classifiers: NetnsClassifiers,
     unix: UnixConnections,
+    connecting: ConnectingSockets,
     ebpf: EbpfSource,
     destroyed: DestroyedSocketSource,
     conntrack: ConntrackSource,
@@ -226,6 +232,7 @@ impl ConnectionProbe {
             owners: SocketOwners::new(proc_root),
             classifiers: NetnsClassifiers::default(),
             unix: UnixConnections::default(),
+            connecting: ConnectingSockets::default(),
             ebpf: EbpfSource::new(proc_root, sources.ebpf),
             destroyed: DestroyedSocketSource::new(proc_root),
             conntrack: ConntrackSource::new(proc_root, sources.conntrack, channels.nudge.clone(), stop),
@@ -296,6 +303,7 @@ impl ConnectionProbe {
             self.mesh.disown_closed(ended);
             self.scanner.note_use(ended.netns, ended.local, now.clock);
         }
+        self.send_attempts(now.clock, &scans, &ended);
         self.conntrack.poll_source(now.clock, &mut updates);
         self.aggregates.before_round(&self.channels.aggregates, &mut self.tracker);
         self.tracker.mark_remote_left(&self.channels.flows_to_mark.take(), now);
@@ -318,6 +326,17 @@ impl ConnectionProbe {
         self.needs_snapshots |= is_cut;
         let status = self.status(now.clock, &scans, is_cut, has_orphans);
         RoundReport { updates, status, other_threads_cpu_time: scans.cpu_time + listener_cpu_time }
+    }
+
+    /// Reports the failed attempts to connect, and the successes at the same destinations.
+    fn send_attempts(&mut self, now: Instant, scans: &NetnsScans, ended: &[EndedConnections]) {
+        let (has_ebpf, signals) = (self.ebpf.is_active(), &self.channels.signals);
+        signals.send(self.ebpf.take_attempts().into_iter().map(|it| attempts::of_tracer(it, &self.table)));
+        let owner = |inode| self.owners.of(inode).first().copied();
+        signals.send(self.connecting.timed_out(now, &scans.namespaces, has_ebpf, owner));
+        if !has_ebpf {
+            signals.send(self.connecting.succeeded(ended));
+        }
     }
 
     /// Finds the connections over Unix sockets again, if they may have changed. Returns whether they have.

@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use topology::model::fact::{Failure, FlowOwner, Limit};
@@ -10,6 +11,9 @@ use topology::{ContainerId, Netns, ProcessId};
 
 /// Maximum number of signals that wait for the judge, which takes them every two seconds.
 const SIGNALS_MAX: usize = 8192;
+
+/// For this time after a failure, the probes report the successes at its destination.
+pub(crate) const RECENTLY_FAILED: Duration = Duration::from_secs(15 * 60);
 
 /// One measurement.
 #[derive(Clone, Debug, PartialEq, Eq)]

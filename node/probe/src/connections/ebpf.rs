@@ -4,6 +4,7 @@
 //!
 //! ```text
 //! inet_sock_set_state ─tracer.bpf.c─▶ ended connections, by relation ─drain─▶ EndedConnections   (each round)
+//!                                  ├▶ failed attempts, by destination ─────▶ ConnectAttempts    (each round)
 //!                                  └▶ namespaces with something new ──watch─▶ early round        (at once)
 //! ```
 //!
@@ -17,9 +18,14 @@ mod series_clients;
 mod tracer;
 mod watch;
 
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use aya::util::KernelVersion;
+use flows::Task;
+use topology::Netns;
+use topology::model::fact::Failure;
 
 pub use load_error::LoadError;
 pub use tracer::{NewConnectionEvents, Tracer};
@@ -40,6 +46,21 @@ pub fn missing_because() -> Option<&'static str> {
 #[must_use]
 pub fn needs_locked_memory() -> bool {
     KernelVersion::current().is_ok_and(|version| version < KernelVersion::new(5, 11, 0))
+}
+
+/// The attempts of one client to connect to one destination, with the same outcome.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConnectAttempts {
+    /// The network namespace of the client.
+    pub netns: Netns,
+    /// The client, or its nearest older ancestor if it has just started. `None` if it is unknown.
+    pub task: Option<Arc<Task>>,
+    /// The address before any translation.
+    pub destination: SocketAddr,
+    /// `None` for successes. They are counted only if an attempt to reach this destination has recently failed.
+    pub failure: Option<Failure>,
+    /// Their number.
+    pub count: u64,
 }
 
 /// Counters of the tracer.

@@ -12,7 +12,7 @@ use topology::model::fact::{SourceState, SourceStatus};
 use topology::{Netns, ProcessId};
 
 use super::ConnectionProbeChannels;
-use super::ebpf::{self, Drained, Tracer, TracerNews, Watcher};
+use super::ebpf::{self, ConnectAttempts, Drained, Tracer, TracerNews, Watcher};
 use super::loss::LOSS_SHOWN;
 use super::netns::{HeldSocket, NAMESPACES_MAX, NetnsScanFocus};
 use crate::schedule::share;
@@ -22,8 +22,7 @@ use crate::{ProbeUpdate, SourceId};
 const REPORT_EVERY: Duration = Duration::from_secs(10);
 
 /// Explains what is missing on the map without eBPF.
-const MISSING_WITHOUT_EBPF: &str =
-    "connections shorter than a second can be missed, and their process is mostly unknown";
+const MISSING_WITHOUT_EBPF: &str = "connections shorter than a second can be missed, and their process is mostly unknown; refused connections are not seen";
 
 /// Reads ended connections from the eBPF program.
 #[derive(Debug)]
@@ -95,6 +94,11 @@ impl EbpfSource {
         self.holders_problem = holders_problem(&response);
         // After an error, the caller reads /proc instead. That is slower and has the same result.
         response.is_ok().then_some(holders)
+    }
+
+    /// Takes the attempts to connect since the last call.
+    pub(super) fn take_attempts(&mut self) -> Vec<ConnectAttempts> {
+        self.tracer.as_mut().map(|(tracer, _)| tracer.take_attempts()).unwrap_or_default()
     }
 
     /// Takes one socket of each network namespace from the last list of [`holders`](Self::holders).

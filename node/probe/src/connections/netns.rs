@@ -153,6 +153,8 @@ pub struct NetnsScan {
     pub listeners: Arc<[InetSocket]>,
     /// Ends of TCP connections, in no particular order.
     pub connections: Arc<[InetSocket]>,
+    /// Clients in the state `SYN_SENT`. If there are many, some are left out.
+    pub connecting: Arc<[InetSocket]>,
     /// UDP sockets, connected or not.
     pub datagrams: Arc<[InetSocket]>,
     /// Unix sockets, if the scans [include](NetnsScanner::include_unix) them.
@@ -514,6 +516,7 @@ impl NetnsScanner {
                     netns,
                     listeners: listeners.into(),
                     connections: connections.into(),
+                    connecting: Arc::default(),
                     datagrams: datagrams.into(),
                     unix: Arc::default(),
                     freshness: SocketDifference::Sockets,

@@ -50,10 +50,12 @@ pub struct InetSocket {
     pub direction: Option<Direction>,
 }
 
-/// State of a socket. The states of TCP are those of RFC 9293 §3.3.2. A UDP socket is either `Established` or `Bound`. The
-/// states of the handshake are left out, because otherwise the map would show an edge to an address that never responds.
+/// State of a socket. The states of TCP are those of RFC 9293 §3.3.2. A UDP socket is either `Established` or `Bound`. A
+/// socket in the handshake is no connection, because otherwise the map would show an edge to an address that never responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SocketState {
+    /// A client waits for the response to its SYN. Only sock_diag delivers this state.
+    SynSent,
     /// Open. For UDP: connected to one remote address.
     Established,
     /// Closed here. The other end has not acknowledged it yet.
@@ -128,7 +130,9 @@ impl InetSocket {
             | SocketState::Closing
             | SocketState::LastAck => true,
             SocketState::FinWait2 => self.inode != 0,
-            SocketState::TimeWait | SocketState::Listen { .. } | SocketState::Bound { .. } => false,
+            SocketState::SynSent | SocketState::TimeWait | SocketState::Listen { .. } | SocketState::Bound { .. } => {
+                false
+            }
         }
     }
 }

@@ -424,7 +424,7 @@ impl<F: FnOnce() -> Option<Vec<(u64, ProcessId)>>> KernelSocketHolders<F> {
 /// Inodes of the sockets in a scan, without the sockets that no process holds.
 fn held(scan: &NetnsScan) -> impl Iterator<Item = (u64, OwnedSocketKind)> {
     let of = |kind| move |socket: &InetSocket| (socket.inode != 0).then_some((socket.inode, kind));
-    let connections = scan.connections.iter().filter_map(of(OwnedSocketKind::Connection));
+    let connections = scan.connections.iter().chain(scan.connecting.iter()).filter_map(of(OwnedSocketKind::Connection));
     let listeners = scan.listeners.iter().filter_map(of(OwnedSocketKind::Listener));
     // An unconnected UDP socket may belong to a server whose master and workers all hold it.
     let datagrams = scan.datagrams.iter().filter_map(move |socket| match socket.state {

@@ -1,12 +1,14 @@
 //! Decodes what the BPF program writes into its maps: the structs of `tracer.bpf.c`, in native byte order.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use flows::{EndedConnections, SocketCookie, Task, TrafficTotals};
-use topology::model::fact::Direction;
+use topology::model::fact::{Direction, Failure};
 use topology::model::metrics::Counters;
 use topology::{Netns, ProcessId};
+
+use super::ConnectAttempts;
 
 /// `struct process`.
 pub(super) type ProcessBytes = [u8; 16];
@@ -102,6 +104,20 @@ pub(super) fn ended(relation: &RelationBytes, figures: &FiguresBytes, task: Opti
         },
         rtt_micros: u32::try_from(number(4)).unwrap_or(0),
     }
+}
+
+/// Decodes an entry of the map of attempts. `None` for an entry that only counts other entries.
+pub(super) fn attempts(key: &RelationBytes, count: u64, task: Option<Arc<Task>>) -> Option<ConnectAttempts> {
+    let failure = match u64::from_ne_bytes(at(key, 64)) {
+        1 => None,
+        2 => Some(Failure::Refused),
+        3 => Some(Failure::TimedOut),
+        4 => Some(Failure::Unreachable),
+        _ => return None,
+    };
+    let netns = Netns(u32::from_ne_bytes(at(key, 48)).into());
+    let destination = SocketAddr::new(address(at(key, 32)), u16::from_be_bytes(at(key, 54)));
+    Some(ConnectAttempts { netns, task, destination, failure, count })
 }
 
 /// Converts an address. The BPF program writes IPv4 addresses as IPv4-mapped IPv6 addresses.

@@ -120,7 +120,9 @@ struct bpf_iter__task_file {
 
 #pragma clang attribute pop
 
-/* linux/socket.h, linux/in.h, linux/sched.h, linux/stat.h, net/tcp_states.h */
+/* asm/errno.h, linux/socket.h, linux/in.h, linux/sched.h, linux/stat.h, net/tcp_states.h */
+#define ETIMEDOUT 110
+#define ECONNREFUSED 111
 #define AF_INET 2
 #define AF_INET6 10
 #define IPPROTO_TCP 6

@@ -15,6 +15,7 @@
  *     ... -> ESTABLISHED         wake user space if the relation had no new connection for a while
  *     ESTABLISHED -> FIN_WAIT1   a process closes its end: store the process if the socket has none yet
  *     CLOSE_WAIT -> LAST_ACK     the same
+ *     SYN_SENT -> CLOSE          count a failure in `attempts`
  *     ... -> CLOSE               add the connection to `ended` if it was established
  *
  * Most changes happen while the kernel handles a packet. The current task is then any task that the packet interrupted. But
@@ -66,6 +67,13 @@ volatile const u32 PID_NAMESPACE = 0;
 /* Number of elements of `slots`, 8 bytes each. If two relations share a slot, they wake user space too often. */
 #define SLOTS_MAX 8192
 #define RING_BYTES 32768
+/* Maximum number of entries of `attempts` between two drains, and of those of one client. So a port scan displaces nobody. */
+#define ATTEMPTS_MAX 2048
+#define ATTEMPTS_PER_CLIENT_MAX 64
+/* Maximum number of entries of `failed_at`. Above it, the destination that was unused for longest is removed. */
+#define FAILED_MAX 2048
+/* Successful attempts are counted for this time after a failure. `RECENTLY_FAILED` has the same value. */
+#define RECENTLY_FAILED_NS 900000000000ULL
 
 /* States of connections that were established. */
 #define CONNECTED                                                                                                      \
@@ -76,6 +84,13 @@ enum direction {
 	UNKNOWN, /* the connection is older than this program, or its socket was removed from `sockets` */
 	INCOMING,
 	OUTGOING,
+};
+
+enum outcome {
+	SUCCEEDED = 1,
+	REFUSED,
+	TIMED_OUT,
+	UNREACHABLE,
 };
 
 /* `decode.rs` reads these structs. They have no padding, because the kernel compares keys byte by byte. */
@@ -162,6 +177,31 @@ struct {
 	NUMBER(value_size, 4);
 	struct ended_map *values[];
 } ended SECTION(".maps");
+
+/*
+ * Counts the attempts to connect. A key is a relation without a local address, with the outcome in place of the cookie. A key
+ * that has only a process and a namespace counts the entries of this client. Each drain empties the map.
+ */
+struct {
+	NUMBER(type, HASH);
+	NUMBER(map_flags, BPF_F_NO_PREALLOC);
+	NUMBER(max_entries, ATTEMPTS_MAX);
+	TYPE(key, struct relation);
+	TYPE(value, u64);
+} attempts SECTION(".maps");
+
+struct destination {
+	u8 address[16];
+	u64 port;
+};
+
+/* When an attempt to connect to a destination has last failed. */
+struct {
+	NUMBER(type, LRU_HASH);
+	NUMBER(max_entries, FAILED_MAX);
+	TYPE(key, struct destination);
+	TYPE(value, u64);
+} failed_at SECTION(".maps");
 
 /* Number of drains so far. Written by user space. */
 struct {
@@ -463,6 +503,59 @@ INLINE void new_server_relation(struct relation *relation)
 		count(LOST_REPORTS);
 }
 
+/* Adds 1 to an entry of `attempts`. Returns its new value, or 0 if the map is full. */
+INLINE u64 increment(const struct relation *key)
+{
+	u64 *sum = bpf_map_lookup_elem(&attempts, key);
+	u64 one = 1;
+
+	if (!sum)
+		return !bpf_map_update_elem(&attempts, key, &one, BPF_NOEXIST);
+	__sync_fetch_and_add(sum, 1);
+	return *sum;
+}
+
+/* Counts an attempt to connect. That of a young process counts for its nearest older ancestor. */
+INLINE void count_attempt(const struct relation *relation, u64 outcome)
+{
+	struct destination destination = { .port = relation->remote_port };
+
+	__builtin_memcpy(destination.address, relation->remote, sizeof(destination.address));
+	if (outcome == SUCCEEDED) {
+		u64 *at = bpf_map_lookup_elem(&failed_at, &destination);
+
+		if (!at || *at + RECENTLY_FAILED_NS < bpf_ktime_get_boot_ns())
+			return;
+	}
+	struct relation client = { .process = relation->process, .netns = relation->netns };
+
+	if (is_young(&client.process))
+		make_client_series(&client);
+	client.cookie = 0;
+	struct relation key = client;
+
+	__builtin_memcpy(key.remote, relation->remote, sizeof(key.remote));
+	key.remote_port = relation->remote_port;
+	key.cookie = outcome;
+	if (!bpf_map_lookup_elem(&attempts, &key)) {
+		u64 now = bpf_ktime_get_boot_ns();
+
+		if (increment(&client) > ATTEMPTS_PER_CLIENT_MAX)
+			return;
+		if (outcome != SUCCEEDED)
+			bpf_map_update_elem(&failed_at, &destination, &now, BPF_ANY);
+	}
+	increment(&key);
+}
+
+/* The outcome of an attempt that has ended in SYN_SENT. Without an error, the client has given up. */
+INLINE u64 failure_of(int error)
+{
+	if (error == ECONNREFUSED)
+		return REFUSED;
+	return !error || error == ETIMEDOUT ? TIMED_OUT : UNREACHABLE;
+}
+
 /* Reports the first connection of a relation in a while. */
 INLINE void established(struct sock *sk)
 {
@@ -471,6 +564,8 @@ INLINE void established(struct sock *sk)
 
 	if (!opened || opened->foreign || !fill_relation(&relation, sk, opened))
 		return;
+	if (relation.direction == OUTGOING)
+		count_attempt(&relation, SUCCEEDED);
 	if (age_of(&relation, 1) < QUIET_DRAINS)
 		return;
 	if (relation.direction == INCOMING)
@@ -526,6 +621,13 @@ INLINE void closed(struct sock *sk, int state)
 	if (stored) {
 		opened = *stored;
 		bpf_map_delete_elem(&sockets, SOCKET_KEY(sk));
+	}
+	if (state == TCP_SYN_SENT) {
+		opened.direction = UNKNOWN; /* so that the relation gets both ports */
+		/* A socket that has found no free port has sent nothing. */
+		if (!opened.foreign && fill_relation(&relation, sk, &opened) && relation.local_port)
+			count_attempt(&relation, failure_of(sk->sk_err));
+		return;
 	}
 	if (!(1 << state & CONNECTED))
 		return; /* the connection was never established */

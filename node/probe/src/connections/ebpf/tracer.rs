@@ -24,7 +24,7 @@ use topology::{Netns, ProcessId};
 use super::decode::{self, Ticks};
 use super::load_error::chain;
 use super::series_clients::SeriesClients;
-use super::{Drained, HOLDERS_MAX, LoadError, ReadError};
+use super::{ConnectAttempts, Drained, HOLDERS_MAX, LoadError, ReadError};
 use crate::connections::netns::HeldSocket;
 use account::Account;
 
@@ -59,6 +59,7 @@ pub struct Tracer {
     series: RingBuf<MapData>,
     counters: PerCpuArray<MapData, u64>,
     tasks: BpfMap<MapData, decode::ProcessBytes, decode::TaskBytes>,
+    attempts: BpfMap<MapData, decode::RelationBytes, u64>,
     ticks: Ticks,
     account: Account,
     /// The last result of [`Tracer::drain`].
@@ -117,6 +118,7 @@ impl Tracer {
         let drains = take(&mut program, "drains")?;
         let counters = take(&mut program, "counters")?;
         let tasks = take(&mut program, "tasks")?;
+        let attempts = take(&mut program, "attempts")?;
         iterator(&mut program)?.load("task_file", btf)?;
         let account = attach(&mut program, btf)?;
         let tracer = Self {
@@ -129,6 +131,7 @@ impl Tracer {
             series,
             counters,
             tasks,
+            attempts,
             ticks,
             drained: Drained::default(),
             oldest_sockets: BTreeMap::new(),
@@ -168,6 +171,18 @@ impl Tracer {
         }
         self.drained = Drained { losses, skipped: spent.missed, events, cpu_time: spent.cpu_time };
         Ok(self.drained)
+    }
+
+    /// Takes the attempts to connect since the last call. The program goes on counting, so a few attempts can be missed.
+    pub fn take_attempts(&mut self) -> Vec<ConnectAttempts> {
+        let rows: Vec<_> = self.attempts.iter().map_while(Result::ok).collect();
+        let mut tasks = HashMap::new();
+        let take = |(key, count): (decode::RelationBytes, u64)| {
+            self.attempts.remove(&key).ok()?;
+            let process = decode::process_of(&key);
+            decode::attempts(&key, count, tasks.entry(process).or_insert_with(|| self.task(&process)).clone())
+        };
+        rows.into_iter().filter_map(take).collect()
     }
 
     /// Takes the network namespaces with new connections that caused no [`NewConnectionEvents`], because they continue the

@@ -16,7 +16,7 @@ use super::tcp_info_schedule::had_turn;
 use super::{EPHEMERAL_DEFAULT, NetnsScan, SocketDifference, SocketSource, ephemeral, proc_net};
 use crate::connections::netlink::{DumpExtent, NetlinkError};
 use crate::connections::sock_diag::unix::{self, UnixSocket};
-use crate::connections::sock_diag::{self, InetSocket, SocketQuery};
+use crate::connections::sock_diag::{self, InetSocket, SocketQuery, SocketState};
 
 /// Number of intervals ([`TCP_INFO_INTERVAL`](super::TCP_INFO_INTERVAL)) after which connections are dumped again, even if
 /// no counter changed. 60 intervals are five minutes. The dump repairs the list if the counters were wrong, which has never
@@ -37,6 +37,8 @@ const ASLEEP_INTERVALS: u32 = 24;
 /// 262,144 buckets) and takes 0.8 µs per connection. The costs are equal at about 3,000 connections, or fewer on a machine
 /// with less memory, because its table is smaller.
 pub const LOOK_UPS_MAX: usize = 2_000;
+/// Maximum number of sockets in `SYN_SENT` that are kept per namespace.
+const CONNECTING_MAX: usize = 128;
 
 /// The sockets of a namespace as they were last read.
 #[derive(Default)]
@@ -68,7 +70,8 @@ impl NetnsCache {
     /// idle is read once in `every` intervals.
     pub(super) fn can_wait(&self, netns: Netns, interval: u64, every: u32, now: Instant) -> bool {
         let Some(last) = self.connections.interval.filter(|_| !self.datagrams.are_outdated) else { return false };
-        if self.connections.sockets.is_empty() && last.saturating_sub(self.active_in) >= IDLE_AFTER_INTERVALS {
+        let has_sockets = !self.connections.sockets.is_empty() || !self.connections.connecting.is_empty();
+        if !has_sockets && last.saturating_sub(self.active_in) >= IDLE_AFTER_INTERVALS {
             let every = if self.sleep.is_asleep() { ASLEEP_INTERVALS } else { IDLE_INTERVALS };
             return !had_turn(netns, last, interval, every);
         }
@@ -91,6 +94,7 @@ impl NetnsCache {
             netns,
             listeners: Arc::clone(&self.listeners),
             connections: Arc::clone(&self.connections.sockets),
+            connecting: Arc::clone(&self.connections.connecting),
             datagrams: Arc::clone(&self.datagrams.sockets),
             unix: Arc::clone(&self.unix.sockets),
             freshness,
@@ -144,6 +148,7 @@ pub(super) struct CachedTcpConnections {
     looked_at: Option<Instant>,
     pub(super) extent: DumpExtent,
     pub(super) sockets: Arc<[InetSocket]>,
+    connecting: Arc<[InetSocket]>,
     pub(super) ephemeral: RangeInclusive<u16>,
 }
 
@@ -159,6 +164,7 @@ impl Default for CachedTcpConnections {
             looked_at: None,
             extent: DumpExtent::Whole,
             sockets: Arc::default(),
+            connecting: Arc::default(),
             ephemeral: EPHEMERAL_DEFAULT,
         }
     }
@@ -199,13 +205,15 @@ impl CachedTcpConnections {
                 }
             }
         }
-        let mut sockets = Vec::new();
+        let (mut sockets, mut connecting) = (Vec::new(), Vec::new());
         let mut extent = DumpExtent::Whole;
         // If the counters show no sockets except the listeners, there are no connections to dump.
         if !here.counters.is_some_and(|counters| counters.agree(listeners, &[])) {
             let wanted = SocketQuery::Connections { figures: true, includes_closed: here.includes_closed };
             extent = sock_diag::dump(wanted, here.limit, &mut sockets)?;
             *dumped += 1;
+            connecting.extend(sockets.extract_if(.., |socket| socket.state == SocketState::SynSent));
+            connecting.truncate(CONNECTING_MAX);
             if !here.includes_closed {
                 sockets.retain(InetSocket::is_open);
             }
@@ -218,7 +226,7 @@ impl CachedTcpConnections {
         (self.looked_at, self.read_at) = (Some(here.now), Some(here.now));
         self.extent = extent;
         self.ephemeral = ephemeral(here.proc_root);
-        Ok(self.store(sockets, listeners))
+        Ok(self.store(sockets, listeners).max(replace(&mut self.connecting, connecting)))
     }
 
     /// Replaces the connections. A socket with the port of a server needs a second reading to count as a client.

@@ -2,7 +2,7 @@
 
 use flows::TcpInfo;
 use netlink_packet_core::{NLMSG_ERROR, NlasIterator, Parseable};
-use netlink_packet_sock_diag::constants::{INET_DIAG_INFO, INET_DIAG_SKV6ONLY};
+use netlink_packet_sock_diag::constants::{INET_DIAG_INFO, INET_DIAG_SKV6ONLY, TCP_SYN_SENT};
 use netlink_packet_sock_diag::inet::InetResponseHeader;
 use topology::model::fact::Protocol;
 use topology::model::metrics::Counters;
@@ -52,7 +52,8 @@ pub(super) fn parse_responses(
 
 fn socket(payload: &[u8], protocol: Protocol) -> Result<Option<InetSocket>, MalformedPayload> {
     let header = InetResponseHeader::parse(payload).map_err(|_| MalformedPayload)?;
-    let Some(mut state) = SocketState::from_kernel(protocol, header.state) else { return Ok(None) };
+    let connecting = (protocol == Protocol::Tcp && header.state == TCP_SYN_SENT).then_some(SocketState::SynSent);
+    let Some(mut state) = connecting.or(SocketState::from_kernel(protocol, header.state)) else { return Ok(None) };
     let attributes = SocketAttributes::read(&payload[SOCKET_BYTES..])?;
     if let SocketState::Listen { v6_only } | SocketState::Bound { v6_only } = &mut state {
         *v6_only = attributes.v6_only;

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use netlink_packet_core::{NLM_F_DUMP, NLM_F_REQUEST};
 use netlink_packet_sock_diag::constants::{
     AF_INET, AF_INET6, INET_DIAG_INFO, IPPROTO_UDP, TCP_CLOSE, TCP_CLOSE_WAIT, TCP_CLOSING, TCP_ESTABLISHED,
-    TCP_FIN_WAIT1, TCP_FIN_WAIT2, TCP_LAST_ACK, TCP_LISTEN, TCP_TIME_WAIT,
+    TCP_FIN_WAIT1, TCP_FIN_WAIT2, TCP_LAST_ACK, TCP_LISTEN, TCP_SYN_SENT, TCP_TIME_WAIT,
 };
 use topology::model::fact::Protocol;
 
@@ -60,7 +60,7 @@ impl SocketQuery {
             Self::Listeners => vec![dump_tcp(&[TCP_LISTEN], 0)],
             Self::Connections { figures, includes_closed } => {
                 let states = if includes_closed { CONNECTED } else { OPEN };
-                vec![dump_tcp(states, if figures { WITH_INFO } else { 0 })]
+                vec![dump_tcp(&[states, &[TCP_SYN_SENT]].concat(), if figures { WITH_INFO } else { 0 })]
             }
             Self::Datagrams => vec![dump_udp(AF_INET), dump_udp(AF_INET6)],
         }

@@ -57,6 +57,7 @@ fn scan(listeners: &[u64], connections: &[u64]) -> NetnsScan {
         netns: NETNS,
         listeners: listeners.iter().map(socket(SocketState::Listen { v6_only: false })).collect(),
         connections: connections.iter().map(socket(SocketState::Established)).collect(),
+        connecting: Arc::default(),
         datagrams: Arc::default(),
         unix: Arc::default(),
         freshness: SocketDifference::Sockets,

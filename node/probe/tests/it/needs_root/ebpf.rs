@@ -20,6 +20,7 @@ use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::net::sockopt::set_socket_linger;
 use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
 use topology::model::fact::Direction::{self, Incoming, Outgoing};
+use topology::model::fact::Failure;
 use topology::{Netns, ProcessId};
 
 use crate::new_netns::enter_new_netns;
@@ -267,6 +268,29 @@ fn a_connection_that_was_never_established_is_not_counted() {
         let counts: Vec<_> = rows.iter().map(|row| (row.port, row.totals.count)).collect();
         let port = local(&listener).port();
         assert_eq!(counts, [(port, 1), (port, 1)]);
+    });
+}
+
+#[test]
+fn failed_attempts_are_counted_and_successes_only_after_a_failure() {
+    in_new_netns(|netns| {
+        let (mut tracer, _news) = load();
+        let mut take = || {
+            let rows = tracer.take_attempts().into_iter().filter(|row| row.netns == netns);
+            rows.map(|row| (row.destination.port(), row.failure)).collect::<BTreeSet<_>>()
+        };
+        let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        let refuse = |port| assert!(TcpStream::connect(address(port)).is_err());
+        refuse(80);
+        let listeners = [80, 81].map(|port| listen(Ipv4Addr::LOCALHOST, port));
+        let _open = listeners.each_ref().map(connect_to);
+        // A listener with a full accept queue ignores further clients.
+        rustix::net::listen(&listeners[1], 0).expect("a shorter queue");
+        let _waiting = TcpStream::connect(address(81)).expect("room for one client");
+        assert!(TcpStream::connect_timeout(&address(81), Duration::from_millis(10)).is_err());
+        assert_eq!(take(), [(80, None), (80, Some(Failure::Refused)), (81, Some(Failure::TimedOut))].into());
+        (1000..4000).for_each(refuse);
+        assert_eq!(take().len(), 64, "a port scan has a limit");
     });
 }
 
