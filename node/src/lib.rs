@@ -220,6 +220,7 @@ async fn run_with_key(
     let (viewed_at, viewers) = watch::channel(None);
     let usage = connections::UsageQueue::default();
     let stores = history_thread::stores(config, &peer);
+    let own_names = config.mesh.dns_names();
     let mut threads = if let Some(config) = &config.probes {
         let (viewers, signals) = (probe::Viewers::new(viewers), probe::signals::SignalQueue::default());
         let judge = judge::JudgeTask {
@@ -239,7 +240,7 @@ async fn run_with_key(
             viewers,
             signals,
         };
-        probes::start(config, listen, channels, &stop, &mut tasks).map_err(RunError::Thread)?
+        probes::start(config, listen, own_names, channels, &stop, &mut tasks).map_err(RunError::Thread)?
     } else {
         Vec::new()
     };

@@ -10,6 +10,7 @@ use gossip::PeerId;
 use gossip::identity::state_dir::StateDir;
 use gossip::mesh::Role;
 use gossip::wire::signing::ClusterId;
+use gossip_net::discovery::PeerHost;
 use gossip_net::service::{self, Keypair, Proxy, ServiceToken, StreamOpener, Uplink, UplinkConfig, UplinkRole};
 use gossip_net::swarm::{self, RequestOpener, SwarmHandle};
 use rpc::streams::{IncomingStream, PeerStreams};
@@ -101,6 +102,21 @@ impl Membership {
             Self::Service(ServiceConfig { role: UplinkRole::Publisher, .. }) => Role::Publisher,
             Self::Service(ServiceConfig { role: UplinkRole::Viewer, .. }) => Role::Viewer,
         }
+    }
+
+    /// The names that the peer looks up to join the mesh, in lower case and without a final dot.
+    pub(crate) fn dns_names(&self) -> Vec<String> {
+        let names: Vec<String> = match self {
+            Self::Peers(MeshConfig { discovery, .. }) => {
+                let peers = discovery.peers.iter().filter_map(|peer| match peer.host() {
+                    PeerHost::Name(name) => Some(name.clone()),
+                    _ => None,
+                });
+                peers.chain(discovery.dns.iter().map(|dns| dns.name.to_string())).collect()
+            }
+            Self::Service(service) => vec![service.token.url.host().to_owned()],
+        };
+        names.iter().map(|name| name.trim_end_matches('.').to_ascii_lowercase()).collect()
     }
 
     /// Whether anyone except strangers can join the mesh.

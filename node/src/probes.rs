@@ -64,6 +64,7 @@ pub(crate) struct ProbeChannels {
 pub(crate) fn start(
     config: &ProbeConfig,
     mesh_addresses: Vec<SocketAddr>,
+    own_names: Vec<String>,
     ProbeChannels { updates, runtime_containers, flows_to_mark, aggregates, usage, viewers, signals }: ProbeChannels,
     stop: &CancellationToken,
     tasks: &mut JoinSet<io::Result<()>>,
@@ -83,7 +84,12 @@ pub(crate) fn start(
 
     let host =
         host::Config { proc_root: root.clone(), name: config.hostname.clone(), services: config.services.clone() };
-    let names = names::Config { received: aggregates.names.clone(), ..names::Config::new(root.clone()) };
+    let names = names::Config {
+        received: aggregates.names.clone(),
+        signals: signals.clone(),
+        own_names,
+        ..names::Config::new(root.clone())
+    };
     let channels = connections::ConnectionProbeChannels {
         updates: updates.clone(),
         processes: processes.clone(),

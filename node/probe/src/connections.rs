@@ -304,6 +304,7 @@ impl ConnectionProbe {
             self.scanner.note_use(ended.netns, ended.local, now.clock);
         }
         self.send_attempts(now.clock, &scans, &ended);
+        self.channels.aggregates.names.set_namespaces(&scans.namespaces, &self.namespaces);
         self.conntrack.poll_source(now.clock, &mut updates);
         self.aggregates.before_round(&self.channels.aggregates, &mut self.tracker);
         self.tracker.mark_remote_left(&self.channels.flows_to_mark.take(), now);

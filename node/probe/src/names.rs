@@ -24,11 +24,15 @@
 //! If a namespace connects to an address for which it received no name, the probe does a reverse lookup of this
 //! address. It does at most ten lookups per second. The result usually shows who runs the machine. The name counts only
 //! if a lookup of the name returns the same address.
+//!
+//! The probe also reports failed look-ups: see [`lookup_signals`].
 
 mod askers;
 mod cache;
 mod datagram;
 mod dns_message;
+mod failed_lookups;
+mod lookup_signals;
 mod open_questions;
 mod packet_socket;
 mod published;
@@ -51,8 +55,10 @@ use tokio_util::sync::CancellationToken;
 use topology::model::fact::{Fact, REMOTE_NAMES_MAX, SourceState, SourceStatus};
 
 use super::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use super::signals::SignalQueue;
 use super::{ProbeUpdate, SourceId, UpdateSender};
 use askers::AskerNamespaces;
+use lookup_signals::LookupSignals;
 use published::PublishedNames;
 use worker_state::NameWorkerState;
 
@@ -99,13 +105,18 @@ pub struct Config {
     pub resolver: DnsResolver,
     /// Stores the names from DNS answers. Other probes can read a clone of it.
     pub received: ReceivedNames,
+    /// Receives the failed look-ups.
+    pub signals: SignalQueue,
+    /// The names that this peer looks up itself, in lower case and without a final dot. Their failures are no signals.
+    pub own_names: Vec<String>,
 }
 
 impl Config {
     /// Reads the host's DNS answers and uses the system's resolver.
     #[must_use]
     pub fn new(proc_root: PathBuf) -> Self {
-        Self { proc_root, netns_pid: 1, resolver: DnsResolver::System, received: ReceivedNames::default() }
+        let (received, signals, own_names) = Default::default();
+        Self { proc_root, netns_pid: 1, resolver: DnsResolver::System, received, signals, own_names }
     }
 }
 
@@ -123,14 +134,15 @@ pub fn spawn(
         let stop = stop.child_token();
         let (shared, nudge) = (Arc::clone(&config.received.0), EarlyRoundTrigger::default());
         let (proc_root, door) = (config.proc_root.clone(), config.netns_pid);
-        let working = tokio::spawn(worker::run_restarting(config, Arc::clone(&shared), stop.clone()));
+        let working = tokio::spawn(worker::run_restarting(config.clone(), Arc::clone(&shared), stop.clone()));
         let schedule =
             ProbeSchedule { name: SourceId::Names, other_sources: &[], base: NAMES_ROUND_INTERVAL, budget: BUDGET };
         let of_rounds = wanted.clone();
         let rounds = schedule::spawn(schedule, updates, nudge.clone(), stop.clone(), move || {
             let (mut probe, wanted) = (NamesProbe::new(Arc::clone(&shared)), of_rounds.clone());
-            let proc_root = proc_root.clone();
+            let (proc_root, mut lookups) = (proc_root.clone(), LookupSignals::new(config.clone()));
             move |now| {
+                lookups.round(now.clock);
                 let wanted = wanted.borrow().clone();
                 probe.round(now, &wanted, |wanted| AskerNamespaces::read(&proc_root, door, &wanted.processes))
             }

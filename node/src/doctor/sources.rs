@@ -40,7 +40,7 @@ pub async fn check_sources(config: &ProbeConfig) -> io::Result<Vec<Check>> {
         viewers: Viewers::new(watch::channel(None).1),
     };
     let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
-    let threads = probes::start(config, Vec::new(), channels, &stop, &mut tasks)?;
+    let threads = probes::start(config, Vec::new(), Vec::new(), channels, &stop, &mut tasks)?;
     let mut statuses: BTreeMap<SourceId, Option<SourceStatus>> = config.sources().map(|id| (id, None)).collect();
     let all_reported = async {
         while statuses.values().any(Option::is_none)

@@ -3,7 +3,7 @@
 
 use testkit::hosts::vm::{VM_BOUND, Vm};
 use testkit::lab;
-use testkit::wait::wait_for;
+use testkit::wait::{ensure, wait_for};
 
 const DOCTOR: &str = "scope doctor --no-dns";
 
@@ -56,10 +56,15 @@ fn check_connections(vm: &Vm) {
     wait_socket("ESTABLISHED");
     vm.run("scope launch --no-dns --no-conntrack >/dev/console 2>&1 &");
     vm.wait_sources(&["ebpf"]);
+    vm.run("traffic checks 127.0.0.1:81 1 &");
     vm.check_count("processes", ("client", "server"), 100, "client burst 127.0.0.1:80 100 &");
     let edges = [("client", "server"), ("early", "server")];
     wait_for("both edges", VM_BOUND, || {
         vm.view("processes?unconnected=hide")?.has_exactly(&["client", "early", "server"], &edges)
+    });
+    wait_for("refused connections", VM_BOUND, || {
+        let problems = vm.json("/api/problems")?.to_string();
+        ensure(problems.contains("127.0.0.1:81: refused"), || problems.clone())
     });
     // The source `connections` is degraded, because this machine lacks the module inet_diag.
     vm.wait_sources(&["ebpf", "process", "host"]);

@@ -18,6 +18,7 @@ mod dist;
 mod doctor;
 mod drills;
 mod edges;
+mod failed_attempts;
 mod history;
 mod host_reach;
 mod identity;

@@ -535,7 +535,7 @@ impl NetnsScanner {
 }
 
 /// The namespace this thread is in.
-fn own_netns() -> Option<Netns> {
+pub(crate) fn own_netns() -> Option<Netns> {
     std::fs::metadata("/proc/thread-self/ns/net").map(|link| Netns(link.ino())).ok()
 }
 

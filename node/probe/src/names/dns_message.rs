@@ -7,8 +7,10 @@ use std::time::Duration;
 use hickory_resolver::proto::op::{Header, MessageType, OpCode, Query, ResponseCode};
 use hickory_resolver::proto::rr::{DNSClass, Name, RData, Record, RecordType};
 use hickory_resolver::proto::serialize::binary::{BinDecodable, BinDecoder};
+use topology::model::fact::Failure;
 
 use super::datagram::Datagram;
+use super::failed_lookups::Outcomes;
 use super::open_questions::DnsQuestion;
 
 /// Maximum number of records read per answer. The largest answers in use have a few dozen records.
@@ -17,7 +19,7 @@ const RECORDS_MAX: usize = 128;
 /// Maximum length of a name in bytes, without the final dot (RFC 1035).
 const NAME_BYTES_MAX: usize = 253;
 
-const DNS_PORT: u16 = 53;
+pub(super) const DNS_PORT: u16 = 53;
 
 /// A DNS message about the addresses of a name.
 pub(super) enum DnsMessage<'a> {
@@ -32,6 +34,8 @@ pub(super) struct DnsAnswerRecords<'a> {
     decoder: BinDecoder<'a>,
     count: usize,
     name: Name,
+    /// What the answer means for its look-up.
+    pub(super) outcome: Outcomes,
 }
 
 /// A parsed answer.
@@ -73,7 +77,7 @@ impl<'a> DnsMessage<'a> {
         // An error such as "no such name" also answers the question, but its records do not count.
         let is_told = header.metadata.response_code == ResponseCode::NoError;
         let count = if is_told { usize::from(header.counts.answers).min(RECORDS_MAX) } else { 0 };
-        Some(Self::Answer(question, DnsAnswerRecords { decoder, count, name }))
+        Some(Self::Answer(question, DnsAnswerRecords { decoder, count, name, outcome: outcome(&header, kind) }))
     }
 }
 
@@ -85,6 +89,19 @@ impl DnsAnswerRecords<'_> {
         let addresses = addresses(&self.name, &records);
         (!addresses.is_empty()).then_some(DnsAnswer { name: question.name, addresses })
     }
+}
+
+/// Most names have no IPv6 address, so only a query for A can fail. A client repeats a truncated answer over TCP.
+fn outcome(header: &Header, kind: RecordType) -> Outcomes {
+    let failure = match header.metadata.response_code {
+        ResponseCode::NoError if header.counts.answers > 0 || header.metadata.truncation => {
+            return Outcomes { successes: 1, ..Outcomes::default() };
+        }
+        _ if kind != RecordType::A => return Outcomes::default(),
+        ResponseCode::NoError | ResponseCode::NXDomain => Failure::NoSuchName,
+        _ => Failure::LookupError,
+    };
+    Outcomes { successes: 0, failures: 1, failure: Some(failure) }
 }
 
 /// The addresses of `name`, also through aliases. Each alias comes before its target in `records` (RFC 1034, section
@@ -239,6 +256,29 @@ mod tests {
         ];
         for (what, message, want) in cases {
             assert_eq!(read(&message).is_some(), want, "{what}");
+        }
+    }
+
+    #[test]
+    fn only_a_query_for_ipv4_addresses_can_fail() {
+        let cases = [
+            // columns: type, response code, number of records, expected successes and failure
+            (RecordType::A, ResponseCode::NoError, 1, (1, None)),
+            (RecordType::A, ResponseCode::NoError, 0, (0, Some(Failure::NoSuchName))),
+            (RecordType::A, ResponseCode::NXDomain, 1, (0, Some(Failure::NoSuchName))),
+            (RecordType::A, ResponseCode::ServFail, 0, (0, Some(Failure::LookupError))),
+            (RecordType::AAAA, ResponseCode::NoError, 1, (1, None)),
+            (RecordType::AAAA, ResponseCode::NoError, 0, (0, None)),
+            (RecordType::AAAA, ResponseCode::ServFail, 0, (0, None)),
+        ];
+        for (kind, code, records, want) in cases {
+            let mut answer = message("a.test", kind, vec![cname("a.test", "b.test"); records]);
+            answer.metadata.response_code = code;
+            let packet = plain(DNS_PORT, 4000, &answer.to_vec().unwrap());
+            let Some(DnsMessage::Answer(_, records)) = DnsMessage::in_packet(&packet).next() else {
+                panic!("{answer}")
+            };
+            assert_eq!((records.outcome.successes, records.outcome.failure), want, "{answer}");
         }
     }
 

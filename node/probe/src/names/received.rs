@@ -1,10 +1,12 @@
-//! Lets the connections probe read the names from recent DNS answers.
+//! Lets the connections probe read the names from recent DNS answers, and tell the names probe about the namespaces.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
+use super::lookup_signals::DnsNamespace;
 use super::worker_state::NameWorkerState;
+use crate::connections::netns::{NetnsProcesses, NetnsScan};
 
 /// The names in the DNS answers that the names probe has seen. Clones share them. Empty if that probe does not run.
 #[derive(Clone, Debug)]
@@ -22,6 +24,14 @@ impl ReceivedNames {
         self.0.with(|known| {
             known.cache.askers().flat_map(|asker| known.cache.names(now, asker, address)).cloned().collect()
         })
+    }
+
+    /// Sets the namespaces whose failed look-ups are reported: those of `scans` that have a process.
+    pub(crate) fn set_namespaces(&self, scans: &[NetnsScan], processes: &NetnsProcesses) {
+        let describe =
+            |scan: &NetnsScan| Some((scan.netns, DnsNamespace::of(scan, *processes.get(&scan.netns)?.first()?)));
+        let namespaces = scans.iter().filter_map(describe).collect();
+        self.0.with(|known| known.namespaces = namespaces);
     }
 
     /// Adds an answer for a test.

@@ -130,10 +130,14 @@ fn handle_message(
         DnsMessage::Question(question) => questions.asked(now, question, seen),
         DnsMessage::Answer(question, records) => {
             let Some(asker) = questions.answered(now, &question) else { return };
-            let Some(answer) = records.answer(question) else { return };
+            let (name, outcome) = (question.name.clone(), records.outcome);
+            let answer = records.answer(question);
             let is_full = shared.with(|known| {
-                let is_own = asker.may_be_host() && known.reverse.has_checked(now, &answer.name);
-                !is_own && known.cache.add(now, asker, &answer)
+                if asker.may_be_host() && known.reverse.has_checked(now, &name) {
+                    return false;
+                }
+                known.responses.add(asker, name, outcome);
+                answer.is_some_and(|answer| known.cache.add(now, asker, &answer))
             });
             if is_full {
                 shared.dropped(now);

@@ -1,13 +1,18 @@
 //! The state that the worker thread of the names probe shares with the probe's rounds: the learned names, failures and CPU
 //! time.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
+use topology::Netns;
 
+use super::askers::Asker;
 use super::cache::DnsAnswerCache;
+use super::failed_lookups::Batch;
+use super::lookup_signals::DnsNamespace;
 use super::reverse_lookup::ReverseLookups;
 use crate::schedule::thread_cpu_time;
 
@@ -21,12 +26,17 @@ pub(super) struct LearnedNames {
     pub(super) cache: DnsAnswerCache,
     /// Names from reverse lookups.
     pub(super) reverse: ReverseLookups,
+    /// The DNS answers on the network that no round has taken yet.
+    pub(super) responses: Batch<Asker>,
+    /// The namespaces of the last scan of the connections probe.
+    pub(super) namespaces: BTreeMap<Netns, DnsNamespace>,
 }
 
 impl LearnedNames {
     /// No names and no lookups.
     pub(super) fn new() -> Self {
-        Self { cache: DnsAnswerCache::new(), reverse: ReverseLookups::new() }
+        let (responses, namespaces) = Default::default();
+        Self { cache: DnsAnswerCache::new(), reverse: ReverseLookups::new(), responses, namespaces }
     }
 }
 

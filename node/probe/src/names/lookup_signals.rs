@@ -1,0 +1,151 @@
+//! Collects the DNS responses of all network namespaces, and reports the [failed look-ups](super::failed_lookups).
+//!
+//! The responses of Docker's embedded resolver never leave the namespace of their container. A raw socket in that namespace gets
+//! a copy of each. The socket keeps the namespace alive, so it is closed as soon as the last process has ended.
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::os::fd::OwnedFd;
+use std::time::{Duration, Instant};
+
+use rustix::net::{AddressFamily, RecvFlags, SocketFlags, SocketType, connect, ipproto, recv, socket_with, sockopt};
+use topology::{Netns, ProcessId};
+
+use super::Config;
+use super::askers::{Asker, AskerNamespaces};
+use super::dns_message::{DNS_PORT, DnsMessage};
+use super::failed_lookups::{Batch, FailedLookups, stems};
+use crate::connections::netns::{self, NetnsProcesses, NetnsScan};
+
+/// The address of Docker's embedded resolver.
+const EMBEDDED_RESOLVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
+
+/// Minimum duration of a batch. So every second regular round ends one.
+const BATCH_TIME: Duration = Duration::from_millis(1500);
+
+/// Size of the receive buffer of a raw socket, which holds about 150 responses. The kernel drops further ones.
+const BUFFER_BYTES: usize = 64 * 1024;
+
+/// Maximum number of responses that are read from a raw socket for one batch.
+const RESPONSES_MAX: usize = 256;
+
+/// Number of bytes that are read of a response: the headers and the longest question.
+const HEAD_BYTES: usize = 384;
+
+/// Time after which the interfaces and addresses are read again, even if the namespaces are the same.
+const ASKERS_KEPT: Duration = Duration::from_secs(60);
+
+/// What the connections probe knows about a network namespace with processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct DnsNamespace {
+    process: ProcessId,
+    has_embedded_resolver: bool,
+    /// Whether it serves DNS to other namespaces.
+    is_server: bool,
+}
+
+impl DnsNamespace {
+    pub(super) fn of(scan: &NetnsScan, process: ProcessId) -> Self {
+        let sockets = || scan.datagrams.iter().map(|socket| socket.local);
+        Self {
+            process,
+            has_embedded_resolver: sockets().any(|local| local.ip() == EMBEDDED_RESOLVER),
+            is_server: sockets().any(|local| local.port() == DNS_PORT && !local.ip().is_loopback()),
+        }
+    }
+}
+
+/// The state between two batches.
+pub(super) struct LookupSignals {
+    config: Config,
+    lookups: FailedLookups,
+    namespaces: BTreeMap<Netns, DnsNamespace>,
+    /// The raw sockets. `None` if one could not be opened. It is tried again when the namespaces change.
+    sockets: HashMap<Netns, Option<OwnedFd>>,
+    /// The namespaces of the askers, and when they were read.
+    askers: Option<(AskerNamespaces, Instant)>,
+    batch_at: Option<Instant>,
+}
+
+impl LookupSignals {
+    pub(super) fn new(config: Config) -> Self {
+        let (namespaces, sockets) = Default::default();
+        Self { config, lookups: FailedLookups::new(), namespaces, sockets, askers: None, batch_at: None }
+    }
+
+    /// Ends a batch if it is due, and sends the signals.
+    pub(super) fn round(&mut self, now: Instant) {
+        self.follow_namespaces();
+        if self.batch_at.is_some_and(|at| now.saturating_duration_since(at) < BATCH_TIME) {
+            return;
+        }
+        self.batch_at = Some(now);
+        let mut batch = Batch::default();
+        let snooped = self.config.received.0.with(|known| std::mem::take(&mut known.responses));
+        for (asker, name, outcomes) in snooped.rows() {
+            batch.add(self.netns_of(asker, now), name.clone(), outcomes);
+        }
+        for (netns, socket) in &self.sockets {
+            socket.iter().for_each(|socket| read_responses(socket, *netns, &mut batch));
+        }
+        let host = self.askers.as_ref().and_then(|(askers, _)| askers.by_asker.get(&Asker::LOOPBACK).copied());
+        let is_ignored = |netns: Netns, name: &str| {
+            let is_own_name = stems(name).any(|stem| self.config.own_names.iter().any(|own| own == stem));
+            // A DNS server in a container asks for its clients.
+            let is_server = Some(netns) != host && self.namespaces.get(&netns).is_some_and(|it| it.is_server);
+            is_server || is_own_name && Some(netns) == netns::own_netns()
+        };
+        self.config.signals.send(self.lookups.advance(now, batch, host, is_ignored));
+    }
+
+    /// Opens and closes raw sockets, if the namespaces have changed.
+    fn follow_namespaces(&mut self) {
+        let shared = &self.config.received.0;
+        let changed = shared.with(|known| (known.namespaces != self.namespaces).then(|| known.namespaces.clone()));
+        let Some(namespaces) = changed else { return };
+        self.sockets.retain(|netns, socket| socket.is_some() && namespaces.contains_key(netns));
+        for (netns, namespace) in namespaces.iter().filter(|(_, it)| it.has_embedded_resolver) {
+            self.sockets.entry(*netns).or_insert_with(|| {
+                let (socket, cpu_time) =
+                    netns::run_in_netns(&self.config.proc_root, *netns, namespace.process.pid, open_raw_socket).ok()?;
+                shared.spend(cpu_time);
+                socket.ok()
+            });
+        }
+        (self.namespaces, self.askers) = (namespaces, None);
+    }
+
+    fn netns_of(&mut self, asker: Asker, now: Instant) -> Option<Netns> {
+        self.askers.take_if(|(_, at)| now.saturating_duration_since(*at) >= ASKERS_KEPT);
+        let (askers, _) = self.askers.get_or_insert_with(|| {
+            let processes: NetnsProcesses =
+                self.namespaces.iter().map(|(netns, it)| (*netns, vec![it.process])).collect();
+            let (askers, cpu_time) = AskerNamespaces::read(&self.config.proc_root, self.config.netns_pid, &processes);
+            self.config.received.0.spend(cpu_time);
+            (askers, now)
+        });
+        askers.by_asker.get(&asker).copied()
+    }
+}
+
+/// Opens a socket that receives the UDP packets from the embedded resolver, with their IP header (raw(7)).
+fn open_raw_socket() -> rustix::io::Result<OwnedFd> {
+    let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
+    let socket = socket_with(AddressFamily::INET, SocketType::RAW, flags, Some(ipproto::UDP))?;
+    sockopt::set_socket_recv_buffer_size(&socket, BUFFER_BYTES)?;
+    connect(&socket, &SocketAddrV4::new(EMBEDDED_RESOLVER, 0))?;
+    Ok(socket)
+}
+
+/// These responses need no open question, because a container can forge only its own.
+fn read_responses(socket: &OwnedFd, netns: Netns, batch: &mut Batch<Option<Netns>>) {
+    let mut buffer = [0; HEAD_BYTES];
+    for _ in 0..RESPONSES_MAX {
+        let Ok((length, _)) = recv(socket, &mut buffer[..], RecvFlags::empty()) else { return };
+        for message in DnsMessage::in_packet(&buffer[..length]) {
+            if let DnsMessage::Answer(question, records) = message {
+                batch.add(Some(netns), question.name, records.outcome);
+            }
+        }
+    }
+}
