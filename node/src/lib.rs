@@ -231,6 +231,10 @@ async fn run_with_key(
             updates: updates.clone(),
         };
         tasks.spawn(stop.clone().run_until_cancelled_owned(judge.run()).map(|_| Ok(())));
+        let (root, own) = (config.proc_root.clone(), peer.clone());
+        let limits =
+            probe::saturation::spawn(root, own, cluster.clone(), signals.clone(), updates.clone(), stop.clone());
+        tasks.spawn(limits.map(|_| Ok(())));
         let channels = ProbeChannels {
             updates,
             runtime_containers,

@@ -20,7 +20,7 @@ use topology::ContainerId;
 
 pub use mounts::{CgroupMounts, unescape as unescape_mount_path};
 pub use plain::{PlainContainer, parse as parse_plain};
-pub use usage::{CgroupDirs, CgroupMemory, CgroupUsageReader};
+pub use usage::{CgroupDirs, CgroupMemory, CgroupUsageReader, CpuQuota};
 
 /// Runtime of the containers of the host's own Docker daemon. Containers of other Docker daemons do not get this runtime. So
 /// if the host's daemon does not know a container with this runtime, the container has been removed.
@@ -56,6 +56,10 @@ pub struct CgroupPaths {
     pub memory: Option<String>,
     /// In the hierarchy of the version 1 controller `blkio`.
     pub blkio: Option<String>,
+    /// In the hierarchy of the version 1 controller `cpu`.
+    pub cpu: Option<String>,
+    /// In the hierarchy of the version 1 controller `pids`.
+    pub pids: Option<String>,
 }
 
 /// The program that created a container's cgroup and chose its name.
@@ -153,6 +157,8 @@ impl CgroupPaths {
                 "cpuacct" => self.cpuacct = Some(path.to_owned()),
                 "memory" => self.memory = Some(path.to_owned()),
                 "blkio" => self.blkio = Some(path.to_owned()),
+                "cpu" => self.cpu = Some(path.to_owned()),
+                "pids" => self.pids = Some(path.to_owned()),
                 _ => {}
             }
         }
@@ -281,10 +287,11 @@ mod tests {
             "12:name=systemd:/docker/{a}/init.scope\n5:memory:/docker/{a}/init.scope\n3:cpu,cpuacct:/docker/{a}\n0::/\n"
         );
         let own = format!("/docker/{a}");
-        let want = CgroupPaths { unified: None, cpuacct: Some(own.clone()), memory: Some(own.clone()), blkio: None };
+        let [cpu, cpuacct, memory] = [(); 3].map(|()| Some(own.clone()));
+        let want = CgroupPaths { cpu, cpuacct, memory, ..CgroupPaths::default() };
         assert_eq!(parse(&v1).map(|found| found.paths), Some(want), "v1");
         let hybrid = format!("4:memory:/docker/{a}\n1:name=systemd:/docker/{a}\n0::/docker/{a}/x\n");
-        let want = CgroupPaths { unified: Some(own.clone()), cpuacct: None, memory: Some(own), blkio: None };
+        let want = CgroupPaths { unified: Some(own.clone()), memory: Some(own), ..CgroupPaths::default() };
         assert_eq!(parse(&hybrid).map(|found| found.paths), Some(want), "hybrid");
     }
 }

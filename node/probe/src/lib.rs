@@ -19,6 +19,7 @@ pub mod names;
 mod new_netns;
 pub mod process;
 mod runtime_containers;
+pub mod saturation;
 pub mod schedule;
 pub mod secrets;
 pub mod signals;
@@ -51,6 +52,8 @@ pub enum SourceId {
     Conntrack,
     /// Names of remote addresses.
     Names,
+    /// Usage against limits, and stopped processes.
+    Limits,
     /// The judge, which turns the signals of the other sources into symptoms.
     Symptoms,
     /// podman of the user with this id, without root permissions.
@@ -95,6 +98,7 @@ impl fmt::Display for SourceId {
             Self::Ebpf => ProbeStatus::EBPF,
             Self::Conntrack => "conntrack",
             Self::Names => "names",
+            Self::Limits => "limits",
             Self::Symptoms => "symptoms",
             Self::UserPodman(user) => return write!(f, "podman-{user}"),
             Self::UserDocker(user) => return write!(f, "docker-{user}"),

@@ -14,7 +14,7 @@ mod details;
 mod display_name;
 mod living_thread;
 mod open_stats;
-mod procfs;
+pub(crate) mod procfs;
 mod scan;
 mod scanned_process;
 mod stat;

@@ -1,5 +1,6 @@
 //! Mount points of the cgroup hierarchies, from `/proc/self/mountinfo` (proc_pid_mountinfo(5)).
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use procfs::process::MountInfo;
@@ -10,13 +11,15 @@ use super::CgroupPaths;
 /// several parts of the hierarchy are mounted there.
 const MOUNTS_MAX: usize = 16;
 
-/// The mounts of the hierarchies that have files with the use of CPU, memory and disks.
+/// The mounts of the hierarchies that have files with usage and limits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CgroupMounts {
     unified: Vec<CgroupMount>,
     cpuacct: Vec<CgroupMount>,
     memory: Vec<CgroupMount>,
     blkio: Vec<CgroupMount>,
+    cpu: Vec<CgroupMount>,
+    pids: Vec<CgroupMount>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,16 +30,25 @@ struct CgroupMount {
     point: PathBuf,
 }
 
-/// A hierarchy that has files with the use of CPU, memory or disks.
+/// A hierarchy that has files with usage or limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CgroupHierarchy {
     Unified,
     Cpuacct,
     Memory,
     Blkio,
+    Cpu,
+    Pids,
 }
 
 impl CgroupMounts {
+    /// Reads the mounts in the mount namespace of this peer.
+    #[must_use]
+    pub fn read(proc_root: &Path) -> Self {
+        let text = fs::read(proc_root.join("self/mountinfo")).or_else(|_| fs::read("/proc/self/mountinfo"));
+        Self::parse(&String::from_utf8_lossy(&text.unwrap_or_default()))
+    }
+
     /// Parses mountinfo. Ignores malformed lines and other file systems.
     #[must_use]
     pub fn parse(text: &str) -> Self {
@@ -45,12 +57,14 @@ impl CgroupMounts {
         let lines = text.lines().filter(|line| line.contains(" - cgroup"));
         for info in lines.filter_map(|line| MountInfo::from_line(line).ok()) {
             let has = |controller| info.fs_type == "cgroup" && info.super_options.contains_key(controller);
-            let Self { unified, cpuacct, memory, blkio } = &mut mounts;
+            let Self { unified, cpuacct, memory, blkio, cpu, pids } = &mut mounts;
             let lists = [
                 (info.fs_type == "cgroup2", unified),
                 (has("cpuacct"), cpuacct),
                 (has("memory"), memory),
                 (has("blkio"), blkio),
+                (has("cpu"), cpu),
+                (has("pids"), pids),
             ];
             for (_, list) in lists.into_iter().filter(|(is_mounted, list)| *is_mounted && list.len() < MOUNTS_MAX) {
                 list.push(CgroupMount {
@@ -64,12 +78,14 @@ impl CgroupMounts {
 
     /// The directories of a container's own cgroups in all mounted hierarchies.
     pub(super) fn directories(&self, paths: &CgroupPaths) -> impl Iterator<Item = PathBuf> {
-        let CgroupPaths { unified, cpuacct, memory, blkio } = paths;
+        let CgroupPaths { unified, cpuacct, memory, blkio, cpu, pids } = paths;
         let all = [
             (CgroupHierarchy::Unified, unified),
             (CgroupHierarchy::Cpuacct, cpuacct),
             (CgroupHierarchy::Memory, memory),
             (CgroupHierarchy::Blkio, blkio),
+            (CgroupHierarchy::Cpu, cpu),
+            (CgroupHierarchy::Pids, pids),
         ];
         all.into_iter().filter_map(|(hierarchy, path)| self.directory(hierarchy, path.as_deref()?))
     }
@@ -81,6 +97,8 @@ impl CgroupMounts {
             CgroupHierarchy::Cpuacct => &self.cpuacct,
             CgroupHierarchy::Memory => &self.memory,
             CgroupHierarchy::Blkio => &self.blkio,
+            CgroupHierarchy::Cpu => &self.cpu,
+            CgroupHierarchy::Pids => &self.pids,
         };
         mounts.iter().find_map(|mount| mount.directory(cgroup))
     }

@@ -164,7 +164,7 @@ mod tests {
     fn the_paths_of_all_hierarchies_are_found() {
         let text = "5:memory:/lxc/web/x\n4:cpuacct:/lxc/web\n3:pids:/lxc/other\n1:name=systemd:/\n0::/\n";
         let own = || Some("/lxc/web".to_owned());
-        let paths = CgroupPaths { unified: None, cpuacct: own(), memory: own(), blkio: None };
+        let paths = CgroupPaths { cpuacct: own(), memory: own(), ..CgroupPaths::default() };
         assert_eq!(parse(text, "").map(|container| container.paths), Some(paths));
     }
 

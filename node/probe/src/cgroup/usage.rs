@@ -1,4 +1,4 @@
-//! CPU time, memory use and disk IO of a cgroup, from the files of version 1 or 2.
+//! CPU time, memory use, disk IO and limits of a cgroup, from the files of version 1 or 2.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,6 +23,8 @@ pub struct CgroupDirs {
     cpu: Option<VersionedCgroupDir>,
     memory: Option<VersionedCgroupDir>,
     disk: Option<VersionedCgroupDir>,
+    quota: Option<VersionedCgroupDir>,
+    pids: Option<VersionedCgroupDir>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +48,8 @@ impl CgroupDirs {
             cpu: find(&paths.cpuacct, CgroupHierarchy::Cpuacct),
             memory: find(&paths.memory, CgroupHierarchy::Memory),
             disk: find(&paths.blkio, CgroupHierarchy::Blkio),
+            quota: find(&paths.cpu, CgroupHierarchy::Cpu),
+            pids: find(&paths.pids, CgroupHierarchy::Pids),
         }
     }
 }
@@ -65,6 +69,19 @@ impl CgroupMemory {
     pub fn working_set(self) -> u64 {
         self.current.saturating_sub(self.inactive_files)
     }
+}
+
+/// The CPU quota of a cgroup, and its counters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CpuQuota {
+    /// The quota, in thousandths of a core.
+    pub millicores: u64,
+    /// The length of a period. It is never zero.
+    pub period: Duration,
+    /// Number of periods so far in which the cgroup has run.
+    pub periods: u64,
+    /// Number of periods so far in which it has used up its quota.
+    pub throttled: u64,
 }
 
 /// Reads usage files. All reads share one buffer.
@@ -108,6 +125,51 @@ impl CgroupUsageReader {
         parse_number(self.read(dir, file)?)
     }
 
+    /// The memory that the kernel cannot reclaim without swap, in bytes. This includes tmpfs and shared memory.
+    pub fn unreclaimable_memory(&mut self, dirs: &CgroupDirs) -> Option<u64> {
+        let sum = |stat: &str, names: [&str; 3]| {
+            names.iter().filter_map(|name| field(stat, name)).reduce(u64::saturating_add)
+        };
+        match dirs.memory.as_ref()? {
+            // The usage of version 1 includes caches of the kernel whose size no file shows.
+            VersionedCgroupDir::V1(dir) => {
+                sum(self.read(dir, "memory.stat")?, ["total_active_anon", "total_inactive_anon", "total_unevictable"])
+            }
+            VersionedCgroupDir::V2(dir) => {
+                let cache = sum(self.read(dir, "memory.stat")?, ["active_file", "inactive_file", "slab_reclaimable"])?;
+                Some(parse_number(self.read(dir, "memory.current")?)?.saturating_sub(cache))
+            }
+        }
+    }
+
+    /// The CPU quota; `None` if there is none or the files cannot be read.
+    pub fn cpu_quota(&mut self, dirs: &CgroupDirs) -> Option<CpuQuota> {
+        let (dir, quota, period) = match dirs.quota.as_ref()? {
+            VersionedCgroupDir::V1(dir) => {
+                let quota = parse_number(self.read(dir, "cpu.cfs_quota_us")?)?;
+                (dir, quota, parse_number(self.read(dir, "cpu.cfs_period_us")?)?)
+            }
+            VersionedCgroupDir::V2(dir) => {
+                let (quota, period) = self.read(dir, "cpu.max")?.split_once(' ')?;
+                (dir, parse_number(quota)?, parse_number(period)?)
+            }
+        };
+        let stat = self.read(dir, "cpu.stat")?;
+        Some(CpuQuota {
+            millicores: quota.saturating_mul(1000).checked_div(period)?,
+            period: Duration::from_micros(period),
+            periods: field(stat, "nr_periods")?,
+            throttled: field(stat, "nr_throttled")?,
+        })
+    }
+
+    /// The number of processes and threads, and its limit; `None` if there is no limit or the files cannot be read.
+    pub fn pids(&mut self, dirs: &CgroupDirs) -> Option<(u64, u64)> {
+        let (VersionedCgroupDir::V1(dir) | VersionedCgroupDir::V2(dir)) = dirs.pids.as_ref()?;
+        let max = parse_number(self.read(dir, "pids.max")?)?;
+        Some((parse_number(self.read(dir, "pids.current")?)?, max))
+    }
+
     /// Bytes read from and written to block devices so far; `None` if the kernel does not count them for this cgroup.
     ///
     /// In version 1, new kernels count only on devices for which somebody has set a limit. So a file without devices proves nothing.
@@ -139,7 +201,7 @@ impl CgroupUsageReader {
     }
 }
 
-/// Parses a file with one number. `max`, which means no limit, gives `None`.
+/// Parses a file with one number. `max` and `-1`, which mean no limit, give `None`.
 fn parse_number(text: &str) -> Option<u64> {
     text.trim().parse().ok()
 }
@@ -174,7 +236,8 @@ mod tests {
 
     fn paths(unified: Option<&str>, v1: Option<&str>) -> CgroupPaths {
         let v1 = v1.map(str::to_owned);
-        CgroupPaths { unified: unified.map(str::to_owned), cpuacct: v1.clone(), memory: v1.clone(), blkio: v1 }
+        let [cpuacct, memory, blkio] = [(); 3].map(|()| v1.clone());
+        CgroupPaths { unified: unified.map(str::to_owned), cpuacct, memory, blkio, ..CgroupPaths::default() }
     }
 
     #[test]

@@ -49,6 +49,7 @@ use tcp_info_schedule::{ReadingPace, TcpInfoSchedule};
 
 pub use cache::LOOK_UPS_MAX;
 pub(super) use enter::open_netns_of;
+pub(crate) use enter::run_in_each_netns;
 pub use enter::run_in_netns;
 pub(super) use handle::HeldSocket;
 pub use tcp_info_schedule::TCP_INFO_INTERVAL;

@@ -8,6 +8,7 @@
 //! their own, and a dump of it takes 20 µs. A single connection can be looked up by its addresses without a walk, which
 //! takes 1 µs.
 
+pub(crate) mod accept_queues;
 pub mod destroyed;
 mod handshake;
 mod message;

@@ -103,8 +103,7 @@ impl CgroupContainers {
     /// Reads the mounts of cgroups and the layers of disks again. If the mounts changed, finds the directories of all containers again.
     pub(super) fn find_mounts(&mut self, proc_root: &Path) {
         self.disks.forget();
-        let text = fs::read(proc_root.join("self/mountinfo")).or_else(|_| fs::read("/proc/self/mountinfo"));
-        let mounts = CgroupMounts::parse(&String::from_utf8_lossy(&text.unwrap_or_default()));
+        let mounts = CgroupMounts::read(proc_root);
         if mounts != self.mounts {
             self.mounts = mounts;
             for container in self.tracked.values_mut() {

@@ -26,7 +26,7 @@ const OPEN: OFlags = OFlags::RDONLY.union(OFlags::CLOEXEC);
 
 /// Why a file of a process could not be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ProcfsReadError {
+pub(crate) enum ProcfsReadError {
     /// The process has ended.
     Gone,
     /// No permission to read the file.
@@ -41,7 +41,7 @@ impl From<Errno> for ProcfsReadError {
 
 /// An open `/proc`.
 #[derive(Debug)]
-pub(super) struct Procfs {
+pub(crate) struct Procfs {
     dir: OwnedFd,
     /// Whether the size of the directory `PID/fd` is the number of its entries. This is the case since Linux 6.2.
     fd_size_counts: bool,
@@ -54,7 +54,7 @@ pub(super) struct Procfs {
 
 impl Procfs {
     /// Opens the tree at `root`.
-    pub(super) fn open(root: &Path) -> Result<Self, Errno> {
+    pub(crate) fn open(root: &Path) -> Result<Self, Errno> {
         let dir = openat(CWD, root, OPEN | OFlags::DIRECTORY, Mode::empty())?;
         let is_procfs = fstatfs(&dir).is_ok_and(|stat| u64::try_from(stat.f_type) == Ok(PROC_MAGIC));
         let own = statat(&dir, "self/fd", AtFlags::empty());
@@ -64,7 +64,7 @@ impl Procfs {
     }
 
     /// The CPU clock of a process. `None` if the process has ended, or if the tree belongs to another pid namespace.
-    pub(super) fn cpu_clock(&self, pid: u32) -> Option<CpuClockReading> {
+    pub(crate) fn cpu_clock(&self, pid: u32) -> Option<CpuClockReading> {
         self.has_our_pids.then(|| cpu_clock::read(pid)).flatten()
     }
 
@@ -77,7 +77,7 @@ impl Procfs {
     }
 
     /// Whether one cheap system call counts the open files of a process.
-    pub(super) fn counts_open_files_cheaply(&self) -> bool {
+    pub(crate) fn counts_open_files_cheaply(&self) -> bool {
         self.fd_size_counts
     }
 
@@ -96,7 +96,7 @@ impl Procfs {
     }
 
     /// Reads a file of a process, at most as much as fits in the buffer.
-    pub(super) fn read<'b>(&mut self, pid: u32, file: &str, buffer: &'b mut [u8]) -> Result<&'b [u8], ProcfsReadError> {
+    pub(crate) fn read<'b>(&mut self, pid: u32, file: &str, buffer: &'b mut [u8]) -> Result<&'b [u8], ProcfsReadError> {
         self.path_of(pid, file);
         let file = openat(&self.dir, self.path.as_str(), OPEN, Mode::empty())?;
         let mut filled = 0;
@@ -140,7 +140,7 @@ impl Procfs {
     }
 
     /// Counts the open files of a process.
-    pub(super) fn open_files(&mut self, pid: u32) -> Result<u32, ProcfsReadError> {
+    pub(crate) fn open_files(&mut self, pid: u32) -> Result<u32, ProcfsReadError> {
         self.path_of(pid, "fd");
         if self.fd_size_counts {
             let size = statat(&self.dir, self.path.as_str(), AtFlags::empty())?.st_size;

@@ -24,9 +24,6 @@ use crate::host::{HostResources, host_netns};
 use crate::schedule::ClockReading;
 use crate::{ContainerInit, ProcessTable, RuntimeContainers, SourceId};
 
-/// Maximum length of a stat line. The name of the process takes at most 64 bytes, the numbers about 400.
-const STAT_BYTES_MAX: usize = 1024;
-
 /// Number of regular scans after which the details of a process are read again. 30 scans take one minute.
 const DETAIL_SCANS: u32 = 30;
 
@@ -326,7 +323,7 @@ impl ProcessScanner {
         is_due: bool,
         plan: ScanPlan,
     ) -> bool {
-        let mut buffer = [0; STAT_BYTES_MAX];
+        let mut buffer = [0; ProcessStat::BYTES_MAX];
         let Ok(line) = procfs.stat(pid, &mut buffer) else { return false };
         let Some(stat) = ProcessStat::parse(line).filter(|stat| !stat.has_ended()) else { return false };
         let Some((thread, stat)) = self.of_living_thread(procfs, pid, stat) else { return false };
@@ -352,7 +349,7 @@ impl ProcessScanner {
             return Some((pid, stat));
         }
         let thread = living_thread(&self.config.proc_root, pid)?;
-        let mut buffer = [0; STAT_BYTES_MAX];
+        let mut buffer = [0; ProcessStat::BYTES_MAX];
         let ProcessStat { resident_pages, stack_start, .. } =
             ProcessStat::parse(procfs.read(thread, "stat", &mut buffer).ok()?)?;
         Some((thread, ProcessStat { resident_pages, stack_start, ..stat }))

@@ -33,6 +33,9 @@ pub struct ProcessStat<'a> {
 }
 
 impl<'a> ProcessStat<'a> {
+    /// Maximum length of the line. The name of the process takes at most 64 bytes, the numbers about 400.
+    pub const BYTES_MAX: usize = 1024;
+
     /// Parses the line; `None` if it is malformed. The name may contain spaces, parentheses and newlines. It ends at
     /// the last `)` of the line, because no later field contains this character.
     #[must_use]

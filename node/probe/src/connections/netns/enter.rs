@@ -1,5 +1,6 @@
 //! Enters a network namespace on a separate thread, through a process in that namespace.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::os::fd::AsFd;
@@ -11,7 +12,7 @@ use rustix::io::Errno;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use topology::Netns;
 
-use super::NetnsProblem;
+use super::{NetnsProblem, own_netns};
 use crate::process::living_thread;
 use crate::schedule::thread_cpu_time;
 
@@ -32,6 +33,29 @@ pub fn run_in_netns<T: Send>(
         Ok(look())
     })?;
     seen.map(|seen| (seen, cpu_time))
+}
+
+/// Runs `look` in each of these namespaces that can be entered through its pid. Returns the CPU time of the thread that has entered them.
+pub(crate) fn run_in_each_netns(
+    proc_root: &Path,
+    mut namespaces: BTreeMap<Netns, u32>,
+    mut look: impl FnMut(Netns) + Send,
+) -> Duration {
+    // Our own namespace needs no permission.
+    if let Some((own, _)) = own_netns().and_then(|own| namespaces.remove_entry(&own)) {
+        look(own);
+    }
+    if namespaces.is_empty() {
+        return Duration::ZERO;
+    }
+    let visit = || {
+        for (netns, pid) in namespaces {
+            if enter(proc_root, netns, pid) == Some(Ok(())) {
+                look(netns);
+            }
+        }
+    };
+    on_a_thread(visit).map_or(Duration::ZERO, |((), cpu_time)| cpu_time)
 }
 
 /// Runs `work` on a new thread and waits for it. Returns the result and the thread's CPU time.

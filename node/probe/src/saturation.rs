@@ -1,0 +1,214 @@
+//! The source `limits`: it measures usage against limits, and finds stopped servers. Its results are [signals](crate::signals).
+//!
+//! The facts of this host say which containers, processes and listeners exist. Every second round measures all of them. The rounds in
+//! between measure only the containers that are near a limit, and the rest of the host if a part of it is.
+
+mod cgroups;
+mod file_systems;
+mod mounts;
+mod processes;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+use topology::model::fact::{Limit, Process, Protocol, SourceState, SourceStatus};
+use topology::model::graph::HostGraph;
+use topology::{Cluster, ContainerId, HostId};
+
+use crate::connections::netns::run_in_each_netns;
+use crate::connections::sock_diag::accept_queues;
+use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
+use crate::signals::{Holder, Signal, SignalQueue};
+use crate::{SourceId, UpdateSender, kernel_file};
+use cgroups::Cgroups;
+use file_systems::FileSystems;
+use mounts::Mounts;
+use processes::Processes;
+
+/// The judge needs a signal every few seconds. So the budget is large, and delays rounds only on hosts with thousands of containers.
+const SCHEDULE: ProbeSchedule =
+    ProbeSchedule { name: SourceId::Limits, other_sources: &[], base: Duration::from_secs(5), budget: 0.01 };
+
+/// Number of rounds after which the cgroups and mounts of containers are read again. This is two minutes.
+const REFRESH_ROUNDS: u64 = 24;
+
+/// Starts the probe for the host `own`.
+///
+/// # Panics
+/// Outside a tokio runtime.
+pub fn spawn(
+    proc_root: PathBuf,
+    own: HostId,
+    cluster: watch::Receiver<Cluster>,
+    signals: SignalQueue,
+    updates: UpdateSender,
+    stop: CancellationToken,
+) -> JoinHandle<()> {
+    schedule::spawn(SCHEDULE, updates, EarlyRoundTrigger::default(), stop, move || {
+        let mut probe = SaturationProbe::new(&proc_root);
+        let (own, cluster, signals) = (own.clone(), cluster.clone(), signals.clone());
+        move |now: ClockReading| {
+            let graph = cluster.borrow().host(&own).map(|entry| entry.graph.clone());
+            let (found, report) = probe.round(&graph.unwrap_or_else(|| HostGraph::new(own.clone()).into()), now);
+            signals.send(found);
+            report
+        }
+    })
+}
+
+/// The usage of one limit.
+#[derive(Clone, Debug)]
+struct Usage {
+    holder: Holder,
+    percent: u8,
+    max: u64,
+}
+
+/// The part of the host that has a limit: a container, or with `None` all the rest.
+type Part = Option<ContainerId>;
+
+/// The input and the results of one round.
+struct Round<'a> {
+    graph: &'a HostGraph,
+    number: u64,
+    /// `None` if the round measures everything.
+    due: Option<BTreeSet<Part>>,
+    /// By part, limit and object. Of several workers or sockets, only the fullest counts.
+    usage: BTreeMap<(Part, Limit, String), Usage>,
+    frozen: Vec<Signal>,
+    /// The parts that the next round must measure.
+    next: BTreeSet<Part>,
+}
+
+impl Round<'_> {
+    fn is_due(&self, container: Option<&ContainerId>) -> bool {
+        self.due.as_ref().is_none_or(|due| due.contains(&container.cloned()))
+    }
+
+    fn is_refresh(&self) -> bool {
+        self.number.is_multiple_of(REFRESH_ROUNDS)
+    }
+
+    fn add(&mut self, holder: Holder, limit: Limit, object: &str, used: u64, max: u64) {
+        self.add_usage(limit, object, Usage { holder, percent: percent(used, max), max });
+    }
+
+    fn add_usage(&mut self, limit: Limit, object: &str, usage: Usage) {
+        let part = match &usage.holder {
+            Holder::Host => None,
+            Holder::Container(id) => Some(id.clone()),
+            Holder::Process(id) => self.graph.processes.get(id).and_then(|process| process.container.clone()),
+        };
+        if usage.is_signal(limit) {
+            self.next.insert(part.clone());
+        }
+        let key = (part, limit, object.to_owned());
+        if self.usage.get(&key).is_none_or(|other| other.percent < usage.percent) {
+            self.usage.insert(key, usage);
+        }
+    }
+}
+
+impl Usage {
+    fn is_signal(&self, limit: Limit) -> bool {
+        self.percent >= if limit == Limit::Cpu { 1 } else { 50 }
+    }
+}
+
+/// From 0 to 100, rounded down.
+fn percent(used: u64, max: u64) -> u8 {
+    u8::try_from(u128::from(used) * 100 / u128::from(max.max(1))).map_or(100, |percent| percent.min(100))
+}
+
+struct SaturationProbe {
+    proc_root: PathBuf,
+    rounds: u64,
+    next: BTreeSet<Part>,
+    cgroups: Cgroups,
+    processes: Processes,
+    mounts: Mounts,
+    file_systems: FileSystems,
+}
+
+impl SaturationProbe {
+    fn new(proc_root: &Path) -> Self {
+        Self {
+            proc_root: proc_root.to_owned(),
+            rounds: 0,
+            next: BTreeSet::new(),
+            cgroups: Cgroups::default(),
+            processes: Processes::default(),
+            mounts: Mounts::default(),
+            file_systems: FileSystems::default(),
+        }
+    }
+
+    fn round(&mut self, graph: &HostGraph, now: ClockReading) -> (Vec<Signal>, RoundReport) {
+        let (root, number) = (self.proc_root.as_path(), self.rounds);
+        self.rounds += 1;
+        let due = Some(std::mem::take(&mut self.next)).filter(|_| number % 2 == 1);
+        let mut round = Round { graph, number, due, usage: BTreeMap::new(), frozen: Vec::new(), next: BTreeSet::new() };
+        let mut other_threads_cpu_time = Duration::ZERO;
+        if round.due.as_ref().is_none_or(|due| !due.is_empty()) {
+            self.cgroups.measure(root, now.clock, &mut round);
+            self.processes.measure(root, &mut round);
+            measure_conntrack(root, &mut round);
+            other_threads_cpu_time += measure_accept_queues(root, &mut round);
+            other_threads_cpu_time += self.file_systems.measure(self.mounts.due(root, &round), &mut round);
+        }
+        self.next = round.next;
+        let near = round.usage.into_iter().filter(|((_, limit, _), usage)| usage.is_signal(*limit));
+        let signals = near.map(|((_, limit, object), Usage { holder, percent, max })| Signal::Usage {
+            holder,
+            limit,
+            object,
+            percent,
+            max,
+        });
+        let reason = self.file_systems.problem().unwrap_or_default();
+        let state = if reason.is_empty() { SourceState::Ok } else { SourceState::Degraded };
+        let status = SourceStatus { state, mode: "polling".to_owned(), reason };
+        (signals.chain(round.frozen).collect(), RoundReport { updates: Vec::new(), status, other_threads_cpu_time })
+    }
+}
+
+/// Measures the table of our own network namespace.
+fn measure_conntrack(proc_root: &Path, round: &mut Round<'_>) {
+    let read = |name| kernel_file::read(&proc_root.join("sys/net/netfilter").join(name)).ok()?.trim().parse().ok();
+    if round.is_due(None)
+        && let (Some(used), Some(max @ 1..)) = (read("nf_conntrack_count"), read("nf_conntrack_max"))
+    {
+        round.add(Holder::Host, Limit::Conntrack, "", used, max);
+    }
+}
+
+/// Returns the CPU time of other threads.
+fn measure_accept_queues(proc_root: &Path, round: &mut Round<'_>) -> Duration {
+    let graph = round.graph;
+    let (mut servers, mut namespaces) = (BTreeMap::new(), BTreeMap::new());
+    for listener in graph.listeners.values().filter(|listener| listener.key.protocol == Protocol::Tcp) {
+        // With socket activation, the first owner is systemd.
+        let owner: Option<&Process> = listener.owners.iter().rev().find_map(|id| Some(&**graph.processes.get(id)?));
+        let Some(owner) = owner.filter(|owner| round.is_due(owner.container.as_ref())) else { continue };
+        let key = &listener.key;
+        servers.insert((key.netns, SocketAddr::new(key.address, key.port)), owner.id);
+        if owner.netns == Some(key.netns) {
+            namespaces.insert(key.netns, owner.id.pid);
+        }
+    }
+    run_in_each_netns(proc_root, namespaces, |netns| {
+        for queue in accept_queues::dump().unwrap_or_default() {
+            if let Some(server) = servers.get(&(netns, queue.local)) {
+                let (port, max) = (queue.local.port().to_string(), queue.backlog.max(1));
+                round.add(Holder::Process(*server), Limit::AcceptQueue, &port, queue.waiting.into(), max.into());
+            }
+        }
+    })
+}

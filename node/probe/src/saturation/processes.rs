@@ -1,0 +1,80 @@
+//! The open files of servers and of the processes in containers, and whether a signal has stopped a server.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use topology::ProcessId;
+use topology::model::fact::{Limit, Process};
+
+use super::Round;
+use crate::process::ProcessStat;
+use crate::process::cpu_clock::CpuClockReading;
+use crate::process::procfs::Procfs;
+use crate::signals::{Holder, Signal};
+
+/// Before Linux 6.2, counting takes about a microsecond for each file. So more files than this are counted only in rounds that refresh
+/// everything, and while they are near their limit.
+const MANY_FILES: u64 = 10_000;
+
+#[derive(Default)]
+pub(super) struct Processes {
+    procfs: Option<Procfs>,
+    known: BTreeMap<ProcessId, Reading>,
+}
+
+#[derive(Default)]
+struct Reading {
+    /// The CPU clock before the reading. A process must run to open files, to stop and to continue.
+    clock: Option<CpuClockReading>,
+    /// Whether the process listens, or is the first one of its container.
+    is_main: bool,
+    open_files: u64,
+    is_stopped: bool,
+}
+
+impl Processes {
+    pub(super) fn measure(&mut self, proc_root: &Path, round: &mut Round<'_>) {
+        self.procfs = self.procfs.take().or_else(|| Procfs::open(proc_root).ok());
+        let (Some(procfs), graph) = (&mut self.procfs, round.graph) else { return };
+        let tcp_and_udp = graph.listeners.values().flat_map(|listener| &listener.owners);
+        let unix = graph.unix_listeners.values().map(|listener| &listener.owner);
+        let servers: BTreeSet<&ProcessId> = tcp_and_udp.chain(unix).collect();
+        self.known.retain(|id, _| graph.processes.get(id).is_some());
+        for process in graph.processes.values() {
+            let (id, container) = (process.id, process.container.as_ref());
+            let is_server = servers.contains(&id);
+            if !(is_server || container.is_some()) || !round.is_due(container) {
+                continue;
+            }
+            let is_main = is_server || graph.container_of(process).is_some_and(|it| it.init_pid == Some(id.pid));
+            let reading = self.known.entry(id).or_default();
+            reading.update(procfs, process, is_main, round.is_refresh());
+            if let Some(max) = process.open_files_max.filter(|max| *max > 0) {
+                round.add(Holder::Process(id), Limit::OpenFiles, &process.name, reading.open_files, max);
+            }
+            if reading.is_stopped {
+                round.frozen.push(Signal::Frozen(id));
+                round.next.insert(container.cloned());
+            }
+        }
+    }
+}
+
+impl Reading {
+    fn update(&mut self, procfs: &mut Procfs, process: &Process, is_main: bool, is_refresh: bool) {
+        let ProcessId { pid, start } = process.id;
+        let clock = procfs.cpu_clock(pid);
+        if (self.clock, self.is_main) == (clock, is_main) && clock.is_some() && !is_refresh {
+            return;
+        }
+        (self.clock, self.is_main) = (clock, is_main);
+        let is_expensive = !procfs.counts_open_files_cheaply() && self.open_files > MANY_FILES;
+        if !is_expensive || is_refresh || process.open_files_max.is_some_and(|max| self.open_files >= max / 2) {
+            self.open_files = procfs.open_files(pid).map_or(0, u64::from);
+        }
+        let mut buffer = [0; ProcessStat::BYTES_MAX];
+        let stat = if is_main { procfs.read(pid, "stat", &mut buffer).ok() } else { None };
+        // A debugger causes the state `t`.
+        self.is_stopped = stat.and_then(ProcessStat::parse).is_some_and(|it| it.state == b'T' && it.start == start);
+    }
+}
