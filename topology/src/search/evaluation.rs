@@ -138,15 +138,18 @@ impl<'a> SearchedView<'a> {
     }
 
     fn numbers_of(&self, field: NumberField, subject: &NodeSubject) -> Vec<f64> {
+        let rows = |label: &'static str| {
+            let all = metric::rows(subject, self.cluster, SampleSelection::Newest);
+            all.into_iter().filter(move |row| row.label == label && !row.value_empty)
+        };
         match field {
             NumberField::Port => values::container_ports(subject).map(f64::from).collect(),
             NumberField::Restarts => values::restarts(subject).map(number).into_iter().collect(),
             NumberField::Age => self.age(subject).map(number).into_iter().collect(),
-            NumberField::Metric(label) => metric::rows(subject, self.cluster, SampleSelection::Newest)
-                .into_iter()
-                .filter(|row| row.label == label && !row.value_empty)
-                .map(|row| row.value)
-                .collect(),
+            NumberField::Metric(label) => rows(label).map(|row| row.value).collect(),
+            NumberField::MemoryShare => {
+                rows("Memory").filter(|row| row.max > 0.0).map(|row| 100.0 * row.value / row.max).collect()
+            }
         }
     }
 

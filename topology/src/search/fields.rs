@@ -57,6 +57,8 @@ pub(super) enum NumberField {
     Age,
     /// The metric with this [label](crate::MetricRow::label).
     Metric(&'static str),
+    /// The memory in use, in percent of the limit of a container, or else of the memory of the host.
+    MemoryShare,
 }
 
 /// The end of an edge at which a node is searched.
@@ -108,7 +110,7 @@ pub(super) static FIELDS: [Field; 36] = [
     number("age", NumberField::Age, "age > 30d", "time since it was created"),
     number("restarts", NumberField::Restarts, "restarts:3", "number of restarts of the container"),
     number("cpu", NumberField::Metric("CPU"), "cpu > 50%", "share of all CPUs of the host"),
-    number("memory", NumberField::Metric("Memory"), "memory > 1GB", "memory in use"),
+    number("memory", NumberField::Metric("Memory"), "memory > 1GB", "memory in use; in %, the share of its limit"),
     number(
         "network-in",
         NumberField::Metric("Network in"),
@@ -179,7 +181,7 @@ impl NumberField {
         match self {
             Self::Port => Unit::Port,
             Self::Age => Unit::Time,
-            Self::Metric("CPU") => Unit::Percent,
+            Self::Metric("CPU") | Self::MemoryShare => Unit::Percent,
             Self::Metric("Memory") => Unit::Bytes,
             Self::Metric("Network in" | "Network out" | "Disk read" | "Disk written") => Unit::Rate,
             Self::Restarts | Self::Metric(_) => Unit::Count,

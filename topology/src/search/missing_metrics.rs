@@ -56,6 +56,10 @@ pub(super) fn metric_terms(term: &Term, kind: ViewKind) -> Vec<MetricTerm> {
         {
             vec![MetricTerm { label, comparison, limit }]
         }
+        // A container that uses little memory can have a small limit, so each omitted one could match.
+        Term::Number { field: NumberField::MemoryShare, .. } if Measured::in_view(kind).is_some() => {
+            vec![MetricTerm { label: "Memory", comparison: f64::ge, limit: 0.0 }]
+        }
         Term::Number { .. } | Term::Text { .. } | Term::Name(_) => Vec::new(),
     }
 }

@@ -201,6 +201,13 @@ impl<'a> Parser<'a> {
                 let written = COMPARISONS.iter().find(|(symbol, _)| self.rest().starts_with(symbol));
                 self.advance(written.map_or(0, |(symbol, _)| symbol.len()));
                 let comparison = written.map_or(number.unit().usual_comparison(), |(_, comparison)| *comparison);
+                let is_percent =
+                    self.rest().trim_start_matches(|c: char| c.is_ascii_digit() || ". ".contains(c)).starts_with('%');
+                let number = if is_percent && number == NumberField::Metric("Memory") {
+                    NumberField::MemoryShare
+                } else {
+                    number
+                };
                 let limit = self.number(number.unit(), field.example)?;
                 Ok(Term::Number { name, field: number, comparison, limit })
             }

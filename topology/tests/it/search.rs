@@ -67,11 +67,17 @@ fn shop() -> Cluster {
     let of_web = ContainerSample {
         cpu: 7_500,
         memory_kib: 2_097_152,
+        memory_max_kib: 8_388_608,
         network: rates(2_100_000, 500),
         ..ContainerSample::default()
     };
-    let of_api =
-        ContainerSample { cpu: 1_250, memory_kib: 524_288, disk: rates(0, 30_000), ..ContainerSample::default() };
+    let of_api = ContainerSample {
+        cpu: 1_250,
+        memory_kib: 524_288,
+        memory_max_kib: 600_000,
+        disk: rates(0, 30_000),
+        ..ContainerSample::default()
+    };
     let metrics = ContainerMetrics::of_rows(NOW, [(web.id.prefix(), of_web), (api.id.prefix(), of_api)]);
     writer.apply(&alpha, [web, api, cache].map(Fact::Container).map(FactChange::put));
     writer.add_metrics(&alpha, [MetricBlock::Containers(metrics)]);
@@ -177,6 +183,8 @@ fn a_search_finds_containers() {
         ("cpu:12.5%", "api web"),
         ("cpu < 50 %", "api"),
         ("memory >= 2GB", "web"),
+        ("memory > 80%", "api"),
+        ("memory <= 25 %", "web"),
         ("network-in > 1mb", "web"),
         ("network-out < 1 KB/s", "web"),
         ("disk-read < 1", "api"),
