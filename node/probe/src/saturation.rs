@@ -1,4 +1,5 @@
-//! The source `limits`: it measures usage against limits, and finds stopped servers. Its results are [signals](crate::signals).
+//! The source `limits`: it measures usage against limits, and finds stopped servers. Its results are [signals](crate::signals),
+//! and a block of metrics for the details.
 //!
 //! The facts of this host say which containers, processes and listeners exist. Every second round measures all of them. The rounds in
 //! between measure only the containers that are near a limit, and the rest of the host if a part of it is.
@@ -10,6 +11,7 @@ mod processes;
 #[cfg(test)]
 mod tests;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -20,13 +22,14 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use topology::model::fact::{Limit, Process, Protocol, SourceState, SourceStatus};
 use topology::model::graph::HostGraph;
+use topology::model::metrics::{LimitUsage, MetricBlock};
 use topology::{Cluster, ContainerId, HostId};
 
 use crate::connections::netns::run_in_each_netns;
 use crate::connections::sock_diag::accept_queues;
 use crate::schedule::{self, ClockReading, EarlyRoundTrigger, ProbeSchedule, RoundReport};
 use crate::signals::{Holder, Signal, SignalQueue};
-use crate::{SourceId, UpdateSender, kernel_file};
+use crate::{ProbeUpdate, SourceId, UpdateSender, kernel_file};
 use cgroups::Cgroups;
 use file_systems::FileSystems;
 use mounts::Mounts;
@@ -68,6 +71,7 @@ pub fn spawn(
 struct Usage {
     holder: Holder,
     percent: u8,
+    used: u64,
     max: u64,
 }
 
@@ -96,11 +100,9 @@ impl Round<'_> {
         self.number.is_multiple_of(REFRESH_ROUNDS)
     }
 
+    /// For [`Limit::Cpu`], `used` is the percentage of throttled periods.
     fn add(&mut self, holder: Holder, limit: Limit, object: &str, used: u64, max: u64) {
-        self.add_usage(limit, object, Usage { holder, percent: percent(used, max), max });
-    }
-
-    fn add_usage(&mut self, limit: Limit, object: &str, usage: Usage) {
+        let usage = Usage { holder, percent: percent(used, if limit == Limit::Cpu { 100 } else { max }), used, max };
         let part = match &usage.holder {
             Holder::Host => None,
             Holder::Container(id) => Some(id.clone()),
@@ -113,6 +115,23 @@ impl Round<'_> {
         if self.usage.get(&key).is_none_or(|other| other.percent < usage.percent) {
             self.usage.insert(key, usage);
         }
+    }
+
+    /// The rows for the details. Of the programs, ports and inodes that are far from their limits, a part has only the fullest one each.
+    fn rows(&self) -> Vec<LimitUsage> {
+        let mut all: Vec<_> = self.usage.iter().collect();
+        all.sort_by_key(|&((part, limit, _), usage)| (part, limit, Reverse(usage.percent)));
+        all.dedup_by(|((part, limit, _), usage), (first, _)| {
+            (part, limit) == (&first.0, &first.1) && *limit != Limit::Space && !usage.is_signal(*limit)
+        });
+        let rows = all.into_iter().take(LimitUsage::PER_HOST_MAX).map(|((part, limit, object), usage)| LimitUsage {
+            container: part.as_ref().map(ContainerId::prefix),
+            limit: *limit,
+            object: object.clone(),
+            used: usage.used,
+            max: usage.max,
+        });
+        rows.collect()
     }
 }
 
@@ -163,9 +182,11 @@ impl SaturationProbe {
             other_threads_cpu_time += measure_accept_queues(root, &mut round);
             other_threads_cpu_time += self.file_systems.measure(self.mounts.due(root, &round), &mut round);
         }
+        let block = round.due.is_none().then(|| MetricBlock::Limits(round.rows()));
+        let updates = block.map(|block| ProbeUpdate::MetricBlock(SourceId::Limits, block)).into_iter().collect();
         self.next = round.next;
         let near = round.usage.into_iter().filter(|((_, limit, _), usage)| usage.is_signal(*limit));
-        let signals = near.map(|((_, limit, object), Usage { holder, percent, max })| Signal::Usage {
+        let signals = near.map(|((_, limit, object), Usage { holder, percent, max, .. })| Signal::Usage {
             holder,
             limit,
             object,
@@ -175,7 +196,7 @@ impl SaturationProbe {
         let reason = self.file_systems.problem().unwrap_or_default();
         let state = if reason.is_empty() { SourceState::Ok } else { SourceState::Degraded };
         let status = SourceStatus { state, mode: "polling".to_owned(), reason };
-        (signals.chain(round.frozen).collect(), RoundReport { updates: Vec::new(), status, other_threads_cpu_time })
+        (signals.chain(round.frozen).collect(), RoundReport { updates, status, other_threads_cpu_time })
     }
 }
 

@@ -161,6 +161,7 @@ impl Detail {
         let kind = drawn.kind();
         let node = drawn.node(id).cloned().or_else(|| unconnected(cluster, id))?;
         let mut summary = Summary::with(&node, cluster, now, SampleSelection::All);
+        summary.tables.splice(..0, metadata::limits_table(&node.subject, cluster));
         if let NodeSubject::Host { peer, .. } = &node.subject {
             summary.tables.extend(cluster.host(peer).and_then(metadata::sources_table));
         }

@@ -15,10 +15,12 @@ use crate::describe::proxy_urls;
 use crate::describe::summary::container_label;
 use crate::model::clock_offset::ClockOffset;
 use crate::model::fact::{
-    Container, ContainerHealth, ContainerState, Host, Mount, Port, Process, SourceState, SourceStatus,
+    Container, ContainerHealth, ContainerState, Host, Limit, Mount, Port, Process, SourceState, SourceStatus,
 };
 use crate::model::id::Timestamp;
 use crate::model::image_name::{image_name, image_tag};
+use crate::model::metrics::LimitUsage;
+use crate::model::units::whole_size;
 use crate::model::workload::labels;
 use crate::view::node::{Node, NodeSubject};
 
@@ -332,6 +334,36 @@ fn mount_text(mount: &Mount) -> String {
         kind => [kind, &mount.source].join(" ").trim_end().to_owned(),
     };
     if mount.read_only { format!("{source}, read-only") } else { source }
+}
+
+/// The current usage of the limits of a container or host, such as `63 of 64`.
+pub(crate) fn limits_table(subject: &NodeSubject, cluster: &Cluster) -> Option<MetadataTable> {
+    let entry = cluster.host(subject.peer()?).filter(|entry| entry.life.is_live())?;
+    let container = match subject {
+        NodeSubject::Host { .. } => None,
+        NodeSubject::Container { container, .. } if container.state.is_running() => Some(&container.id),
+        _ => return None,
+    };
+    table(("limit_", "Limits"), entry.metrics.limits(container).map(limit_cells))
+}
+
+fn limit_cells(LimitUsage { limit, object, used, max, .. }: &LimitUsage) -> (String, String) {
+    let name = match limit {
+        Limit::Cpu => "CPU".to_owned(),
+        Limit::Memory => "Memory without cache".to_owned(),
+        Limit::Pids => "Processes and threads".to_owned(),
+        Limit::OpenFiles => format!("Open files of {object}"),
+        Limit::AcceptQueue => format!("Accept queue of port {object}"),
+        Limit::Space => format!("Space in {object}"),
+        Limit::Inodes => format!("Inodes in {object}"),
+        Limit::Conntrack => "Conntrack entries".to_owned(),
+    };
+    let value = match limit {
+        Limit::Cpu => format!("{} cores, throttled in {used} % of the periods", *max as f64 / 1000.0),
+        Limit::Memory | Limit::Space => format!("{} of {}", whole_size(*used), whole_size(*max)),
+        _ => format!("{used} of {max}"),
+    };
+    (name, value)
 }
 
 /// Rows for the details of a node whose host has sent no metrics: the reason, and for a host the age of its summary.

@@ -10,6 +10,7 @@
 mod byte_rate;
 mod containers;
 mod flows;
+mod limits;
 mod top;
 
 use std::collections::VecDeque;
@@ -22,6 +23,7 @@ pub use byte_rate::ByteRate;
 pub use containers::{ContainerMetrics, ContainerSample, IoRates};
 pub(crate) use flows::KnownCounters;
 pub use flows::{COUNTERS, CounterName, Counters, FlowMetrics, FlowSample};
+pub use limits::LimitUsage;
 pub use top::{TOP_ROWS, TopMetrics};
 
 /// Maximum number of blocks of each kind, except flows. With one block every two seconds, this is two minutes.
@@ -47,6 +49,8 @@ pub enum MetricBlock {
     Processes(ProcessMetrics),
     /// Values of its flows.
     Flows(FlowMetrics),
+    /// Usage against the limits of the host and its containers.
+    Limits(Vec<LimitUsage>),
 }
 
 /// The main values of a host. This is a fact, so all peers have it. It is encoded as an array, so that it needs at most 32
@@ -156,14 +160,15 @@ mod gaps {
     }
 }
 
-/// The newest blocks of one host. Charts are drawn from these blocks. There are no charts of flows, so only the newest
-/// block of flows is kept.
+/// The newest blocks of one host. Charts are drawn from these blocks. There are no charts of flows and limits, so only
+/// their newest blocks are kept.
 #[derive(Clone, Debug, Default)]
 pub struct MetricHistory {
     host: Blocks<HostMetrics>,
     containers: Blocks<ContainerMetrics>,
     processes: Blocks<ProcessMetrics>,
     flows: Option<Arc<FlowMetrics>>,
+    limits: Option<Arc<[LimitUsage]>>,
     problem: Option<Arc<str>>,
     is_top: bool,
 }
@@ -256,17 +261,23 @@ impl MetricHistory {
         let containers = self.containers.added_since(&earlier.containers).cloned().map(MetricBlock::Containers);
         let processes = self.processes.added_since(&earlier.processes).cloned().map(MetricBlock::Processes);
         let flows = self.flows.as_ref().filter(|new| earlier.flows.as_ref().is_none_or(|old| !Arc::ptr_eq(old, new)));
-        host.chain(containers).chain(processes).chain(flows.map(|block| MetricBlock::Flows(FlowMetrics::clone(block))))
+        let flows = flows.map(|block| MetricBlock::Flows(FlowMetrics::clone(block)));
+        let limits = self.limits.as_ref().filter(|new| earlier.limits.as_ref() != Some(*new));
+        host.chain(containers)
+            .chain(processes)
+            .chain(flows)
+            .chain(limits.map(|rows| MetricBlock::Limits(rows.to_vec())))
     }
 
     /// Adds a block. Removes the oldest blocks of the same kind that exceed [`SAMPLES_MAX`] or [`HISTORY_BYTES_MAX`]. A
-    /// block of flows replaces the previous one.
+    /// block of flows or limits replaces the previous one.
     pub fn push(&mut self, metrics: MetricBlock) {
         match metrics {
             MetricBlock::Host(block) => self.host.push(block),
             MetricBlock::Containers(block) => self.containers.push(block),
             MetricBlock::Processes(block) => self.processes.push(block),
             MetricBlock::Flows(block) => self.flows = Some(Arc::new(block)),
+            MetricBlock::Limits(rows) => self.limits = Some(rows.into_iter().take(LimitUsage::PER_HOST_MAX).collect()),
         }
     }
 
@@ -301,6 +312,12 @@ impl MetricHistory {
         column: impl Fn(&ProcessMetrics) -> &[V] + 'a,
     ) -> impl DoubleEndedIterator<Item = TimedValue<V>> + 'a {
         self.processes.iter().filter_map(move |block| Some((block.at, row(&block.pids, &pid, column(block))?)))
+    }
+
+    /// The newest usage of the limits of a container, or with `None` of the rest of the host.
+    pub fn limits(&self, container: Option<&ContainerId>) -> impl Iterator<Item = &LimitUsage> {
+        let container = container.map(ContainerId::prefix);
+        self.limits.iter().flat_map(|rows| rows.iter()).filter(move |row| row.container == container)
     }
 
     /// Newest values of a flow. `None` if the newest block does not contain the flow.

@@ -121,6 +121,7 @@ fn metrics(host: SyntheticHost, now: Timestamp, load: Load, random: &mut Random)
                 let rows = it.pids.len();
                 (it.at, it.cpu, it.memory_kib) = (now, random.column(rows, load, 500), random.column(rows, load, 4096));
             }
+            MetricBlock::Limits(_) => {}
             MetricBlock::Flows(it) => {
                 let rows = it.serials.len();
                 (it.sent, it.received) = (random.column(rows, load, 1000), random.column(rows, load, 1000));

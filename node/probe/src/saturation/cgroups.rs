@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use topology::ContainerId;
 use topology::model::fact::Limit;
 
-use super::{Round, Usage, percent};
+use super::{Round, percent};
 use crate::cgroup::{self, CgroupDirs, CgroupMounts, CgroupPaths, CgroupUsageReader, CpuQuota};
 use crate::kernel_file;
 use crate::signals::Holder;
@@ -68,7 +68,7 @@ impl Cgroup {
         match (before, self.quota) {
             (Some((then, before)), Some((_, quota))) => {
                 let percent = throttled_percent(before, quota, now.saturating_duration_since(then));
-                round.add_usage(Limit::Cpu, "", Usage { holder: holder(), percent, max: quota.millicores });
+                round.add(holder(), Limit::Cpu, "", percent.into(), quota.millicores);
             }
             (None, Some(_)) => round.next.extend([Some(id.clone())]),
             (_, None) => {}
