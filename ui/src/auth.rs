@@ -25,7 +25,7 @@ pub(crate) mod proxy_login;
 pub(crate) mod refusals;
 pub(crate) mod revoked;
 pub(crate) mod routes;
-mod stored_list;
+pub(crate) mod stored_list;
 pub(crate) mod token_end;
 
 use std::convert::Infallible;

@@ -3,6 +3,7 @@
 pub(crate) mod diagram;
 mod documents;
 mod probes;
+pub(crate) mod problem_log;
 mod problems;
 pub(crate) mod routes;
 mod screen;
@@ -18,6 +19,7 @@ use rpc::metrics::{MetricExchange, Viewers};
 use topology::ViewKind;
 
 use crate::auth::Auth;
+use crate::map::problem_log::ProblemLog;
 use crate::past::PastApi;
 use crate::server::Server;
 use crate::views::cache::ViewCache;
@@ -32,6 +34,7 @@ pub(crate) struct MapApi {
     pub(crate) past: Arc<PastApi>,
     pub(crate) metrics: Arc<MetricExchange>,
     pub(crate) aggregated_addresses: Arc<AggregatedAddressLists>,
+    pub(crate) problems: Arc<ProblemLog>,
 }
 
 impl Viewers for LiveViews {

@@ -3,6 +3,7 @@
 use clap::Args;
 
 use super::running_peer::RunningPeerArgs;
+use super::time::{PastTime, past_time};
 
 /// Flags of `scope ps`.
 #[derive(Debug, Args)]
@@ -69,6 +70,10 @@ pub(crate) struct EdgesArgs {
 /// Flags of `scope problems`.
 #[derive(Debug, Args)]
 pub(crate) struct ProblemsArgs {
+    /// Also list the problems that have ended since this time, such as `1d` or `2026-11-22T09:30:00Z`
+    #[arg(long, value_name = "TIME", value_parser = past_time)]
+    pub(crate) since: Option<PastTime>,
+
     /// Print the response of the API as a JSON document
     #[arg(long)]
     pub(crate) json: bool,

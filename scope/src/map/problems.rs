@@ -22,7 +22,8 @@ const SENTENCE_COLUMNS_MAX: usize = 400;
 /// Prints the problems with their evidence.
 pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
     let peer = local_peer::find(&args.running)?;
-    let response: Problems = block_on(async { Ok(peer.get("/api/problems").await?) })?;
+    let query = args.since.map(|since| format!("?since={since}")).unwrap_or_default();
+    let response: Problems = block_on(async { Ok(peer.get(&format!("/api/problems{query}")).await?) })?;
     if args.json {
         return print_line(json!(response));
     }
@@ -37,8 +38,12 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
 fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {
     let text = |text: &str| fitted(text, SENTENCE_COLUMNS_MAX);
     let severity = if problem.severity == Severity::Critical { "CRITICAL" } else { "WARNING " };
-    let ago = age(Duration::from_secs(problem.since.seconds_until(now)));
+    let between = |from: Timestamp, to| age(Duration::from_secs(from.seconds_until(to)));
+    let period = match problem.until {
+        Some(until) => format!("ended {} ago after {}", between(until, now), between(problem.since, until)),
+        None => format!("since {} ago", between(problem.since, now)),
+    };
     let impact = if problem.impact.is_empty() { String::new() } else { format!(" {}.", text(&problem.impact)) };
-    let head = format!("{severity}  {}, since {ago} ago.{impact}", text(&problem.summary));
+    let head = format!("{severity}  {}, {period}.{impact}", text(&problem.summary));
     [head].into_iter().chain(problem.evidence.iter().map(|line| format!("          - {}", text(line)))).collect()
 }

@@ -19,6 +19,7 @@ use crate::host_api::HostApi;
 use crate::http::client::TrustedProxies;
 use crate::http::fair_limit::FairLimit;
 use crate::map::MapApi;
+use crate::map::problem_log::ProblemLog;
 use crate::past::PastApi;
 use crate::peer_api::{METRIC_READERS_MAX, PeerApi};
 use crate::queries::QueryApi;
@@ -90,6 +91,9 @@ impl Features {
         let exchange = Arc::new(MetricExchange::new(rpc.clone(), live.clone(), app.fetched_metrics, app.viewed_at));
         let aggregated_addresses = Arc::new(AggregatedAddressLists::new(rpc.clone(), app.aggregated_addresses));
         let past = Arc::new(PastApi::new(&auth, &rpc, history.clone()));
+        // The problems of a demo must not get into the file.
+        let is_stored = server.hosts == MapHosts::Peers && history.recording.is_some();
+        let problems = history.export_dir.as_deref().filter(|_| is_stored).map(ProblemLog::open).unwrap_or_default();
         let embed_origins = access.embed_origins.into();
         Self {
             queries: Arc::new(QueryApi::new(&auth, &rpc, history.relations.clone())),
@@ -117,6 +121,7 @@ impl Features {
                 past,
                 metrics: exchange,
                 aggregated_addresses,
+                problems: Arc::new(problems),
             }),
             server,
             auth,
@@ -124,11 +129,13 @@ impl Features {
         }
     }
 
-    /// Does the work that no request starts: empties caches, fetches metrics and measures clocks. Runs until it is dropped.
+    /// Does the work that no request starts: empties caches, fetches metrics, measures clocks and follows the
+    /// problems. Runs until it is dropped.
     pub(crate) async fn maintain(&self, clock_requests: Option<ClockRequests>) {
         tokio::select! {
             () = self.sweep() => {}
             () = metrics::follow_demand(&self.map.metrics) => {}
+            () = self.map.problems.follow(self.server.cluster.clone()) => {}
             () = clocks::measure_requested(&self.rpc, clock_requests) => {}
         }
     }

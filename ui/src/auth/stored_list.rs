@@ -13,15 +13,15 @@ use serde::de::DeserializeOwned;
 
 /// The file, and whether the last write has failed. A writer holds the lock. The default stores nothing.
 #[derive(Clone, Debug, Default)]
-pub(super) struct StoredList(Option<Arc<Mutex<(PathBuf, bool)>>>);
+pub(crate) struct StoredList(Option<Arc<Mutex<(PathBuf, bool)>>>);
 
 impl StoredList {
-    pub(super) fn at(file: PathBuf) -> Self {
+    pub(crate) fn at(file: PathBuf) -> Self {
         Self(Some(Arc::new(Mutex::new((file, false)))))
     }
 
     /// Without the file, the list is empty.
-    pub(super) fn read<T: DeserializeOwned>(&self) -> io::Result<Vec<T>> {
+    pub(crate) fn read<T: DeserializeOwned>(&self) -> io::Result<Vec<T>> {
         match self.0.as_ref().map(|file| fs::read(&file.lock().0)) {
             Some(Ok(bytes)) => Ok(serde_json::from_slice(&bytes)?),
             Some(Err(error)) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -31,7 +31,7 @@ impl StoredList {
 
     /// Writes a new file and then replaces the old one, so that a crash or a power failure leaves a complete list. Calls `list` after it
     /// has taken the lock, so that the last writer writes the newest list.
-    pub(super) fn write<T: Serialize>(&self, list: impl FnOnce() -> Vec<T>) -> io::Result<()> {
+    pub(crate) fn write<T: Serialize>(&self, list: impl FnOnce() -> Vec<T>) -> io::Result<()> {
         let Some(file) = &self.0 else { return Ok(()) };
         let (file, is_behind) = &mut *file.lock();
         *is_behind = true;
@@ -50,7 +50,7 @@ impl StoredList {
     }
 
     /// Whether the last write has failed. Waits for a write in progress.
-    pub(super) fn is_behind(&self) -> bool {
+    pub(crate) fn is_behind(&self) -> bool {
         self.0.as_ref().is_some_and(|file| file.lock().1)
     }
 }

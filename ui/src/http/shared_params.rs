@@ -77,6 +77,13 @@ pub(crate) struct Since {
 
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
+pub(crate) struct EndedSince {
+    /// Also lists the problems that have ended since this time, or since this duration before now. An ID can then occur several times.
+    since: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Grouped {
     /// The boxes of the diagram: `project` (the default), `host` or `none`.
     group: Option<String>,

@@ -1,16 +1,38 @@
 //! `GET /api/problems`: what is broken, and why. See [`topology::problems`].
 
+use std::sync::Arc;
+
 use api::map::Problems;
+use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 
 use crate::http::encoding::shared_json::SharedJson;
-use crate::http::shared_params::At;
+use crate::http::error::ApiError;
+use crate::http::params::Params;
+use crate::http::shared_params::{At, EndedSince};
+use crate::http::time_parameter::optional_time;
+use crate::map::MapApi;
 use crate::map::shown::Shown;
 
-/// The problems of all hosts, the worst first.
-#[utoipa::path(get, path = "/api/problems", params(At), responses((status = 200, body = Problems)))]
-pub(crate) async fn problems(shown: Shown, headers: HeaderMap) -> Response {
-    let response = || SharedJson::new(&Problems { problems: topology::problems::of(&shown.cluster()) });
-    shown.server().if_changed(&headers, shown.server().renders.run(response).await)
+/// The problems of all hosts, the worst first. Within one severity, the open ones come before the ended ones.
+#[utoipa::path(get, path = "/api/problems", params(At, EndedSince), responses((status = 200, body = Problems)))]
+pub(crate) async fn problems(
+    State(api): State<Arc<MapApi>>,
+    shown: Shown,
+    Params(query): Params,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let since = optional_time(&query, "since", shown.now())?;
+    let response = || {
+        let (mut problems, now) = (topology::problems::of(&shown.cluster()), shown.now());
+        if shown.is_live() {
+            // Otherwise a problem that has just ended would be in neither list.
+            api.problems.observe(&problems, now);
+        }
+        problems.extend(since.into_iter().flat_map(|since| api.problems.ended_between(since, now)));
+        problems.sort_by_key(|problem| problem.severity);
+        SharedJson::new(&Problems { problems })
+    };
+    Ok(shown.server().if_changed(&headers, shown.server().renders.run(response).await))
 }

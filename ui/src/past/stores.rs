@@ -15,6 +15,7 @@ pub struct History {
     /// Gives the map of past moments.
     pub recording: Option<Arc<Recording>>,
     /// A directory that only this peer writes to. An export needs `export.tmp` in it while its file is written. `None` forbids exports.
+    /// Ended problems are stored there too.
     pub export_dir: Option<PathBuf>,
     /// Whether the recording is an exported file. Then there is no present: the cluster of the app must be that at the end of the file,
     /// the clock of all responses stands there, and nodes have no controls.

@@ -14,6 +14,7 @@ mod logins;
 mod page;
 mod past;
 mod peers;
+mod problems;
 mod queries;
 mod shutdown;
 mod sockets;
