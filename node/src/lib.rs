@@ -18,6 +18,7 @@ mod judge;
 mod membership;
 mod metrics;
 mod network;
+pub mod notify;
 mod probes;
 mod redaction;
 mod requests;
@@ -107,6 +108,8 @@ pub struct Config {
     pub mesh: Membership,
     /// The size limits of the history.
     pub history: HistoryConfig,
+    /// Who learns of problems.
+    pub notify: notify::NotifyConfig,
     /// Shows a synthetic cluster with this number of containers instead of the hosts of the mesh.
     pub demo: Option<u32>,
     /// Version of this program.
@@ -152,6 +155,9 @@ pub async fn run(
     ready: impl FnOnce(&HostId),
 ) -> Result<(), RunError> {
     let identity = SharedIdentity::new(Identity::open(config.state_dir.clone())?);
+    if let Err(error) = config.notify.store(&config.state_dir) {
+        tracing::warn!(%error, "`scope notify test` cannot find the URLs of this peer");
+    }
     // The port stays open while the peer changes its key.
     let listener = listener.map(TcpListener::into_std).transpose().map_err(RunError::Http)?;
     let mut ready = Some(ready);
@@ -221,6 +227,9 @@ async fn run_with_key(
     let usage = connections::UsageQueue::default();
     let stores = history_thread::stores(config, &peer);
     let own_names = config.mesh.dns_names();
+    for task in config.notify.tasks(&peer, &cluster, &updates) {
+        tasks.spawn(stop.clone().run_until_cancelled_owned(task).map(|_| Ok(())));
+    }
     let mut threads = if let Some(config) = &config.probes {
         let (viewers, signals) = (probe::Viewers::new(viewers), probe::signals::SignalQueue::default());
         let judge = judge::JudgeTask {

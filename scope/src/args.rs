@@ -24,6 +24,7 @@ pub(crate) use hosted::service::ServiceArgs;
 pub(crate) use hosted::tenant::{InviteArgs, LimitArgs, TenantArgs, TenantCommand, TokenArgs};
 pub(crate) use launch::control::read_certificate;
 pub(crate) use launch::given::GivenFlags;
+pub(crate) use launch::notify::{NotifyCommand, NotifyTestArgs, add_targets};
 pub(crate) use launch::stored_history::ShowArgs;
 pub(crate) use launch::{HTTP_PORT, LaunchArgs, LogFormat};
 pub(crate) use list::{EdgesArgs, Listed, ProblemsArgs, PsArgs};
@@ -123,6 +124,11 @@ pub(crate) enum CliCommand {
     ///
     /// Each problem is one cause, with its evidence and the workloads that it affects. The worst one comes first.
     Problems(ProblemsArgs),
+    /// Check the notifications of `scope launch --notify`
+    ///
+    /// Example: `sudo scope notify test`.
+    #[command(subcommand)]
+    Notify(NotifyCommand),
     /// List containers, hosts, processes or images of all hosts
     ///
     /// Examples: `scope ps`; `scope ps --all nginx`; `scope ps processes port:5432`.

@@ -21,7 +21,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 
 use api::printable::escaped_lines;
-use args::{Cli, CliCommand, SecretCommand};
+use args::{Cli, CliCommand, NotifyCommand, SecretCommand};
 
 fn main() -> ExitCode {
     process::name_service::use_only_built_in_sources();
@@ -53,6 +53,7 @@ fn run(command: CliCommand) -> Result<ExitCode> {
         CliCommand::Login(login) => auth::login::login(&login)?,
         CliCommand::Open(open) => map::open::open(*open)?,
         CliCommand::Problems(wanted) => map::problems::problems(&wanted)?,
+        CliCommand::Notify(NotifyCommand::Test(wanted)) => peer::notify::test(&wanted)?,
         CliCommand::Ps(wanted) => map::ps::ps(&wanted)?,
         CliCommand::Edges(wanted) => map::edges::edges(&wanted)?,
         CliCommand::Map(wanted) => return map::diagram::map(&wanted),

@@ -5,6 +5,7 @@ pub(crate) mod detach;
 pub(crate) mod doctor;
 pub(crate) mod host_names;
 pub(crate) mod launch;
+pub(crate) mod notify;
 pub(crate) mod peer_container;
 pub(crate) mod status;
 pub(crate) mod stop;

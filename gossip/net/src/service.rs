@@ -52,7 +52,9 @@ pub use socket::websocket_accept;
 pub use stream::{IncomingStream, ServiceStream, secure_incoming, secure_outgoing};
 pub use tenant::{TenantAcceptor, TenantNetwork, TenantNetworkConfig, start_tenant};
 pub use token::{InvalidId, ServiceToken, ServiceTokenError, TenantId, TokenId, TokenSecret};
-pub use uplink::{Proxy, ProxyError, Uplink, UplinkConfig, UplinkStartError, UplinkStatus, check_uplink, start_uplink};
+pub use uplink::{
+    Proxy, ProxyError, Uplink, UplinkConfig, UplinkStartError, UplinkStatus, Webhook, check_uplink, start_uplink,
+};
 
 /// The service sets this header if it refuses an HTTP request for a connection. The body is then plain text for people. A
 /// response without this header comes from a proxy.

@@ -3,6 +3,7 @@
 pub(super) mod control;
 pub(super) mod given;
 pub(super) mod mesh;
+pub(super) mod notify;
 pub(super) mod stored_history;
 pub(super) mod web_page;
 
@@ -22,6 +23,7 @@ use node::{DEMO_CONTAINERS_MAX, ProbeConfig, services_file};
 use super::hosted::service::ServiceHostArgs;
 use super::launch::control::ControlArgs;
 use super::launch::mesh::MeshArgs;
+use super::launch::notify::NotifyArgs;
 use super::launch::stored_history::StoredHistoryArgs;
 use super::launch::web_page::AccessArgs;
 use super::running_peer::RunningPeerArgs;
@@ -69,6 +71,9 @@ pub(crate) struct LaunchArgs {
 
     #[command(flatten)]
     pub(crate) history: StoredHistoryArgs,
+
+    #[command(flatten)]
+    pub(crate) notifications: NotifyArgs,
 
     // The heading applies to all further flags.
     #[command(flatten, next_help_heading = "This host")]
@@ -170,6 +175,7 @@ impl LaunchArgs {
     pub(crate) fn with_implied_flags(mut self) -> Self {
         if self.demo.is_some() {
             self.no_probe = true;
+            self.notifications = NotifyArgs::default();
             self.control.controls = Role::View;
             self.mesh.isolate();
             self.mesh.remove_secret();
@@ -196,6 +202,7 @@ impl LaunchArgs {
             .chain(&self.control.tls_key)
             .chain(&self.control.proxy_secret_file)
             .chain(&self.mesh.dns_update_key_file)
+            .chain(&self.notifications.notify_file)
             .cloned()
             .collect()
     }

@@ -49,6 +49,7 @@ async fn run(args: OpenArgs) -> Result<()> {
         state_dir,
         hostname: None,
         probes: None,
+        notify: node::notify::NotifyConfig::default(),
         access: node::Access::default(),
         control: ControlConfig {
             // This machine itself is not controlled.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use api::client::LocalPeer;
 use futures_util::future::OptionFuture;
+use node::notify::NotifyConfig;
 use node::probe::host::{is_in_container, join_host_cgroups};
 use node::state_dir::StateDirError;
 use node::{Membership, Strangers};
@@ -21,6 +22,7 @@ use tracing::{info, warn};
 
 use crate::args::{GivenFlags, LaunchArgs, is_read_only};
 use crate::client::local_peer;
+use crate::client::map_address::{local_url, remote_url};
 use crate::peer::announcement::Announcement;
 use crate::peer::{host_names, systemd};
 use crate::process::signals::stop_on_signal;
@@ -38,7 +40,7 @@ const WORKERS: usize = 2;
 const FILES_MAX: u64 = 4096;
 
 /// Flags whose values can contain a secret. The run file omits them.
-const SECRET_FLAGS: [&str; 3] = ["secret", "service_token", "service_proxy"];
+const SECRET_FLAGS: [&str; 4] = ["notify", "secret", "service_token", "service_proxy"];
 
 /// Runs a peer until SIGINT or SIGTERM.
 pub(crate) fn launch(launch: LaunchArgs) -> Result<()> {
@@ -111,6 +113,7 @@ async fn run(launch: LaunchArgs) -> Result<()> {
             None => Membership::Peers(mesh(&launch, &hostname, strangers)?),
         },
         history: launch.history.config(),
+        notify: notify(&launch, listener.as_ref())?,
         demo: launch.demo,
         version: env!("CARGO_PKG_VERSION"),
     };
@@ -137,6 +140,16 @@ fn access(launch: &LaunchArgs, hostname: &str, strangers: &Strangers) -> node::A
         embed_origins: launch.access.allow_embed.clone(),
         strangers: if launch.control.view_without_login { Strangers::default() } else { strangers.clone() },
     }
+}
+
+/// Who learns of problems, with a link to the page at `listener`.
+fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyConfig> {
+    let targets = launch.notifications.targets()?;
+    // The peers choose the sender by the status of their hosts.
+    ensure!(targets.is_empty() || !launch.no_probe, "only a peer that observes its host can notify: omit --no-probe");
+    let page = listener.filter(|_| !targets.is_empty()).and_then(|listener| listener.local_addr().ok());
+    let link = page.and_then(|page| remote_url(page).or_else(|| local_url(page)));
+    Ok(NotifyConfig { targets, with_warnings: launch.notifications.notify_warnings, link })
 }
 
 /// How the peer finds and accepts other peers.

@@ -136,6 +136,10 @@ fn secret_text(launch: &LaunchArgs) -> Option<(&'static str, &str)> {
 
 /// The flags for the peer in the container.
 fn flags(launch: &LaunchArgs) -> Result<GivenFlags> {
+    ensure!(
+        launch.notifications.notify.iter().all(String::is_empty),
+        "every user can read the command line of a container: put the URLs into a file, and use --notify-file"
+    );
     let mut flags = GivenFlags::read(std::env::args_os(), &OMITTED)?;
     // The container gets the text of the public key, so that it needs no file.
     flags.arguments.extend(launch.service.operator()?.map(|key| format!("--operator={key}")));

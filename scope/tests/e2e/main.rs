@@ -31,6 +31,7 @@ mod logins;
 mod matrix;
 mod mesh;
 mod metrics;
+mod notifications;
 mod openapi;
 mod other_builds;
 mod own_addresses;

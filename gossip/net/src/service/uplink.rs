@@ -8,6 +8,7 @@ mod retry;
 mod streams;
 mod tcp;
 mod tls;
+mod webhook;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,7 @@ use failure::Failure;
 pub use proxy::{Proxy, ProxyError};
 use retry::Retries;
 pub(super) use streams::UplinkStreams;
+pub use webhook::Webhook;
 
 use super::handshake::{Hello, Run};
 use super::links::{Connection, Links};

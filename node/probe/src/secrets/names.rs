@@ -26,6 +26,9 @@ pub(super) enum Meaning {
 impl Meaning {
     /// The meaning of a name. Its words may be separated (`db-password`) or begin with capitals (`dbPassword`).
     pub(super) fn of(name: &str) -> Self {
+        if matches!(name, "--notify" | "SCOPE_NOTIFY") {
+            return Self::Password; // Any part of the URL for our own notifications can be the secret.
+        }
         if is_route(name) {
             return Self::Unknown;
         }

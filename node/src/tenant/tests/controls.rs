@@ -40,6 +40,7 @@ impl RunningPeer {
             secret_files: Vec::new(),
         };
         let config = Config {
+            notify: crate::notify::NotifyConfig::default(),
             state_dir: state_dir.clone(),
             probes: None,
             hostname: None,

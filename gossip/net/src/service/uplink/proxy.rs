@@ -92,10 +92,14 @@ impl FromStr for Proxy {
         let is_bare = |url: &Url| url.path() == "/" && url.query().is_none() && url.fragment().is_none();
         let url = Url::parse(&format!("http://{rest}")).ok().filter(is_bare).ok_or(ProxyError::Syntax)?;
         let (host, port) = url.host_str().zip(url.port_or_known_default()).ok_or(ProxyError::Syntax)?;
-        let login = format!("{}:{}", url.username(), url.password().unwrap_or_default());
-        let authorization = (login != ":").then(|| format!("Basic {}", BASE64.encode(&percent_decode(&login))));
-        Ok(Proxy { host: host.to_owned(), port, authorization })
+        Ok(Proxy { host: host.to_owned(), port, authorization: basic_authorization(&url) })
     }
+}
+
+/// The value of a header for the user and the password in a URL.
+pub(super) fn basic_authorization(url: &Url) -> Option<String> {
+    let login = format!("{}:{}", url.username(), url.password().unwrap_or_default());
+    (login != ":").then(|| format!("Basic {}", BASE64.encode(&percent_decode(&login))))
 }
 
 /// Replaces each `%XX` with its byte.

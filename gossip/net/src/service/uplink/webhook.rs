@@ -1,0 +1,105 @@
+//! Posts to a web server, with the name look-up, the proxy and the TLS of the uplink.
+
+use std::fmt;
+use std::str::FromStr;
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::Request;
+use hyper::header::{AUTHORIZATION, HOST, USER_AGENT};
+use tokio::time::timeout;
+use url::{Position, Url};
+
+use super::dialer::{STEP_MAX, Transport};
+use super::failure::Failure;
+use super::proxy::basic_authorization;
+use super::tcp::{self, TcpError};
+use super::tls::TlsClient;
+use super::{Proxy, http};
+use crate::service::{InvalidServiceUrl, ServiceUrl};
+
+/// A URL that accepts `POST`. It is a secret, so neither `Debug` nor an error shows any part of it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Webhook {
+    url: Url,
+    server: ServiceUrl,
+}
+
+impl Webhook {
+    /// The URL in its normal form.
+    #[must_use]
+    pub fn secret_url(&self) -> &Url {
+        &self.url
+    }
+
+    /// Sends one request. A user in the URL becomes basic authentication. HTTPS uses the proxy of the environment.
+    ///
+    /// # Errors
+    /// The reason as text for people, unless the response has a status of success.
+    pub async fn post(&self, headers: &[(&'static str, String)], body: String) -> Result<(), String> {
+        let mut request = Request::post(&self.url[Position::BeforePath..Position::AfterQuery])
+            .header(HOST, self.server.authority())
+            .header(USER_AGENT, concat!("scope/", env!("CARGO_PKG_VERSION")));
+        if let Some(authorization) = basic_authorization(&self.url) {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
+        let request = request.body(Full::new(Bytes::from(body))).map_err(|error| error.to_string())?;
+        let exchange = async {
+            let socket = self.connect().await?;
+            http1::send(socket, request).await.map_err(|error| format!("the server sent no HTTP response: {error}"))
+        };
+        let late = |_| format!("the server did not respond within {} s", STEP_MAX.as_secs());
+        let status = timeout(STEP_MAX, exchange).await.map_err(late)??.status();
+        if status.is_success() { Ok(()) } else { Err(format!("the server responded with {status}")) }
+    }
+
+    async fn connect(&self) -> Result<Box<dyn Transport>, String> {
+        let server = &self.server;
+        if !server.is_tls() {
+            return open(server.host(), server.port()).await;
+        }
+        let tls = TlsClient::new(server.host(), None).map_err(|_| "TLS does not allow the name of the server")?;
+        let socket: Box<dyn Transport> = match Proxy::from_environment(server).map_err(|error| error.to_string())? {
+            Some(proxy) => {
+                let socket = open(&proxy.host, proxy.port).await.map_err(|reason| format!("the proxy: {reason}"))?;
+                Box::new(http::tunnel(socket, &proxy, server).await.map_err(|failure| failure.to_string())?)
+            }
+            None => open(server.host(), server.port()).await?,
+        };
+        // The texts of these failures give advice about the hosted service.
+        let socket = tls.connect(socket).await.map_err(|failure| match failure {
+            Failure::Untrusted => "the certificate is not trusted: name its authority in $SSL_CERT_FILE",
+            Failure::WrongName => "the certificate is for another name",
+            Failure::Expired | Failure::NotValidYet => "the certificate is not valid at this time",
+            _ => "the TLS handshake failed",
+        })?;
+        Ok(Box::new(socket))
+    }
+}
+
+async fn open(host: &str, port: u16) -> Result<Box<dyn Transport>, String> {
+    match tcp::connect(host, port).await {
+        Ok((socket, _)) => Ok(Box::new(socket)),
+        Err(TcpError::Name(_)) => Err("the name was not found".to_owned()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+impl FromStr for Webhook {
+    type Err = InvalidServiceUrl;
+
+    fn from_str(text: &str) -> Result<Self, InvalidServiceUrl> {
+        let url = Url::parse(text).map_err(|error| match error {
+            url::ParseError::RelativeUrlWithoutBase => InvalidServiceUrl::Scheme,
+            error => error.into(),
+        })?;
+        Ok(Self { server: url.origin().ascii_serialization().parse()?, url })
+    }
+}
+
+impl fmt::Debug for Webhook {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Webhook")
+    }
+}

@@ -1,0 +1,195 @@
+//! Notifications: one message when a problem begins, and one when it ends.
+//!
+//! ```text
+//! cluster ──▶ problems ──▶ outages ──▶ message ──▶ target
+//!    └──────▶ offers of the other peers ──▶ duty ──▶ status of this peer ──▶ hub
+//! ```
+//!
+//! All peers with a target follow the same [`outages`], but only the peer with the [`duty`] sends. Each target is a source in the status
+//! of its host. This is the only thing that other peers learn, and it also shows failures to people. Only this file reads a clock.
+
+mod duty;
+mod outages;
+mod silenced;
+mod target;
+#[cfg(test)]
+mod tests;
+
+use std::time::{Duration, Instant};
+
+use gossip::identity::state_dir::{StateDir, StateDirError};
+use limits::Backoff;
+use probe::schedule::{ClockReading, read_clocks};
+use probe::{ProbeUpdate, SourceId, UpdateSender};
+use tokio::sync::watch;
+use tokio::time::sleep;
+use topology::problems::{self, Severity};
+use topology::{Cluster, HostId};
+use tracing::{info, warn};
+
+use duty::{Offer, Role};
+use outages::{Message, Outages};
+use silenced::SilencedWorkloads;
+pub use target::NotifyTarget;
+
+/// Name of the file in the state directory that has the URLs of the running peer, for `scope notify test`.
+pub const TARGETS_FILE: &str = "notify.urls";
+
+/// Time between two rounds.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// A new peer waits for the facts of the others. If it was the sender before its restart, another peer takes over in this time.
+const START: Duration = Duration::from_secs(6);
+
+/// Longest delay after a failure.
+const RETRY_MAX: Duration = Duration::from_secs(60);
+
+/// Where a peer sends notifications.
+#[derive(Clone, Debug, Default)]
+pub struct NotifyConfig {
+    /// Each one gets all messages.
+    pub targets: Vec<NotifyTarget>,
+    /// Whether warnings cause messages too.
+    pub with_warnings: bool,
+    /// The URL of the page of this peer, if it has one.
+    pub link: Option<String>,
+}
+
+impl NotifyConfig {
+    /// Writes or removes [`TARGETS_FILE`].
+    pub(crate) fn store(&self, directory: &StateDir) -> Result<(), StateDirError> {
+        if self.targets.is_empty() {
+            return directory.remove(TARGETS_FILE);
+        }
+        let lines: Vec<String> = self.targets.iter().map(NotifyTarget::secret_text).collect();
+        directory.write(TARGETS_FILE, 0o600, lines.join("\n").as_bytes())
+    }
+
+    /// A task for each target, so that a slow one delays no other. It runs until the hub has ended.
+    pub(crate) fn tasks(
+        &self,
+        own: &HostId,
+        cluster: &watch::Receiver<Cluster>,
+        updates: &UpdateSender,
+    ) -> Vec<impl Future<Output = ()> + use<>> {
+        let least = if self.with_warnings { Severity::Warning } else { Severity::Critical };
+        let task = |target: &NotifyTarget| {
+            let notifier = Notifier::new(own.clone(), target, least, Instant::now());
+            run(notifier, target.clone(), self.link.clone(), cluster.clone(), updates.clone())
+        };
+        self.targets.iter().map(task).collect()
+    }
+}
+
+async fn run(
+    mut notifier: Notifier,
+    target: NotifyTarget,
+    link: Option<String>,
+    clusters: watch::Receiver<Cluster>,
+    updates: UpdateSender,
+) {
+    let (source, mut published) = (notifier.source, None);
+    loop {
+        let (cluster, now) = (clusters.borrow().clone(), read_clocks());
+        notifier.observe(now, &cluster, problems::of(&cluster));
+        drop(cluster);
+        while now.clock.elapsed() < INTERVAL
+            && let Some(message) = notifier.next_message(now.clock)
+        {
+            let result = target.send(&message, link.as_deref(), now.at).await;
+            match &result {
+                Ok(()) if message.is_refresh => {}
+                Ok(()) => {
+                    info!(%source, subject = ?message.subject, ended = message.problem.until.is_some(), "notified");
+                }
+                Err(reason) if notifier.failure.as_ref() == Some(reason) => {}
+                Err(reason) => warn!(%source, reason, "cannot send a notification"),
+            }
+            notifier.sent(Instant::now(), &message, result);
+        }
+        let status = notifier.offer().status(target.kind(), notifier.failure.as_deref());
+        if published.as_ref() != Some(&status) {
+            published = Some(status.clone());
+            if updates.send(ProbeUpdate::Status(source, status)).await.is_err() {
+                return;
+            }
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+/// Decides what this peer sends to one target. No IO.
+struct Notifier {
+    own: HostId,
+    source: SourceId,
+    started: Instant,
+    role: Role,
+    /// A new sender waits for one round. If two peers have taken the duty at once, one of them gives it up in this time.
+    was_sender: bool,
+    outages: Outages,
+    silenced: SilencedWorkloads,
+    backoff: Backoff,
+    /// Why the last attempt has failed.
+    failure: Option<String>,
+}
+
+impl Notifier {
+    fn new(own: HostId, target: &NotifyTarget, least: Severity, started: Instant) -> Self {
+        Self {
+            own,
+            source: SourceId::Notify(target.id(least)),
+            started,
+            role: Role::Starting,
+            was_sender: false,
+            outages: Outages::new(least, target.needs_refresh()),
+            silenced: SilencedWorkloads::default(),
+            backoff: Backoff::new(INTERVAL, RETRY_MAX),
+            failure: None,
+        }
+    }
+
+    fn observe(&mut self, now: ClockReading, cluster: &Cluster, mut problems: Vec<problems::Problem>) {
+        self.silenced.remove_from(&mut problems, cluster, now.clock);
+        self.outages.observe(now, cluster, &problems);
+        if now.clock.duration_since(self.started) < START {
+            return;
+        }
+        self.was_sender = self.role == Role::Sender;
+        let name = self.source.to_string();
+        let others = duty::offers(cluster, &name).filter(|(peer, _)| **peer != self.own);
+        let (holder, offer) = duty::holder(&name, (&self.own, self.offer()), others);
+        self.role = if *holder == self.own { Role::Sender } else { Role::Standby };
+        let is_up_to_date =
+            offer.role == Role::Sender && !offer.is_failing && offer.digest == self.outages.wanted_digest();
+        if self.role == Role::Standby && is_up_to_date {
+            self.outages.confirm_all(now.clock);
+            self.failure = None;
+        }
+    }
+
+    fn next_message(&self, now: Instant) -> Option<Message> {
+        let may_send = self.was_sender && self.role == Role::Sender && self.backoff.is_due(now);
+        may_send.then(|| self.outages.next_message(now)).flatten()
+    }
+
+    fn sent(&mut self, now: Instant, message: &Message, result: Result<(), String>) {
+        self.failure = result.err();
+        if self.failure.is_some() {
+            self.backoff.failed(now);
+        } else {
+            self.backoff.succeeded(now);
+            self.outages.confirm(now, message);
+        }
+    }
+
+    fn offer(&self) -> Offer {
+        Offer { role: self.role, is_failing: self.failure.is_some(), digest: self.outages.announced_digest() }
+    }
+}
+
+/// The beginning of a SHA-256. All versions must compute the same value, because they run together during an upgrade.
+fn short_hash(text: &str) -> u32 {
+    use sha2::{Digest as _, Sha256};
+    let hash = Sha256::digest(text);
+    u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]])
+}

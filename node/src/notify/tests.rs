@@ -1,0 +1,236 @@
+//! Peers that share one cluster and one target, in virtual time.
+
+use serde_json::{Value, json};
+use topology::cluster::ClusterWriter;
+use topology::model::fact::{Container, Fact, Host, Party, ProbeStatus};
+use topology::model::graph::FactChange;
+use topology::problems::Problem;
+use topology::{ContainerId, FactKey, HostLiveness, Timestamp};
+
+use super::*;
+
+struct Peers {
+    target: NotifyTarget,
+    writer: ClusterWriter,
+    running: Vec<Notifier>,
+    now: ClockReading,
+    /// The peers that cannot reach the target.
+    failing: Vec<HostId>,
+}
+
+fn host(name: &str) -> HostId {
+    HostId::new(name).unwrap()
+}
+
+fn problem(subject: &str, affected: &[&str]) -> Problem {
+    Problem {
+        id: subject.to_owned(),
+        severity: Severity::Critical,
+        kind: "removed".to_owned(),
+        subject: subject.to_owned(),
+        summary: format!("{subject} was removed"),
+        impact: "<api> cannot reach it".to_owned(),
+        evidence: vec!["api is refused".to_owned()],
+        affected: affected.iter().copied().map(str::to_owned).collect(),
+        since: Timestamp(0),
+        until: None,
+        parties: vec![Party { name: subject.to_owned(), host: Some(host("server")), container: None }],
+        edges: Vec::new(),
+    }
+}
+
+fn db() -> Problem {
+    problem("db", &["api"])
+}
+
+fn warning() -> Problem {
+    Problem { severity: Severity::Warning, ..db() }
+}
+
+impl Peers {
+    fn start(url: &str, least: Severity) -> Self {
+        let (target, now) = (url.parse().unwrap(), ClockReading { clock: Instant::now(), at: Timestamp(0) });
+        let running = ["a", "b", "c"].map(|name| Notifier::new(host(name), &target, least, now.clock)).into();
+        let mut peers = Self { target, writer: ClusterWriter::default(), running, now, failing: Vec::new() };
+        peers
+            .writer
+            .apply(&host("server"), [FactChange::put(Fact::Host(Host { name: "h".into(), ..Host::default() }))]);
+        peers.run(20, &[]);
+        peers
+    }
+
+    fn of_webhook() -> Self {
+        Self::start("http://example.com/", Severity::Critical)
+    }
+
+    /// Returns the messages, such as `+db -db` for the beginning and the end of an outage.
+    fn run(&mut self, seconds: u64, problems: &[Problem]) -> String {
+        let mut received = Vec::new();
+        for _ in 0..seconds / INTERVAL.as_secs() {
+            self.now = ClockReading { clock: self.now.clock + INTERVAL, at: Timestamp(self.now.at.0 + 2000) };
+            let cluster = self.writer.cluster();
+            for peer in &mut self.running {
+                peer.observe(self.now, &cluster, problems.to_vec());
+                while let Some(message) = peer.next_message(self.now.clock) {
+                    let result = if self.failing.contains(&peer.own) { Err("refused".to_owned()) } else { Ok(()) };
+                    let sign = if message.problem.until.is_some() { '-' } else { '+' };
+                    received.extend(result.is_ok().then(|| format!("{sign}{}", message.problem.id)));
+                    peer.sent(self.now.clock, &message, result);
+                }
+                let sources = [(peer.source.to_string(), peer.offer().status("kind", peer.failure.as_deref()))].into();
+                self.writer.apply(&peer.own, [FactChange::put(Fact::Status(ProbeStatus { sources }))]);
+            }
+        }
+        received.join(" ")
+    }
+
+    /// The others still take it for live.
+    fn kill_sender(&mut self) -> HostId {
+        let position = self.running.iter().position(|peer| peer.role == Role::Sender).unwrap();
+        self.running.remove(position).own
+    }
+
+    fn lose(&mut self, peer: &HostId) {
+        self.writer.set_life(peer, HostLiveness::Suspect { since: self.now.at });
+    }
+}
+
+#[test]
+fn an_outage_outlasts_gaps_and_new_diagnoses() {
+    let later = Problem { since: Timestamp(u64::MAX), ..problem("cache", &["api"]) };
+    let cases = [
+        // the problems after `db`, each for 20 s; all messages
+        (vec![], "+db -db"),
+        (vec![vec![], vec![db()]], "+db -db"),
+        (vec![vec![], vec![], vec![db()]], "+db -db +db -db"),
+        (vec![vec![warning()], vec![warning()], vec![db()]], "+db -db"),
+        (vec![vec![problem("disk", &["db"])]; 3], "+db -db"),
+        (vec![vec![], vec![problem("api", &[])], vec![db()]], "+db -db"),
+        (vec![vec![problem("cache", &["api"])]], "+db -db"),
+        (vec![vec![later]], "+db +cache -db -cache"),
+        (vec![vec![db(), problem("cache", &["api"])]], "+db +cache -db -cache"),
+        (vec![vec![problem("mail", &["cron"])]], "+db +mail -db -mail"),
+    ];
+    for (steps, want) in cases {
+        let mut peers = Peers::of_webhook();
+        let all = [vec![vec![warning()], vec![db()]], steps.clone(), vec![vec![]; 10]].concat();
+        let got: Vec<String> = all.iter().map(|step| peers.run(20, step)).filter(|it| !it.is_empty()).collect();
+        assert_eq!(got.join(" "), want, "{steps:?}");
+    }
+}
+
+#[test]
+fn an_outage_does_not_end_while_its_host_is_silent() {
+    let mut peers = Peers::of_webhook();
+    assert_eq!(peers.run(10, &[db()]), "+db");
+    peers.lose(&host("server"));
+    assert_eq!(peers.run(300, &[]), "");
+    peers.writer.set_life(&host("server"), HostLiveness::Live);
+    assert_eq!(peers.run(40, &[]), "-db");
+}
+
+#[test]
+fn another_peer_sends_exactly_what_a_dead_sender_has_missed() {
+    // seconds of the problem before the death, and after it; seconds without it until the death is noticed
+    for (before, after, quiet, want) in [(10, 10, 0, "-db"), (10, 0, 44, "-db"), (0, 4, 40, "+db -db")] {
+        let mut peers = Peers::of_webhook();
+        peers.run(before, &[db()]);
+        let sender = peers.kill_sender();
+        assert_eq!([peers.run(after, &[db()]), peers.run(quiet, &[])].concat(), "");
+        peers.lose(&sender);
+        assert_eq!(peers.run(200, &[]), want, "{before} {after} {quiet}");
+    }
+}
+
+#[test]
+fn a_restarted_sender_repeats_and_loses_nothing() {
+    for (problems, want) in [(vec![db()], ""), (vec![], "-db")] {
+        let mut peers = Peers::of_webhook();
+        peers.run(10, &[db()]);
+        let sender = peers.kill_sender();
+        peers.running.push(Notifier::new(sender, &peers.target, Severity::Critical, peers.now.clock));
+        assert_eq!(peers.run(100, &problems), want);
+    }
+}
+
+#[test]
+fn a_message_waits_until_any_peer_reaches_the_target() {
+    let mut peers = Peers::of_webhook();
+    peers.failing = peers.running.iter().filter(|it| it.role == Role::Sender).map(|it| it.own.clone()).collect();
+    assert_eq!(peers.run(20, &[db()]), "+db");
+    peers.failing = ["a", "b", "c"].map(host).into();
+    assert_eq!([peers.run(60, &[problem("mail", &[])]), peers.run(600, &[])].concat(), "");
+    peers.failing.clear();
+    assert_eq!(peers.run(200, &[]), "-db +mail -mail");
+    assert!(peers.running.iter().all(|peer| peer.failure.is_none()));
+}
+
+#[test]
+fn a_warning_is_sent_on_request_and_again_if_it_becomes_critical() {
+    let mut peers = Peers::start("http://example.com/", Severity::Warning);
+    assert_eq!([peers.run(10, &[warning()]), peers.run(10, &[db()]), peers.run(10, &[warning()])], ["+db", "+db", ""]);
+}
+
+#[test]
+fn alertmanager_gets_an_open_outage_every_minute() {
+    let mut peers = Peers::start("http://example.com/api/v2/alerts", Severity::Critical);
+    assert_eq!([peers.run(130, &[db()]), peers.run(200, &[])], ["+db +db +db", "-db"]);
+}
+
+#[test]
+fn a_label_silences_a_workload_also_after_its_removal() {
+    let (mut peers, id) = (Peers::of_webhook(), ContainerId::new("aaaa").unwrap());
+    let labels = [(silenced::LABEL.to_owned(), "true".to_owned())].into();
+    let container = Container { name: "db".to_owned(), labels, ..Container::new(id.clone()) };
+    peers.writer.apply(&host("server"), [FactChange::put(Fact::Container(container))]);
+    assert_eq!(peers.run(10, &[problem("h/db", &[]), problem("h/web", &[])]), "+h/web");
+    peers.writer.apply(&host("server"), [FactChange::Remove(FactKey::Container(id))]);
+    assert_eq!(peers.run(600, &[problem("h/db", &[])]), "-h/web");
+}
+
+#[test]
+fn the_url_or_its_prefix_chooses_the_format() {
+    let cases = [
+        ("https://ntfy.sh/secret", Some("ntfy+https://ntfy.sh/secret")),
+        ("webhook+https://ntfy.sh/secret", Some("webhook+https://ntfy.sh/secret")),
+        ("https://hooks.slack.com/secret", Some("slack+https://hooks.slack.com/secret")),
+        ("http://a:secret@b/api/v2/alerts", Some("alertmanager+http://a:secret@b/api/v2/alerts")),
+        ("alertmanager+http://secret:9093", Some("alertmanager+http://secret:9093/api/v2/alerts")),
+        ("http://[::1]:8/?a+b=secret", Some("webhook+http://[::1]:8/?a+b=secret")),
+        ("mail+https://secret", None),
+        ("ntfy.sh/secret", None),
+    ];
+    for (text, want) in cases {
+        let target = text.parse::<NotifyTarget>();
+        assert!(!format!("{target:?}").contains("secret"), "{text}");
+        assert_eq!(target.ok().map(|target| target.secret_text()).as_deref(), want);
+    }
+}
+
+#[test]
+fn each_format_has_the_beginning_and_the_end() {
+    let request = |format: &str, until| {
+        let message = Message { problem: Problem { until, ..db() }, subject: "fïrst".to_owned(), is_refresh: false };
+        let target: NotifyTarget = format!("{format}+http://example.com").parse().unwrap();
+        target.request(&message, Some("http://page/"), Timestamp(60_000))
+    };
+    let json = |format, until| serde_json::from_str::<Value>(&request(format, until).1).unwrap();
+    let (end, headline) = (Some(Timestamp(1000)), "Critical: db was removed. <api> cannot reach it.");
+
+    let want = json!({ "status": "firing", "text": headline, "link": "http://page/", "problem": db() });
+    assert_eq!((json("webhook", None), json("webhook", end)["status"].take()), (want, json!("resolved")));
+
+    let want = "Critical: db was removed. &lt;api&gt; cannot reach it.\n- api is refused\nhttp://page/";
+    assert_eq!(json("slack", None), json!({ "text": want }));
+
+    let headers = [("title", "Critical: f rst"), ("priority", "high"), ("click", "http://page/")];
+    let headers = headers.map(|(name, value)| (name, value.to_owned())).to_vec();
+    assert_eq!(request("ntfy", None), (headers, format!("{headline}\n- api is refused")));
+    assert!(request("ntfy", end).1.starts_with("Ended: db was removed."));
+
+    let labels = json!({ "alertname": "ScopeProblem", "id": "db", "subject": "fïrst", "severity": "critical" });
+    for (until, ends_at) in [(None, Timestamp(300_000)), (end, Timestamp(1000))] {
+        let alerts = json("alertmanager", until);
+        assert_eq!((&alerts[0]["labels"], &alerts[0]["endsAt"]), (&labels, &json!(ends_at.to_string())));
+    }
+}

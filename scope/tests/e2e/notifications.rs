@@ -1,0 +1,98 @@
+//! Three peers notify one webhook.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+use std::sync::mpsc::{self, Receiver};
+use std::thread;
+use std::time::Duration;
+
+use rustix::process::Signal;
+use serde_json::Value;
+use testkit::hosts::lab::OUTSIDE;
+use testkit::lab;
+use testkit::peers::mesh::{MEET_BOUND, Mesh};
+use testkit::peers::peer::{self, Peer, STATE_DIR};
+use testkit::runtimes::dockerd::Dockerd;
+use testkit::wait::{ensure, wait_for};
+
+/// Longest time until a message arrives. The end of a problem needs half a minute.
+const MESSAGE_BOUND: Duration = Duration::from_secs(120);
+
+const SECRET: &str = "topic-of-anna";
+
+#[test]
+fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_killed() {
+    let lab = lab!();
+    let (url, messages) = (format!("http://{OUTSIDE}:8080/{SECRET}"), webhook());
+    let flags = ["--notify", &url, "--notify-warnings"];
+    let mut mesh = Mesh::launch(&lab, &["alpha", "beta"], &flags);
+    let host = lab.host("gamma");
+    let docker = Dockerd::start(&host);
+    docker.run("db", &[], &["sleep", "100000"]);
+    wait_sender(&mesh.peers);
+    // A working sender keeps the duty, so the host with the container is not killed.
+    let last = Peer::launch(&host, &[&flags[..], &[&mesh.peers[0].api().address().to_string()]].concat());
+    wait_for("a standby", MEET_BOUND, || ensure(mode(&last).ends_with("standby"), || mode(&last)));
+    let next = |subject: &str| loop {
+        let message = messages.recv_timeout(MESSAGE_BOUND).expect("a message");
+        // The lost hosts are warnings too.
+        if message["problem"]["subject"] == subject {
+            break message;
+        }
+    };
+
+    let mut sample = host.namespaces().command(&peer::program());
+    assert!(sample.args(["notify", "test", "--state-dir", STATE_DIR]).status().expect("it starts").success());
+    assert_eq!(next("scope/test")["status"], "firing");
+    let report = last.api().get("/api/report").expect("a response").1;
+    assert!(report.contains("--notify ***") && !report.contains(SECRET) && !last.output().contains(SECRET));
+
+    let sender = wait_sender(&mesh.peers);
+    mesh.peers.remove(sender).process().signal(Signal::KILL);
+    docker.docker(&["pause", "db"]);
+    let beginning = next("gamma/db");
+    assert_eq!((&beginning["status"], &beginning["problem"]["kind"]), (&"firing".into(), &"paused".into()));
+    assert!(beginning["link"].is_string());
+
+    docker.docker(&["unpause", "db"]);
+    let end = next("gamma/db");
+    assert_eq!((&end["status"], &end["problem"]["id"]), (&"resolved".into(), &beginning["problem"]["id"]));
+    let listed = String::from_utf8(peer::run(&host, "problems", &["--since", "1d"]).stdout).expect("a text");
+    assert!(listed.contains("gamma/db is paused, ended "), "{listed}");
+    assert!(messages.try_iter().all(|message| message["problem"]["subject"] != "gamma/db"));
+}
+
+/// The mode of the target in the status of a peer.
+fn mode(peer: &Peer) -> String {
+    let (about, probes) =
+        (peer.api().json("/api").unwrap_or_default(), peer.api().json("/api/probes").unwrap_or_default());
+    let own = probes.as_array().into_iter().flatten().filter(|probe| probe["id"] == about["id"]);
+    let sources = own.filter_map(|probe| probe["sources"].as_array()).flatten();
+    sources.filter_map(|source| source["mode"].as_str()).filter(|mode| mode.starts_with("webhook")).collect()
+}
+
+/// The position of the only sender.
+fn wait_sender(peers: &[Peer]) -> usize {
+    wait_for("one sender", MEET_BOUND, || {
+        let modes: Vec<String> = peers.iter().map(mode).collect();
+        let standbys = modes.iter().filter(|mode| mode.ends_with("standby")).count();
+        let sender = modes.iter().position(|mode| mode.contains("sends"));
+        sender.filter(|_| standbys + 1 == peers.len()).ok_or_else(|| format!("{modes:?}"))
+    })
+}
+
+/// Starts a receiver, and returns the documents that it gets.
+fn webhook() -> Receiver<Value> {
+    let (listener, (sender, receiver)) = (TcpListener::bind((OUTSIDE, 8080)).expect("a free port"), mpsc::channel());
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten().map(BufReader::new) {
+            let head: Vec<_> = (&mut client).lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
+            assert_eq!(head[0], format!("POST /{SECRET} HTTP/1.1"));
+            let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
+            let document = serde_json::from_reader((&mut client).take(length.expect("a length"))).expect("JSON");
+            client.get_mut().write_all(b"HTTP/1.1 204 No Content\r\n\r\n").expect("the peer waits");
+            drop(sender.send(document));
+        }
+    });
+    receiver
+}
