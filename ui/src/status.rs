@@ -1,5 +1,6 @@
 //! The state of this peer, for people and for monitoring.
 
+mod map_metrics;
 pub(crate) mod routes;
 pub(crate) mod store_metrics;
 
@@ -19,7 +20,7 @@ use topology::Timestamp;
 use crate::History;
 use crate::http::encoding::shared_json::SharedJson;
 use crate::page::embedding::EmbedOrigin;
-use crate::server::metrics::{CurrentCounts, MEDIA_TYPE};
+use crate::server::metrics::{CurrentCounts, MEDIA_TYPE, encoded};
 use crate::server::{MapHosts, Server};
 use crate::status::store_metrics::StoreMetrics;
 use crate::views::live::LiveViews;
@@ -73,7 +74,7 @@ async fn health(State(api): State<Arc<StatusApi>>, request: Parts) -> Json<Healt
     Json(Health { status: "ok".to_owned(), cluster_version, hosts })
 }
 
-/// The metrics of the peer, for Prometheus.
+/// The metrics of the peer, of its containers and edges, and of the problems, for Prometheus.
 #[utoipa::path(get, path = "/metrics", responses((status = 200, body = String, content_type = "text/plain")))]
 async fn metrics(State(api): State<Arc<StatusApi>>) -> Response {
     api.store_metrics.update(&api.history).await;
@@ -86,7 +87,8 @@ async fn metrics(State(api): State<Arc<StatusApi>>) -> Response {
         peers: api.server.peers.borrow().lives(),
         version: cluster.version(),
     });
-    ([(CONTENT_TYPE, MEDIA_TYPE)], text).into_response()
+    let of_map = api.server.renders.run(|| encoded(&map_metrics::registry(&cluster, &api.server.about.id))).await;
+    ([(CONTENT_TYPE, MEDIA_TYPE)], text + of_map.as_str()).into_response()
 }
 
 /// This description of the API.

@@ -163,10 +163,15 @@ impl HttpMetrics {
             self.peers.get_or_create(&LivenessLabels { life }).set(i64::try_from(peers).unwrap_or(i64::MAX));
         }
         self.version.inner().store(now.version, Ordering::Relaxed);
-        let mut text = String::new();
-        text::encode(&mut text, &self.registry).expect("writing to a String cannot fail");
-        prometheus_text(&text)
+        encoded(&self.registry)
     }
+}
+
+/// All metrics of a registry in the text format of Prometheus.
+pub(crate) fn encoded(registry: &Registry) -> String {
+    let mut text = String::new();
+    text::encode(&mut text, registry).expect("writing to a String cannot fail");
+    prometheus_text(&text)
 }
 
 /// Converts OpenMetrics, the only text format of the library. More programs read the format of Prometheus, for example `promtool`.

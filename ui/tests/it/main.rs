@@ -11,6 +11,7 @@ mod host_access;
 mod hosts;
 mod live;
 mod logins;
+mod map_metrics;
 mod page;
 mod past;
 mod peers;

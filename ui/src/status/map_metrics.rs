@@ -1,0 +1,139 @@
+//! The map in `/metrics`: the containers of this host, the edges of its workloads, and the problems of all hosts.
+//!
+//! Each request creates the series anew, so they end with their subjects. No label has an address, a port or a process ID.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
+
+use api::printable::fitted;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use topology::cluster::HostEntry;
+use topology::model::fact::{Direction, Party};
+use topology::model::metrics::ContainerMetrics;
+use topology::problems::{self, Severity};
+use topology::{Cluster, Endpoint, HostId};
+
+/// Maximum number of series of one metric.
+const SERIES_MAX: usize = 1000;
+
+/// Maximum width of the value of a label.
+const LABEL_COLUMNS_MAX: usize = 128;
+
+/// The name of a metric without the prefix, and its help text.
+type Metric = (&'static str, &'static str);
+
+const RUNNING: Metric = ("container_running", "1 if a container has processes, otherwise 0");
+const CPU: Metric = ("container_cpu_ratio", "CPU usage of a container, as part of all CPUs of its host");
+const MEMORY: Metric = ("container_memory_bytes", "Memory of a container, without inactive file pages");
+const MEMORY_LIMIT: Metric = ("container_memory_limit_bytes", "Memory limit of a container, or the memory of its host");
+const OPEN: Metric = ("edge_open_connections", "Open connections from a client to a server");
+const ENDED: Metric = ("edge_ended_connections", "Connections from a client to a server that ended in the last 15 s");
+const PROBLEMS: Metric = ("problems", "Open problems of all hosts");
+const PROBLEM: Metric = ("problem", "1 for each open problem of all hosts");
+const OMITTED: Metric = ("omitted_samples", "Values that were left out, because their metric has too many series");
+
+type Labels = Vec<(&'static str, String)>;
+
+/// The values of all series.
+#[derive(Default)]
+struct Samples(BTreeMap<Metric, BTreeMap<Labels, f64>>);
+
+/// The metrics of the map. `own` is the peer ID of this host.
+pub(super) fn registry(cluster: &Cluster, own: &str) -> Registry {
+    let mut samples = Samples::default();
+    if let Some(host) = HostId::new(own).ok().and_then(|own| cluster.host(&own)) {
+        samples.add_containers(host);
+        samples.add_edges(cluster, host);
+    }
+    samples.add_problems(cluster);
+    let mut registry = Registry::with_prefix("scope");
+    for ((name, help), series) in samples.0 {
+        let family = Family::<Labels, Gauge<f64, AtomicU64>>::default();
+        for (labels, value) in series {
+            family.get_or_create(&labels).set(value);
+        }
+        registry.register(name, help, family);
+    }
+    registry
+}
+
+impl Samples {
+    /// Values with equal labels are summed.
+    fn add(&mut self, metric: Metric, labels: &[(&'static str, &str)], value: f64) {
+        // The conversion to the format of Prometheus looks for comments.
+        let text = |text: &str| fitted(text, LABEL_COLUMNS_MAX).replace('#', "_");
+        let labels: Labels = labels.iter().map(|(name, value)| (*name, text(value))).collect();
+        let series = self.0.entry(metric).or_default();
+        if series.len() < SERIES_MAX || series.contains_key(&labels) {
+            *series.entry(labels).or_default() += value;
+        } else {
+            self.add(OMITTED, &[("metric", metric.0)], 1.0);
+        }
+    }
+
+    fn add_containers(&mut self, host: &HostEntry) {
+        let measured: BTreeMap<_, _> = host.metrics.newest().0.into_iter().flat_map(ContainerMetrics::rows).collect();
+        for container in host.graph.containers.values().filter(|container| !container.id.is_service()) {
+            let workload = Party::of_container(&host.graph, container).name;
+            let name = if container.name.is_empty() { container.id.short() } else { &container.name };
+            let (labels, runs) = ([("container", name), ("workload", &*workload)], container.state.has_processes());
+            self.add(RUNNING, &labels, f64::from(u8::from(runs)));
+            if let Some(sample) = measured.get(&container.id.prefix()).filter(|_| runs) {
+                self.add(CPU, &labels, f64::from(sample.cpu) / 10_000.0);
+                self.add(MEMORY, &labels, sample.memory_kib as f64 * 1024.0);
+                self.add(MEMORY_LIMIT, &labels, sample.memory_max_kib as f64 * 1024.0);
+            }
+        }
+    }
+
+    /// The host of the client reports an edge, if there is one. So a sum over all hosts counts each connection once.
+    fn add_edges(&mut self, cluster: &Cluster, host: &HostEntry) {
+        for edge in host.edges.iter().filter(|it| it.seen_from == Direction::Outgoing || it.client.peer().is_none()) {
+            let (Some(client), Some(server), Some(flow)) =
+                (name_of(cluster, &edge.client), name_of(cluster, &edge.server), host.metrics.flow(edge.serial))
+            else {
+                continue;
+            };
+            let labels = [("client", &*client), ("server", &*server)];
+            self.add(OPEN, &labels, flow.open.into());
+            self.add(ENDED, &labels, flow.ended.into());
+        }
+    }
+
+    fn add_problems(&mut self, cluster: &Cluster) {
+        let problems = problems::of(cluster);
+        for (severity, name) in [(Severity::Critical, "critical"), (Severity::Warning, "warning")] {
+            self.add(PROBLEMS, &[("severity", name)], 0.0);
+            for problem in problems.iter().filter(|problem| problem.severity == severity) {
+                self.add(PROBLEMS, &[("severity", name)], 1.0);
+                self.add(PROBLEM, &[("subject", &*problem.subject), ("kind", &*problem.kind), ("severity", name)], 1.0);
+            }
+        }
+    }
+}
+
+/// The name of the workload, as problems have it.
+fn name_of(cluster: &Cluster, endpoint: &Endpoint) -> Option<String> {
+    Some(match endpoint {
+        Endpoint::Process { peer, process, .. } => Party::of_process(&cluster.host(peer)?.graph, process).name,
+        Endpoint::Container { peer, container } => Party::of_container(&cluster.host(peer)?.graph, container).name,
+        Endpoint::Host(peer) => cluster.host(peer)?.graph.name().to_owned(),
+        Endpoint::Service(service) => service.name.to_string(),
+        Endpoint::Unknown { .. } => "unknown".to_owned(),
+        Endpoint::Internet => "internet".to_owned(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_metric_has_a_limited_number_of_series() {
+        let mut samples = Samples::default();
+        (0..SERIES_MAX + 2).for_each(|number| samples.add(OPEN, &[("client", &*number.to_string())], 1.0));
+        assert_eq!((samples.0[&OPEN].len(), samples.0[&OMITTED].values().sum::<f64>()), (SERIES_MAX, 2.0));
+    }
+}
