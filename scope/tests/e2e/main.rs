@@ -19,6 +19,7 @@ mod doctor;
 mod drills;
 mod edges;
 mod failed_attempts;
+mod exhausted_limits;
 mod history;
 mod host_reach;
 mod identity;
