@@ -11,7 +11,6 @@ use topology::model::workload::Workload;
 
 use super::Round;
 use crate::cgroup::unescape_mount_path;
-use crate::kernel_file;
 use crate::signals::Holder;
 
 /// Maximum number of file systems.
@@ -146,7 +145,9 @@ fn is_own(container: &Container, mount: &Mount) -> bool {
 
 /// The mounts of the process with this directory in `/proc`.
 fn read(process: &Path) -> Vec<Mount> {
-    let text = kernel_file::read(&process.join("mountinfo")).unwrap_or_default();
+    // Any user can create a mount point whose name is not UTF-8.
+    let bytes = fs::read(process.join("mountinfo")).unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
     // Each measurement would keep an automatic mount from expiring.
     let automatic = text.lines().filter(|line| line.contains(" - autofs "));
     let automatic: BTreeSet<i32> = automatic.filter_map(|line| line.split(' ').next()?.parse().ok()).collect();

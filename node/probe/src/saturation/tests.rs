@@ -27,7 +27,7 @@ impl Bench {
         Self { tree, probe, graph: HostGraph::new(HostId::new("host").unwrap()), now: schedule::read_clocks() }
     }
 
-    fn write(&self, path: &str, text: &str) {
+    fn write(&self, path: &str, text: &(impl AsRef<[u8]> + ?Sized)) {
         let path = self.tree.path().join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, text).unwrap();
@@ -167,7 +167,7 @@ fn a_full_file_system_belongs_to_its_containers_unless_it_is_shared_by_the_host(
 6 1 8:3 /db /db rw - xfs d rw
 7 1 0:62 / /dev/shm rw - tmpfs t rw
 ";
-    bench.write("self/mountinfo", of_host);
+    bench.write("self/mountinfo", &[of_host.as_bytes(), b"11 1 0:55 / /\xff rw - fuse f rw\n"].concat());
     bench.write("7/mountinfo", &[of_both, of_a].concat());
     bench.write("8/mountinfo", &[of_both, "5 1 8:3 /db /db ro - xfs d rw\n"].concat());
     let mounts = [
