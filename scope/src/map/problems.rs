@@ -31,8 +31,9 @@ pub(crate) fn problems(args: &ProblemsArgs) -> Result<()> {
         note("no problem is known");
     }
     let now = read_clocks().at;
-    let paragraphs: Vec<String> = response.problems.iter().map(|problem| lines(problem, now).join("\n")).collect();
-    Some(paragraphs.join("\n\n")).filter(|text| !text.is_empty()).map_or(Ok(()), print_line)
+    // `print_line` would escape a line end.
+    let paragraphs: Vec<Vec<String>> = response.problems.iter().map(|problem| lines(problem, now)).collect();
+    paragraphs.join(&String::new()).iter().try_for_each(print_line)
 }
 
 fn lines(problem: &Problem, now: Timestamp) -> Vec<String> {

@@ -58,7 +58,7 @@ fn an_outage_causes_one_notification_and_one_recovery_although_the_sender_is_kil
     let end = next("gamma/db");
     assert_eq!((&end["status"], &end["problem"]["id"]), (&"resolved".into(), &beginning["problem"]["id"]));
     let listed = String::from_utf8(peer::run(&host, "problems", &["--since", "1d"]).stdout).expect("a text");
-    assert!(listed.contains("gamma/db is paused, ended "), "{listed}");
+    assert!(listed.contains("gamma/db is paused, ended ") && listed.contains("- gamma/db is paused\n"), "{listed}");
     assert!(messages.try_iter().all(|message| message["problem"]["subject"] != "gamma/db"));
 }
 
