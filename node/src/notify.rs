@@ -56,6 +56,11 @@ pub struct NotifyConfig {
 }
 
 impl NotifyConfig {
+    /// The names of the servers. They are parts of secret URLs, so their failed look-ups must not become symptoms.
+    pub(crate) fn dns_names(&self) -> Vec<String> {
+        self.targets.iter().filter_map(NotifyTarget::secret_host).collect()
+    }
+
     /// Writes or removes [`TARGETS_FILE`].
     pub(crate) fn store(&self, directory: &StateDir) -> Result<(), StateDirError> {
         if self.targets.is_empty() {

@@ -90,16 +90,23 @@ impl FailingEdges {
     fn take(&mut self, now: Moment, graph: &HostGraph, attempts: Vec<Signal>, past: &PastUse) {
         let mut room = STREAKS_MAX.saturating_sub(self.0.values().map(BTreeMap::len).sum());
         let mut clients = BTreeMap::new();
-        for signal in attempts {
-            let Signal::Attempts { client, netns, destination, failure, count } = signal else { continue };
-            let Some(client) = clients.entry(client).or_insert_with(|| party(graph, client, netns)) else { continue };
+        let with_client = |signal| {
+            let Signal::Attempts { client, netns, destination, failure, count } = signal else { return None };
+            let client = clients.entry(client).or_insert_with(|| party(graph, client, netns)).clone()?;
+            Some((client, netns, destination, failure, count))
+        };
+        let mut attempts: Vec<_> = attempts.into_iter().filter_map(with_client).collect();
+        // Existing streaks come first, so that no new one displaces a streak that goes on.
+        attempts
+            .sort_by_cached_key(|(client, _, to, ..)| !self.0.get(&client.name).is_some_and(|it| it.contains_key(to)));
+        for (client, netns, destination, failure, count) in attempts {
             let streaks = self.0.entry(client.name.clone()).or_default();
             if let Some(streak) = streaks.get_mut(&destination) {
-                streak.add(client, failure, count, now.uptime);
+                streak.add(&client, failure, count, now.uptime);
             } else if let Some(failure) = failure.filter(|_| room > 0) {
                 let has_worked = match &destination {
                     Destination::Address(address) => {
-                        past.server_at(&past_use::dialled(graph, client, netns, *address)).is_some()
+                        past.server_at(&past_use::dialled(graph, &client, netns, *address)).is_some()
                     }
                     Destination::Name(_) => false,
                 };
@@ -113,7 +120,7 @@ impl FailingEdges {
                     streaks.remove(&oldest);
                     room += 1;
                 }
-                streaks.insert(destination, Streak::new(client.clone(), netns, failure, count, now));
+                streaks.insert(destination, Streak::new(client, netns, failure, count, now));
                 room -= 1;
             }
         }

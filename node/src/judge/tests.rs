@@ -316,6 +316,20 @@ fn a_port_scan_does_not_hide_an_outage() {
 }
 
 #[test]
+fn a_scan_of_new_ports_does_not_displace_a_wrong_destination() {
+    let mut shop = Shop::new();
+    for round in 0..25 {
+        shop.signals.clear();
+        for port in (1000..1064).filter(|_| round > 0) {
+            shop.attempt(API, &format!("172.17.1.6:{}", port + 64 * round), Some(Failure::Refused), 1);
+        }
+        shop.fail(API, [DB_AT, "172.17.1.4:81"], Failure::Refused);
+        shop.pass(2);
+    }
+    assert_eq!(shop.lines(), ["Critical api wrong-destination [web]"]);
+}
+
+#[test]
 fn a_peer_that_loses_all_others_doubts_itself() {
     let mut shop = Shop::new();
     shop.lose_host("b");

@@ -107,6 +107,10 @@ impl NotifyTarget {
         self.format.name()
     }
 
+    pub(super) fn secret_host(&self) -> Option<String> {
+        self.webhook.secret_url().host_str().map(str::to_owned)
+    }
+
     pub(super) fn secret_text(&self) -> String {
         format!("{}+{}", self.kind(), self.webhook.secret_url())
     }
