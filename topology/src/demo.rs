@@ -1,11 +1,12 @@
 //! A synthetic cluster that looks like a real one: a shop with its databases and workers, services that nobody uses, several
 //! hosts, and traffic with the Internet. Metrics change all the time. Now and then a container restarts, is replaced or
-//! fails, and a host is silent. `scope launch --demo` shows this cluster.
+//! fails, and a host is silent. One server is dead, which is a problem. `scope launch --demo` shows this cluster.
 //!
 //! Equal sizes, seeds and times give equal clusters.
 
 mod container;
 mod metrics;
+mod outage;
 mod services;
 pub mod synthetic;
 
@@ -68,6 +69,8 @@ struct Setup {
     containers: u32,
     /// When the hosts were started.
     booted: Timestamp,
+    /// When the demo was started.
+    started: Timestamp,
 }
 
 #[derive(Debug)]
@@ -102,7 +105,7 @@ impl Demo {
     #[must_use]
     pub fn new(containers: u32, seed: u64, now: Timestamp) -> Self {
         let containers = containers.clamp(1, CONTAINERS_MAX);
-        let setup = Setup { seed, containers, booted: Timestamp(now.0.saturating_sub(45 * DAY_MS)) };
+        let setup = Setup { seed, containers, booted: Timestamp(now.0.saturating_sub(45 * DAY_MS)), started: now };
         let hosts = 2 + containers / 25;
         let host = |number| DemoHost { number, peer: peer(setup, number), containers: Vec::new(), is_silent: false };
         let mut demo = Self { setup, hosts: (0..hosts).map(host).collect(), step: 0, writer: ClusterWriter::default() };
@@ -115,6 +118,7 @@ impl Demo {
             let facts = host.facts(setup).into_iter().chain(host.containers.iter().flat_map(DemoContainer::facts));
             demo.writer.apply(&host.peer, facts.map(FactChange::put));
         }
+        demo.add_symptoms();
         let step_ms = u64::try_from(STEP.as_millis()).expect("a few seconds");
         for steps in (0..STEPS_BEFORE_START).rev() {
             demo.advance(Timestamp(now.0.saturating_sub(steps * step_ms)));
@@ -161,6 +165,7 @@ impl Demo {
 /// The new state of a container in this step. `None` if nothing happens to it.
 fn after_step(setup: Setup, step: u64, container: &DemoContainer, now: Timestamp) -> Option<DemoContainer> {
     match container.service.course {
+        _ if container.number == outage::KILLED => None,
         Course::Job => step.is_multiple_of(JOB_STEPS).then(|| container.replaced(now)),
         Course::Failing => match step % FAILURE_STEPS {
             0 => Some(container.failed()),

@@ -9,7 +9,8 @@ fn a_demo_shows_its_containers_and_opens_no_port_for_other_peers() {
     let state_dir = tempfile::tempdir().expect("a directory");
     let state_dir = state_dir.path();
     let launch = run(scope("launch", state_dir).args(["--detach", "--demo", "50", "--http-addr", "127.0.0.1:0"]));
-    let [status, containers] = ["status", "ps"].map(|command| run(scope(command, state_dir).arg("--json")).stdout);
+    let status = run(scope("status", state_dir).arg("--json")).stdout;
+    let containers = run(scope("ps", state_dir).args(["--all", "--json"])).stdout;
     let stop = run(&mut scope("stop", state_dir));
 
     assert_eq!(launch.status.code(), Some(0), "{}", said(&launch));

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use super::outage::{self, KILLED};
 use super::services::{CONTAINERS, Course, OUTSIDE, SERVICES, Service};
 use super::{DAY_MS, Setup, digest, image_id, listener, scramble};
 use crate::model::fact::{
     Container, ContainerHealth, ContainerState, Direction, Fact, Flow, FlowKey, FlowOwner, Mount, Port, Process,
-    Protocol,
+    Protocol, ResourceLimits,
 };
 use crate::model::id::{ContainerId, Netns, ProcessId, Timestamp};
 use crate::model::image_name::image_name;
@@ -32,7 +33,7 @@ pub(super) struct DemoContainer {
     created: Timestamp,
     started: Timestamp,
     restarts: u64,
-    /// Whether it waits for its next start.
+    /// Whether it waits for its next start, or was killed.
     pub(super) has_failed: bool,
 }
 
@@ -42,7 +43,8 @@ impl DemoContainer {
         let service = SERVICES.iter().find(|it| it.name == service).expect("`SERVICES` has all names in `CONTAINERS`");
         let age_ms = scramble(&[setup.seed, number.into()]) % (40 * DAY_MS);
         let created = Timestamp(setup.booted.0 + 2 * DAY_MS + age_ms);
-        Self { setup, number, service, predecessors: 0, created, started: created, restarts: 0, has_failed: false }
+        let has_failed = number == KILLED;
+        Self { setup, number, service, predecessors: 0, created, started: created, restarts: 0, has_failed }
     }
 
     /// The same container after a failure.
@@ -108,7 +110,12 @@ impl DemoContainer {
         };
         let label = |name: &str, value: String| (format!("com.docker.compose.{name}"), value);
         let published = (self.service.visitors > 0).then(|| (Ipv4Addr::UNSPECIFIED, port.unwrap_or_default()));
-        let state = if self.has_failed { ContainerState::Restarting } else { ContainerState::Running };
+        let last_exit = (self.number == KILLED).then(|| outage::exit(self.setup.started));
+        let state = match last_exit {
+            Some(exit) => ContainerState::Exited(exit.code),
+            None if self.has_failed => ContainerState::Restarting,
+            None => ContainerState::Running,
+        };
         let (network_mode, networks) = match self.namespace_owner() {
             Some(owner) => (format!("container:{}", owner.id()), BTreeMap::new()),
             None => (format!("{project}_default"), [(format!("{project}_default"), vec![address(self.number)])].into()),
@@ -121,7 +128,9 @@ impl DemoContainer {
             created_at: self.created,
             started_at: Some(self.started),
             state,
-            health: port.map(|_| ContainerHealth::Healthy),
+            last_exit,
+            limits: last_exit.map(|_| ResourceLimits { memory_bytes: Some(2 << 30), ..ResourceLimits::default() }),
+            health: port.filter(|_| last_exit.is_none()).map(|_| ContainerHealth::Healthy),
             restart_count: self.restarts,
             hostname: id.short().into(),
             network_mode,
@@ -173,7 +182,8 @@ impl DemoContainer {
             |name: &str| OUTSIDE.iter().find(|(known, _)| *known == name).map(|(_, address)| IpAddr::from(*address));
         let servers = self.service.uses.iter().flat_map(|name| {
             let port = SERVICES.iter().find(|it| it.name == *name).and_then(|it| it.port).unwrap_or(443);
-            outside(name).into_iter().chain(self.places_of(name).map(address)).map(move |address| (address, port))
+            let running = self.places_of(name).filter(|place| *place != KILLED);
+            outside(name).into_iter().chain(running.map(address)).map(move |address| (address, port))
         });
         let visitors = (1..=self.service.visitors).map(|last| IpAddr::from([203, 0, 113, last]));
         let port = self.service.port.unwrap_or_default();
@@ -198,7 +208,7 @@ impl DemoContainer {
     }
 
     /// The compose project: `shop`, then `shop-2` in the second copy.
-    fn project(&self) -> String {
+    pub(super) fn project(&self) -> String {
         match self.number / COPY {
             0 => self.service.project.to_owned(),
             copy => format!("{}-{}", self.service.project, copy + 1),
@@ -220,7 +230,7 @@ impl DemoContainer {
 }
 
 /// The address of a container. It is valid on all hosts, as in an overlay network.
-fn address(container: u32) -> IpAddr {
+pub(super) fn address(container: u32) -> IpAddr {
     Ipv4Addr::from_bits(Ipv4Addr::new(10, 20, 0, 2).to_bits() + container).into()
 }
 

@@ -7,6 +7,7 @@ use topology::describe::sharing::Sharing;
 use topology::describe::summary::Summary;
 use topology::describe::unwatched::Unwatched;
 use topology::model::fact::{Container, ContainerState};
+use topology::problems::{self, Severity};
 use topology::{Cluster, NodeId, Timestamp, View, ViewKind, ViewOptions};
 
 use crate::fixture::NOW;
@@ -93,6 +94,18 @@ fn containers_restart_fail_and_are_replaced_and_a_host_is_silent() {
     }
     assert!([restarted, replaced, failing, silent].iter().all(|count| *count > 0), "{restarted} {replaced} {failing}");
     assert!(silent < 300, "the host comes back");
+}
+
+#[test]
+fn a_demo_has_one_critical_problem_at_all_times() {
+    let mut demo = Demo::new(50, 1, NOW);
+    for cluster in [demo.cluster(), after(&mut demo, 100)] {
+        let critical = problems::of(&cluster).into_iter().filter(|it| it.severity == Severity::Critical);
+        assert_eq!(
+            critical.map(|it| format!("{}. {}.", it.summary, it.impact)).collect::<Vec<_>>(),
+            ["shop/search was killed: out of memory (limit 2 GB). shop/api and shop/scheduler cannot reach it."]
+        );
+    }
 }
 
 #[test]

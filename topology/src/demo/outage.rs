@@ -1,0 +1,48 @@
+//! The problem of a demo: the kernel has killed the search server of the first shop, and its clients cannot connect.
+
+use super::container::{DemoContainer, address};
+use super::{Demo, DemoHost};
+use crate::model::fact::{ContainerExit, ExitCause, Fact, FailingEdge, Failure, Party, Symptom, SymptomKind};
+use crate::model::graph::FactChange;
+use crate::model::id::Timestamp;
+
+/// The number of the killed container. Smaller demos have no problem.
+pub(super) const KILLED: u32 = 15;
+
+/// Age of the problem when a demo starts.
+const AGE_MS: u64 = 40_000;
+
+/// The exit of the killed container, in a demo that starts at `start`.
+pub(super) fn exit(start: Timestamp) -> ContainerExit {
+    let at = Timestamp(start.0.saturating_sub(AGE_MS));
+    ContainerExit { at, code: ContainerExit::KILLED, cause: ExitCause::OutOfMemory }
+}
+
+impl Demo {
+    /// Adds the symptoms of the killed container and of its clients.
+    pub(super) fn add_symptoms(&mut self) {
+        let all = || self.hosts.iter().flat_map(|host| host.containers.iter().map(move |container| (host, container)));
+        let Some((host, killed)) = all().find(|(_, container)| container.number == KILLED) else { return };
+        let exit = exit(self.setup.started);
+        let failing = SymptomKind::Failing(Box::new(FailingEdge {
+            failure: Failure::Unreachable,
+            destination: format!("{}:{}", address(KILLED), killed.service.port.unwrap_or_default()),
+            server: party(host, killed),
+            has_worked: true,
+            lost: Vec::new(),
+        }));
+        let is_client =
+            |it: &DemoContainer| it.project() == killed.project() && it.service.uses.contains(&killed.service.name);
+        let clients = all().filter(|(_, it)| is_client(it)).map(|(host, client)| (host, client, failing.clone()));
+        for (host, container, kind) in clients.chain([(host, killed, SymptomKind::Crashed(exit))]) {
+            let (serial, subject) = (container.number, party(host, container));
+            let symptom = Symptom { serial, subject, kind, since: exit.at, is_in_use: true, change: String::new() };
+            self.writer.apply(&host.peer, [FactChange::put(Fact::Symptom(symptom))]);
+        }
+    }
+}
+
+fn party(host: &DemoHost, container: &DemoContainer) -> Party {
+    let name = format!("{}/{}", container.project(), container.service.name);
+    Party { name, host: Some(host.peer.clone()), container: Some(container.id()) }
+}
