@@ -30,6 +30,8 @@ export class MockPeer {
     this.clockOffsetMs = 0;
     /** Whether the search finds a node. The mock has no search language. */
     this.isMatch = (node, query) => node.label.includes(query);
+    /** The open and the ended problems. With `null`, the peer has no such route. */
+    this.problems = [];
     this.clients = new Set();
     this.changes = new MockChanges(this);
     this.controls = new MockControls(this);
@@ -136,12 +138,21 @@ export class MockPeer {
     if (route === "peers") return { time, mesh: MESH, discovery: [], peers: this.peers };
     if (route === "probes") return this.peers.filter(({ host }) => host).map(({ host }) => probe(host, time));
     if (route === "containers") return this.meanings(params.get("name"));
+    if (route === "problems") return this.problems && { problems: this.problemsSince(params.get("since")) };
     if (route === "unwatched") return { total: 0, machines: [], command: "" };
     if (route === "sharing") return { networks: [], volumes: [], namespaces: [], omitted: 0 };
     if (route === "search")
       return second === "fields" ? [] : this.search(this.view(first, params), params.get("q"));
     if (route === "edge") return this.edge(this.nodes.get(first), this.nodes.get(second), time);
     if (route === "topology") return first ? this.details(first, second, time) : this.topologies();
+  }
+
+  /** The problems that are open now. With a time, also those that have ended after it. */
+  problemsSince(since) {
+    const fromMs = since ? Date.parse(since) : this.now();
+    return this.problems.filter(
+      ({ since, until }) => Date.parse(since) <= this.now() && (!until || Date.parse(until) > fromMs),
+    );
   }
 
   /** The containers with this ID, `HOST/NAME` or `PROJECT/SERVICE`. */

@@ -90,8 +90,10 @@
 
   $effect(() => theme.apply());
   const host = $derived(session.state.peer?.hostname ?? "");
+  const { problems } = $derived(session.state);
   $effect(() => {
-    document.title = [session.title, host, strings.appName].filter((part) => part !== "").join(" · ");
+    const count = account.isShutOut ? "" : strings.problemCount(problems);
+    document.title = [count, session.title, host, strings.appName].filter((part) => part !== "").join(" · ");
   });
 </script>
 
@@ -111,6 +113,13 @@
     {/if}
   {/if}
   {#if !account.isShutOut}
+    {#if problems.length > 0 && screen !== "embed"}
+      {#await import("./problems/ProblemList.svelte") then { default: ProblemList }}
+        <ProblemList {session} {account} {panes} nowMs={shownMs} />
+      {:catch}
+        <Outdated />
+      {/await}
+    {/if}
     <!-- The map stays in the page while another view is shown, so that it is the same when the user returns. -->
     <main class:hides-map={mode !== "map"}>
       {#if mode === "table"}

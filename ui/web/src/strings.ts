@@ -1,6 +1,7 @@
 /** The texts that the first map needs. A translation would be another object with the same keys. */
 import { plural, formatRate } from "./model/format";
 import { traffic, type EdgeStats } from "./model/edges";
+import type { Problem } from "./model/problems";
 
 export const strings = {
   appName: "scope",
@@ -8,6 +9,17 @@ export const strings = {
   tabTitle: (name: string, nodes: number, edges: number, filtered: number): string =>
     `${name}: ${plural(nodes, "node", "nodes")}, ${plural(edges, "edge", "edges")}` +
     (filtered > 0 ? `, ${filtered} hidden by options` : ""),
+
+  /** `1 problem, 2 warnings`. Empty if all is well. */
+  problemCount: (problems: readonly Problem[]): string => {
+    const critical = problems.filter(({ isCritical }) => isCritical).length;
+    return [
+      critical > 0 ? plural(critical, "problem", "problems") : "",
+      problems.length > critical ? plural(problems.length - critical, "warning", "warnings") : "",
+    ]
+      .filter((part) => part !== "")
+      .join(", ");
+  },
 
   searchLabel: "Search nodes",
   searchPlaceholder: "Search, e.g. cpu > 50%",
@@ -28,8 +40,8 @@ export const strings = {
 
   loading: "Loading the map…",
 
-  edgeTip: (source: string, target: string, stats: EdgeStats | undefined): string =>
-    [`${source} → ${target}`, ...(stats ? summary(stats) : [])].join(" · "),
+  edgeTip: (source: string, target: string, stats: EdgeStats | undefined, failure?: string): string =>
+    [`${source} → ${target}`, ...(failure ? [failure] : []), ...(stats ? summary(stats) : [])].join(" · "),
 
   scriptFailed: "The page is older than the peer that serves it. Reload the page.",
 

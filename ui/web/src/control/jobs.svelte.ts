@@ -86,3 +86,6 @@ export class Jobs {
     this.all = [...others.slice(1 - JOBS_MAX), [key, job]];
   }
 }
+
+/** The jobs of this page. They continue when the component that started them is closed. */
+export const jobs = new Jobs();

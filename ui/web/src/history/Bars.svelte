@@ -1,13 +1,14 @@
-<!-- How much has changed when. Periods that are not recorded are hatched. Fills its parent. -->
+<!-- How much has changed when. Periods that are not recorded are hatched, and those with problems are coloured. Fills its parent. -->
 <script lang="ts">
-  import { shareOf, type Bar, type Span } from "./axis";
+  import { shareOf, type Bar, type ProblemSpan, type Span } from "./axis";
 
   interface Props {
     span: Span;
     bars: readonly Bar[];
     gaps: readonly Span[];
+    problems: readonly ProblemSpan[];
   }
-  let { span, bars, gaps }: Props = $props();
+  let { span, bars, gaps, problems }: Props = $props();
 
   /** Minimum size of a bar, and the space between two bars, in pixels. */
   const LEAST_PX = 2;
@@ -24,6 +25,14 @@
       <span class="gap" style:left="{x(fromMs)}px" style:width="{Math.max(LEAST_PX, x(toMs) - x(fromMs))}px"
       ></span>
     {/if}
+  {/each}
+  {#each problems as { fromMs, toMs, isCritical }, i (i)}
+    <span
+      class="problem"
+      class:critical={isCritical}
+      style:left="{Math.min(width - LEAST_PX, x(fromMs))}px"
+      style:width="{Math.max(LEAST_PX, x(toMs) - x(fromMs))}px"
+    ></span>
   {/each}
   <svg {width} {height}>
     {#each bars as bar (bar.fromMs)}
@@ -43,7 +52,8 @@
 <style>
   .bars,
   svg,
-  .gap {
+  .gap,
+  .problem {
     position: absolute;
     inset: 0;
     overflow: hidden;
@@ -55,6 +65,17 @@
 
   .gap {
     background: repeating-linear-gradient(135deg, var(--line-strong) 0 1.5px, transparent 1.5px 6px);
+  }
+
+  .problem {
+    border-block-start: 2px solid;
+    color: var(--warn);
+  }
+
+  .critical {
+    border-block-start-width: 3px;
+    background: color-mix(in srgb, currentColor 16%, transparent);
+    color: var(--danger);
   }
 
   rect {

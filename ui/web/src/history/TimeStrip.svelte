@@ -232,7 +232,9 @@
         >
       {/if}
       {#if !isOpen && overview && span}
-        <span class="preview"><Bars {span} bars={timeline.bars} gaps={overview.gaps} /></span>
+        <span class="preview"
+          ><Bars {span} bars={timeline.bars} gaps={overview.gaps} problems={timeline.problemSpans} /></span
+        >
       {/if}
       <span class="name">{historyStrings.history}</span><Icon name={isOpen ? "chevron" : "up"} size={13} />
     </button>

@@ -49,7 +49,8 @@
     const what = gaps.some(contains)
       ? historyStrings.gap
       : historyStrings.changes(timeline.bars.find(contains)?.changes ?? 0);
-    return `${formatMoment(atMs, nowMs)} · ${what}`;
+    const problem = timeline.problemSpans.findLast(contains)?.summary ?? "";
+    return `${formatMoment(atMs, nowMs)} · ${what}${problem && `\n${problem}`}`;
   }
 
   /** Moves the focus to the active marker. */
@@ -125,7 +126,7 @@
       <span class="between" style:left="{Math.min(...ends)}px" style:right="{width - Math.max(...ends)}px"
       ></span>
     {/if}
-    <Bars {span} bars={timeline.bars} {gaps} />
+    <Bars {span} bars={timeline.bars} {gaps} problems={timeline.problemSpans} />
   </div>
   {#each ticks as { atMs, label } (atMs)}
     <span class="tick" style:left="{x(atMs)}px" aria-hidden="true">{label}</span>
@@ -210,7 +211,11 @@
     border-radius: var(--radius-s);
     background: var(--text);
     color: var(--surface);
-    white-space: nowrap;
+    inline-size: max-content;
+    max-inline-size: 180px;
+    overflow-wrap: anywhere;
+    text-align: center;
+    white-space: pre-line;
     pointer-events: none;
     translate: -50%;
   }

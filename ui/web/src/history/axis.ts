@@ -1,4 +1,5 @@
 /** The period that the strip shows, and its bars and labels. Positions are shares of the width, from 0 to 1. */
+import type { Problem } from "../model/problems";
 import { DAY_MS, formatClock, formatDay, HOUR_MS, MINUTE_MS } from "./times";
 
 export interface Span {
@@ -79,6 +80,21 @@ export function ticksOf(span: Span, countMax: number): { atMs: number; label: st
     const clock = formatClock(atMs).slice(0, 5);
     if (atMs >= span.fromMs) ticks.set(atMs, clock === "00:00" ? formatDay(atMs) : clock);
   }
+}
+
+export type ProblemSpan = Span & Pick<Problem, "isCritical" | "summary">;
+
+/** The periods of the problems that overlap the span. Critical ones are last, so that they cover the warnings. */
+export function problemSpansOf(problems: readonly Problem[], span: Span): ProblemSpan[] {
+  return problems
+    .map(({ sinceMs, untilMs, isCritical, summary }) => ({
+      fromMs: sinceMs,
+      toMs: untilMs ?? Infinity,
+      isCritical,
+      summary,
+    }))
+    .filter(({ fromMs, toMs }) => toMs > span.fromMs && fromMs <= span.toMs)
+    .sort((a, b) => Number(a.isCritical) - Number(b.isCritical));
 }
 
 export interface Bar extends Span {

@@ -1,8 +1,9 @@
 /** The period that the strip shows, and what the peer knows about it. */
 import { untrack } from "svelte";
+import { NO_PROBLEMS, parseProblems } from "../model/problems";
 import { get, pathUrl, poll } from "../net/api";
 import type { Session } from "../session";
-import { barsOf, FIRST_FRAME, spanOf, stepOf, type Span } from "./axis";
+import { barsOf, FIRST_FRAME, problemSpansOf, spanOf, stepOf, type Span } from "./axis";
 import { parseOverview, type Overview } from "./overview";
 import { rfc3339 } from "./times";
 
@@ -21,6 +22,9 @@ export class Timeline {
   held = $state.raw<Span | null>(null);
   readonly span = $derived(this.held ?? (this.overview && spanOf(this.frame, this.overview.reach)));
   readonly bars = $derived(this.overview && this.span ? barsOf(this.overview.activity, this.span) : []);
+  private problems = $state.raw(NO_PROBLEMS);
+  /** The open and the ended problems that overlap the period. */
+  readonly problemSpans = $derived(this.span ? problemSpansOf(this.problems, this.span) : []);
 
   constructor(private readonly session: Session) {}
 
@@ -28,7 +32,12 @@ export class Timeline {
   watch(): () => void {
     void this.frame;
     const intervalMs = this.isOpen ? OPEN_INTERVAL_MS : FOLDED_INTERVAL_MS;
-    return untrack(() => poll(intervalMs, (signal) => this.fetch(signal)));
+    return untrack(() =>
+      poll(intervalMs, async (signal) => {
+        await this.fetch(signal);
+        await this.fetchProblems(signal);
+      }),
+    );
   }
 
   /** The last moment that the peer can show. It is asked for, because the browser knows the peer's clock only roughly. */
@@ -50,6 +59,13 @@ export class Timeline {
     const response = await get(url, signal);
     if (response.type !== "ok" || frame !== this.frame) return;
     this.overview = parseOverview(response.body, Boolean(this.session.state.peer?.fileEnd)) ?? this.overview;
+  }
+
+  private async fetchProblems(signal: AbortSignal): Promise<void> {
+    if (!this.span) return;
+    const url = pathUrl(document.baseURI, "api/problems", { since: rfc3339(this.span.fromMs) });
+    const response = await get(url, signal);
+    if (response.type === "ok") this.problems = parseProblems(response.body);
   }
 
   private estimatedEndMs(): number {

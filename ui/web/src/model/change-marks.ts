@@ -4,7 +4,7 @@ import type { Folding } from "./folding";
 import type { Graph } from "./graph";
 import { each, type Steps } from "./steps";
 
-/** `missing` is for an edge that is usually there, but not now, although both ends run. */
+/** `missing` is for an edge that is usually there, but not now, although both ends run. It is also for an edge that fails. */
 export type ChangeMark = "new" | "gone" | "changed" | "missing";
 
 export interface ChangeMarks {
@@ -12,6 +12,8 @@ export interface ChangeMarks {
   nodes: ReadonlyMap<string, ChangeMark>;
   /** By {@link edgeKey}. The edge need not exist. */
   edges: ReadonlyMap<string, ChangeMark>;
+  /** Why edges fail, by {@link edgeKey}. */
+  reasons?: ReadonlyMap<string, string>;
 }
 
 /** The source and the target of an edge. */
@@ -41,12 +43,15 @@ export function* foldMarks(marks: ChangeMarks, folding: Folding, graph: Graph): 
         .servers.some((one) => standIns.get(one) === to && !marks.edges.has(edgeKey(source, one))),
     );
   const edges = new Map<string, ChangeMark>();
+  const reasons = new Map<string, string>();
   yield* each(marks.edges, ([key, mark]) => {
     const [from, to] = endsOf(key).map((id) => standIns.get(id));
     if (from === undefined || to === undefined) return;
     const folded = edgeKey(from, to);
+    const reason = marks.reasons?.get(key);
+    if (reason !== undefined) reasons.set(folded, reason);
     const others = edges.get(folded) ?? (folded !== key && hasUnmarkedEdge(from, to) ? "changed" : mark);
     edges.set(folded, [mark, others].includes("missing") ? "missing" : mark === others ? mark : "changed");
   });
-  return { nodes, edges };
+  return { nodes, edges, ...(reasons.size > 0 && { reasons }) };
 }

@@ -1,9 +1,11 @@
 /** Everything that the page computes from all nodes of a topology. Each part is computed again only if its input has changed. */
+import { overlayOf, withOverlay, type ProblemOverlay } from "../problems/on-map";
 import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
 import { fold, foldStats, MapNodes, NOTHING_SHOWN } from "./folding";
 import { Graph } from "./graph";
 import { groupingChoices, type Grouping } from "./grouping";
 import { metricChoices, type MetricChoice } from "./metrics";
+import { NO_PROBLEMS, type Problem } from "./problems";
 import type { NodeSummary } from "./protocol";
 import { matching } from "./search";
 import { withSeries, type Series } from "./series";
@@ -20,7 +22,8 @@ export interface MapInput {
 }
 
 export interface MapModel extends MapInput {
-  /** The nodes that the search does not hide. */
+  overlay: ProblemOverlay | null;
+  /** The nodes that the search does not hide, with the overlay. */
   nodes: Nodes;
   /** Number of nodes of the topology that are no pseudo nodes. */
   ownCount: number;
@@ -43,6 +46,7 @@ export const EMPTY_MODEL: MapModel = {
   state: INITIAL,
   series: [],
   opened: [],
+  overlay: null,
   nodes: NO_NODES,
   ownCount: 0,
   graph: NO_GRAPH,
@@ -62,15 +66,20 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
   // A filtered map shows exactly the nodes that the search finds, so it has no series.
   const series = filter ? EMPTY_MODEL.series : input.series;
   const next = { ...before, state, series, opened };
-  const hasNewStructure = state.structure !== before.state.structure;
+  const problems = problemsOnMap(state);
+  const hasNewStructure =
+    state.structure !== before.state.structure || problems !== problemsOnMap(before.state);
   const hasNewNodes = hasNewStructure || state.nodes !== before.state.nodes;
   const hasNewFolding =
     hasNewStructure ||
     series !== before.series ||
     opened !== before.opened ||
     state.view.grouping !== before.state.view.grouping;
+  if (hasNewStructure)
+    next.overlay = overlayOf(problems, state.view.topologyId, state.nodes, state.probes ?? []);
   if (hasNewNodes) {
-    next.nodes = filter ? matching(state.nodes, filter) : state.nodes;
+    const nodes = withOverlay(state.nodes, next.overlay);
+    next.nodes = filter ? matching(nodes, filter) : nodes;
     next.metrics = metricChoices(next.nodes.values());
     yield;
   }
@@ -90,4 +99,9 @@ export function* nextModel(before: MapModel, input: MapInput): Steps<MapModel> {
   if (hasNewFolding || state.edgeStats !== before.state.edgeStats)
     next.mapEdgeStats = yield* foldStats(state.edgeStats, next.folded.folding);
   return next;
+}
+
+/** A comparison already shows what is gone. */
+function problemsOnMap({ problems, loaded, view }: State): readonly Problem[] {
+  return loaded && view.compare === "" ? problems : NO_PROBLEMS;
 }

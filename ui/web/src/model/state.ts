@@ -2,6 +2,7 @@
 import { clockOffset } from "./clock";
 import type { Mesh } from "./mesh";
 import type { NodeDetail } from "./node-details";
+import { NO_PROBLEMS, type Problem } from "./problems";
 import type { Diff, NodeSummary, Peer, Probe, Topology } from "./protocol";
 import type { EdgeDetail } from "./edge-details";
 import { NO_EDGE_STATS, type StatsByEdge } from "./edges";
@@ -39,6 +40,8 @@ export interface State {
   topologies: readonly Topology[];
   /** `null` until the first response. */
   probes: readonly Probe[] | null;
+  /** The problems at the moment that the page shows, the worst first. */
+  problems: readonly Problem[];
   view: View;
   link: LinkState;
   search: SearchState;
@@ -73,6 +76,7 @@ export type Action =
   | { type: "mesh"; mesh: Mesh }
   | { type: "topologies"; topologies: Topology[] }
   | { type: "probes"; probes: Probe[] }
+  | { type: "problems"; problems: readonly Problem[] }
   | { type: "view"; view: View }
   | { type: "found"; result: SearchResult }
   | { type: "unused"; unused: SearchResult }
@@ -96,6 +100,7 @@ export const INITIAL: State = {
   mesh: null,
   topologies: [],
   probes: null,
+  problems: NO_PROBLEMS,
   view: EMPTY_VIEW,
   search: NO_SEARCH,
   unused: null,
@@ -125,6 +130,8 @@ export function reduce(state: State, action: Action): State {
       return { ...state, topologies: action.topologies };
     case "probes":
       return { ...state, probes: action.probes };
+    case "problems":
+      return action.problems === state.problems ? state : { ...state, problems: action.problems };
     case "view":
       return withFilter(state, show(state, action.view));
     case "found":

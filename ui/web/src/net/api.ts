@@ -170,16 +170,20 @@ async function errorBody(response: Response): Promise<unknown> {
 export const PAST_INTERVAL_MS = 20_000;
 
 /**
- * Calls `ask` immediately, and again `everyMs` after each call has ended. Makes no calls while the page is hidden. Returns a
- * function that stops the calls.
+ * Calls `ask` immediately, and again `everyMs` after each call has ended. Makes no calls while the page is hidden, except with
+ * `whileHidden`. Returns a function that stops the calls.
  */
-export function poll(everyMs: number, ask: (signal: AbortSignal) => Promise<void>): () => void {
+export function poll(
+  everyMs: number,
+  ask: (signal: AbortSignal) => Promise<void>,
+  { whileHidden = false } = {},
+): () => void {
   const off = new AbortController();
   let timer: ReturnType<typeof setTimeout> | undefined;
   let asking = false;
   const run = async (): Promise<void> => {
     clearTimeout(timer);
-    if (asking || document.hidden || off.signal.aborted) return;
+    if (asking || (document.hidden && !whileHidden) || off.signal.aborted) return;
     asking = true;
     await ask(off.signal);
     asking = false;

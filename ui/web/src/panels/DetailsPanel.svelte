@@ -1,15 +1,9 @@
-<script lang="ts" module>
-  import { Jobs } from "../control/jobs.svelte";
-
-  /** Jobs continue while the panel is closed. */
-  const jobs = new Jobs();
-</script>
-
 <script lang="ts">
   import type { Account } from "../account.svelte";
   import { OpenCharts } from "../charts/address";
   import { offerCommands } from "../commands/offers.svelte";
   import ActionBar from "../control/ActionBar.svelte";
+  import { jobs } from "../control/jobs.svelte";
   import type { Panes } from "../control/panes.svelte";
   import { formatMoment } from "../history/times";
   import SharedWith from "../layers/SharedWith.svelte";

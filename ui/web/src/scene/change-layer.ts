@@ -2,7 +2,7 @@
  * Draws what is new, gone, changed or missing. Each mark has its own colour, shape and symbol, so that colour-blind people can
  * distinguish them. The page loads this file when it has the first marks.
  */
-import type { Point } from "../layout/geometry";
+import { edgeKey, type Point } from "../layout/geometry";
 import type { ChangeMark, ChangeMarks } from "../model/change-marks";
 import type { SceneNode } from "./elements";
 import type { ChangeLayer, Frame } from "./frame";
@@ -10,12 +10,19 @@ import { drawCurves } from "./lines";
 import { MarkedEdges, middleOf, type MarkedEdge } from "./marked-edges";
 import type { Palette } from "./palette";
 import { trace } from "./shapes";
+import { labelFont, textWidth } from "./text";
 
 /** If more nodes or edges with marks are visible, they are drawn as dots and hairlines. More symbols would be too slow. */
 const DETAILED_MAX = 200;
 
 /** Half the width of a symbol, in pixels. */
 const SYMBOL_PX = 7;
+
+/** Maximum font size of the reason on a failing edge. */
+const REASON_PX = 11;
+
+/** If the radius of nodes is smaller, in pixels, a reason would hide its edge. */
+const REASON_RADIUS = 12;
 
 /** Opacity of the marked edges outside the focus. */
 const PALE_ALPHA = 0.3;
@@ -33,7 +40,7 @@ export function changeLayer(marks: ChangeMarks): ChangeLayer {
   const edges = new MarkedEdges(marks.edges);
   return {
     ...marks,
-    drawEdges: (frame) => drawEdges(frame, visibleEdges(frame, edges)),
+    drawEdges: (frame) => drawEdges(frame, visibleEdges(frame, edges), marks),
     drawNodes: (frame) => drawNodes(frame, marks),
   };
 }
@@ -52,7 +59,7 @@ function isVisible({ ctx, ratio, radius, onScreen }: Frame, topLeft: Point, bott
   return Math.min(high.x, high.y, width - low.x, height - low.y) > -margin;
 }
 
-function drawEdges(frame: Frame, edges: readonly MarkedEdge[]): void {
+function drawEdges(frame: Frame, edges: readonly MarkedEdge[], { reasons }: ChangeMarks): void {
   const isDetailed = edges.length <= DETAILED_MAX;
   const { nodes: inFocus } = frame.scene.emphasis;
   // A missing edge leads to no neighbour, so one end in the focus is enough.
@@ -72,9 +79,32 @@ function drawEdges(frame: Frame, edges: readonly MarkedEdge[]): void {
     }
   }
   if (!isDetailed || frame.isSparse) return;
-  for (const edge of edges) {
-    if (!isPale(edge)) drawSymbol(frame, edge.mark, frame.onScreen(middleOf(edge.curve)), 0.85 * SYMBOL_PX);
+  const taken: Point[] = [];
+  for (const edge of edges.filter((one) => !isPale(one))) {
+    const at = frame.onScreen(middleOf(edge.curve));
+    const reason = reasons?.get(edgeKey(edge.from.id, edge.to.id));
+    if (reason === undefined || frame.radius < REASON_RADIUS)
+      drawSymbol(frame, edge.mark, at, 0.85 * SYMBOL_PX);
+    else drawReason(frame, reason, at, taken);
   }
+}
+
+/** Writes why an edge fails, unless the text would cover another reason. `taken` has the places of those. */
+function drawReason({ ctx, palette, radius }: Frame, reason: string, { x, y }: Point, taken: Point[]): void {
+  const size = Math.min(REASON_PX, 0.75 * radius);
+  const font = labelFont(size);
+  const [width, height] = [textWidth(ctx, font, reason) + size, size + 4];
+  if (taken.some((other) => Math.abs(other.x - x) < width && Math.abs(other.y - y) < height)) return;
+  taken.push({ x, y });
+  ctx.beginPath();
+  ctx.roundRect(x - width / 2, y - height / 2, width, height, height / 2);
+  ctx.fillStyle = palette.danger;
+  ctx.fill();
+  ctx.font = font;
+  ctx.textAlign = "center";
+  ctx.textBaseline = "middle";
+  ctx.fillStyle = palette.surface;
+  ctx.fillText(reason, x, y);
 }
 
 /** Also nodes in closed boxes get their marks, so that the user sees where something has changed. */

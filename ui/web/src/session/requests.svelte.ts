@@ -18,6 +18,7 @@ import { parseEdge } from "../model/edge-details";
 import { parseMesh } from "../model/mesh";
 import { parseDetail } from "../model/node-details";
 import { LiveNodes } from "../model/live";
+import { NO_PROBLEMS, parseProblems } from "../model/problems";
 import { parsePeer, parseProbes, parseTopologies, type Diff } from "../model/protocol";
 import { parseProblem, parseResult, parseSearchFields, type SearchField } from "../model/search";
 import { SeriesTracker } from "../model/series";
@@ -35,6 +36,8 @@ const SEARCH_INTERVAL_MS = 2000;
 /** Decides how soon the footer counts a silent host. The map shows it at once. */
 const PEER_INTERVAL_MS = 10_000;
 const MESH_INTERVAL_MS = 2000;
+/** The peer responds briefly if the problems are the same. */
+const PROBLEMS_INTERVAL_MS = 5000;
 
 export class Requests {
   private readonly liveAddress = $derived.by(() =>
@@ -81,6 +84,10 @@ export class Requests {
           return untrack(() =>
             this.poll(TOPOLOGIES_INTERVAL_MS, (signal) => this.fetchTopologies(signal, ondenied)),
           );
+        });
+        $effect(() => {
+          const { moment } = this.store;
+          return untrack(() => this.watchProblems(moment));
         });
         $effect(() => {
           const url = this.liveAddress;
@@ -193,6 +200,22 @@ export class Requests {
       stream.close();
       isOpen = false;
     };
+  }
+
+  /** The title of the tab counts the problems, so a hidden page asks for them too. */
+  private watchProblems(moment: string): () => void {
+    const url = pathUrl(document.baseURI, "api/problems", optionsAt({}, moment));
+    let etag: string | undefined;
+    const ask = async (signal: AbortSignal): Promise<void> => {
+      const response = await get(url, signal, etag);
+      if (signal.aborted || response.type === "same") return;
+      // Like the map, the last problems stay while the peer does not respond. Those of another moment do not.
+      if (response.type === "unreachable" && etag !== undefined) return;
+      const isOk = response.type === "ok";
+      etag = isOk ? response.etag : undefined;
+      this.store.dispatch({ type: "problems", problems: isOk ? parseProblems(response.body) : NO_PROBLEMS });
+    };
+    return poll(moment === "" ? PROBLEMS_INTERVAL_MS : PAST_INTERVAL_MS, ask, { whileHidden: moment === "" });
   }
 
   private watchSearch(url: string): (() => void) | undefined {

@@ -8,6 +8,7 @@ import { idsOf, type SearchResult } from "../model/search";
 import { filterOf, flatten, INITIAL, reduce, type Action, type State } from "../model/state";
 import { JobQueue, NEW_SLICE, type Steps } from "../model/steps";
 import { momentOf, parseHash, screenOf, topCard, type NodeCard, type Setting } from "../model/url";
+import { withFailures } from "../problems/on-map";
 
 export class Store {
   state = $state.raw<State>(INITIAL);
@@ -35,7 +36,7 @@ export class Store {
   /** The nodes on the map. */
   readonly nodes = $derived(this.model.nodes);
   /** Number of nodes that the search hides. */
-  readonly hiddenCount = $derived(this.allNodes.size - this.nodes.size);
+  readonly hiddenCount = $derived(Math.max(0, this.allNodes.size - this.nodes.size));
   /** The search that hides all other nodes. Empty if there is none. */
   readonly filterQuery = $derived(filterOf(this.shown)?.query ?? "");
   readonly graph = $derived(this.model.graph);
@@ -91,8 +92,12 @@ export class Store {
   changeMarks = $state.raw<ChangeMarks | null>(null);
   /** The recent changes and the missing edges of the live map. */
   liveMarks = $state.raw<ChangeMarks | null>(null);
+  /** What the problems add to the map. */
+  readonly overlay = $derived(this.model.overlay);
+  /** The id of the problem whose evidence is open. Empty if there is none. */
+  openProblem = $state("");
   /** The marks that the map shows. */
-  readonly marks = $derived(this.changeMarks ?? this.liveMarks);
+  readonly marks = $derived(this.changeMarks ?? withFailures(this.liveMarks, this.overlay));
   /** The names of the missing edges. */
   missingEdges = $state.raw<readonly string[]>([]);
   readonly hasPast = $derived(this.state.peer?.hasHistory === true);

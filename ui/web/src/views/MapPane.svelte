@@ -59,7 +59,13 @@
     // The selected edge has no tooltip, because its open details already show more.
     if (hoverEdge === null || hoverEdge === selectedEdge || !hovered || !("source" in hovered)) return "";
     const name = (id: string): string => session.mapNodes.get(id)?.label ?? id;
-    return strings.edgeTip(name(hovered.source), name(hovered.target), session.mapEdgeStats.get(hoverEdge));
+    const failure = map?.scene.changes?.reasons?.get(hoverEdge);
+    return strings.edgeTip(
+      name(hovered.source),
+      name(hovered.target),
+      session.mapEdgeStats.get(hoverEdge),
+      failure,
+    );
   });
   const selectedEdge = $derived(
     session.selectedEdge
@@ -161,10 +167,20 @@
   });
 
   function select(what: MapElement | null): void {
+    const problemId = what && problemOf(what);
     if (what === null) session.go.closeAll();
+    else if (problemId && !session.isChoosingPath) session.openProblem = problemId;
     else if ("id" in what) session.go.choose(what.id);
     else if ("source" in what) selectEdge(what);
     else if (searchOfBox(what.title) !== "") session.go.toggleFilter(searchOfBox(what.title));
+  }
+
+  /** The view has no details for a placeholder or a failing edge, so a click opens their problem. */
+  function problemOf(what: MapElement): string | undefined {
+    const ends = "source" in what ? [what.source, what.target] : "id" in what ? [what.id] : [];
+    const isClicked = (ids: readonly string[]): boolean =>
+      ids.length === ends.length && ids.every((id, i) => session.standInOf(id) === ends[i]);
+    return session.overlay?.owners.find(({ ids }) => isClicked(ids))?.problemId;
   }
 
   /** Only edges between single nodes have details of their own. The details of an end list all its connections. */

@@ -36,7 +36,7 @@
     label: string;
     name: string;
     mark: ChangeMark | undefined;
-    servers: { id: string; label: string; mark: ChangeMark | undefined }[];
+    servers: { id: string; label: string; mark: string | undefined }[];
     place: Point | undefined;
   }
 
@@ -75,7 +75,7 @@
     const servers = graph.of(id).servers.map((server) => ({
       id: server,
       label: nodes.get(server)?.label ?? server,
-      mark: marks?.edges.get(edgeKey(id, server)),
+      mark: marks?.reasons?.get(edgeKey(id, server)) ?? marks?.edges.get(edgeKey(id, server)),
     }));
     const mark = marks?.nodes.get(id);
     return [

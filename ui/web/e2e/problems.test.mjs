@@ -1,0 +1,128 @@
+/** Tests of the list of problems and of their marks on the map, in Chromium. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { demo } from "./demo-fixture.mjs";
+import { assertAccessible, ignoreErrors, node, page, places, waitForNodes } from "./fixture.mjs";
+import { historyOf } from "./history-strip.mjs";
+import { clickText, waitForTexts } from "./map-texts.mjs";
+import { mock, open, url } from "./mock-fixture.mjs";
+import { MINUTE_MS, MockHistory } from "./mock-history.mjs";
+
+const list = () => page.getByRole("region", { name: "Problems" });
+const button = (name) => list().getByRole("button", { name });
+const ago = (minutes) => new Date(mock.now() - minutes * MINUTE_MS).toISOString();
+const party = (name) => ({
+  name: `tokyo/${name}`,
+  host: "tokyo",
+  container: mock.byName(name).id.split(";")[0],
+});
+
+/** The container `redis` was removed, and `api` cannot reach it. */
+function outage(more = {}) {
+  return {
+    id: "redis",
+    severity: "critical",
+    kind: "removed",
+    subject: "tokyo/redis",
+    summary: "tokyo/redis was removed",
+    impact: "tokyo/api cannot reach it",
+    evidence: ["tokyo/api cannot connect to <img src=x>: refused"],
+    affected: ["tokyo/api", "tokyo/web"],
+    since: ago(5),
+    until: null,
+    parties: [party("redis")],
+    edges: [
+      { client: party("api"), server: party("redis"), destination: "10.0.0.4:6379", failure: "refused" },
+    ],
+    ...more,
+  };
+}
+
+const warning = (id) =>
+  outage({ id, severity: "warning", summary: `${id} is paused`, impact: "", parties: [], edges: [] });
+
+/** Lets the page ask for the problems at once. */
+const refresh = () => page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+
+test("a problem comes first, and its dead server keeps its place on the map while it lasts", async () => {
+  await open();
+  const before = await places();
+  assert.equal(await list().count(), 0);
+  mock.problems = [outage(), warning("one"), warning("two")];
+  mock.remove(mock.byName("redis").id);
+  await refresh();
+  await button("tokyo/redis was removed, 5 min ago. tokyo/api cannot reach it.").waitFor();
+  assert.match(await page.title(), /^1 problem, 2 warnings · Containers/);
+  await waitForTexts(page, ["redis", "removed", "refused"]);
+  await node("api").getByText("redis (refused)").waitFor({ state: "attached" });
+  assert.deepEqual(await places(), before);
+
+  await clickText(page, "refused");
+  await list().getByText("tokyo/api cannot connect to <img src=x>: refused").waitFor();
+  await list().getByText("tokyo/api, tokyo/web").waitFor();
+  assert.equal(await button("is paused").count(), 0);
+  await button("+ 2 warnings").click();
+  await button("two is paused").waitFor();
+  await assertAccessible();
+
+  mock.problems = [];
+  await refresh();
+  await list().waitFor({ state: "detached" });
+  await waitForNodes(["client", "web", "api"]);
+  assert.match(await page.title(), /^Containers/);
+});
+
+test("a problem offers the logs, and a start only to a role that may start containers", async () => {
+  mock.peers[0].id = "tokyo";
+  mock.setState(mock.byName("redis"), "Exited (137)");
+  mock.problems = [outage({ kind: "crashed" })];
+  await open(`#login=${mock.controls.createCode("logs")}`);
+  await button("Logs").click();
+  await page.getByRole("region", { name: "Logs: tokyo/redis" }).first().getByText("listening on").waitFor();
+  assert.equal(await button("Start").count(), 0);
+  await page.goto(`${url}#login=${mock.controls.createCode("lifecycle")}`);
+  await button("Start").click();
+  await list().getByText("Started.").waitFor();
+  assert.deepEqual(mock.controls.changes, ["start redis"]);
+  await button("Start").waitFor({ state: "detached" });
+});
+
+test("the timeline marks problems, the past has its own, and one click compares with the time before", async () => {
+  const [history, ui] = [new MockHistory(mock), historyOf(page)];
+  const ended = outage({ summary: "tokyo/redis was stopped", since: ago(30), until: ago(20) });
+  mock.problems = [outage(), ended];
+  const sinceMs = Date.parse(mock.problems[0].since);
+  history.record(mock.now() - 50 * MINUTE_MS, [...mock.nodes.values()]);
+  mock.remove(mock.byName("redis").id);
+  history.record(sinceMs, [...mock.nodes.values()]);
+  await open();
+  await ui.open();
+  await ui.strip.locator(".problem").nth(1).waitFor();
+  await page.mouse.click(...(await ui.pointOf(mock.now() - 25 * MINUTE_MS)));
+  await ui.strip.getByText(ended.summary).waitFor();
+  await button(ended.summary).waitFor();
+  await ui.button("Back to live").click();
+  await button("was removed").waitFor();
+  await button("What changed").click();
+  await ui.waitForTime(sinceMs - MINUTE_MS);
+  await ui.node("redis").and(page.locator('[data-mark="gone"]')).waitFor({ state: "attached" });
+});
+
+test("the page works with a peer that knows no problems", async () => {
+  mock.problems = null;
+  const response = page.waitForResponse(/api\/problems/);
+  await open();
+  assert.equal((await response).status(), 404);
+  assert.equal(await list().count(), 0);
+  await page.goto("about:blank");
+  ignoreErrors("status of 404");
+});
+
+test("the demo has a problem", async () => {
+  await page.goto(await demo(20));
+  await button(
+    /shop\/search was killed: out of memory .* shop\/api and shop\/scheduler cannot reach it/,
+  ).waitFor();
+  await waitForTexts(page, ["search"]);
+  await node("shop-api-1").getByText("search (unreachable)").waitFor({ state: "attached" });
+});

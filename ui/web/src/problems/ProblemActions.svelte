@@ -1,0 +1,117 @@
+<!-- The next steps for a problem: its logs, the comparison with the time before, and the start of its container. -->
+<script lang="ts">
+  import type { Account } from "../account.svelte";
+  import { jobs } from "../control/jobs.svelte";
+  import type { Panes } from "../control/panes.svelte";
+  import { parseOverview } from "../history/overview";
+  import { MINUTE_MS, rfc3339 } from "../history/times";
+  import Prose from "../kit/Prose.svelte";
+  import { parseActions, type Action, type Target } from "../model/control";
+  import type { Problem } from "../model/problems";
+  import { get, pathUrl, poll, request } from "../net/api";
+  import { actionsUrl } from "../net/control";
+  import type { Session } from "../session";
+  import { problemStrings } from "./strings";
+
+  interface Props {
+    session: Session;
+    account: Account;
+    panes: Panes;
+    problem: Problem;
+  }
+  let { session, account, panes, problem }: Props = $props();
+
+  const ACTIONS_INTERVAL_MS = 5000;
+  /** A cause, such as a deployment, comes a moment before the first symptom. */
+  const BEFORE_MS = MINUTE_MS;
+
+  /** The container of the subject, if the page can control it. */
+  const target = $derived.by((): Target | null => {
+    const party = problem.parties.find(({ container }) => container !== "");
+    const probe = session.state.probes?.find(({ id }) => id === party?.host);
+    if (!party || !probe || probe.stale || probe.sources[0]?.mode === "demo") return null;
+    if (session.isPast || account.isHosted || problem.kind === "removed") return null;
+    const { host, container: id, name } = party;
+    const run = { state: "", uptimeSeconds: null };
+    return { kind: "container", host, hostName: probe.hostname, id, name, run };
+  });
+  const url = $derived(target ? actionsUrl(document.baseURI, target) : "");
+  const job = $derived(target ? jobs.of(target) : undefined);
+  const jobStatus = $derived(job?.status);
+
+  let actions = $state.raw<readonly Action[]>([]);
+  const logs = $derived(actions.find(({ id }) => id === "logs"));
+  const start = $derived(
+    actions.find(
+      (action): action is Action & { id: "start" | "unpause" } =>
+        action.isAllowed && (action.id === "start" || action.id === "unpause"),
+    ),
+  );
+
+  // A login or a change makes other actions possible.
+  $effect(() => {
+    void [account.epoch, jobStatus];
+    if (url === "") return undefined;
+    return poll(ACTIONS_INTERVAL_MS, async (signal) => {
+      const response = await get(url, signal);
+      if (!signal.aborted) actions = response.type === "ok" ? parseActions(response.body) : [];
+    });
+  });
+
+  /** The history can begin after the problem. Only the peer knows its first and its last moment. */
+  async function compare(): Promise<void> {
+    const beforeMs = problem.sinceMs - BEFORE_MS;
+    const period = { from: rfc3339(beforeMs), to: rfc3339(problem.sinceMs), step: "60" };
+    const outcome = await request("GET", pathUrl(document.baseURI, "api/history", period));
+    const overview = outcome.ok ? parseOverview(outcome.body, Boolean(session.state.peer?.fileEnd)) : null;
+    const { fromMs = 0, toMs = Date.now() + session.state.clockOffsetMs } = overview?.reach ?? {};
+    session.go.setMoments(
+      { at: rfc3339(Math.max(fromMs, beforeMs)), compare: session.moment || rfc3339(toMs) },
+      "push",
+    );
+  }
+</script>
+
+<div>
+  {#if target && logs}
+    {@const isOff = !logs.isAllowed || panes.isFull}
+    <button
+      type="button"
+      class="button"
+      aria-disabled={isOff}
+      title={logs.isAllowed ? undefined : logs.reason}
+      onclick={() => isOff || panes.open({ action: "logs", target, command: [] })}>{logs.label}</button
+    >
+  {/if}
+  {#if session.hasPast}
+    <button type="button" class="button" title={problemStrings.whatChangedHint} onclick={compare}
+      >{problemStrings.whatChanged}</button
+    >
+  {/if}
+  {#if target && start}
+    {@const isBusy = jobStatus === "running"}
+    <button
+      type="button"
+      class="button"
+      aria-disabled={isBusy}
+      onclick={() => isBusy || jobs.run(target, start)}>{start.label}</button
+    >
+  {/if}
+  <p role="status">
+    {#if job}<Prose text={job.message} />{/if}
+  </p>
+</div>
+
+<style>
+  div {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 6px;
+    font-size: 12px;
+  }
+
+  .button:not(:hover, [aria-disabled="true"]) {
+    background: var(--surface);
+  }
+</style>

@@ -1,0 +1,116 @@
+import { expect, test } from "vitest";
+import { problemSpansOf } from "../src/history/axis";
+import { endsOf } from "../src/model/change-marks";
+import { groupOf } from "../src/model/grouping";
+import { NO_PROBLEMS, parseProblems } from "../src/model/problems";
+import type { NodeSummary } from "../src/model/protocol";
+import { overlayOf, withOverlay } from "../src/problems/on-map";
+import { byId, node } from "./fixtures";
+
+/** The container `ID` is a replica of `shop/SERVICE` on the host `h`. Its service is its ID without the number. */
+const serviceOf = (id: string): string => id.replace(/\d$/, "");
+const party = (id: string): object => ({ name: `shop/${serviceOf(id)}`, host: "h", container: id });
+const parents = [{ id: "h;<host>", label: "tokyo", topologyId: "hosts" }];
+
+function container(id: string): NodeSummary {
+  const metadata = [
+    { id: "compose_project", value: "shop" },
+    { id: "compose_service", value: serviceOf(id) },
+  ];
+  return node(`${id};<container>`, { label: id, metadata, parents });
+}
+
+function problem(server: object, more: object = {}, client = party("api1")): object {
+  const edges = [{ client, server, failure: "timed-out" }];
+  const subject = "name" in server ? server.name : "";
+  return { id: "p", severity: "critical", kind: "out-of-memory", subject, parties: [server], edges, ...more };
+}
+
+/** The nodes in trouble and the failing edges. A placeholder has a `?`. */
+function shown(raw: object, nodes: NodeSummary[], topologyId = "containers"): string[] {
+  const overlay = overlayOf(parseProblems({ problems: [raw] }), topologyId, byId(nodes));
+  const all = withOverlay(byId(nodes), overlay);
+  const name = (id: string): string =>
+    `${all.get(id)?.label ?? ""}${overlay?.placeholders.has(id) ? "?" : ""}`;
+  const troubled = [...all.values()].filter(({ troubles }) => troubles.length > 0);
+  return [
+    ...troubled.map(({ id, troubles }) => `${name(id)}: ${troubles.join()}`),
+    ...[...(overlay?.failures ?? [])].map(([key, reason]) => `${endsOf(key).map(name).join(">")}: ${reason}`),
+  ];
+}
+
+const [DB, OUTSIDE] = [party("db1"), { name: "pay.example" }];
+
+test.each([
+  ["a server on the map", problem(DB), "api1 db1", ["db1: out of memory", "api1>db1: timed out"]],
+  ["a hidden server", problem(DB), "api1", ["db?: out of memory", "api1>db?: timed out"]],
+  ["a dead replica", problem(DB), "api1 db2", ["db?: out of memory", "api1>db?: timed out"]],
+  ["a successor", problem(DB, { kind: "refused" }), "api1 db2", ["db2: refused", "api1>db2: timed out"]],
+  ["a replaced client", problem(DB), "api2 db1", ["db1: out of memory", "api2>db1: timed out"]],
+  ["a hidden client", problem(DB), "web1", ["db?: out of memory"]],
+  ["a warning without clients", problem(DB, { severity: "warning", edges: [] }), "api1", []],
+  [
+    "a server outside",
+    problem(OUTSIDE, { kind: "refused" }),
+    "api1",
+    ["pay.example?: refused", "api1>pay.example?: timed out"],
+  ],
+  [
+    "a wrong destination",
+    problem(DB, { kind: "wrong-destination", subject: "shop/api", parties: [party("api1")] }),
+    "api1 db1",
+    ["api1: wrong destination", "api1>db1: timed out"],
+  ],
+])("the map of containers shows %s", (_, raw, ids, expected) => {
+  expect(shown(raw, ids.split(" ").map(container))).toEqual(expected);
+});
+
+test("the other views show only what their nodes stand for", () => {
+  const hosts = [node("h;<host>", { label: "tokyo" }), node("k;<host>", { label: "kyoto" })];
+  const remote = { ...party("db1"), host: "k" };
+  expect(shown(problem(remote), hosts, "hosts")).toEqual(["tokyo>kyoto: timed out"]);
+  expect(shown(problem(DB), hosts, "hosts")).toEqual([]);
+  const lost = problem({ name: "kyoto", host: "k" }, { kind: "host-lost", edges: [] });
+  expect(shown(lost, hosts, "hosts")).toEqual(["kyoto: host lost"]);
+  expect(shown(lost, [container("api1")])).toEqual([]);
+  expect(shown(problem(DB), [container("api1")], "containers-by-image")).toEqual([]);
+  const programs = problem(
+    { name: "tokyo/redis", host: "h" },
+    { kind: "refused" },
+    { name: "tokyo/nginx", host: "h" },
+  );
+  expect(shown(programs, [node("h;7", { label: "nginx", parents })], "processes")).toEqual([
+    "redis?: refused",
+    "nginx>redis?: timed out",
+  ]);
+});
+
+test("a placeholder is in the boxes of its server", () => {
+  const problems = parseProblems({ problems: [problem(DB), problem({ ...party("x1"), name: "tokyo/x" })] });
+  const placeholders = overlayOf(problems, "containers", byId([container("api1")]))?.placeholders ?? [];
+  expect([...placeholders].map(([, one]) => [groupOf(one, "project"), groupOf(one, "host")])).toEqual([
+    ["shop", "tokyo"],
+    ["", "tokyo"],
+  ]);
+});
+
+test("an invalid response has no problems, and texts cannot reverse the page", () => {
+  for (const raw of [null, [], { problems: [{}, 3] }]) expect(parseProblems(raw)).toBe(NO_PROBLEMS);
+  const [first] = parseProblems({
+    problems: [{ id: "p", summary: "a\u202eb", edges: [{}], severity: "new" }],
+  });
+  expect(first).toMatchObject({ summary: "a\\u202eb", edges: [], isCritical: false, untilMs: null });
+});
+
+test("the timeline has the problems that overlap it, the critical ones on top", () => {
+  const at = (seconds: number): string => new Date(seconds * 1000).toISOString();
+  const problems = [
+    { id: "open", severity: "critical", since: at(15) },
+    { id: "ended", severity: "warning", since: at(5), until: at(12) },
+    { id: "earlier", severity: "critical", since: at(1), until: at(9) },
+  ];
+  expect(problemSpansOf(parseProblems({ problems }), { fromMs: 10_000, toMs: 20_000 })).toMatchObject([
+    { fromMs: 5000, toMs: 12_000 },
+    { fromMs: 15_000, toMs: Infinity },
+  ]);
+});
