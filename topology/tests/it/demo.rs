@@ -103,7 +103,7 @@ fn a_demo_has_one_critical_problem_at_all_times() {
         let critical = problems::of(&cluster).into_iter().filter(|it| it.severity == Severity::Critical);
         assert_eq!(
             critical.map(|it| format!("{}. {}.", it.summary, it.impact)).collect::<Vec<_>>(),
-            ["shop/search was killed: out of memory (limit 2 GB). shop/api and shop/scheduler cannot reach it."]
+            ["shop/search was killed: out of memory (limit 2.0 GB). shop/api and shop/scheduler cannot reach it."]
         );
     }
 }
