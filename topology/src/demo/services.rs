@@ -99,7 +99,7 @@ pub(super) static SERVICES: [Service; 39] = [
     Service { course: Course::Failing, ..service("shop", "mailer", "example.org/shop/mailer:2.0", 0, &["rabbitmq", "smtp.sendgrid.net"], (10, 60)) },
     Service { course: Course::Job, ..service("shop", "report", "example.org/shop/report:1.4", 0, &["postgres"], (900, 400)) },
     service("shop", "scheduler", "example.org/shop/scheduler:5.2", 0, &["rabbitmq", "api", "search"], (5, 50)),
-    Service { reads: Some("postgres"), ..service("shop", "backup", "example.org/ops/backup:1.1", 0, &["postgres", "nas.example.org", "backups.s3.eu-central-1.amazonaws.com"], (40, 80)) },
+    Service { reads: Some("api"), ..service("shop", "backup", "example.org/ops/backup:1.1", 0, &["postgres", "nas.example.org", "backups.s3.eu-central-1.amazonaws.com"], (40, 80)) },
     service("shop", "adminer", "adminer:5", 8080, &[], (0, 20)),
     Service { site: Some("blog.example.org"), ..service("blog", "wordpress", "wordpress:6.7-apache", 80, &["mariadb"], (30, 220)) },
     service("blog", "mariadb", "mariadb:11.4", 3306, &[], (20, 260)),
