@@ -18,11 +18,11 @@ const DETAILED_MAX = 200;
 /** Half the width of a symbol, in pixels. */
 const SYMBOL_PX = 7;
 
-/** Maximum font size of the reason on a failing edge. */
+/** Font size of the reason on a failing edge. */
 const REASON_PX = 11;
 
-/** If the radius of nodes is smaller, in pixels, a reason would hide its edge. */
-const REASON_RADIUS = 12;
+/** If the radius of nodes is smaller, in pixels, a reason would hide its edge and the labels near it. */
+const REASON_RADIUS = 16;
 
 /** Opacity of the marked edges outside the focus. */
 const PALE_ALPHA = 0.3;
@@ -81,20 +81,23 @@ function drawEdges(frame: Frame, edges: readonly MarkedEdge[], { reasons }: Chan
   if (!isDetailed || frame.isSparse) return;
   const taken: Point[] = [];
   for (const edge of edges.filter((one) => !isPale(one))) {
-    const at = frame.onScreen(middleOf(edge.curve));
+    const middle = middleOf(edge.curve);
     const reason = reasons?.get(edgeKey(edge.from.id, edge.to.id));
-    if (reason === undefined || frame.radius < REASON_RADIUS)
-      drawSymbol(frame, edge.mark, at, 0.85 * SYMBOL_PX);
-    else drawReason(frame, reason, at, taken);
+    if (reason === undefined || !drawReason(frame, reason, middle, taken))
+      drawSymbol(frame, edge.mark, frame.onScreen(middle), 0.85 * SYMBOL_PX);
   }
 }
 
-/** Writes why an edge fails, unless the text would cover another reason. `taken` has the places of those. */
-function drawReason({ ctx, palette, radius }: Frame, reason: string, { x, y }: Point, taken: Point[]): void {
-  const size = Math.min(REASON_PX, 0.75 * radius);
-  const font = labelFont(size);
-  const [width, height] = [textWidth(ctx, font, reason) + size, size + 4];
-  if (taken.some((other) => Math.abs(other.x - x) < width && Math.abs(other.y - y) < height)) return;
+/** Writes why an edge fails, if there is room beside the nodes and the reasons in `taken`. Returns whether the edge needs no symbol. */
+function drawReason(frame: Frame, reason: string, middle: Point, taken: Point[]): boolean {
+  const { ctx, palette, radius, scene, zoom } = frame;
+  if (radius < REASON_RADIUS) return false;
+  const { x, y } = frame.onScreen(middle);
+  const font = labelFont(REASON_PX);
+  const [width, height] = [textWidth(ctx, font, reason) + REASON_PX, REASON_PX + 4];
+  if (taken.some((other) => Math.abs(other.x - x) < width && Math.abs(other.y - y) < height)) return true;
+  if ([-0.5, 0.5].some((side) => scene.hit({ ...middle, x: middle.x + (side * width) / zoom }, 0)))
+    return false;
   taken.push({ x, y });
   ctx.beginPath();
   ctx.roundRect(x - width / 2, y - height / 2, width, height, height / 2);
@@ -105,6 +108,7 @@ function drawReason({ ctx, palette, radius }: Frame, reason: string, { x, y }: P
   ctx.textBaseline = "middle";
   ctx.fillStyle = palette.surface;
   ctx.fillText(reason, x, y);
+  return true;
 }
 
 /** Also nodes in closed boxes get their marks, so that the user sees where something has changed. */
