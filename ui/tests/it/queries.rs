@@ -316,6 +316,7 @@ async fn a_host_cannot_add_to_the_policy_of_another_one_with_the_same_name() {
         labels,
         ports,
         network_settings: Some(NetworkSettings::default()),
+        started_at: Some(topology::Timestamp(1)),
         ..Container::new(id('1'))
     });
     let at = now().to_string();

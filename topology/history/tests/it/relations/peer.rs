@@ -174,7 +174,7 @@ impl Peer {
         keys.iter().for_each(|key| self.remove(key));
     }
 
-    /// Sets the state of Docker. The connections probe works.
+    /// Sets the state of Docker. The connections probe and eBPF work.
     pub(super) fn set_docker(&mut self, state: SourceState) {
         let sources = [("docker", state), ("connections", SourceState::Ok), (ProbeStatus::EBPF, SourceState::Ok)];
         let status = |(name, state): (&str, _)| {

@@ -1,7 +1,7 @@
 //! Open ports, and their changes.
 
 use history::relations::{OpenPort, ROWS_MAX};
-use topology::model::fact::{Direction, Fact, Listener, ListenerKey, Protocol};
+use topology::model::fact::{Direction, Fact, Listener, ListenerKey, Protocol, SourceState};
 use topology::{Netns, Timestamp};
 
 use super::peer::{HOUR, MINUTE, Peer, SECOND, START, publish};
@@ -127,10 +127,12 @@ fn a_port_is_published_needlessly_only_if_all_clients_of_the_period_are_known_to
     run(&mut peer, "young", 85);
     peer.pass(MINUTE);
 
-    let mut needless = |since| {
-        let needless = ports(&mut peer, since).into_iter().filter(|port| port.is_needlessly_published);
+    let needless = |peer: &mut Peer, since| {
+        let needless = ports(peer, since).into_iter().filter(|port| port.is_needlessly_published);
         needless.map(|port| port.owner.name).collect::<Vec<_>>()
     };
-    assert_eq!(needless(since), ["direct", "idle"]);
-    assert_eq!(needless(Timestamp(START.0 - HOUR)), [""; 0]);
+    assert_eq!(needless(&mut peer, since), [""; 0], "without eBPF, short connections can be missing");
+    peer.set_docker(SourceState::Ok);
+    assert_eq!(needless(&mut peer, since), ["direct", "idle"]);
+    assert_eq!(needless(&mut peer, Timestamp(START.0 - HOUR)), [""; 0]);
 }
