@@ -14,7 +14,7 @@ use topology::model::graph::HostGraph;
 use topology::model::workload::Workload;
 use topology::{Cluster, Netns};
 
-use super::past_use::{self, OWN_PROGRAM, PastUse};
+use super::past_use::{self, PastUse};
 use super::{Moment, SUSTAINED, Serials, Verdict};
 
 /// Maximum number of streaks of a client towards addresses that have not worked, and also towards names. A port scan fills only these.
@@ -246,7 +246,7 @@ fn party(graph: &HostGraph, client: FlowOwner, netns: Netns) -> Option<Party> {
     if let FlowOwner::Process(id) = client
         && let Some(process) = graph.processes.get(&id)
     {
-        return (process.name != OWN_PROGRAM).then(|| Party::of_process(graph, process));
+        return (!past_use::is_own_program(&process.name)).then(|| Party::of_process(graph, process));
     }
     if graph.host.netns == Some(netns) {
         return Some(Party::of_host(graph));

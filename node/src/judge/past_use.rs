@@ -2,7 +2,10 @@
 //! server fails.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::env;
+use std::ffi::OsString;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use topology::cluster::HostEntry;
@@ -23,8 +26,11 @@ const REGULAR: Duration = Duration::from_secs(20);
 /// Maximum number of lost servers of a client.
 const LOST_MAX: usize = 8;
 
-/// Name of the process of a peer. Its connections with other peers say nothing about applications.
-pub(super) const OWN_PROGRAM: &str = "scope";
+/// Whether a process with this name is a peer. Its connections say nothing about applications.
+pub(super) fn is_own_program(name: &str) -> bool {
+    static FILE: LazyLock<Option<OsString>> = LazyLock::new(|| Some(env::current_exe().ok()?.file_name()?.to_owned()));
+    name == "scope" || FILE.as_ref().is_some_and(|file| file == name)
+}
 
 /// An address as a client dials it. On the loopback interface of a container, the name of its workload belongs to it.
 pub(super) type Dialled = (SocketAddr, Option<String>);
@@ -190,7 +196,7 @@ fn party(cluster: &Cluster, endpoint: &Endpoint) -> Option<Party> {
 }
 
 fn is_peer(endpoint: &Endpoint) -> bool {
-    matches!(endpoint, Endpoint::Process { process, .. } if process.name == OWN_PROGRAM)
+    matches!(endpoint, Endpoint::Process { process, .. } if is_own_program(&process.name))
 }
 
 fn forget_oldest<K, V>(map: &mut HashMap<K, V>, time: impl Fn(&V) -> Duration) {

@@ -35,7 +35,7 @@ pub(super) struct Message {
 #[derive(Debug)]
 struct Outage {
     first: Problem,
-    /// The last description at the worst severity.
+    /// The last full description at the worst severity.
     newest: Problem,
     seen: ClockReading,
     has_ended: bool,
@@ -155,7 +155,10 @@ impl Outage {
         (self.seen, self.has_ended) = (now, false);
         // A warning that becomes critical is news.
         self.is_announced &= problem.severity >= self.newest.severity;
-        if problem.severity <= self.newest.severity {
+        // The cause disappears first when a problem fades.
+        let fades = (&problem.id, problem.severity) == (&self.newest.id, self.newest.severity)
+            && problem.evidence.len() < self.newest.evidence.len();
+        if problem.severity <= self.newest.severity && !fades {
             self.newest = problem.clone();
         }
     }

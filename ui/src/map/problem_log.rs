@@ -1,5 +1,6 @@
 //! Remembers the problems that have ended, with their evidence.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::path::Path;
@@ -35,7 +36,7 @@ pub(crate) struct ProblemLog {
 
 #[derive(Default)]
 struct Entries {
-    /// By ID: the last description at the worst severity. The evidence shrinks while a problem fades.
+    /// By ID: the description with the most evidence at the worst severity. The cause disappears first when a problem fades.
     open: BTreeMap<String, Problem>,
     /// In the order of their ends.
     ended: Vec<Problem>,
@@ -92,7 +93,8 @@ impl ProblemLog {
                 Some(ended.remove(position))
             });
             let since = known.as_ref().map_or(problem.since, |known| known.since.min(problem.since));
-            let worst = known.filter(|known| known.severity < problem.severity).unwrap_or_else(|| problem.clone());
+            let rank = |it: &Problem| (it.severity, Reverse(it.evidence.len()));
+            let worst = known.filter(|known| rank(known) < rank(problem)).unwrap_or_else(|| problem.clone());
             open.insert(problem.id.clone(), Problem { since, until: None, ..worst });
         }
         for problem in before.into_values() {
@@ -134,6 +136,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let log = ProblemLog::open(directory.path());
         log.observe(&[problem("db", Critical, 1)], Timestamp(10));
+        log.observe(&[Problem { evidence: Vec::new(), ..problem("db", Critical, 1) }], Timestamp(15));
         log.observe(&[], Timestamp(20));
         log.observe(&[problem("db", Warning, 5)], Timestamp(30));
         assert_eq!(ended(&log, 0), [], "it has only been interrupted");
