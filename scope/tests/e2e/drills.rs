@@ -8,6 +8,7 @@ use testkit::lab;
 use testkit::peers::peer::Peer;
 use testkit::runtimes::dockerd::Dockerd;
 use testkit::runtimes::image::TRAFFIC;
+use testkit::servers::scripted_dns::{Reply, serve};
 use testkit::wait::{ensure, wait_for};
 
 use crate::queries::{ask, wait_line};
@@ -29,6 +30,8 @@ const CAUSES: [(&str, &str, &str); 3] = [
 fn three_outages_are_three_problems_with_their_causes() {
     let lab = lab!();
     let host = lab.host("alpha");
+    // Docker forwards the name of a container that does not run.
+    serve(53, |_| Some(Reply::default()));
     let docker = Dockerd::start(&host);
     let peer = Peer::launch(&host, &[]);
     peer.api().wait_source("ebpf", &["ok"]);
@@ -67,7 +70,9 @@ fn three_outages_are_three_problems_with_their_causes() {
             let [text, names] = ["summary", "affected"].map(|field| problem[field].to_string());
             problem["subject"] == subject && text.contains(summary) && names == affected
         };
-        ensure(found.len() == CAUSES.len() && found.iter().zip(CAUSES).all(is_right), || format!("{found:#?}"))
+        ensure(found.len() == CAUSES.len() && found.iter().zip(CAUSES).all(is_right), || {
+            ask(&host, "problems", &[]).rows
+        })
     });
     wait_line(&host, "problems", &[], &["CRITICAL", "shop/db was killed", "shop/api cannot reach it"]);
 
