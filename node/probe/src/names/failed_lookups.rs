@@ -67,7 +67,7 @@ impl<C: Copy + Eq + Hash> Batch<C> {
 pub(super) struct FailedLookups {
     /// The oldest is first.
     batches: [Batch<Option<Netns>>; 3],
-    failed_at: RecentMap<Netns, Arc<str>, Instant>,
+    failed_at: RecentMap<Netns, (Netns, Arc<str>), Instant>,
 }
 
 impl FailedLookups {
@@ -94,13 +94,13 @@ impl FailedLookups {
                 Signal::Attempts { client: FlowOwner::Netns(netns), netns, destination, failure, count }
             };
             if outcomes.successes > 0 {
-                let failed = stems(name).filter(|stem| self.failed_at.get(&Arc::from(*stem)).is_some());
+                let failed = stems(name).filter(|stem| self.failed_at.get(&(netns, Arc::from(*stem))).is_some());
                 signals.extend(failed.map(|stem| signal(stem, None, outcomes.successes)));
             } else if !(is_ignored(netns, name)
                 || self.is_miss(netns, name)
                 || Some(netns) == host && self.is_forwarded(netns, name))
             {
-                self.failed_at.set(netns, Arc::clone(name), |_| now);
+                self.failed_at.set(netns, (netns, Arc::clone(name)), |_| now);
                 signals.push(signal(name, outcomes.failure, outcomes.failures));
             }
         }
