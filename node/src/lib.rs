@@ -108,7 +108,7 @@ pub struct Config {
     pub mesh: Membership,
     /// The size limits of the history.
     pub history: HistoryConfig,
-    /// Who learns of problems.
+    /// The targets of notifications.
     pub notify: notify::NotifyConfig,
     /// Shows a synthetic cluster with this number of containers instead of the hosts of the mesh.
     pub demo: Option<u32>,

@@ -24,7 +24,7 @@ pub enum Signal {
         client: FlowOwner,
         /// Its network namespace.
         netns: Netns,
-        /// What it has tried to reach.
+        /// The address or name that it has tried.
         destination: Destination,
         /// `None` if the attempts have succeeded.
         failure: Option<Failure>,
@@ -33,7 +33,7 @@ pub enum Signal {
     },
     /// The usage of a limit. A probe repeats it every 5 seconds while at least half of the limit is used, or a period is throttled.
     Usage {
-        /// Who has the limit.
+        /// The owner of the limit.
         holder: Holder,
         /// The kind of limit.
         limit: Limit,
@@ -49,7 +49,7 @@ pub enum Signal {
     Frozen(ProcessId),
 }
 
-/// What a client tries to reach.
+/// The destination of a connection or a look-up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Destination {
     /// A TCP server, at the address that the client has dialled. An IPv4 address is never mapped into IPv6.
@@ -58,7 +58,7 @@ pub enum Destination {
     Name(String),
 }
 
-/// Who has a limit.
+/// The owner of a limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Holder {
     /// The host itself.

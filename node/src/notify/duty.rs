@@ -11,7 +11,7 @@ use super::short_hash;
 const SENDS: &str = "sends ";
 const STANDBY: &str = "standby";
 
-/// What a peer does for a target. The first one has the best claim to the duty.
+/// The role of a peer for a target. The first one has the best claim to the duty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
     Sender,
@@ -19,7 +19,7 @@ pub(super) enum Role {
     Starting,
 }
 
-/// What a peer publishes about a target.
+/// The state that a peer publishes for a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Offer {
     pub(super) role: Role,

@@ -142,7 +142,7 @@ fn access(launch: &LaunchArgs, hostname: &str, strangers: &Strangers) -> node::A
     }
 }
 
-/// Who learns of problems, with a link to the page at `listener`.
+/// The targets of notifications, with a link to the page at `listener`.
 fn notify(launch: &LaunchArgs, listener: Option<&TcpListener>) -> Result<NotifyConfig> {
     let targets = launch.notifications.targets()?;
     // The peers choose the sender by the status of their hosts.

@@ -51,7 +51,7 @@ const CONNECTIONS: [(&str, &str, u16, &str); 9] = [
     ("blocker", "db", 80, "mail/blocker -> mail/db 80"),
 ];
 
-/// What the policy removes. `db` stays in both its networks, because its client `web` is in both.
+/// The expected policy without its comments. `db` stays in both its networks, because its client `web` is in both.
 const SUGGESTIONS: &str = r#"services:
   admin:
     ports: !override ["127.0.0.1:8083:80/tcp"]

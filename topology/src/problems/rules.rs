@@ -16,7 +16,7 @@ pub(super) enum Weight {
     Sign,
 }
 
-/// What a finding means.
+/// The words and the weight of a finding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Rule {
     /// See [`Problem::kind`](super::Problem::kind).
@@ -106,7 +106,7 @@ pub(super) fn of_server(FailingEdge { failure, destination, .. }: &FailingEdge) 
     rule(kind, Weight::Sign, MAY_HARM, predicate)
 }
 
-/// What the client of a failing edge observes, without the subject of the sentence.
+/// The failure as the client of the edge sees it, without the subject of the sentence.
 pub(super) fn of_client(FailingEdge { failure, destination, server, .. }: &FailingEdge) -> String {
     let is_named = !destination.contains(&server.name);
     let to = if is_named { format!("{} at {destination}", server.name) } else { destination.clone() };

@@ -27,7 +27,7 @@ pub(super) enum RunEvent {
     Died(i64),
 }
 
-/// What is known about the exits of one container.
+/// The last exit of one container, and the events that can explain the next one.
 #[derive(Debug, Default)]
 pub(super) struct Exits {
     last: Option<ContainerExit>,

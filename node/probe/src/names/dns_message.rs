@@ -34,7 +34,7 @@ pub(super) struct DnsAnswerRecords<'a> {
     decoder: BinDecoder<'a>,
     count: usize,
     name: Name,
-    /// What the answer means for its look-up.
+    /// The answer as a success or a failure of its look-up.
     pub(super) outcome: Outcomes,
 }
 

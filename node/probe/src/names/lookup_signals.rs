@@ -35,7 +35,7 @@ const HEAD_BYTES: usize = 384;
 /// Time after which the interfaces and addresses are read again, even if the namespaces are the same.
 const ASKERS_KEPT: Duration = Duration::from_secs(60);
 
-/// What the connections probe knows about a network namespace with processes.
+/// A network namespace with processes, and the DNS servers in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DnsNamespace {
     process: ProcessId,

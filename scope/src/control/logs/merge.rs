@@ -58,7 +58,7 @@ struct Source {
     /// The output of the last part of the body.
     lines: VecDeque<(Option<Timestamp>, OutputChannel, Bytes)>,
     end: Option<io::Result<()>>,
-    /// What is left of [`PATIENCE`].
+    /// The remaining part of [`PATIENCE`].
     patience: Duration,
 }
 

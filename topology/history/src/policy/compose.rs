@@ -96,7 +96,7 @@ struct Advice {
     doubts: Vec<String>,
 }
 
-/// What is known about one host. All its ends are those that have the networks: see [`Self::owner`].
+/// The facts and relations of one host. All its ends are those that have the networks: see [`Self::owner`].
 struct ObservedHost<'a> {
     graph: &'a HostGraph,
     workloads: &'a Workloads<'a>,

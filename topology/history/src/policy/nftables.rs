@@ -28,7 +28,7 @@ Check them with `nft -c -f FILE`, and load them with `nft -f FILE`, only on this
   that were seen outside. Create the rules again after a container was started or replaced, or a DNS name has got a new address.
 - scope can miss UDP, and sees no other protocols except TCP. ICMP is always allowed.";
 
-/// What the rules do with a packet that belongs to no relation.
+/// The action for a packet that belongs to no relation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// They count it, log it, and let it pass.

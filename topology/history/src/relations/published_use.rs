@@ -5,7 +5,7 @@ use topology::model::fact::{Container, Protocol};
 
 use super::{End, EndKind, SeenRelation};
 
-/// So many consecutive published ports are a range.
+/// Minimum number of consecutive published ports in a range.
 const RANGE_MIN: u16 = 3;
 
 /// Where the port of a server must be published for a client. Each variant includes the ones before it.

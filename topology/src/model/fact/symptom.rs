@@ -15,7 +15,7 @@ pub struct Symptom {
     pub serial: u32,
     /// The workload of this host that has the symptom, or the host itself. For a failing edge, this is the client.
     pub subject: Party,
-    /// What is bad.
+    /// The kind of signal, with its details.
     pub kind: SymptomKind,
     /// When the signal became bad.
     pub since: Timestamp,

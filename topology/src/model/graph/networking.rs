@@ -11,7 +11,7 @@ use crate::model::id::Netns;
 /// Maximum length of a chain of containers in which each uses the namespace of the next one.
 const CHAIN_MAX: usize = 8;
 
-/// Who else is in a network of a container.
+/// The kind of a network of a container, which decides its other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NetworkKind {
     /// The host and its other containers.

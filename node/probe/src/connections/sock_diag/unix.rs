@@ -26,11 +26,11 @@ const SOCKET_BYTES: usize = 16;
 pub struct UnixSocket {
     /// Inode, as in `/proc/PID/fd`.
     pub inode: u64,
-    /// What the socket does.
+    /// The role of the socket.
     pub role: UnixRole,
 }
 
-/// What a [`UnixSocket`] does.
+/// The role of a [`UnixSocket`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UnixRole {
     /// It waits for connections or datagrams.
