@@ -39,6 +39,7 @@ mod published;
 mod received;
 mod recent_map;
 mod reverse_lookup;
+mod search_list;
 mod snoop;
 mod worker;
 mod worker_state;

@@ -15,7 +15,8 @@ fn refused_and_dropped_connections_and_wrong_names_are_problems_of_their_clients
     let host = lab.host("alpha");
     let address = host.address();
     serve(53, move |name| {
-        Some(Reply { addresses: Vec::from_iter((name == "found.two.test").then_some(address)), ..Reply::default() })
+        let addresses = Vec::from_iter(["found.two.test", "wrong.example"].contains(&name).then_some(address));
+        (!name.starts_with("silent")).then(|| Reply { addresses, ..Reply::default() })
     });
     host.filter_input("tcp dport 82 drop");
     let docker = Dockerd::start(&host);
@@ -35,7 +36,8 @@ fn refused_and_dropped_connections_and_wrong_names_are_problems_of_their_clients
     // The kernel gives up only after two minutes.
     repeat("patient", &shop, &format!("nc {address} 82"));
     repeat("embedded", &shop, "nc wrong.test 81");
-    repeat("direct", &[], "nc found 81; nc wrong.test 81");
+    repeat("direct", &[], "nc found 81; nc wrong.test 81; nc wrong.example 81");
+    repeat("waiting", &[], "nc silent.test 81");
     // With this option, Docker does not forward the query for a name without a dot.
     repeat("inside", &["--network", "shop", "--dns-option", "ndots:1"], "nc gone 81");
 
@@ -46,6 +48,7 @@ fn refused_and_dropped_connections_and_wrong_names_are_problems_of_their_clients
         "alpha/embedded wrong.test no-such-name".to_owned(),
         format!("alpha/direct {address}:81 refused"),
         "alpha/direct wrong.test no-such-name".to_owned(),
+        "alpha/waiting silent.test lookup-timed-out".to_owned(),
         "alpha/inside gone no-such-name".to_owned(),
     ]);
     wait_for("the failing edges", 2 * MAP_BOUND, || {

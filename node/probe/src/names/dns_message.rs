@@ -1,6 +1,6 @@
 //! DNS messages on the network: a question, or an answer with the addresses of its name.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +20,9 @@ const RECORDS_MAX: usize = 128;
 const NAME_BYTES_MAX: usize = 253;
 
 pub(super) const DNS_PORT: u16 = 53;
+
+/// The address of Docker's embedded resolver. A query to it has a translated port when it arrives.
+pub(super) const EMBEDDED_RESOLVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
 
 /// A DNS message about the addresses of a name.
 pub(super) enum DnsMessage<'a> {
@@ -60,8 +63,8 @@ impl<'a> DnsMessage<'a> {
         let header = Header::read(&mut decoder).ok()?;
         let is_answer = header.metadata.message_type == MessageType::Response;
         let (client, server) = if is_answer { (to, from) } else { (from, to) };
-        let is_good =
-            server.port() == DNS_PORT && header.metadata.op_code == OpCode::Query && header.counts.queries == 1;
+        let is_server = server.port() == DNS_PORT || server.ip() == EMBEDDED_RESOLVER;
+        let is_good = is_server && header.metadata.op_code == OpCode::Query && header.counts.queries == 1;
         if !is_good {
             return None;
         }
@@ -101,7 +104,7 @@ fn outcome(header: &Header, kind: RecordType) -> Outcomes {
         ResponseCode::NoError | ResponseCode::NXDomain => Failure::NoSuchName,
         _ => Failure::LookupError,
     };
-    Outcomes { successes: 0, failures: 1, failure: Some(failure) }
+    Outcomes::failed(failure)
 }
 
 /// The addresses of `name`, also through aliases. Each alias comes before its target in `records` (RFC 1034, section
@@ -151,7 +154,7 @@ mod tests {
     }
 
     fn a(owner: &str, ip: [u8; 4], ttl: u32) -> Record {
-        Record::from_rdata(name(owner), ttl, RData::A(A::from(std::net::Ipv4Addr::from(ip))))
+        Record::from_rdata(name(owner), ttl, RData::A(A::from(Ipv4Addr::from(ip))))
     }
 
     fn cname(owner: &str, target: &str) -> Record {

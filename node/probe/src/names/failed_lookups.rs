@@ -1,13 +1,13 @@
-//! Decides which negative DNS responses are failed look-ups. This module does no IO and reads no clock.
+//! Decides which negative or missing DNS responses are failed look-ups. This module does no IO and reads no clock.
 //!
-//! One look-up consists of several queries: for A and AAAA, and for the name with each suffix of the search list. All these names
-//! have the same first label. So a negative response counts only if its namespace has received no address for a name with this
-//! label at about the same time. Of the negative responses, that for the name without a suffix is reported.
+//! One look-up consists of several queries: for A and AAAA, and for the name with each suffix of the search list. So a failure
+//! counts only if its namespace has received no address for another form of the name at about the same time. Of the failures, that
+//! of the name without a suffix is reported.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use topology::Netns;
 use topology::model::fact::{Failure, FlowOwner};
@@ -24,13 +24,32 @@ const NAMES_MAX: usize = 256;
 /// Maximum number of names whose last failure is remembered.
 const FAILED_MAX: usize = 2048;
 
-/// The responses to the queries for one name.
+/// A name without any response for this time has timed out. The C library asks its second server after 5 seconds.
+const RESPONSE_WITHIN: Duration = Duration::from_secs(7);
+
+/// Maximum number of names that wait for a response. Further ones are not reported.
+const WAITING_MAX: usize = 4096;
+
+/// The suffixes that the programs of a namespace try, in lower case. `None` if they are unknown: then any suffix is possible.
+pub(super) type SearchList = Option<Arc<[Arc<str>]>>;
+
+/// The queries for one name, and their responses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Outcomes {
+    /// Whether there was a query for an IPv4 address.
+    pub(super) is_asked: bool,
     pub(super) successes: u64,
     pub(super) failures: u64,
     /// The kind of the last failure.
     pub(super) failure: Option<Failure>,
+}
+
+impl Outcomes {
+    pub(super) const ASKED: Self = Self { is_asked: true, successes: 0, failures: 0, failure: None };
+
+    pub(super) fn failed(failure: Failure) -> Self {
+        Self { failures: 1, failure: Some(failure), ..Self::default() }
+    }
 }
 
 /// The responses of a short time, by client and name.
@@ -51,6 +70,7 @@ impl<C: Copy + Eq + Hash> Batch<C> {
         let names = self.0.entry(client).or_default();
         if names.len() < NAMES_MAX || names.contains_key(&name) {
             let sum = names.entry(name).or_default();
+            sum.is_asked |= more.is_asked;
             sum.successes += more.successes;
             sum.failures += more.failures;
             sum.failure = more.failure.or(sum.failure);
@@ -68,21 +88,25 @@ pub(super) struct FailedLookups {
     /// The oldest is first.
     batches: [Batch<Option<Netns>>; 3],
     failed_at: RecentMap<Netns, (Netns, Arc<str>), Instant>,
+    /// The time of the first query since the last response.
+    waiting: HashMap<(Netns, Arc<str>), Instant>,
 }
 
 impl FailedLookups {
     pub(super) fn new() -> Self {
-        Self { batches: Default::default(), failed_at: RecentMap::new(FAILED_MAX) }
+        Self { batches: Default::default(), failed_at: RecentMap::new(FAILED_MAX), waiting: HashMap::new() }
     }
 
     /// Takes a batch, and returns the signals of the one before. `is_ignored` selects failures that do not count.
     pub(super) fn advance(
         &mut self,
         now: Instant,
-        batch: Batch<Option<Netns>>,
+        mut batch: Batch<Option<Netns>>,
         host: Option<Netns>,
         is_ignored: impl Fn(Netns, &str) -> bool,
+        mut search_list: impl FnMut(Netns) -> SearchList,
     ) -> Vec<Signal> {
+        self.add_timeouts(now, &mut batch, &mut search_list);
         self.batches.rotate_left(1);
         self.batches[2] = batch;
         self.failed_at.forget_while(|at| now.saturating_duration_since(*at) >= RECENTLY_FAILED);
@@ -96,8 +120,9 @@ impl FailedLookups {
             if outcomes.successes > 0 {
                 let failed = stems(name).filter(|stem| self.failed_at.get(&(netns, Arc::from(*stem))).is_some());
                 signals.extend(failed.map(|stem| signal(stem, None, outcomes.successes)));
-            } else if !(is_ignored(netns, name)
-                || self.is_miss(netns, name)
+            } else if !(outcomes.failures == 0
+                || is_ignored(netns, name)
+                || self.is_miss(netns, name, &search_list(netns))
                 || Some(netns) == host && self.is_forwarded(netns, name))
             {
                 self.failed_at.set(netns, (netns, Arc::clone(name)), |_| now);
@@ -107,13 +132,37 @@ impl FailedLookups {
         signals
     }
 
-    /// Whether a negative response may be only a step in the search list.
-    fn is_miss(&self, netns: Netns, name: &str) -> bool {
+    /// Adds a failure for each name that has waited for too long.
+    fn add_timeouts(
+        &mut self,
+        now: Instant,
+        batch: &mut Batch<Option<Netns>>,
+        search_list: &mut impl FnMut(Netns) -> SearchList,
+    ) {
+        for (netns, name, outcomes) in batch.rows() {
+            let Some(key) = netns.map(|netns| (netns, Arc::clone(name))) else { continue };
+            if outcomes != Outcomes::ASKED {
+                self.waiting.remove(&key);
+            } else if self.waiting.len() < WAITING_MAX {
+                self.waiting.entry(key).or_insert(now);
+            }
+        }
+        for ((netns, name), _) in self.waiting.extract_if(|_, at| now.saturating_duration_since(*at) >= RESPONSE_WITHIN)
+        {
+            // A client often gives up before it asks for the name without a suffix.
+            let known = Some(search_list(netns).unwrap_or_default());
+            let name = forms(&name, &known).next().unwrap_or(&name).into();
+            batch.add(Some(netns), name, Outcomes::failed(Failure::LookupTimedOut));
+        }
+    }
+
+    /// Whether a failure may be only a step in the search list.
+    fn is_miss(&self, netns: Netns, name: &str, search: &SearchList) -> bool {
         self.batches.iter().filter_map(|batch| batch.0.get(&Some(netns))).any(|names| {
-            let label = stems(name).next();
+            let is_related = |other: &str| forms(other, search).any(|one| forms(name, search).any(|own| own == one));
             names.len() >= NAMES_MAX
-                || stems(name).any(|stem| stem != name && names.contains_key(stem))
-                || names.iter().any(|(other, outcomes)| outcomes.successes > 0 && stems(other).next() == label)
+                || forms(name, search).any(|form| form != name && names.contains_key(form))
+                || names.iter().any(|(other, outcomes)| outcomes.successes > 0 && is_related(other))
         })
     }
 
@@ -129,22 +178,36 @@ pub(super) fn stems(name: &str) -> impl Iterator<Item = &str> {
     name.match_indices('.').map(|(at, _)| &name[..at]).chain([name])
 }
 
+/// The names that a program can have looked up if its resolver asks for `name`. The shortest is first.
+fn forms<'a>(name: &'a str, search: &'a SearchList) -> impl Iterator<Item = &'a str> {
+    stems(name).filter(move |stem| match (name.get(stem.len() + 1..), search) {
+        (Some(suffix), Some(list)) => list.iter().any(|known| **known == *suffix),
+        _ => true,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// A batch consists of words. `2-db` is a negative response for `db` in namespace 2, `2+db` a positive one. The host is 1.
+    /// A batch consists of words. `2-db` is a negative response for `db` in namespace 2, `2+db` a positive one, and `2?db` a query.
+    /// The host is 1. Only the search list of 4 is known.
     fn signals(batches: &[&str]) -> String {
         let (mut lookups, mut lines) = (FailedLookups::new(), Vec::new());
+        let mut now = Instant::now();
         for words in batches.iter().chain(&[""]) {
+            now += Duration::from_secs(2);
             let mut batch = Batch::default();
             for word in words.split_whitespace() {
-                let failure = word.contains('-').then_some(Failure::NoSuchName);
-                let outcomes =
-                    Outcomes { successes: failure.is_none().into(), failures: failure.is_some().into(), failure };
+                let outcomes = match &word[1..2] {
+                    "-" => Outcomes::failed(Failure::NoSuchName),
+                    "+" => Outcomes { successes: 1, ..Outcomes::default() },
+                    _ => Outcomes::ASKED,
+                };
                 batch.add(word[..1].parse().ok().map(Netns), word[2..].into(), outcomes);
             }
-            for signal in lookups.advance(Instant::now(), batch, Some(Netns(1)), |_, name| name == "own") {
+            let search_list = |netns| (netns == Netns(4)).then(|| ["lan".into(), "corp".into()].into());
+            for signal in lookups.advance(now, batch, Some(Netns(1)), |_, name| name == "own", search_list) {
                 let Signal::Attempts { netns, destination: Destination::Name(name), failure, .. } = signal else {
                     panic!("{signal:?}")
                 };
@@ -157,7 +220,13 @@ mod tests {
     #[test]
     fn only_a_look_up_without_any_address_fails_and_only_for_its_first_client() {
         let many: Vec<String> = (0..NAMES_MAX).map(|number| format!("2-n{number}")).collect();
-        let cases: [(&[&str], &str); 12] = [
+        let cases: [(&[&str], &str); 18] = [
+            (&["4-api.wrong.com 4+api.good.com"], "4-api.wrong.com"),
+            (&["4-db.lan 4+db.corp"], ""),
+            (&["2?db", "2?db", "", "", ""], "2-db"),
+            (&["4?db.lan", "", "", "", ""], "4-db"),
+            (&["2?db", "", "", "2+db", ""], ""),
+            (&["2?db 2+db", "", "", "", ""], ""),
             (&["2-pay.test 2+db"], "2-pay.test"),
             (&["2-pay.test.lan 2-pay.test.corp", "2-pay.test"], "2-pay.test"),
             (&["2-db.other.own.svc 2+db.other.svc"], ""),

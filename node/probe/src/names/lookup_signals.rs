@@ -1,24 +1,25 @@
-//! Collects the DNS responses of all network namespaces, and reports the [failed look-ups](super::failed_lookups).
+//! Collects the DNS queries and responses of all network namespaces, and reports the [failed look-ups](super::failed_lookups).
 //!
-//! The responses of Docker's embedded resolver never leave the namespace of their container. A raw socket in that namespace gets
-//! a copy of each. The socket keeps the namespace alive, so it is closed as soon as the last process has ended.
+//! The messages of Docker's embedded resolver never leave the namespace of their container. Two raw sockets in that namespace get
+//! copies of the queries and of the responses. They keep the namespace alive, so they are closed as soon as the last process has ended.
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddrV4;
 use std::os::fd::OwnedFd;
 use std::time::{Duration, Instant};
 
-use rustix::net::{AddressFamily, RecvFlags, SocketFlags, SocketType, connect, ipproto, recv, socket_with, sockopt};
+use hickory_resolver::proto::rr::RecordType;
+use rustix::net::{
+    AddressFamily, RecvFlags, SocketFlags, SocketType, bind, connect, ipproto, recv, socket_with, sockopt,
+};
 use topology::{Netns, ProcessId};
 
 use super::Config;
 use super::askers::{Asker, AskerNamespaces};
-use super::dns_message::{DNS_PORT, DnsMessage};
-use super::failed_lookups::{Batch, FailedLookups, stems};
+use super::dns_message::{DNS_PORT, DnsMessage, EMBEDDED_RESOLVER};
+use super::failed_lookups::{Batch, FailedLookups, Outcomes, SearchList, stems};
+use super::search_list;
 use crate::connections::netns::{self, NetnsProcesses, NetnsScan};
-
-/// The address of Docker's embedded resolver.
-const EMBEDDED_RESOLVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
 
 /// Minimum duration of a batch. So every second regular round ends one.
 const BATCH_TIME: Duration = Duration::from_millis(1500);
@@ -26,8 +27,11 @@ const BATCH_TIME: Duration = Duration::from_millis(1500);
 /// Size of the receive buffer of a raw socket, which holds about 150 responses. The kernel drops further ones.
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// Maximum number of responses that are read from a raw socket for one batch.
-const RESPONSES_MAX: usize = 256;
+/// Maximum number of messages that are read from a raw socket for one batch.
+const MESSAGES_MAX: usize = 256;
+
+/// With this number of responses in a batch, the kernel may have dropped some. Then a missing one means nothing.
+const RESPONSES_SURE_MAX: usize = 50;
 
 /// Number of bytes that are read of a response: the headers and the longest question.
 const HEAD_BYTES: usize = 384;
@@ -60,8 +64,10 @@ pub(super) struct LookupSignals {
     config: Config,
     lookups: FailedLookups,
     namespaces: BTreeMap<Netns, DnsNamespace>,
-    /// The raw sockets. `None` if one could not be opened. It is tried again when the namespaces change.
-    sockets: HashMap<Netns, Option<OwnedFd>>,
+    /// The raw sockets. `None` if they could not be opened. This is tried again when the namespaces change.
+    sockets: HashMap<Netns, Option<ResolverSockets>>,
+    /// The search lists that were needed since the namespaces have changed.
+    search_lists: HashMap<Netns, SearchList>,
     /// The namespaces of the askers, and when they were read.
     askers: Option<(AskerNamespaces, Instant)>,
     batch_at: Option<Instant>,
@@ -69,8 +75,8 @@ pub(super) struct LookupSignals {
 
 impl LookupSignals {
     pub(super) fn new(config: Config) -> Self {
-        let (namespaces, sockets) = Default::default();
-        Self { config, lookups: FailedLookups::new(), namespaces, sockets, askers: None, batch_at: None }
+        let (namespaces, sockets, search_lists) = Default::default();
+        Self { config, lookups: FailedLookups::new(), namespaces, sockets, search_lists, askers: None, batch_at: None }
     }
 
     /// Ends a batch if it is due, and sends the signals.
@@ -86,7 +92,7 @@ impl LookupSignals {
             batch.add(self.netns_of(asker, now), name.clone(), outcomes);
         }
         for (netns, socket) in &self.sockets {
-            socket.iter().for_each(|socket| read_responses(socket, *netns, &mut batch));
+            socket.iter().for_each(|socket| socket.read(*netns, &mut batch));
         }
         let host = self.askers.as_ref().and_then(|(askers, _)| askers.by_asker.get(&Asker::LOOPBACK).copied());
         let is_ignored = |netns: Netns, name: &str| {
@@ -95,7 +101,15 @@ impl LookupSignals {
             let is_server = Some(netns) != host && self.namespaces.get(&netns).is_some_and(|it| it.is_server);
             is_server || is_own_name && Some(netns) == netns::own_netns()
         };
-        self.config.signals.send(self.lookups.advance(now, batch, host, is_ignored));
+        let search_list = |netns| {
+            // Containers in the namespace of the host have different lists.
+            let process = self.namespaces.get(&netns).filter(|_| Some(netns) != host)?.process;
+            self.search_lists
+                .entry(netns)
+                .or_insert_with(|| search_list::read(&self.config.proc_root, process.pid))
+                .clone()
+        };
+        self.config.signals.send(self.lookups.advance(now, batch, host, is_ignored, search_list));
     }
 
     /// Opens and closes raw sockets, if the namespaces have changed.
@@ -107,12 +121,14 @@ impl LookupSignals {
         for (netns, namespace) in namespaces.iter().filter(|(_, it)| it.has_embedded_resolver) {
             self.sockets.entry(*netns).or_insert_with(|| {
                 let (socket, cpu_time) =
-                    netns::run_in_netns(&self.config.proc_root, *netns, namespace.process.pid, open_raw_socket).ok()?;
+                    netns::run_in_netns(&self.config.proc_root, *netns, namespace.process.pid, ResolverSockets::open)
+                        .ok()?;
                 shared.spend(cpu_time);
                 socket.ok()
             });
         }
         (self.namespaces, self.askers) = (namespaces, None);
+        self.search_lists.clear();
     }
 
     fn netns_of(&mut self, asker: Asker, now: Instant) -> Option<Netns> {
@@ -128,24 +144,48 @@ impl LookupSignals {
     }
 }
 
-/// Opens a socket that receives the UDP packets from the embedded resolver, with their IP header (raw(7)).
-fn open_raw_socket() -> rustix::io::Result<OwnedFd> {
-    let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
-    let socket = socket_with(AddressFamily::INET, SocketType::RAW, flags, Some(ipproto::UDP))?;
-    sockopt::set_socket_recv_buffer_size(&socket, BUFFER_BYTES)?;
-    connect(&socket, &SocketAddrV4::new(EMBEDDED_RESOLVER, 0))?;
-    Ok(socket)
+/// They receive the UDP packets to and from the embedded resolver, with their IP header (raw(7)).
+struct ResolverSockets {
+    queries: OwnedFd,
+    responses: OwnedFd,
 }
 
-/// These responses need no open question, because a container can forge only its own.
-fn read_responses(socket: &OwnedFd, netns: Netns, batch: &mut Batch<Option<Netns>>) {
-    let mut buffer = [0; HEAD_BYTES];
-    for _ in 0..RESPONSES_MAX {
-        let Ok((length, _)) = recv(socket, &mut buffer[..], RecvFlags::empty()) else { return };
-        for message in DnsMessage::in_packet(&buffer[..length]) {
+impl ResolverSockets {
+    fn open() -> rustix::io::Result<Self> {
+        let open = || {
+            let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
+            let socket = socket_with(AddressFamily::INET, SocketType::RAW, flags, Some(ipproto::UDP))?;
+            sockopt::set_socket_recv_buffer_size(&socket, BUFFER_BYTES).map(|()| socket)
+        };
+        let (queries, responses, resolver) = (open()?, open()?, SocketAddrV4::new(EMBEDDED_RESOLVER, 0));
+        bind(&queries, &resolver)?;
+        connect(&responses, &resolver)?;
+        Ok(Self { queries, responses })
+    }
+
+    /// These responses need no open question, because a container can forge only its own.
+    fn read(&self, netns: Netns, batch: &mut Batch<Option<Netns>>) {
+        // The responses are read first. Otherwise a query could be read after its response, and wait in vain.
+        let responses = read_messages(&self.responses, |message| {
             if let DnsMessage::Answer(question, records) = message {
                 batch.add(Some(netns), question.name, records.outcome);
             }
-        }
+        });
+        read_messages(&self.queries, |message| match message {
+            DnsMessage::Question(question) if question.kind == RecordType::A && responses < RESPONSES_SURE_MAX => {
+                batch.add(Some(netns), question.name, Outcomes::ASKED);
+            }
+            _ => {}
+        });
     }
+}
+
+/// Returns the number of packets.
+fn read_messages(socket: &OwnedFd, mut take: impl FnMut(DnsMessage<'_>)) -> usize {
+    let mut buffer = [0; HEAD_BYTES];
+    for count in 0..MESSAGES_MAX {
+        let Ok((length, _)) = recv(socket, &mut buffer[..], RecvFlags::empty()) else { return count };
+        DnsMessage::in_packet(&buffer[..length]).for_each(&mut take);
+    }
+    MESSAGES_MAX
 }

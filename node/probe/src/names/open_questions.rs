@@ -81,16 +81,18 @@ impl OpenDnsQuestions {
         self.dropped_at = Some(now);
     }
 
-    /// Records that `question` was seen at `now`. Ignores it if it is unknown who asks.
-    pub(super) fn asked(&mut self, now: Instant, question: DnsQuestion, seen: PacketSighting) {
+    /// Records that `question` was seen at `now`. Ignores it if it is unknown who asks. Returns the asker, unless packets were
+    /// dropped recently: then a missing answer means nothing.
+    pub(super) fn asked(&mut self, now: Instant, question: DnsQuestion, seen: PacketSighting) -> Option<Asker> {
         self.open.forget_while(|question| !question.is_open(now));
         self.arrived.forget_while(|question| !question.is_open(now));
-        let Some(asker) = self.asker(now, &question, seen) else { return };
+        let asker = self.asker(now, &question, seen)?;
         let open = OpenQuestion { asker, asked: now };
         if matches!(asker, Asker::Interface(_)) {
             self.arrived.set(asker, question.untranslated(), |_| open);
         }
         self.open.set(asker, question, |_| open);
+        self.dropped_at.is_none_or(|at| now.saturating_duration_since(at) >= OPEN_FOR).then_some(asker)
     }
 
     fn asker(&self, now: Instant, question: &DnsQuestion, seen: PacketSighting) -> Option<Asker> {
@@ -249,7 +251,7 @@ mod tests {
         for (what, arrived, dropped, left, want) in cases {
             let mut questions = OpenDnsQuestions::new();
             let arrive = |questions: &mut OpenDnsQuestions| {
-                arrived.iter().for_each(|ms| questions.asked(at(*ms), question(1), arrives(CONTAINER)));
+                arrived.iter().for_each(|ms| _ = questions.asked(at(*ms), question(1), arrives(CONTAINER)));
             };
             if arrived < dropped {
                 arrive(&mut questions);
@@ -272,12 +274,12 @@ mod tests {
             [(&[0], 0, true), (&[0], 9_999, true), (&[0], 10_000, false), (&[0, 5_000], 14_999, true), (&[], 0, false)];
         for (asked, answered, want) in cases {
             let mut questions = OpenDnsQuestions::new();
-            asked.iter().for_each(|ms| questions.asked(at(*ms), question(1), arrives(CONTAINER)));
+            asked.iter().for_each(|ms| _ = questions.asked(at(*ms), question(1), arrives(CONTAINER)));
             let counts = questions.answered(at(answered), &question(1)).is_some();
             assert_eq!(counts, want, "asked {asked:?}, answered {answered}");
         }
         let mut questions = OpenDnsQuestions::new();
-        (0..100).for_each(|id| questions.asked(start, question(id), arrives(CONTAINER)));
+        (0..100).for_each(|id| _ = questions.asked(start, question(id), arrives(CONTAINER)));
         questions.asked(at(10_000), question(100), arrives(CONTAINER));
         assert_eq!((questions.open.len(), questions.arrived.len()), (1, 1), "old questions are removed");
     }
@@ -287,7 +289,7 @@ mod tests {
         let (now, mut questions) = (Instant::now(), OpenDnsQuestions::new());
         let count = u16::try_from(OPEN_MAX).unwrap();
         questions.asked(now, question(0), arrives(OTHER_CONTAINER));
-        (1..count + 10).for_each(|id| questions.asked(now, question(id), arrives(CONTAINER)));
+        (1..count + 10).for_each(|id| _ = questions.asked(now, question(id), arrives(CONTAINER)));
         assert_eq!((questions.open.len(), questions.arrived.len()), (OPEN_MAX, OPEN_MAX));
         let open: Vec<u16> = (0..count + 10).filter(|id| questions.answered(now, &question(*id)).is_some()).collect();
         assert_eq!(open[..2], [0, 11]);

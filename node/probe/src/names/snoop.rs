@@ -5,11 +5,13 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use hickory_resolver::proto::rr::RecordType;
 use limits::Backoff;
 use tokio::io::unix::AsyncFd;
 use tokio::time::sleep;
 
 use super::dns_message::DnsMessage;
+use super::failed_lookups::Outcomes;
 use super::open_questions::OpenDnsQuestions;
 use super::packet_socket::{CAPTURE_MAX, DnsPacketSocket, PacketSighting, PacketSocketError};
 use super::worker_state::NameWorkerState;
@@ -127,7 +129,15 @@ fn handle_message(
     shared: &NameWorkerState,
 ) {
     match message {
-        DnsMessage::Question(question) => questions.asked(now, question, seen),
+        DnsMessage::Question(question) => {
+            let (name, kind) = (question.name.clone(), question.kind);
+            let Some(asker) = questions.asked(now, question, seen).filter(|_| kind == RecordType::A) else { return };
+            shared.with(|known| {
+                if !(asker.may_be_host() && known.reverse.has_checked(now, &name)) {
+                    known.responses.add(asker, name, Outcomes::ASKED);
+                }
+            });
+        }
         DnsMessage::Answer(question, records) => {
             let Some(asker) = questions.answered(now, &question) else { return };
             let (name, outcome) = (question.name.clone(), records.outcome);
@@ -172,7 +182,7 @@ impl SnoopCpuBudget {
 mod tests {
     use hickory_resolver::proto::op::{Message, OpCode, Query};
     use hickory_resolver::proto::rr::rdata::A;
-    use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
+    use hickory_resolver::proto::rr::{Name, RData, Record};
 
     use super::*;
     use crate::names::askers::{Asker, LOOPBACK_INDEX};
