@@ -240,10 +240,8 @@ async fn run_with_key(
             updates: updates.clone(),
         };
         tasks.spawn(stop.clone().run_until_cancelled_owned(judge.run()).map(|_| Ok(())));
-        let (root, own) = (config.proc_root.clone(), peer.clone());
-        let limits =
-            probe::saturation::spawn(root, own, cluster.clone(), signals.clone(), updates.clone(), stop.clone());
-        tasks.spawn(limits.map(|_| Ok(())));
+        let silences = notify::publish_silences(setup.silences.clone(), updates.clone());
+        tasks.spawn(stop.clone().run_until_cancelled_owned(silences).map(|_| Ok(())));
         let channels = ProbeChannels {
             updates,
             runtime_containers,
@@ -253,6 +251,7 @@ async fn run_with_key(
             viewers,
             signals,
         };
+        probes::start_limits(config, peer.clone(), &channels, &stop, &mut tasks);
         probes::start(config, listen, own_names, channels, &stop, &mut tasks).map_err(RunError::Thread)?
     } else {
         Vec::new()

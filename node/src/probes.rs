@@ -8,10 +8,11 @@ use std::thread;
 
 use futures_util::FutureExt as _;
 use probe::schedule::EarlyRoundTrigger;
-use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process};
+use probe::{ProbeUpdate, SourceId, connections, cri, docker, host, names, process, saturation};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use topology::HostId;
 use topology::model::fact::{SourceState, SourceStatus};
 
 use crate::{Redaction, redaction};
@@ -31,6 +32,8 @@ pub struct ProbeConfig {
     pub sources: connections::ConnectionSources,
     /// Whether to find the names of remote addresses, from DNS answers on this host and by reverse lookups.
     pub names: bool,
+    /// Whether to measure usage against limits.
+    pub limits: bool,
     /// Names that the operator gave to services outside the cluster.
     pub services: Vec<topology::model::services::ServiceRule>,
     /// The texts that are removed from the facts before the hub gets them.
@@ -154,6 +157,24 @@ pub(crate) fn start(
     tasks.spawn(docker::follow_users(docker.clone(), channels.clone(), stop.clone()).map(Ok));
     let start = |daemon| docker::spawn(docker.clone(), daemon, channels.clone(), stop.clone());
     docker::DAEMONS.into_iter().map(start).collect()
+}
+
+/// Starts the source `limits`. It measures what the facts of the host `own` list, so it needs a running peer.
+pub(crate) fn start_limits(
+    config: &ProbeConfig,
+    own: HostId,
+    ProbeChannels { updates, aggregates, signals, .. }: &ProbeChannels,
+    stop: &CancellationToken,
+    tasks: &mut JoinSet<io::Result<()>>,
+) {
+    if config.limits {
+        let (root, cluster) = (config.proc_root.clone(), aggregates.cluster.clone());
+        let probe = saturation::spawn(root, own, cluster, signals.clone(), updates.clone(), stop.clone());
+        tasks.spawn(probe.map(|_| Ok(())));
+    } else {
+        let reason = "switched off by --no-limits: exhausted limits and stopped servers cause no problems";
+        tasks.spawn(report_disabled_source(updates.clone(), SourceId::Limits, reason.to_owned()).map(Ok));
+    }
 }
 
 /// Reports that a source is disabled by the configuration.

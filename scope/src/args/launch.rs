@@ -124,6 +124,10 @@ pub(crate) struct LaunchArgs {
     #[arg(long, env = "SCOPE_NO_NAMES", value_parser = FalseyValueParser::new())]
     pub(crate) no_names: bool,
 
+    /// Do not measure usage against limits: full disks, throttling and the like cause no problems
+    #[arg(long, env = "SCOPE_NO_LIMITS", value_parser = FalseyValueParser::new())]
+    pub(crate) no_limits: bool,
+
     /// TOML file that names services outside the cluster, to show each as a node; docs/guides/name-services.md explains the format
     #[arg(long, value_name = "FILE", env = "SCOPE_SERVICES")]
     pub(crate) services: Option<PathBuf>,
@@ -230,6 +234,7 @@ impl LaunchArgs {
             cri: if self.no_cri { Vec::new() } else { cri::Config::all(self.show_env.into()) },
             sources: ConnectionSources { ebpf: !self.no_ebpf, conntrack: !self.no_conntrack },
             names: !self.no_names,
+            limits: !self.no_limits,
             services: services.unwrap_or_default(),
             redaction: self.service.redaction(),
         }))
